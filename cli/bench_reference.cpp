@@ -1,11 +1,11 @@
 // What our benchmarks compare with: training as a user of libtorch would write it, on float tensors that lie
-// ready, with nothing of ours linked. MODEL is logistic, mlp or cnn, and in the first use also char_lstm,
-// resnet18 or the path of a TorchScript file for images of 3x32x32. Two uses; both wait for lines `go
-// SECONDS` on standard input, answer each with a line, and end at any other line.
+// ready, with nothing of ours linked. MODEL is logistic, mlp, lenet or cnn, and in the first use also
+// char_lstm, resnet18 or the path of a TorchScript file for images of 3x32x32. Two uses; both wait for lines
+// `go SECONDS` on standard input, answer each with a line, and end at any other line.
 //   MODEL BATCH_SIZE (`gossamer bench train`): trains so long, on one thread; prints samples/s by wall and by
 //     processor time.
-//   MODEL BATCH_SIZE CLIENTS TEST_EXAMPLES THREADS (experiments/bench/cnn_round.sh): one round of federated
-//     averaging, client after client with 600 examples each, and an evaluation; prints the seconds it took.
+//   MODEL BATCH_SIZE CLIENTS TEST_EXAMPLES THREADS [EXAMPLES=600] (experiments/bench): one round of federated
+//     averaging, client after client with so many examples each, and an evaluation; prints the seconds it took.
 #include <torch/script.h>
 #include <torch/torch.h>
 
@@ -29,6 +29,12 @@ struct Network : torch::nn::Module {
       conv2 = register_module("conv2", torch::nn::Conv2d(Conv2dOptions(32, 64, 5).padding(2)));
       fc1 = register_module("fc1", torch::nn::Linear(3136, 512));
       fc2 = register_module("fc2", torch::nn::Linear(512, 10));
+    } else if (model == "lenet") {
+      conv1 = register_module("conv1", torch::nn::Conv2d(1, 6, 5));
+      conv2 = register_module("conv2", torch::nn::Conv2d(6, 16, 5));
+      fc1 = register_module("fc1", torch::nn::Linear(256, 120));
+      fc2 = register_module("fc2", torch::nn::Linear(120, 84));
+      fc3 = register_module("fc3", torch::nn::Linear(84, 10));
     } else if (model == "mlp") {
       fc1 = register_module("fc1", torch::nn::Linear(784, 200));
       fc2 = register_module("fc2", torch::nn::Linear(200, 200));
@@ -132,13 +138,14 @@ double since(Clock::time_point start) { return std::chrono::duration<double>(Clo
 class FederatedLoop {
  public:
   FederatedLoop(const std::string& model, std::int64_t batch_size, std::int64_t clients,
-                std::int64_t test_examples)
+                std::int64_t examples, std::int64_t test_examples)
       : batch_size_(batch_size),
         clients_(clients),
+        examples_(examples),
         global_(model),
         local_(model),
-        features_(torch::rand({clients * kExamplesPerClient, 1, 28, 28})),
-        labels_(torch::randint(10, {clients * kExamplesPerClient})),
+        features_(torch::rand({clients * examples_, 1, 28, 28})),
+        labels_(torch::randint(10, {clients * examples_})),
         test_features_(torch::rand({test_examples, 1, 28, 28})),
         test_labels_(torch::randint(10, {test_examples})) {}
 
@@ -160,7 +167,6 @@ class FederatedLoop {
   }
 
  private:
-  static constexpr std::int64_t kExamplesPerClient = 600;
   static constexpr std::int64_t kTestBatch = 100;
 
   void train(std::int64_t client) {
@@ -171,7 +177,7 @@ class FederatedLoop {
       for (std::size_t i = 0; i < to.size(); ++i) to[i].copy_(from[i]);
     }
     torch::optim::SGD optimizer(local_.parameters(), 0.01);
-    const torch::Tensor order = torch::randperm(kExamplesPerClient) + client * kExamplesPerClient;
+    const torch::Tensor order = torch::randperm(examples_) + client * examples_;
     for (const torch::Tensor& batch : order.split(batch_size_)) {
       optimizer.zero_grad();
       const torch::Tensor x = features_.index_select(0, batch);
@@ -195,14 +201,14 @@ class FederatedLoop {
     return loss >= 0 ? static_cast<double>(correct) / static_cast<double>(test_labels_.size(0)) : 0;
   }
 
-  std::int64_t batch_size_, clients_;
+  std::int64_t batch_size_, clients_, examples_;
   Network global_, local_;
   torch::Tensor features_, labels_, test_features_, test_labels_;
 };
 
-int run_rounds(char** argv) {
+int run_rounds(char** argv, std::int64_t examples) {
   at::set_num_threads(std::stoi(argv[5]));
-  FederatedLoop loop(argv[1], std::stoll(argv[2]), std::stoll(argv[3]), std::stoll(argv[4]));
+  FederatedLoop loop(argv[1], std::stoll(argv[2]), std::stoll(argv[3]), examples, std::stoll(argv[4]));
   std::string word;
   double ignored = 0;
   while (std::cin >> word >> ignored && word == "go") {
@@ -217,7 +223,7 @@ int run_rounds(char** argv) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc == 6) return run_rounds(argv);
+  if (argc == 6 || argc == 7) return run_rounds(argv, argc == 7 ? std::stoll(argv[6]) : 600);
   if (argc != 3) return 2;
   at::set_num_threads(1);
   const std::int64_t batch_size = std::stoll(argv[2]);

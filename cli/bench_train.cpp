@@ -287,10 +287,10 @@ std::vector<Case> cases_of(const Options& options) {
     models = {std::filesystem::absolute(file).string()};
   } else if (options.given("model.name")) {
     const std::string& model = options.text("model.name");
-    const std::vector<std::string> more{"char_lstm", "resnet18"};
+    const std::vector<std::string> more{"lenet", "char_lstm", "resnet18"};
     if (std::ranges::find(models, model) == models.end() && std::ranges::find(more, model) == more.end()) {
       throw ConfigError("model.name = " + model +
-                        ": bench train has logistic, mlp, cnn, char_lstm and resnet18, and model.file");
+                        ": bench train has logistic, mlp, cnn, lenet, char_lstm and resnet18, and model.file");
     }
     models = {model};
   }

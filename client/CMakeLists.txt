@@ -30,6 +30,8 @@ if(GOSSAMER_WITH_TORCH)
       models/model_options.cpp
       models/native_model.cpp
       models/norm_kernels.cpp
+      models/pooled_convolution.cpp
+      models/pooled_kernels.cpp
       models/registry.cpp
       models/resnet18.cpp
       models/script_model.cpp
@@ -105,6 +107,7 @@ if(GOSSAMER_WITH_TORCH)
     PROPERTIES COMPILE_OPTIONS -fno-math-errno SKIP_PRECOMPILE_HEADERS ON)
   # Compiled once for each kind of processor.
   set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp
+    models/pooled_kernels.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
     COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 endif()

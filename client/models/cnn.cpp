@@ -3,7 +3,6 @@
 // dense.
 #include <torch/torch.h>
 
-#include "client/models/layers.h"
 #include "client/models/methods.h"
 #include "client/models/native_model.h"
 
@@ -28,8 +27,8 @@ class Cnn final : public NativeModel {
 
   at::Tensor forward(const at::Tensor& features) override {
     at::Tensor x = features.view({-1, extents_.channels, extents_.height, extents_.width});
-    x = max_pool2_relu(apply_convolution(x, conv1_, kPadding));
-    x = max_pool2_relu(apply_convolution(x, conv2_, kPadding));
+    x = apply_pooled_convolution(x, conv1_, kPadding);
+    x = apply_pooled_convolution(x, conv2_, kPadding);
     x = apply_dense_relu(x.view({-1, flat_}), fc1_);
     return apply_dense(x, fc2_);
   }

@@ -30,8 +30,8 @@ class EasgdCnn final : public NativeModel {
   at::Tensor forward(const at::Tensor& features) override {
     at::Tensor x = features.view({-1, extents_.channels, extents_.height, extents_.width});
     x = training() ? random_crop(x, kCrop, randomness()) : centre_crop(x, kCrop);
-    x = max_pool2_relu(apply_convolution(x, conv1_));
-    x = max_pool2_relu(apply_convolution(x, conv2_));
+    x = apply_pooled_convolution(x, conv1_);
+    x = apply_pooled_convolution(x, conv2_);
     x = apply_convolution_relu(x, conv3_);
     x = apply_dense_relu(x.view({-1, kFlat}), fc1_);
     if (training()) x = dropout(x, kDropout, randomness());

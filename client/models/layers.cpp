@@ -12,6 +12,7 @@
 #include "client/models/convolution_kernels.h"
 #include "client/models/lstm_kernels.h"
 #include "client/models/norm_kernels.h"
+#include "client/models/pooled_kernels.h"
 #include "client/models/row_products.h"
 
 namespace gossamer {
@@ -64,9 +65,6 @@ void pool_row(const float* __restrict upper, const float* __restrict lower, std:
     out[j] = relu(larger(larger(larger(upper[2 * j], upper[2 * j + 1]), lower[2 * j]), lower[2 * j + 1]));
   }
 }
-
-// Which of the four values an output came from, row by row, or kNoWinner where the ReLU stopped it.
-constexpr std::int32_t kNoWinner = 4;
 
 void pool_row(const float* __restrict upper, const float* __restrict lower, std::int64_t columns,
               float* __restrict out, std::int32_t* __restrict winners) {

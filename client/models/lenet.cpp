@@ -3,7 +3,6 @@
 // recognition", 1998: 5x5x6, pool 2, 5x5x16, pool 2 (no padding), dense 120, 84, classes.
 #include <torch/torch.h>
 
-#include "client/models/layers.h"
 #include "client/models/methods.h"
 #include "client/models/native_model.h"
 
@@ -31,8 +30,8 @@ class LeNet final : public NativeModel {
 
   at::Tensor forward(const at::Tensor& features) override {
     at::Tensor x = features.view({-1, extents_.channels, extents_.height, extents_.width});
-    x = max_pool2_relu(apply_convolution(x, conv1_));
-    x = max_pool2_relu(apply_convolution(x, conv2_));
+    x = apply_pooled_convolution(x, conv1_);
+    x = apply_pooled_convolution(x, conv2_);
     x = apply_dense_relu(x.view({-1, flat_}), fc1_);
     x = apply_dense_relu(x, fc2_);
     return apply_dense(x, fc3_);

@@ -7,6 +7,7 @@
 
 #include "client/models/layers.h"
 #include "client/models/model_file.h"
+#include "client/models/pooled_convolution.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -124,6 +125,12 @@ at::Tensor NativeModel::apply_convolution(const at::Tensor& x, const Layer& laye
 at::Tensor NativeModel::apply_convolution_relu(const at::Tensor& x, const Layer& layer) const {
   const at::Tensor y = apply_convolution(x, layer);
   return tracing() ? y.relu() : y.relu_();  // a traced output stays as it is
+}
+
+at::Tensor NativeModel::apply_pooled_convolution(const at::Tensor& x, const Layer& layer,
+                                                 std::int64_t padding) const {
+  if (tracing()) return max_pool2_relu(apply_convolution(x, layer, padding));
+  return pooled_convolution(x, layer.weight, layer.bias, padding);
 }
 
 at::Tensor NativeModel::apply_embedding(const at::Tensor& tokens, const at::Tensor& weight) const {

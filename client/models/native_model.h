@@ -55,6 +55,8 @@ class NativeModel : public Model {
   at::Tensor apply_convolution(const at::Tensor& x, const Layer& layer, std::int64_t padding = 0,
                                std::int64_t stride = 1) const;
   at::Tensor apply_convolution_relu(const at::Tensor& x, const Layer& layer) const;
+  // With a max-pool of 2x2 and a ReLU behind it.
+  at::Tensor apply_pooled_convolution(const at::Tensor& x, const Layer& layer, std::int64_t padding = 0) const;
   // [n, tokens] indices -> [n, tokens, width].
   at::Tensor apply_embedding(const at::Tensor& tokens, const at::Tensor& weight) const;
   // A trace is being made: layers of another kind are computed from constant weights, and noted.

@@ -21,8 +21,8 @@ class StackTracer final : public LayerTracer {
       batch_.layers.push_back({.kind = LayerTrace::Kind::convolution,
                                .weight = layer.weight,
                                .bias = layer.bias,
-                               .padding = layer.padding[0],
-                               .input = layer.input});
+                               .padding = layer.padding,
+                               .input = layer.x});
     }
     for (const StackPass::Dense& layer : pass_.dense()) {
       batch_.layers.push_back({.kind = LayerTrace::Kind::dense,
@@ -32,9 +32,8 @@ class StackTracer final : public LayerTracer {
                                .delta = layer.delta});
     }
     const auto use_dense = [](std::size_t) {};
-    const auto use_convolution = [&](std::size_t layer, const at::Tensor& delta) {
-      batch_.layers[layer].delta = delta;
-      return layer > 0 ? convolutions[layer].input_gradient(delta) : at::Tensor();
+    const auto use_convolution = [&](std::size_t layer, const at::Tensor& gradient) {
+      batch_.layers[layer].delta = convolutions[layer].delta(gradient);
     };
     pass_.backward(use_dense, use_convolution);
     return batch_;

@@ -96,10 +96,10 @@ class StackGradients final : public Gradients {
   // bias)`.
   template <class UseDense, class UseConvolution>
   void backward(const UseDense& use_dense, const UseConvolution& use_convolution) {
-    pass_.backward(use_dense, [&](std::size_t layer, const at::Tensor& delta) {
-      const auto [below, weight, bias] = convolutions()[layer].gradients(delta, layer > 0);
+    pass_.backward(use_dense, [&](std::size_t layer, const at::Tensor& gradient) {
+      const StackPass::Convolution& convolution = convolutions()[layer];
+      const auto [weight, bias] = convolution.weight_and_bias_gradients(gradient, convolution.winners);
       use_convolution(layer, weight, bias);
-      return below;
     });
   }
 

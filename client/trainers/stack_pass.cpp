@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "client/models/layers.h"
+#include "client/models/pooled_kernels.h"
 #include "client/trainers/stack_kernels.h"
 
 namespace gossamer {
@@ -13,47 +14,30 @@ std::span<float> floats(const at::Tensor& tensor) {
   return {tensor.data_ptr<float>(), static_cast<std::size_t>(tensor.numel())};
 }
 
-at::Tensor StackPass::Convolution::forward(const at::Tensor& x) {
-  input = x;
-  output = at::conv2d(x, weight, bias, 1, padding);
-  height = output.size(2);
-  width = output.size(3);
-  if (pool) {
-    output = max_pool2_relu_forward(output, &winners);
-  } else if (relu) {
-    output.relu_();
-  }
-  return output;
+at::Tensor StackPass::Convolution::forward(const at::Tensor& input) {
+  x = input.contiguous();
+  if (!fits()) throw std::logic_error("a batch that does not fit its convolution");
+  return PooledConvolution::forward(bias, &winners);
 }
 
 at::Tensor StackPass::Convolution::delta(const at::Tensor& gradient) const {
-  if (pool) return max_pool2_relu_backward(gradient, winners, height, width);
-  return relu ? at::threshold_backward(gradient, output, 0) : gradient;
-}
-
-std::tuple<at::Tensor, at::Tensor, at::Tensor> StackPass::Convolution::gradients(const at::Tensor& delta,
-                                                                                 bool input_gradient) const {
-  auto all = at::convolution_backward(delta, input, weight, bias.sizes(), {1, 1}, padding, {1, 1}, false,
-                                      {0, 0}, 1, {input_gradient, true, true});
-  std::get<1>(all) = std::get<1>(all).contiguous();
-  return all;
-}
-
-at::Tensor StackPass::Convolution::input_gradient(const at::Tensor& delta) const {
-  return std::get<0>(at::convolution_backward(delta, input, weight, bias.sizes(), {1, 1}, padding, {1, 1},
-                                              false, {0, 0}, 1, {true, false, false}));
+  const auto convolved = [&](int axis) { return x.size(axis) + 2 * padding - weight.size(axis) + 1; };
+  return max_pool2_relu_backward(gradient, winners, convolved(2), convolved(3));
 }
 
 bool StackPass::fits(const Model& model) {
   const std::vector<StackLayer> layers = model.stack();
-  return !layers.empty() && layers.back().weight.dim() == 2;
+  const auto is_known = [](const StackLayer& layer) {
+    return layer.weight.dim() == 2 || (layer.pool && std::cmp_equal(layer.weight.size(2), kPooledKernel));
+  };
+  return !layers.empty() && layers.back().weight.dim() == 2 && std::ranges::all_of(layers, is_known);
 }
 
 StackPass::StackPass(Model& model) : model_(model) {
   for (const StackLayer& layer : model.stack()) {
     const at::Tensor weight = layer.weight.detach(), bias = layer.bias.detach();
     if (weight.dim() == 4) {
-      convolutions_.push_back({weight, bias, {layer.padding, layer.padding}, layer.relu, layer.pool});
+      convolutions_.push_back({{{}, weight, layer.padding}, bias});
     } else {
       dense_.push_back({weight, weight.t(), bias, layer.relu});
     }

@@ -4,10 +4,10 @@
 
 #include <cstdint>
 #include <span>
-#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "client/models/pooled_convolution.h"
 #include "client/trainers/gradient_flow.h"
 #include "core/model.h"
 
@@ -19,21 +19,13 @@ namespace gossamer {
 // thread-safe.
 class StackPass {
  public:
-  struct Convolution {
-    at::Tensor weight, bias;
-    std::vector<std::int64_t> padding;
-    bool relu, pool;
-    // Of the batch at hand: what came in, the ReLU's result or where the pool's results came from.
-    at::Tensor input{}, output{}, winners{};
-    std::int64_t height = 0, width = 0;  // before the pool
+  struct Convolution : PooledConvolution {
+    at::Tensor bias;
+    at::Tensor winners{};  // of the batch at hand
 
-    at::Tensor forward(const at::Tensor& x);
-    // The gradient with respect to what the convolution itself computed.
+    at::Tensor forward(const at::Tensor& input);
+    // The gradient before the pool, from the one behind it.
     at::Tensor delta(const at::Tensor& gradient) const;
-    // From that: the gradients of input (if asked for), weight and bias, or of input alone.
-    std::tuple<at::Tensor, at::Tensor, at::Tensor> gradients(const at::Tensor& delta,
-                                                             bool input_gradient) const;
-    at::Tensor input_gradient(const at::Tensor& delta) const;
   };
 
   struct Dense {
@@ -45,7 +37,7 @@ class StackPass {
     at::Tensor input{}, output{}, delta{}, delta_t{};
   };
 
-  // Requires a model that is a plain stack which ends with a dense layer.
+  // Requires a model that is a plain stack of pooled 5x5 convolutions, if any, and dense layers.
   explicit StackPass(Model& model);
   static bool fits(const Model& model);
 
@@ -61,8 +53,8 @@ class StackPass {
   }
 
   // Completes the deltas, from the last layer to the first. `use_dense(i)`: dense layer i has its delta, and
-  // its weight is not read any more. `use_convolution(i, delta)` returns the gradient of its input, where
-  // there is a layer below.
+  // its weight is not read any more. `use_convolution(i, gradient)`: likewise, with the gradient of the
+  // layer's pooled output.
   template <class UseDense, class UseConvolution>
   void backward(const UseDense& use_dense, const UseConvolution& use_convolution) {
     for (std::size_t i = dense_.size(); i-- > 1;) {
@@ -73,7 +65,10 @@ class StackPass {
     if (!convolutions_.empty()) gradient = at::mm(dense_[0].delta, dense_[0].weight).view(image_shape_);
     use_dense(0);
     for (std::size_t i = convolutions_.size(); i-- > 0;) {
-      gradient = use_convolution(i, convolutions_[i].delta(gradient));
+      const Convolution& layer = convolutions_[i];
+      at::Tensor below = i > 0 ? layer.input_gradient(gradient, layer.winners) : at::Tensor();
+      use_convolution(i, gradient);
+      gradient = std::move(below);
     }
   }
 

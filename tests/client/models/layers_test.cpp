@@ -1,12 +1,15 @@
 #include "client/models/layers.h"
 
 #include <gtest/gtest.h>
+#include <hwy/targets.h>
 #include <torch/torch.h>
 
 #include <cmath>
 #include <functional>
 #include <limits>
 #include <vector>
+
+#include "client/models/pooled_convolution.h"
 
 namespace gossamer {
 namespace {
@@ -298,6 +301,45 @@ TEST(LstmLayer, ShowsThatAModelHasDiverged) {
   EXPECT_EQ(lstm_layer(x, weights).abs().max().item<float>(), 0);
   weights.of_input.fill_(std::nanf(""));
   EXPECT_TRUE(std::isnan(lstm_layer(x, weights).sum().item<float>()));
+}
+
+Tensor pooled_by_aten(const std::vector<Tensor>& t, std::int64_t padding) {
+  return at::relu(at::max_pool2d(at::conv2d(t[0], t[1], t[2], 1, padding), 2));
+}
+
+TEST_F(Layers, APooledConvolutionIsConvolutionPoolAndReluOnEveryKindOfProcessor) {
+  struct Case {
+    std::int64_t inputs, outputs, height, width, padding, kernel = 5;
+  };
+  for (std::int64_t targets = hwy::SupportedTargets(); targets != 0; targets &= targets - 1) {
+    const std::int64_t target = targets & -targets;
+    if (target == HWY_SCALAR || target == HWY_EMU128) continue;  // no kernels are compiled for these
+    hwy::SetSupportedTargetsForTest(targets);
+    for (const Case& c : {Case{1, 6, 28, 28, 0}, Case{6, 16, 12, 12, 0}, Case{32, 64, 14, 14, 2},
+                          Case{3, 17, 9, 15, 1}, Case{7, 1, 6, 6, 0}, Case{2, 3, 2, 3, 2}, Case{2, 3, 8, 8, 1, 3}}) {
+      SCOPED_TRACE(::testing::Message() << "target " << target << ", " << c.inputs << " to " << c.outputs);
+      // Sums of such values are exact in any order, with ties and zeros among them.
+      const auto few_values = [](at::IntArrayRef sizes) { return at::randn(sizes).round() / 8; };
+      expect_same([&](const auto& t) { return pooled_convolution(t[0], t[1], t[2], c.padding); },
+                  [&](const auto& t) { return pooled_by_aten(t, c.padding); },
+                  {few_values({3, c.inputs, c.height, c.width}),
+                   few_values({c.outputs, c.inputs, c.kernel, c.kernel}), few_values({c.outputs})},
+                  1e-5);
+    }
+  }
+  hwy::SetSupportedTargetsForTest(0);
+}
+
+// DP-SGD leaves out such an example, and relies on the others.
+TEST_F(Layers, APooledConvolutionKeepsNanInItsExample) {
+  const Tensor x = at::randn({3, 2, 12, 12}), weight = at::randn({4, 2, 5, 5}), bias = at::randn({4});
+  x[1][0][5][5] = std::numeric_limits<float>::quiet_NaN();
+  const PooledConvolution layer{x, weight, 0};
+  Tensor winners;
+  const Tensor y = layer.forward(bias, &winners);
+  EXPECT_TRUE(at::equal(y.isnan(), pooled_by_aten({x, weight, bias}, 0).isnan()));
+  const Tensor spoiled = layer.input_gradient(y, winners).isnan().flatten(1).any(1);
+  EXPECT_TRUE(at::equal(spoiled, at::arange(3) == 1));
 }
 
 }  // namespace

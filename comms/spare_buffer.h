@@ -37,7 +37,7 @@ class SpareBuffer : public std::enable_shared_from_this<SpareBuffer> {
   void forget_old(Clock::time_point now) {
     constexpr std::chrono::seconds kKept{5};
     const std::lock_guard lock(mutex_);
-    if (now - returned_ > kKept) spare_ = {};
+    if (now - returned_ > kKept) spare_ = ByteBuffer();
   }
 
  private:

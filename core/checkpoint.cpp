@@ -287,7 +287,7 @@ std::span<const std::byte> CheckpointReader::section(std::string_view name) cons
   return found.content;
 }
 
-void CheckpointReader::forget(std::string_view name) const { find(name).content = {}; }
+void CheckpointReader::forget(std::string_view name) const { find(name).content = ByteBuffer(); }
 
 std::string_view CheckpointReader::text(std::string_view name) const {
   const auto bytes = section(name);

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <malloc.h>
 
 #include <array>
 #include <stdexcept>
@@ -219,6 +220,22 @@ TEST(PruneCheckpoints, DeletesOlderRoundsAndTheirLeftovers) {
                          "round-000015.clients-1.ckpt", "round-000015.clients-2.ckpt.tmp"));
   prune_checkpoints(folder / "none", 10);
 }
+
+#ifndef GOSSAMER_SANITIZED  // sanitizers have an allocator of their own
+TEST(CheckpointReader, FreesTheSectionThatItForgets) {
+  const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  constexpr std::size_t kBytes = 1'000'000;
+  const TemporaryFolder folder;
+  CheckpointWriter writer;
+  writer.add_text("state", std::string(kBytes, 'x'));
+  writer.commit(folder / "one.ckpt");
+  const CheckpointReader reader(folder / "one.ckpt");
+  ASSERT_EQ(reader.text("state").size(), kBytes);
+  const std::size_t before = allocated();
+  reader.forget("state");
+  EXPECT_LE(allocated() + kBytes, before);
+}
+#endif
 
 }  // namespace
 }  // namespace gossamer

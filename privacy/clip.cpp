@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
 #include <limits>
 #include <string>
+
+#include "core/simd.h"
 
 namespace gossamer {
 namespace {
@@ -19,6 +22,34 @@ double largest_of(std::span<const float> values) {
     if (std::isnan(largest)) break;
   }
   return largest;
+}
+
+// Several sums, so that the processor need not wait for each addition.
+template <bool kSquares>
+[[gnu::always_inline]] inline double sum_in_lanes(std::span<const float> values) {
+  constexpr std::size_t kSums = 8;
+  using Floats = float __attribute__((vector_size(kSums * sizeof(float))));
+  using Doubles = double __attribute__((vector_size(kSums * sizeof(double))));
+  Doubles sums{};
+  std::size_t i = 0;
+  for (; i + kSums <= values.size(); i += kSums) {
+    Floats floats;
+    std::memcpy(&floats, &values[i], sizeof floats);
+    if (!kSquares) floats = floats < 0 ? -floats : floats;
+    const Doubles v = __builtin_convertvector(floats, Doubles);
+    sums += kSquares ? v * v : v;
+  }
+  double sum = sums[0];
+  for (const double v : values.subspan(i)) sum += kSquares ? v * v : std::abs(v);
+  for (std::size_t lane = 1; lane < kSums; ++lane) sum += sums[lane];
+  return sum;
+}
+
+GOSSAMER_MULTIVERSION double sum_of_squares(std::span<const float> values) {
+  return sum_in_lanes<true>(values);
+}
+GOSSAMER_MULTIVERSION double sum_of_magnitudes(std::span<const float> values) {
+  return sum_in_lanes<false>(values);
 }
 
 // The largest float that is not above it.
@@ -44,21 +75,7 @@ std::vector<std::size_t> layer_ends(const ParameterLayout& layout) {
 
 double norm_for(NoiseKind noise, std::span<const float> values) {
   if (noise == NoiseKind::pure) return largest_of(values);
-  // Several sums, so that the processor need not wait for each addition.
-  constexpr std::size_t kSums = 8;
-  double sums[kSums] = {};
-  const auto add = [&](double& sum, float value) {
-    const auto v = static_cast<double>(value);
-    sum += noise == NoiseKind::laplace ? std::abs(v) : v * v;
-  };
-  std::size_t i = 0;
-  for (; i + kSums <= values.size(); i += kSums) {
-    for (std::size_t lane = 0; lane < kSums; ++lane) add(sums[lane], values[i + lane]);
-  }
-  for (; i < values.size(); ++i) add(sums[0], values[i]);
-  double sum = 0;
-  for (const double part : sums) sum += part;
-  return noise == NoiseKind::laplace ? sum : std::sqrt(sum);
+  return noise == NoiseKind::laplace ? sum_of_magnitudes(values) : std::sqrt(sum_of_squares(values));
 }
 
 double clip_to(NoiseKind noise, double bound, std::span<float> values) {

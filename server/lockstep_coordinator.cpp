@@ -123,6 +123,7 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   progress_ = {};
   open_round();
   participants_.clear();
+  first_open_ = 0;
   server_.begin(progress_.round);
   terms_ = {};
   for (const auto& chosen : chosen_) chosen->propose(terms_, metrics_);
@@ -222,7 +223,9 @@ void LockstepCoordinator::restore(const CheckpointReader& reader) {
 // Floating-point sums depend on their order, so updates are added in client order whatever the order of
 // arrival: each waits until those before it have been added, or until nobody is waited for any more.
 void LockstepCoordinator::add_in_client_order(bool skip_waiting) {
-  for (auto& [client, participant] : participants_) {
+  for (auto next = participants_.lower_bound(first_open_); next != participants_.end(); ++next) {
+    auto& [client, participant] = *next;
+    first_open_ = client;
     if (participant.slot == Slot::added) continue;
     if (participant.slot != Slot::held) {
       if (skip_waiting) continue;

@@ -60,6 +60,7 @@ class LockstepCoordinator final : public ServerCoordinator {
   ModelStream::Broadcast broadcast_;
   std::set<ClientId> up_to_date_;  // whose update of the newest round came in: they hold its model
   std::map<ClientId, Participant> participants_;
+  ClientId first_open_ = 0;         // the updates of all participants before it have been added
   std::map<ClientId, Round> late_;  // who had not answered when that round was over, and has not since
 };
 

@@ -20,9 +20,13 @@ void OutlierGuard::begin(std::size_t expected) {
   norms_.clear();
   least_ = 0;
   seen_ = 0;
+  median_.reset();
 }
 
-void OutlierGuard::note(double norm) { norms_.push_back(norm); }
+void OutlierGuard::note(double norm) {
+  norms_.push_back(norm);
+  median_.reset();
+}
 
 bool OutlierGuard::is_safe(double norm) {
   if (expected_ < kFewest || norm <= factor_ * least_) return true;
@@ -39,10 +43,13 @@ bool OutlierGuard::is_safe(double norm) {
 }
 
 bool OutlierGuard::is_outlier(double norm) const {
-  return norms_.size() >= kFewest && median() > 0 && norm > factor_ * median();
+  return norms_.size() >= kFewest && norm > factor_ * least_ && median() > 0 && norm > factor_ * median();
 }
 
-double OutlierGuard::median() const { return smallest(norms_, (norms_.size() - 1) / 2); }
+double OutlierGuard::median() const {
+  if (!median_) median_ = smallest(norms_, (norms_.size() - 1) / 2);
+  return *median_;
+}
 
 double outlier_factor(const Options& options) {
   return privacy_plan(options).is_private() ? 0 : options.real("server.outlier_factor");

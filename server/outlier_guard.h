@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <vector>
 
 #include "core/options.h"
@@ -34,6 +35,7 @@ class OutlierGuard {
   std::vector<double> norms_;
   double least_ = 0;      // that the median can come to
   std::size_t seen_ = 0;  // norms when that was found out
+  mutable std::optional<double> median_;
 };
 
 // server.outlier_factor; 0 where it is off, and in private runs: whom it refuses would tell of single

@@ -10,6 +10,9 @@
 namespace gossamer {
 namespace {
 
+// A larger best model is written as soon as it is not the newest, to free its memory.
+constexpr std::size_t kMostKeptFloats = 4'000'000;
+
 std::optional<double> target_of(const Options& options) {
   const double target = options.real("run.target_accuracy");
   if (target > 0) return target;
@@ -69,6 +72,8 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
 void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subject) {
   if (metrics.test_accuracy && !(*metrics.test_accuracy <= recorder_->best_accuracy()))
     best_ = subject.model();
+  else if (best_ && best_->values.size() > kMostKeptFloats)
+    save_best();
   recorder_->add(metrics);
   if (services_.recorded) services_.recorded(metrics);
   last_ = metrics;

@@ -81,6 +81,8 @@ Result<FloatBuffer> Server::decode(const Compressed& update) const {
 }
 
 std::optional<double> Server::norm_of(const CompressedUpdate& update) {
+  if (const auto floats = up_->in_place(update.content, model_->values.size()))
+    return norm_for(NoiseKind::gaussian, floats->values);
   const auto decoded = decode(update.content);
   if (!decoded) return std::nullopt;
   return norm_for(NoiseKind::gaussian, decoded.value());

@@ -23,9 +23,11 @@ class Counted final : public VersionedModel {
   void go_to(Round version) {
     version_ = version;
     auto next = std::make_shared<Parameters>();
-    next->values.assign(1, static_cast<float>(version));
+    next->values.assign(floats, static_cast<float>(version));
     model_ = std::move(next);
   }
+
+  std::size_t floats = 1;
 
  private:
   Round version_ = 0;
@@ -109,6 +111,18 @@ TEST(Patience, NeedsSomebodyWhoEvaluates) {
   EXPECT_THROW(check_evaluation(server_options({{"run.patience", "3"}, {"server.evaluate", "never"}})),
                ConfigError);
   EXPECT_NO_THROW(check_evaluation(server_options({{"run.patience", "3"}})));
+}
+
+TEST_F(Keeper, FreesALargeBestModelOnceThereIsANewerOne) {
+  accuracies_ = {10, 30, 20};
+  subject_.floats = 5'000'000;
+  start({{"server.checkpoint_every", "0"}});
+  commit_up_to(2);
+  EXPECT_TRUE(saved_.empty());
+  const std::weak_ptr<const Parameters> best = subject_.model();
+  commit_up_to(3);
+  EXPECT_EQ(saved_["best_model.pt"], 2);
+  EXPECT_TRUE(best.expired());
 }
 
 }  // namespace

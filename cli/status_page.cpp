@@ -1,6 +1,7 @@
 #include "cli/status_page.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
@@ -10,9 +11,11 @@ namespace gossamer {
 namespace {
 
 constexpr const char* kStyle =
-    "body{font:15px system-ui,sans-serif;margin:2em auto;max-width:56em;padding:0 1em;color:#222}"
+    "body{font:15px system-ui,sans-serif;margin:2em auto;max-width:72em;padding:0 1em;color:#222}"
     "table{border-collapse:collapse;width:100%}td,th{text-align:right;padding:.3em .6em;"
-    "border-bottom:1px solid #ddd}td:last-child,th:last-child{text-align:left}"
+    "border-bottom:1px solid "
+    "#ddd;white-space:nowrap}td:last-child,th:last-child{text-align:left;white-space:normal;overflow-wrap:"
+    "anywhere}"
     ".figures{display:flex;flex-wrap:wrap;gap:2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
     ".away{color:#999}svg{width:100%;height:12em;background:#f7f7f7}";
 
@@ -67,6 +70,23 @@ std::string curve(const StatusBoard::Status& status) {
          std::to_string(static_cast<Round>(last)) + "</p>\n";
 }
 
+// A client may state any number.
+std::int64_t whole_number(double stated) { return std::llround(std::min(stated, 1e15)); }
+
+std::string client_row(ClientId id, const StatusBoard::Client& client) {
+  const auto if_known = [](double value) { return value > 0 ? std::to_string(whole_number(value)) : ""; };
+  const auto memory = static_cast<double>(client.capabilities.memory_bytes);
+  std::string row = client.is_here ? "<tr>" : "<tr class=\"away\">";
+  for (const std::string& cell :
+       {std::to_string(id), std::string(client.is_here ? "here" : "away"),
+        if_known(client.capabilities.examples), if_known(client.capabilities.processors),
+        memory > 0 ? readable_bytes(memory) : "", if_known(client.samples_per_s),
+        std::to_string(client.updates), std::to_string(client.refused), std::to_string(client.last_round),
+        readable_bytes(static_cast<double>(client.bytes_up)), client.last_word})
+    row += "<td>" + escaped(cell) + "</td>";
+  return row + "</tr>\n";
+}
+
 std::int64_t count_here(const StatusBoard::Status& status) {
   return std::ranges::count_if(status.clients, [](const auto& entry) { return entry.second.is_here; });
 }
@@ -89,16 +109,12 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
       figure("clients here", std::to_string(count_here(status)) + " / " + std::to_string(status.population));
   page += figure("received", readable_bytes(static_cast<double>(status.bytes_up)));
   page += figure("sent", readable_bytes(static_cast<double>(status.bytes_down)));
+  if (status.dropped_frames > 0) page += figure("frames dropped", std::to_string(status.dropped_frames));
   page += "</div>\n" + curve(status) +
-          "<table>\n<tr><th>Client</th><th>State</th><th>Updates</th><th>Refused</th><th>Last round</th>"
+          "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
+          "<th>Samples/s</th><th>Updates</th><th>Refused</th><th>Last round</th>"
           "<th>Received</th><th>Last word</th></tr>\n";
-  for (const auto& [id, client] : status.clients) {
-    page += std::string("<tr") + (client.is_here ? "" : " class=\"away\"") + "><td>" + std::to_string(id) +
-            "</td><td>" + (client.is_here ? "here" : "away") + "</td><td>" + std::to_string(client.updates) +
-            "</td><td>" + std::to_string(client.refused) + "</td><td>" + std::to_string(client.last_round) +
-            "</td><td>" + readable_bytes(static_cast<double>(client.bytes_up)) + "</td><td>" +
-            escaped(client.last_word) + "</td></tr>\n";
-  }
+  for (const auto& [id, client] : status.clients) page += client_row(id, client);
   return page + "</table>\n</body></html>\n";
 }
 
@@ -109,6 +125,7 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
                               {"here", count_here(status)},
                               {"bytes_up", status.bytes_up},
                               {"bytes_down", status.bytes_down},
+                              {"dropped_frames", status.dropped_frames},
                               {"last", nullptr},
                               {"clients", nlohmann::ordered_json::array()}};
   if (status.last) json["last"] = nlohmann::ordered_json::parse(to_json(*status.last));
@@ -117,6 +134,10 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
                                {"here", client.is_here},
                                {"updates", client.updates},
                                {"refused", client.refused},
+                               {"examples", whole_number(client.capabilities.examples)},
+                               {"processors", whole_number(client.capabilities.processors)},
+                               {"memory_bytes", client.capabilities.memory_bytes},
+                               {"samples_per_s", whole_number(client.samples_per_s)},
                                {"last_round", client.last_round},
                                {"bytes_up", client.bytes_up},
                                {"last_word", client.last_word}});
@@ -142,6 +163,7 @@ std::string status_metrics(const StatusBoard::Status& status) {
   }
   add("updates_total", "counter", static_cast<double>(updates));
   add("refused_updates_total", "counter", static_cast<double>(refused));
+  add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
   if (!status.accuracy.empty()) add("test_accuracy", "gauge", status.accuracy.back().second);
   if (status.last) add("train_loss", "gauge", status.last->train_loss);
   if (status.last && status.last->epsilon) add("epsilon", "gauge", *status.last->epsilon);

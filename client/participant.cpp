@@ -9,6 +9,8 @@
 #include "comms/peer_codec.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/memory.h"
+#include "core/processors.h"
 #include "core/run_ended.h"
 #include "core/work_terms.h"
 
@@ -27,6 +29,7 @@ Participant::Participant(const Options& options, const FederatedData& data)
 
 Participant::Participant(const Options& options, const FederatedData& data, std::unique_ptr<Model> model)
     : options_(options),
+      data_(data),
       client_(options, data, std::move(model)),
       saves_state_(saves_client_state(options, false)),
       on_request_(options.text("sync.pull") == "on_request"),
@@ -290,7 +293,16 @@ bool Participant::is_over(Transport& transport, const FrameHeader& work) {
 void Participant::register_clients(Transport& transport, Rank shard, const std::vector<ClientId>& clients) {
   Hello hello{options_.digest(), client_.model().layout()->fingerprint(), 0, kProtocolVersion,
               static_cast<std::int64_t>(client_.shards().shards())};
+  const bool tells_capabilities = !privacy_plan(options_).is_private();
+  if (tells_capabilities) {
+    hello.processors = usable_threads();
+    hello.memory_bytes = usable_memory();
+  }
   for (const ClientId client : clients) {
+    // The share of a client that asks for a number is not known yet.
+    const ClientId owner = options_.flag("data.own") ? 0 : client;
+    if (tells_capabilities && owner < data_.clients())
+      hello.examples = static_cast<double>(data_.examples(owner));
     // So that it need not be sent the model again if only the update was lost.
     const auto last = answers_.find(client);
     const bool can_repeat = last != answers_.end() && !on_request_ && hello.shards == 1;

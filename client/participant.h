@@ -83,6 +83,7 @@ class Participant {
   void look_back(ClientId client, Round round);
 
   const Options& options_;
+  const FederatedData& data_;
   Client client_;
   ClientStates states_;
   bool saves_state_;

@@ -76,6 +76,8 @@ Frame encode_hello(std::uint64_t run_id, ClientId client, const Hello& hello, st
   header.sequence = attempt;
   header.samples = hello.shards;
   header.round = hello.held;
+  header.weight = hello.processors;
+  header.elements = hello.memory_bytes;
   return make_frame(header, SharedBytes::of(std::move(bytes)));
 }
 
@@ -88,6 +90,8 @@ Result<Hello> decode_hello(const Frame& frame) {
   Hello hello = read_fields<WireHello>(frame.payload.bytes).fields;
   hello.shards = frame.header.samples;
   hello.held = frame.header.round;
+  hello.processors = frame.header.weight;
+  hello.memory_bytes = frame.header.elements;
   if (!std::isfinite(hello.examples) || hello.examples < 0) {
     return Fault{FaultKind::malformed, "hello: examples is not a finite number of at least 0"};
   }

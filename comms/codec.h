@@ -28,6 +28,9 @@ struct Hello {
   std::uint32_t version = kProtocolVersion;
   std::int64_t shards = 1;  // that it takes the server to have; in the header
   Round held = 0;           // whose update it still has; in the header; 0: of no round
+  // The device, as far as the process may use it; in the header. 0, also for `examples`: not told.
+  double processors = 0;
+  std::uint64_t memory_bytes = 0;
 
   bool operator==(const Hello&) const = default;
 };

@@ -44,6 +44,7 @@ class LatencyTransport final : public Transport {
     }
   }
 
+  void disconnect(Rank peer) override { transport_->disconnect(peer); }
   Result<std::monostate> flush(Clock::time_point deadline) override { return transport_->flush(deadline); }
 
  private:

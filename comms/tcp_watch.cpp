@@ -2,13 +2,18 @@
 
 #include <linux/tcp.h>  // glibc's tcp_info ends before the count of bytes
 #include <netinet/in.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 namespace gossamer {
 namespace {
+
+// More than twice the whole messages that libzmq holds per connection (zmq_frames.cpp).
+constexpr std::uint64_t kMostUndelivered = std::uint64_t{4} << 20U;
 
 // 0 where the socket is not TCP, or the kernel does not count.
 std::uint64_t bytes_received(int fd) {
@@ -35,8 +40,10 @@ void TcpWatch::add(int fd) {
 
 void TcpWatch::heard(int fd) {
   last_heard_ = Clock::now();
-  if (const auto found = connections_.find(fd); found != connections_.end())
+  if (const auto found = connections_.find(fd); found != connections_.end()) {
     found->second.heard = last_heard_;
+    found->second.has_message = true;
+  }
 }
 
 // To libzmq it looks as if the other side had closed the connection, which it then closes too.
@@ -52,15 +59,29 @@ void TcpWatch::look(bool reading) {
     if (bytes != connection.bytes) {
       connection.bytes = bytes;
       connection.heard = last_heard_ = now;
+      check_length(fd, connection);
     }
     if (!reading) connection.heard = now;
     if (now - connection.heard > patience_) end(fd);
   }
 }
 
+void TcpWatch::check_length(int fd, Connection& connection) {
+  // Bytes may arrive between two questions to the kernel. Their order makes each error favour the peer.
+  int waiting = 0;
+  if (ioctl(fd, FIONREAD, &waiting) != 0) return;
+  const auto unread = static_cast<std::uint64_t>(waiting);
+  if (std::exchange(connection.has_message, false)) {
+    connection.settled = std::max(bytes_received(fd), unread) - unread;
+  } else if (connection.bytes > connection.settled + unread + kMostUndelivered) {
+    end(fd);
+  }
+}
+
+// A message without an end takes memory until it is seen, and a look costs a system call per connection.
 std::chrono::milliseconds TcpWatch::interval() const {
-  return std::clamp<std::chrono::milliseconds>(patience_ / 8, std::chrono::milliseconds(5),
-                                               std::chrono::seconds(1));
+  const std::chrono::milliseconds longest(std::clamp<std::size_t>(connections_.size() / 10, 100, 1000));
+  return std::clamp<std::chrono::milliseconds>(patience_ / 8, std::chrono::milliseconds(5), longest);
 }
 
 }  // namespace gossamer

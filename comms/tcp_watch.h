@@ -8,7 +8,9 @@ namespace gossamer {
 
 // Ends connections over which nothing has come in for too long. A connection is alive as long as bytes come
 // in, however slowly: the kernel's count says so in the middle of a message too, which libzmq's own
-// heartbeats do not (they wait for a whole message). One thread.
+// heartbeats do not (they wait for a whole message). Also ends connections with a message that has no end:
+// libzmq limits the length of a part and the number of whole messages, but keeps any number of parts. One
+// thread.
 class TcpWatch {
  public:
   using Clock = std::chrono::steady_clock;
@@ -33,7 +35,11 @@ class TcpWatch {
     std::uint64_t socket = 0;  // a descriptor may be another socket's by now
     std::uint64_t bytes = 0;
     Clock::time_point heard;
+    bool has_message = false;   // since the last look
+    std::uint64_t settled = 0;  // bytes that libzmq had read at the first look after its last message
   };
+
+  void check_length(int fd, Connection& connection);
 
   std::chrono::milliseconds patience_;
   std::unordered_map<int, Connection> connections_;

@@ -59,6 +59,8 @@ class Transport {
   // was dropped (once a frame; the reason says why); `disconnected` once for each loss of a peer, after the
   // frames that it sent before. Fault::peer is the rank, where known. Never blocks past the deadline.
   virtual Result<Message> receive(Clock::time_point deadline) = 0;
+  // Ends the connection with a peer, if the transport can. Frames that are here already are still received.
+  virtual void disconnect(Rank peer) { static_cast<void>(peer); }
   // Waits until everything that was queued has left this process, or the deadline has passed.
   virtual Result<std::monostate> flush(Clock::time_point deadline) = 0;
 

@@ -94,6 +94,14 @@ class ZmqTransport final : public Transport {
     return heard != connected_.end() && heard->second > since;
   }
 
+  void disconnect(Rank peer) override {
+    {
+      const std::lock_guard lock(mutex_);
+      unwanted_.insert(peer);
+    }
+    bell_.ring();
+  }
+
   Result<std::monostate> flush(Clock::time_point deadline) override {
     if (departures_->wait(deadline)) return std::monostate{};
     return Fault{FaultKind::timeout, "frames are still waiting to leave"};
@@ -161,12 +169,15 @@ class ZmqTransport final : public Transport {
   bool step() {
     bell_.clear();
     std::deque<Outgoing> fresh;
+    std::unordered_set<Rank> unwanted;
     bool stopping = false;
     {
       const std::lock_guard lock(mutex_);
       fresh.swap(outbox_);
+      unwanted.swap(unwanted_);
       stopping = stopping_;
     }
+    for (const Rank peer : unwanted) wire_->end(peer);
     for (Outgoing& outgoing : fresh) leaving_.add(std::move(outgoing));
     keep_alive();
     const bool all_written = write_waiting();
@@ -347,6 +358,7 @@ class ZmqTransport final : public Transport {
   mutable std::mutex mutex_;  // guards what both threads use: up to failure_
   std::condition_variable arrived_;
   std::deque<Outgoing> outbox_;
+  std::unordered_set<Rank> unwanted_;  // connections to be ended
   std::deque<Result<Message>> inbox_;
   std::uint64_t inbox_bytes_ = 0;
   std::unordered_map<Rank, Clock::time_point> connected_;  // when each last spoke

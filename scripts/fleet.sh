@@ -63,17 +63,17 @@ server_container() { containers --filter label=com.docker.compose.service=server
 
 # Out of the server's status. A client's last word stays as JSON escapes it.
 table() {
-  local server status client here round updates bytes word
+  local server status client here round speed updates bytes word
   server=$(server_container)
   [[ -n $server ]] || fail "no fleet runs here (project $COMPOSE_PROJECT_NAME)"
   status=$(docker exec "$server" /opt/gossamer/docker/status.sh 2>/dev/null) || fail "the server does not answer yet"
-  printf '%6s  %-5s  %5s  %7s  %12s  %s\n' client state round updates bytes 'last word'
-  while read -r client here round updates bytes word; do
+  printf '%6s  %-5s  %5s  %9s  %7s  %12s  %s\n' client state round samples/s updates bytes 'last word'
+  while read -r client here round speed updates bytes word; do
     [[ $here == true ]] && here=here || here=away
-    printf '%6s  %-5s  %5s  %7s  %12s  %s\n' "$client" "$here" "$round" "$updates" "$bytes" "$word"
+    printf '%6s  %-5s  %5s  %9s  %7s  %12s  %s\n' "$client" "$here" "$round" "$speed" "$updates" "$bytes" "$word"
   done < <(
     grep -oE '\{"client":[0-9]+,"here":[a-z]+,("[a-z_]+":[0-9]+,)+"last_word":"([^"\\]|\\.)*"\}' <<<"$status" |
-      sed -E 's/.*"client":([0-9]+),"here":([a-z]+),"updates":([0-9]+),.*"last_round":([0-9]+),"bytes_up":([0-9]+),"last_word":"(.*)"\}/\1 \2 \4 \3 \5 \6/'
+      sed -E 's/.*"client":([0-9]+),"here":([a-z]+),"updates":([0-9]+),.*"samples_per_s":([0-9]+),"last_round":([0-9]+),"bytes_up":([0-9]+),"last_word":"(.*)"\}/\1 \2 \5 \4 \3 \6 \7/'
   )
 }
 

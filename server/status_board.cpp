@@ -2,6 +2,11 @@
 
 namespace gossamer {
 
+void StatusBoard::registered(ClientId client, Capabilities capabilities) {
+  const std::lock_guard lock(mutex_);
+  status_.clients[client].capabilities = capabilities;
+}
+
 void StatusBoard::joined(ClientId client) {
   const std::lock_guard lock(mutex_);
   status_.clients[client].is_here = true;
@@ -14,12 +19,24 @@ void StatusBoard::left(ClientId client, const std::string& reason) {
   one.last_word = reason;
 }
 
-void StatusBoard::answered(ClientId client, Round round, std::uint64_t bytes) {
+void StatusBoard::asked(ClientId client, Seconds now) {
+  const std::lock_guard lock(mutex_);
+  status_.clients[client].asked_at = now;
+}
+
+void StatusBoard::answered(ClientId client, Answer answer, Seconds now) {
   const std::lock_guard lock(mutex_);
   Client& one = status_.clients[client];
   ++one.updates;
-  one.last_round = round;
-  one.bytes_up += bytes;
+  one.last_round = answer.round;
+  one.bytes_up += answer.bytes;
+  if (answer.samples > 0 && now > one.asked_at)
+    one.samples_per_s = static_cast<double>(answer.samples) / (now - one.asked_at);
+}
+
+void StatusBoard::dropped_frame() {
+  const std::lock_guard lock(mutex_);
+  ++status_.dropped_frames;
 }
 
 void StatusBoard::refused(ClientId client, const std::string& reason) {

@@ -15,6 +15,16 @@ namespace gossamer {
 // What a running server shows of itself: written by the thread that drives the run, read by any other.
 class StatusBoard {
  public:
+  // As a client states them; 0: not told.
+  struct Capabilities {
+    double examples = 0, processors = 0;
+    std::uint64_t memory_bytes = 0;
+  };
+  struct Answer {
+    Round round;
+    std::uint64_t bytes;
+    std::int64_t samples;  // 0: no training, or a private run
+  };
   struct Client {
     bool is_here = false;
     std::int64_t updates = 0;  // taken in
@@ -22,12 +32,16 @@ class StatusBoard {
     Round last_round = 0;  // that it has answered
     std::uint64_t bytes_up = 0;
     std::string last_word;  // why it left, or why an update was refused
+    Capabilities capabilities;
+    Seconds asked_at = 0;
+    double samples_per_s = 0;  // from the last model to its update, transfers included; 0: not known
   };
   struct Status {
     std::int64_t population = 0;
     Round rounds = 0;  // as configured
     std::optional<RoundMetrics> last;
     std::uint64_t bytes_up = 0, bytes_down = 0;
+    std::int64_t dropped_frames = 0;
     std::vector<std::pair<Round, double>> accuracy;  // some of the evaluations, among them first and last
     std::map<ClientId, Client> clients;              // that have ever been here
   };
@@ -37,9 +51,12 @@ class StatusBoard {
     status_.rounds = rounds;
   }
 
+  void registered(ClientId client, Capabilities capabilities);
   void joined(ClientId client);
   void left(ClientId client, const std::string& reason);
-  void answered(ClientId client, Round round, std::uint64_t bytes);
+  void asked(ClientId client, Seconds now);
+  void answered(ClientId client, Answer answer, Seconds now);
+  void dropped_frame();
   void refused(ClientId client, const std::string& reason);
   void recorded(const RoundMetrics& metrics);
   Status status() const;

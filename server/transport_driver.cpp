@@ -29,6 +29,7 @@ TransportDriver::TransportDriver(const Options& options, Transport& transport, L
       local_(std::move(local)),
       settings_(std::move(settings)),
       run_id_(options.digest()),
+      on_request_(options.text("sync.pull") == "on_request"),
       encoder_(run_id_),
       claims_(transport),
       local_models_(static_cast<std::size_t>(options.integer("server.shards"))) {
@@ -124,9 +125,10 @@ std::string TransportDriver::drive_to_end(const std::function<bool()>& stop_requ
     if (message) {
       handle(message.value());
     } else if (message.fault().kind == FaultKind::disconnected) {
+      flood_.forget(message.fault().peer);
       lose_rank(message.fault().peer, message.fault().reason);
     } else if (message.fault().kind == FaultKind::malformed) {
-      log_warning("dropped a frame: " + message.fault().reason);
+      drop("dropped a frame: " + message.fault().reason);
       expel_rank(message.fault().peer, message.fault().reason);
     } else if (has_local_work()) {
       do_local_work();
@@ -188,6 +190,8 @@ void TransportDriver::start(const SendModel& send) {
         has_answer ? encode_signal(FrameType::repeat, run_id_, client, send.round) : readdress(model, client);
     if (keeper_ != nullptr && counts_models_) keeper_->count_down(frame.wire_bytes());
     if (const auto peer = peers_.find(client); peer != peers_.end()) {
+      flood_.ask(client, on_request_ ? 2 : 1);
+      if (settings_.board != nullptr) settings_.board->asked(client, now());
       static_cast<void>(transport_.send(peer->second.rank, frame));  // a lost peer is reported by receive()
     } else if (!returning_.is_missing(client)) {
       if (auto models = local_models_.add(0, frame)) local_work_.push_back(std::move(*models));
@@ -259,49 +263,6 @@ void TransportDriver::do_local_work() {
   for (std::size_t s = 1; s < update.value().frames(); ++s)
     static_cast<void>(transport_.send(settings_.shards->rank_of(s), update.value()[s]));
   handle_update(update.value().first);
-}
-void TransportDriver::handle(const Message& message) {
-  const FrameHeader& header = message.frame.header;
-  if (keeper_ != nullptr && header.type != FrameType::update && header.type != FrameType::model)
-    keeper_->count_control(message.frame.wire_bytes());
-  if (settings_.shards != nullptr) {
-    if (const auto shard = settings_.shards->shard_at(message.from)) return handle_shard(*shard, message);
-    if (header.type == FrameType::hello && settings_.shards->is_id(header.client)) {
-      settings_.shards->admit(message);
-      return;
-    }
-  }
-  if (header.type == FrameType::hello) return admit(message);
-  if (!is_from_member(header.type)) {
-    log_warning("dropped a frame of type " + std::to_string(static_cast<int>(header.type)) +
-                ", which no client sends");
-    return;
-  }
-  const auto sender = peers_.find(header.client);
-  if (sender == peers_.end() || sender->second.rank != message.from) {
-    log_warning("dropped a frame in the name of client " + std::to_string(header.client) +
-                " from somebody else");
-    return;
-  }
-  if (header.type == FrameType::update) handle_update(message.frame);
-  if (header.type == FrameType::ready) ready(header.client);
-  if (header.type == FrameType::leave) {
-    const std::string reason = decode_text(message.frame).value_or("no reason given");
-    log_warning(coordinator_->children().name_of(header.client) + " leaves: " + reason);
-    note(header.client, coordinator_->progress().round, "left: " + reason);
-    peers_.erase(sender);
-    leave(header.client, reason);
-  }
-}
-void TransportDriver::handle_update(const Frame& frame) {
-  if (keeper_ != nullptr) keeper_->count_up(frame.wire_bytes());
-  ++updates_[frame.header.client];
-  if (settings_.board != nullptr)
-    settings_.board->answered(frame.header.client, frame.header.round, frame.wire_bytes());
-  const auto update = decode_update(frame);
-  if (!update) return expel(frame.header.client, frame.header.round, update.fault().reason);
-  if (!gate_) return take_in(update.value());
-  if (const auto whole = gate_->part(update.value())) take_in(*whole);
 }
 void TransportDriver::take_in(const CompressedUpdate& update) {
   const Actions actions = tell(Arrived{update});

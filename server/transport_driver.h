@@ -9,9 +9,11 @@
 #include <vector>
 
 #include "comms/parcel.h"
+#include "comms/throttled_warning.h"
 #include "comms/transport.h"
 #include "server/claims.h"
 #include "server/coordinator.h"
+#include "server/flood_guard.h"
 #include "server/lobby.h"
 #include "server/parent_link.h"
 #include "server/remote_shards.h"
@@ -84,6 +86,9 @@ class TransportDriver {
   bool has_local_work() const { return !local_work_.empty() || !local_training_.empty(); }
   void do_local_work();
   void handle(const Message& message);
+  bool is_flood(const Message& message, bool is_admitted);
+  void hang_up(Rank rank);
+  void drop(const std::string& warning);
   void admit(const Message& message);
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
@@ -107,6 +112,7 @@ class TransportDriver {
   LocalClients local_;
   TransportDriverSettings settings_;
   std::uint64_t run_id_;
+  bool on_request_;  // clients send a ready after their welcome and after each update
   ModelEncoder encoder_;
 
   // Set by run().
@@ -118,6 +124,8 @@ class TransportDriver {
   std::map<ClientId, Peer> peers_;
   std::map<ClientId, Round> held_;  // updates that clients still have, by their hellos
   Claims claims_;
+  FloodGuard flood_;
+  ThrottledWarning dropped_;
   Lobby lobby_;
   bool begun_ = false;
   Journal* journal_ = nullptr;  // null: none is kept

@@ -14,6 +14,7 @@ namespace gossamer {
 void TransportDriver::admit(const Message& message) {
   const auto refuse = [&](const std::string& reason) {
     log_warning("refused a client: " + reason);
+    if (settings_.board != nullptr) settings_.board->dropped_frame();
     static_cast<void>(transport_.send(message.from, encode_text(FrameType::refuse, run_id_, 0, reason)));
   };
   const auto hello = decode_hello(message.frame);
@@ -56,6 +57,10 @@ void TransportDriver::admit(const Message& message) {
   welcome.header.round = coordinator_->version();
   static_cast<void>(transport_.send(message.from, welcome));
   if (again) return;
+  if (on_request_) flood_.ask(client, 1);
+  if (settings_.board != nullptr)
+    settings_.board->registered(
+        client, {hello.value().examples, hello.value().processors, hello.value().memory_bytes});
   log_debug(coordinator_->children().name_of(client) + " has joined");
   join(client);
   if (!begun_ && settings_.start_clients > 0 && here() >= settings_.start_clients) perform(tell(Begin{}));

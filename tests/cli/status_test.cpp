@@ -19,7 +19,11 @@ StatusBoard::Status some_status() {
   StatusBoard board(3, 10);
   board.joined(0);
   board.joined(2);
-  board.answered(0, 1, 5000);
+  board.registered(0, {600, 4, 2'000'000'000});
+  board.registered(2, {1e300, 0, UINT64_MAX});
+  board.asked(0, 10);
+  board.answered(0, {1, 5000, 600}, 12);
+  board.dropped_frame();
   board.refused(2, "<script>alert(1)</script>\"\xff");
   board.left(2, "its disk is <b>full</b>");
   for (Round round = 1; round <= 2; ++round) {
@@ -39,6 +43,7 @@ TEST(StatusPage, ShowsTheRunAndItsClients) {
   EXPECT_THAT(html, HasSubstr("<b>50.00%</b>test accuracy"));
   EXPECT_THAT(html, HasSubstr("<b>1 / 3</b>clients here"));
   EXPECT_THAT(html, HasSubstr("<polyline"));
+  EXPECT_THAT(html, HasSubstr("<td>here</td><td>600</td><td>4</td><td>2.00 GB</td><td>300</td>"));
 }
 
 TEST(StatusPage, LeavesTheTextOfClientsText) {
@@ -56,6 +61,7 @@ TEST(StatusPage, CountsForPrometheus) {
   EXPECT_THAT(text, HasSubstr("# TYPE gossamer_round gauge\ngossamer_round 2\n"));
   EXPECT_THAT(text, HasSubstr("gossamer_received_bytes_total 10000\n"));
   EXPECT_THAT(text, HasSubstr("gossamer_refused_updates_total 1\n"));
+  EXPECT_THAT(text, HasSubstr("gossamer_dropped_frames_total 1\n"));
 }
 
 TEST(StatusBoard, ThinsALongRunsCurve) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "comms/transport.h"
@@ -22,6 +23,7 @@ class ScriptedTransport final : public Transport {
   }
   bool has_heard(Rank, Clock::time_point) const override { return hears; }
   Result<std::monostate> flush(Clock::time_point) override { return std::monostate{}; }
+  void disconnect(Rank peer) override { disconnected.insert(peer); }
   void send_heartbeat() { count_control(kFrameHeaderBytes); }  // as transports do on their own
 
   std::int64_t count(FrameType type, Rank to) const {
@@ -34,6 +36,7 @@ class ScriptedTransport final : public Transport {
   std::vector<Clock::time_point> asked;  // deadlines
   std::vector<Message> sent;             // `from` is the receiver
   std::function<void(const Frame&)> on_send;
+  std::set<Rank> disconnected;
   bool hears = true;  // from everybody, all the time
 
  private:

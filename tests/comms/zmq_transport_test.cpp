@@ -258,6 +258,15 @@ TEST(ZmqTransport, APayloadBeyondTheLimitClosesItsConnection) {
   EXPECT_GT(join_again(*server, *bad, 2), bad_rank);
 }
 
+TEST(ZmqTransport, AServerCanHangUp) {
+  const auto server = gossamer::server();
+  const auto client = client_of(*server);
+  const Rank rank = join(*server, *client, 1);
+  server->disconnect(rank);
+  EXPECT_EQ(expect_fault(*server, FaultKind::disconnected).peer, rank);
+  expect_fault(*client, FaultKind::disconnected);
+}
+
 TEST(ZmqTransport, PlainRubbishOnThePortDoesNoHarm) {
   const auto server = gossamer::server();
   const std::string endpoint = server->endpoint();

@@ -5,7 +5,10 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
     set_tests_properties(network.${script} PROPERTIES LABELS "integration;slow" TIMEOUT 1200 SKIP_RETURN_CODE 77
                          RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
   endforeach()
-  add_test(NAME network.crowd COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/crowd_test.py idle)
-  set_tests_properties(network.crowd PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77
-                       RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
+  foreach(crowd idle flood endless)
+    add_test(NAME network.${crowd} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/crowd_test.py ${crowd})
+    set_tests_properties(network.${crowd} PROPERTIES LABELS integration TIMEOUT 600 SKIP_RETURN_CODE 77
+                         RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
+  endforeach()
+  set_tests_properties(network.idle PROPERTIES LABELS "integration;slow")
 endif()

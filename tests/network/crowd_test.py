@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""What a crowd of connections costs a server in memory: 9,900 idle clients, and 1,000 that send as much as they can.
+"""What a crowd of connections costs a server in memory: 9,900 idle clients, 1,000 that send as much as they can, and
+one whose message has no end.
 
 The clients are plain sockets on loopback that speak ZMTP without security (RFC 23) and say what a real client said.
 
-    GOSSAMER=PROGRAM crowd_test.py idle|flood
+    GOSSAMER=PROGRAM crowd_test.py idle|flood|endless
 """
 
 import contextlib
@@ -218,15 +219,15 @@ class Flooder:
             self.part, self.begin = 1 - self.part, 0
 
 
-def flood(flooders: list[Flooder], process: int) -> int:
-    """Returns the most memory that the process had."""
+def flood(flooders: list[Flooder], process: int) -> tuple[int, int]:
+    """Returns the most memory that the process had, and the number of connections that it left open."""
     poll = select.epoll()
     of_line = {flooder.line.fileno(): flooder for flooder in flooders}
     for number in of_line:
         poll.register(number, select.EPOLLOUT)
     most = 0
     end = time.monotonic() + FLOOD_SECONDS
-    while time.monotonic() < end:
+    while of_line and time.monotonic() < end:
         for number, _ in poll.poll(0.1):
             try:
                 of_line[number].send()
@@ -234,8 +235,9 @@ def flood(flooders: list[Flooder], process: int) -> int:
                 pass
             except OSError:  # the server has hung up
                 poll.unregister(number)
+                del of_line[number]
         most = max(most, resident(process))
-    return most
+    return most, len(of_line)
 
 
 def check_flood() -> bool:
@@ -247,18 +249,38 @@ def check_flood() -> bool:
         lines = connect(port, range(FLOODING), hello)
         before = resident(process)
         flooders = [Flooder(line, (hello.update_header(k, payload), body)) for k, line in enumerate(lines)]
-        grown = flood(flooders, process) - before
+        most, left = flood(flooders, process)
+        connect(port, range(1), hello)  # the server still answers
+    grown = most - before
     print(f"{FLOODING} clients that flood: {grown / 1e6:.0f} MB, the queue has {QUEUE_BYTES / 1e6:.0f} MB")
-    return grown <= 1.1 * QUEUE_BYTES
+    print(f"{left} of them are still connected")
+    return grown <= 1.1 * QUEUE_BYTES and left == 0
+
+
+def check_endless() -> bool:
+    hello = Hello(3)
+    piece = part(bytes(10_000), True)
+    port = free_port()
+    with server(port, 3):
+        line, = connect(port, range(1), hello)
+        for sent in range(0, 2 * QUEUE_BYTES, len(piece)):
+            try:
+                line.sendall(piece)
+            except ConnectionError:
+                print(f"a message without an end: cut after {sent / 1e6:.0f} MB")
+                connect(port, range(1, 2), hello)  # the server still answers
+                return True
+    print("a message without an end: the server keeps all of it")
+    return False
 
 
 def main() -> int:
-    check = {"idle": check_idle, "flood": check_flood}.get(" ".join(sys.argv[1:]))
+    check = {"idle": check_idle, "flood": check_flood, "endless": check_endless}.get(" ".join(sys.argv[1:]))
     if check is None:
-        print("usage: crowd_test.py idle|flood", file=sys.stderr)
+        print("usage: crowd_test.py idle|flood|endless", file=sys.stderr)
         return 2
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if most_files < IDLE + 300:
+    if check is not check_endless and most_files < IDLE + 300:
         print(f"crowd_test.py: skipped: {most_files} open files are too few (ulimit -Hn)")
         return 77
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))

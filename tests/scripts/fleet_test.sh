@@ -38,10 +38,10 @@ export PATH=$work:$PATH
 expect 1 'no fleet runs here' scripts/fleet.sh --clients
 expect 1 'clients need about' scripts/fleet.sh 99999
 cat >"$work/status.json" <<'JSON'
-{"run":"mnist","rounds":9,"population":3,"here":1,"bytes_up":7,"bytes_down":9,"last":{"round":4,"clients":2},"clients":[{"client":0,"here":true,"updates":3,"refused":0,"last_round":4,"bytes_up":6653480,"last_word":""},{"client":12,"here":false,"updates":1,"refused":1,"last_round":2,"bytes_up":42,"last_word":"said \"{1}\", and left"}]}
+{"run":"mnist","rounds":9,"population":3,"here":1,"bytes_up":7,"bytes_down":9,"last":{"round":4,"clients":2},"clients":[{"client":0,"here":true,"updates":3,"refused":0,"examples":600,"samples_per_s":1250,"last_round":4,"bytes_up":6653480,"last_word":""},{"client":12,"here":false,"updates":1,"refused":1,"examples":0,"samples_per_s":0,"last_round":2,"bytes_up":42,"last_word":"said \"{1}\", and left"}]}
 JSON
 export FLEET=$work/status.json
 expect 1 'a fleet runs already' scripts/fleet.sh 3
-expect 0 '    12  away       2        1            42  said \"{1}\", and left' scripts/fleet.sh --clients
-expect 0 '     0  here       4        3       6653480' scripts/fleet.sh --clients
+expect 0 '    12  away       2          0        1            42  said \"{1}\", and left' scripts/fleet.sh --clients
+expect 0 '     0  here       4       1250        3       6653480' scripts/fleet.sh --clients
 [[ $(wc -l <"$work/said") == 3 ]]

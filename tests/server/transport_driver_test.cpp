@@ -262,5 +262,29 @@ TEST_F(Driven, DropsWhatNoClientSays) {
   EXPECT_EQ(run(), "rounds");
 }
 
+TEST_F(Driven, HangsUpOnFloodsAndGoesOnWithTheOthers) {
+  configure({{"data.clients", "2"}, {"run.rounds", "20"}});
+  hello(1, 0, process(7));
+  hello(2, 1, process(8));
+  for (int i = 0; i < 10; ++i) update(2, 1, 1);
+  for (int i = 0; i < 10'000; ++i) update(3, 0, 1);  // without a hello
+  for (Round round = 1; round <= 20; ++round) update(1, 0, round);
+  gone(1);
+  stops_after_ = 0;
+  EXPECT_EQ(run(), "rounds");
+  EXPECT_EQ(transport_.disconnected, (std::set<Rank>{2, 3}));
+}
+
+// As a float, this weight is infinite.
+TEST_F(Driven, AClientThatClaimsEndlessExamplesIsOut) {
+  configure({{"data.clients", "2"}});
+  hello(1, 0, process(7));
+  hello(2, 1, process(8));
+  transport_.inbox.push_back(Message{2, encode_update(0, update_of(1, 1, {1, 1}, 1e39))});
+  update(1, 0, 1);
+  EXPECT_EQ(run(), "rounds");
+  EXPECT_EQ(transport_.count(FrameType::rejected, 2), 1);
+}
+
 }  // namespace
 }  // namespace gossamer

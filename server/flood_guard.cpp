@@ -1,0 +1,22 @@
+#include "server/flood_guard.h"
+
+#include <algorithm>
+
+namespace gossamer {
+
+bool FloodGuard::admits_answer(ClientId client) {
+  std::int64_t& unasked = unasked_[client];
+  if (unasked >= kSpareAnswers) return false;
+  ++unasked;
+  return true;
+}
+
+bool FloodGuard::admits_other(Rank rank, std::uint64_t bytes, Clock::time_point now) {
+  Bucket& bucket = buckets_.try_emplace(rank, Bucket{kBurstFrames, now}).first->second;
+  const std::chrono::duration<double> passed = now - bucket.filled;
+  bucket = {std::min(kBurstFrames, bucket.frames + passed.count() * kFramesPerSecond), now};
+  bucket.frames -= std::min(1 + static_cast<double>(bytes) / kBytesPerFrame, kBurstFrames / 4);
+  return bucket.frames >= 0;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <unordered_map>
+
+#include "core/types.h"
+
+namespace gossamer {
+
+// Recognises peers that send far more than the protocol asks for, before their frames reach the journal.
+class FloodGuard {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  // Answers to models of an earlier server process, for example.
+  static constexpr std::int64_t kSpareAnswers = 4;
+  // A client that starts before its server queues a hello per second, up to two full queues.
+  static constexpr double kBurstFrames = 4096, kFramesPerSecond = 10;
+  // A frame counts once more per so many bytes, but never for more than a quarter of the burst.
+  static constexpr double kBytesPerFrame = 256;
+
+  // The client may send so many more updates or readies.
+  void ask(ClientId client, std::int64_t answers) { unasked_[client] -= answers; }
+  // Returns whether the client may send one more of these. Its count outlives its connections.
+  bool admits_answer(ClientId client);
+  // Returns whether the connection may send one more frame that is no answer of an admitted client.
+  bool admits_other(Rank rank, std::uint64_t bytes, Clock::time_point now);
+  void forget(Rank rank) { buckets_.erase(rank); }
+
+ private:
+  struct Bucket {
+    double frames;
+    Clock::time_point filled;
+  };
+
+  std::unordered_map<ClientId, std::int64_t> unasked_;
+  std::unordered_map<Rank, Bucket> buckets_;
+};
+
+}  // namespace gossamer

@@ -17,7 +17,8 @@ namespace {
 
 int run_with(const CommandLine& line) {
   Federation federation(line);
-  set_up_logging(line.verbosity);  // of several clients only the first has said what holds for all
+  // Among several clients only the first has logged the warnings that hold for all.
+  set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
   if (line.dry_run) return print_plan(federation);
   const Options& options = federation.options;
   const std::int64_t id = options.integer("client.id");
@@ -102,11 +103,20 @@ int run_client(const CommandLine& line) {
 int client_command(const CommandLine& line) {
   const std::int64_t processes = line.options.integer("client.processes");
   if (processes == 1 || line.dry_run) return run_client(line);
-  if (const std::string& key = line.options.text("security.key_file"); !key.empty())
+  if (const std::string& key = line.options.text("security.key_file");
+      !key.empty() && !has_key_folder(line.options))
     throw ConfigError("client.processes = " + line.options.raw("client.processes") +
-                      ": security.key_file = " + key + " is the key of one client; start each with its own");
+                      ": security.key_file = " + key +
+                      " is the key of one client; give the folder with the keys of all");
   use_torch_once();
   return run_clients(line, processes, run_client);
+}
+
+int clients_command(const CommandLine& line) {
+  CommandLine many = line;
+  many.command = "client";
+  choose_clients(line.extra.at("ids"), many.options);
+  return client_command(many);
 }
 
 }  // namespace gossamer

@@ -9,6 +9,7 @@ int simulate_command(const CommandLine& line);
 int train_command(const CommandLine& line);
 int server_command(const CommandLine& line);
 int client_command(const CommandLine& line);
+int clients_command(const CommandLine& line);  // in client.cpp
 int keygen_command(const CommandLine& line);
 int evaluate_command(const CommandLine& line);
 int predict_command(const CommandLine& line);

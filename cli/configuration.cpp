@@ -55,6 +55,8 @@ void add_run_options(OptionSchema& schema) {
                  .at_least(0));
   schema.add(flag_option("run.overwrite", false, "replace what is in run.out"));
   schema.add(flag_option("run.resume", false, "go on from the newest checkpoint in run.out"));
+  schema.add(
+      flag_option("run.timestamps", false, "log lines and round lines begin with the time (UTC)").local());
 }
 
 void add_place_options(OptionSchema& schema) {
@@ -91,10 +93,10 @@ void add_place_options(OptionSchema& schema) {
       "under mpirun, topology.name = tree: rank 0 is the root, the next ranks an aggregator each, "
       "and clients live on the others; otherwise all aggregators live on rank 0"));
   schema.add(flag_option("security.insecure", false, "let the server bind beyond loopback, without keys"));
-  schema.add(
-      text_option("security.key_file", "",
-                  "file with this process's secret key, as `gossamer keygen` writes it; empty: no keys")
-          .local());
+  schema.add(text_option("security.key_file", "",
+                         "file with this process's secret key, as `gossamer keygen` writes it; for a client "
+                         "also the folder with its K.key; empty: no keys")
+                 .local());
   schema.add(text_option("security.clients", "",
                          "for a server with a key: the folder with the public keys of its clients, K.pub for "
                          "client K; followed as it changes")

@@ -289,6 +289,7 @@ int run_federation(Federation& federation, VersionedModel& subject, RunFolder fo
   ProgressPrinter progress(std::cout, progress_style(federation.verbosity),
                            federation.options.integer("run.rounds"));
   if (are_peers(federation.options)) progress.between_peers();
+  if (federation.options.flag("run.timestamps")) progress.with_timestamps();
   RunKeeper keeper(federation.options, std::move(folder), place.clock, progress);
   const auto settle = [&](std::span<const float> scale) {
     federation.data->shared_scale()->settle(scale);

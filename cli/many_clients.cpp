@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <csignal>
 #include <cstdio>
 #include <cstring>
@@ -19,6 +20,7 @@
 #include <thread>
 
 #include "cli/stop_signal.h"
+#include "core/end_process.h"
 #include "core/error.h"
 #include "core/logging.h"
 
@@ -26,6 +28,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kLook{50};
+constexpr std::int64_t kMostProcesses = 10'000;  // the range of client.processes
 constexpr int kErrorsOnly = -2;  // of set_up_logging()
 
 // The errors that end clients, on their way to the process that started them.
@@ -110,6 +113,21 @@ int wait_for(std::map<pid_t, std::int64_t> running, std::int64_t first, Reasons&
 
 }  // namespace
 
+void choose_clients(const std::string& ids, Options& options) {
+  const auto number = [](std::string_view text) {
+    std::int64_t value = -1;
+    return std::from_chars(text.begin(), text.end(), value).ptr == text.end() ? value : -1;
+  };
+  const std::size_t dash = ids.find('-');
+  const std::int64_t first = number(ids.substr(0, dash));
+  const std::int64_t last = dash == std::string::npos ? first : number(ids.substr(dash + 1));
+  if (first < 0 || last < first || last - first >= kMostProcesses)
+    throw ConfigError("--ids " + ids + ": expected FIRST-LAST, such as 0-99, for at most " +
+                      std::to_string(kMostProcesses) + " clients");
+  options.set("client.id", std::to_string(first));
+  options.set("client.processes", std::to_string(last - first + 1));
+}
+
 int run_clients(const CommandLine& line, std::int64_t count,
                 const std::function<int(const CommandLine&)>& run_one) {
   const std::int64_t first = line.options.integer("client.id");
@@ -134,12 +152,13 @@ int run_clients(const CommandLine& line, std::int64_t count,
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     CommandLine own = line;
     if (first >= 0) own.options.set("client.id", std::to_string(first + i));
-    if (i > 0) set_up_logging(kErrorsOnly);
+    if (i > 0) set_up_logging(kErrorsOnly, line.options.flag("run.timestamps"));
+    // The parent starts new processes for the next configuration.
     try {
-      return run_one(own);
+      end_process(run_one(own));
     } catch (const Error& error) {
       if (!reasons.tell(error.what())) throw;
-      return error.exit_code();
+      end_process(error.exit_code());
     }
   }
   return wait_for(std::move(running), first, reasons);

@@ -7,9 +7,12 @@
 
 namespace gossamer {
 
+// Sets client.id and client.processes by the value of --ids. Throws ConfigError.
+void choose_clients(const std::string& ids, Options& options);
+
 // client.processes: so many clients, numbered from client.id on, each in a process of its own. They share the
-// memory of what this process has loaded, until one of them writes there. Returns in each client's process
-// with its exit code, and in this one, when all have ended, with the largest.
+// memory of what this process has loaded, until one of them writes there. Returns the largest of their exit
+// codes, when all have ended.
 //
 // An error that ends several clients is said once. All but the first log errors only until `run_one` calls
 // set_up_logging() for them: what is said of the configuration and the data is the same for all.

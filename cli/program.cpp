@@ -52,6 +52,7 @@ std::map<std::string, Command> command_table() {
 #endif
 #ifdef GOSSAMER_HAVE_ZMQ
       {"server", server_command},     {"client", client_command},   {"keygen", keygen_command},
+      {"clients", clients_command},
 #endif
       {"evaluate", evaluate_command}, {"predict", predict_command}, {"plot", plot_command},
       {"list", list_or_write},        {"pca", pca_command},         {"account", account_command},
@@ -82,7 +83,7 @@ int run(int argc, char** argv) {
     std::cout << (line.command.empty() ? usage(commands()) : usage(commands(), line.command, *schema));
     return 0;
   }
-  set_up_logging(line.verbosity);
+  set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
   for (const std::string& warning : line.warnings) log_warning(warning);
   // What all-reduces are compared with is measured as other programs have it, unless it is asked for as runs
   // do.

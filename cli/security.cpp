@@ -10,7 +10,12 @@ std::string own_secret(const Options& options) {
   const std::string& file = options.text("security.key_file");
   if (is_curve_key(file))  // not repeated: it would be in the log
     throw ConfigError("security.key_file: expected the name of a file, not the key itself");
-  return read_secret_key(file);
+  if (!has_key_folder(options)) return read_secret_key(file);
+  const std::int64_t client = options.integer("client.id");
+  if (client < 0)
+    throw ConfigError("security.key_file = " + file +
+                      ": is a folder; name a file in it, or give a client its client.id");
+  return read_secret_key(std::filesystem::path(file) / (std::to_string(client) + ".key"));
 }
 
 std::string server_key(const Options& options) {
@@ -25,6 +30,11 @@ void need(const Options& options, const char* key, const char* beside, const std
 }
 
 }  // namespace
+
+bool has_key_folder(const Options& options) {
+  std::error_code error;
+  return std::filesystem::is_directory(options.text("security.key_file"), error);
+}
 
 std::optional<ZmqServerKeys> server_keys(const Options& options) {
   for (const char* key : {"security.clients", "security.server_key"}) {

@@ -11,6 +11,8 @@ namespace gossamer {
 // ConfigError if a key of the configuration is missing beside the others, and FileError if a file cannot be
 // read.
 
+// Returns whether security.key_file names a folder, in which client K finds K.key.
+bool has_key_folder(const Options& options);
 // For a socket to which clients connect.
 std::optional<ZmqServerKeys> server_keys(const Options& options);
 // For a client's connection to its server.

@@ -1,5 +1,6 @@
 #include "core/logging.h"
 
+#include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <unistd.h>
@@ -9,8 +10,20 @@
 #include <memory>
 
 namespace gossamer {
+namespace {
 
-void set_up_logging(int verbosity, const std::string& who) {
+constexpr const char* kTimePattern = "%Y-%m-%dT%H:%M:%S.%eZ ";
+
+}  // namespace
+
+std::string timestamp() {
+  spdlog::pattern_formatter formatter(kTimePattern, spdlog::pattern_time_type::utc, "");
+  spdlog::memory_buf_t text;
+  formatter.format(spdlog::details::log_msg("", spdlog::level::info, ""), text);
+  return {text.data(), text.size()};
+}
+
+void set_up_logging(int verbosity, bool timestamps) {
   constexpr std::array kLevels{spdlog::level::err, spdlog::level::warn, spdlog::level::info,
                                spdlog::level::debug};
   auto logger =
@@ -18,7 +31,8 @@ void set_up_logging(int verbosity, const std::string& who) {
   logger->set_level(kLevels[static_cast<std::size_t>(std::clamp(verbosity, -2, 1) + 2)]);
   // On a terminal the message first wipes the progress line that the cursor may stand on.
   const std::string wipe = ::isatty(STDERR_FILENO) != 0 ? "\r\x1b[K" : "";
-  logger->set_pattern(wipe + "gossamer: " + (who.empty() ? "" : who + ": ") + "%l: %v");
+  logger->set_pattern(wipe + (timestamps ? kTimePattern : "") + "gossamer: %l: %v",
+                      spdlog::pattern_time_type::utc);
   spdlog::set_default_logger(std::move(logger));
 }
 

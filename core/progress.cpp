@@ -9,6 +9,8 @@
 #include <cstdio>
 #include <ostream>
 
+#include "core/logging.h"
+
 namespace gossamer {
 namespace {
 
@@ -83,7 +85,7 @@ void ProgressPrinter::round_done(const RoundMetrics& metrics) {
   previous_wall_s_ = metrics.wall_s;
   const bool due = metrics.wall_s - shown_wall_s_ >= kRefreshSeconds || metrics.round == last_round_;
   if (style_ == ProgressStyle::lines) {
-    out_ << head_ << details_ << std::endl;
+    out_ << (timestamps_ ? timestamp() : "") << head_ << details_ << std::endl;
   } else if (style_ == ProgressStyle::live && due) {
     shown_wall_s_ = metrics.wall_s;
     show(head_ + details_);

@@ -14,7 +14,6 @@
 #include "server/evaluating_coordinator.h"
 #include "server/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
-#include "tests/core/temporary_folder.h"
 #include "tests/server/coordinator_support.h"
 
 namespace {
@@ -26,12 +25,21 @@ void require(bool condition) {
   if (!condition) std::abort();
 }
 
+struct Scratch {
+  Scratch() { require(mkdtemp(path.data()) != nullptr); }
+  ~Scratch() { std::filesystem::remove_all(path); }
+  Scratch(const Scratch&) = delete;
+  Scratch& operator=(const Scratch&) = delete;
+
+  std::string path = std::filesystem::temp_directory_path() / "gossamer_fuzz_XXXXXX";
+};
+
 struct Setting {
   Options options;
   RunFolder folder;
 };
 
-std::vector<Setting> make_settings(const TemporaryFolder& folder) {
+std::vector<Setting> make_settings(const std::filesystem::path& folder) {
   set_up_logging(-2);
   std::vector<Setting> settings;
   for (Keys keys : std::vector<Keys>{{},
@@ -112,8 +120,8 @@ void check_receivers(const std::vector<Message>& sent) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  static const TemporaryFolder temporary;
-  static const std::vector<Setting> settings = make_settings(temporary);
+  static const Scratch scratch;
+  static const std::vector<Setting> settings = make_settings(scratch.path);
   if (size < 4) return 0;
   const auto& [options, folder] = settings[data[0] % settings.size()];
   const auto initial = model_of({1, 2});

@@ -65,5 +65,35 @@ TEST_F(ManyClients, SayOnceWhatHoldsForAll) {
     EXPECT_EQ(count_of(line, without_server.output()), 1U) << line << '\n' << without_server.output();
 }
 
+TEST_F(ManyClients, HaveTheirOwnKeysAndServeOneConfigurationAfterTheOther) {
+  const std::string keys = folder_ / "keys";
+  ASSERT_EQ(Process({kProgram, "keygen", keys, "--clients", "3"}, folder_ / "keygen.log").wait(kLimit), 0);
+  Words configs;
+  for (const std::string seed : {"1", "2"}) {
+    configs.push_back(folder_ / (seed + ".ini"));
+    std::ofstream(configs.back()) << "[run]\nrounds = 2\nseed = " << seed
+                                  << "\nout = " << (folder_ / seed).string();
+  }
+  Process server = start("server", configs + Words{"--server.listen", address_, "--security.key_file",
+                                                   keys + "/secret/server.key", "--security.clients",
+                                                   keys + "/clients", "--run.timestamps"});
+  Process clients =
+      start("clients", configs + Words{"--ids", "0-2", "--server.connect", address_, "--security.key_file",
+                                       keys + "/secret", "--security.server_key", keys + "/server.pub"});
+  EXPECT_EQ(finish(server, folder_ / "2").at("rounds"), 2);
+  EXPECT_EQ(clients.wait(kLimit), 0) << clients.output();
+  EXPECT_EQ(count_of("taking part as client", clients.output()), 6U) << clients.output();
+  for (const std::string line : {"gossamer: info: listening", "round 1/2"})
+    EXPECT_THAT(server.output(), ::testing::ContainsRegex("[0-9-]{10}T[0-9:.]{12}Z " + line));
+}
+
+TEST_F(ManyClients, NeedARangeOfNumbers) {
+  for (const std::string ids : {"3-1", "-2", "1-", "a-b", "1,2", "0-10000", "0-99999999999999999999"}) {
+    Process clients = start("clients", {"--ids", ids});
+    EXPECT_EQ(clients.wait(kLimit), 2);
+    EXPECT_THAT(clients.output(), HasSubstr("--ids " + ids + ": expected FIRST-LAST"));
+  }
+}
+
 }  // namespace
 }  // namespace gossamer::testing

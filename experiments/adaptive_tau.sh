@@ -7,6 +7,7 @@
 # tau in some case, or one and the same fixed tau is best in all of them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/adaptive_tau}
 budget=15
@@ -21,11 +22,11 @@ declare -A partition=([iid]="--data.partition iid" [label]="--data.partition sha
 taus=(1 2 3 5 7 10 20 30 50 70 100)
 for case in iid label dirichlet; do
   read -ra keys <<<"${partition[$case]}"
-  [[ -f $out/$case/adaptive/summary.json ]] ||
+  is_done "$out/$case/adaptive" ||
     "$gossamer" simulate --run.out "$out/$case/adaptive" "${common[@]}" "${keys[@]}" --algorithm.name adaptive_tau \
       --sync.budget_s $budget --sync.phi 0.0025 --run.rounds 1000
   for tau in "${taus[@]}"; do
-    [[ -f $out/$case/fixed-$tau/summary.json ]] ||
+    is_done "$out/$case/fixed-$tau" ||
       "$gossamer" simulate --run.out "$out/$case/fixed-$tau" "${common[@]}" "${keys[@]}" --algorithm.name local_sgd \
         --server.weighting uniform --client.local_steps "$tau" --run.rounds $((budget * 10000 / (130 * tau + 1316)))
   done

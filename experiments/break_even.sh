@@ -16,6 +16,7 @@
 # seconds a round, or what compression.up = auto has chosen is more than 10% slower than the best of what it chooses from.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=$(realpath "${GOSSAMER:-build/release/gossamer}")
 clients=4 target=0.97
 source experiments/compression_methods.sh
@@ -74,7 +75,7 @@ if [[ ${1:-} == --inside ]]; then
   for wanted in "$@"; do
     IFS='=' read -r run name rounds seed <<<"$wanted"
     read -ra keys <<<"$(row_keys "$name")"
-    [[ -f $run/summary.json ]] ||
+    is_done "$run" ||
       on_hosts "$run" "${common[@]}" "${keys[@]}" --run.seed "$seed" --run.rounds "$rounds" --run.eval_every "$rounds"
   done
   exit
@@ -99,7 +100,7 @@ for name in "${names[@]}"; do
   read -ra keys <<<"$(row_keys "$name")"
   for seed in "${seeds[@]}"; do
     run=$out/rounds/$seed/$(file_of "$name")
-    [[ -f $run/summary.json ]] ||
+    is_done "$run" ||
       "$gossamer" simulate --run.out "$run" "${common[@]}" "${keys[@]}" --run.seed "$seed" \
         --run.target_accuracy $target --run.rounds 400 --run.eval_every 1
   done
@@ -127,7 +128,7 @@ while :; do
   wanted=()
   while read -r name whole; do
     beside=$out/whole/$(file_of "$name") few=$name=$(short_at 100)=1
-    [[ -f $beside/summary.json ]] ||
+    is_done "$beside" ||
       wanted+=("$beside.before=$few" "$beside=$name=$whole=${seeds[0]}" "$beside.after=$few")
   done < <(table)
   ((${#wanted[@]} == 0)) && break

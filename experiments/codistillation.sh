@@ -7,6 +7,7 @@
 # Ends with 77 if MNIST is missing; with 1 if codistillation is not better than training alone.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/codistillation}
 seeds=${SEEDS:-10} steps=1000 burn_in=250
@@ -45,7 +46,7 @@ for name in "${names[@]}"; do
   read -ra keys <<<"$(keys_of "${name%-*}" "$every")"
   for ((seed = 1; seed <= seeds; ++seed)); do
     run=$out/$name/$seed
-    [[ -f $run/summary.json ]] ||
+    is_done "$run" ||
       "$gossamer" simulate --run.out "$run" "${common[@]}" "${keys[@]}" --run.seed "$seed" --client.local_steps "$every" \
         --run.rounds $((steps / every)) --run.eval_every $((steps / every))
   done

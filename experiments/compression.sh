@@ -13,6 +13,7 @@
 # half, a quarter and an eighth. Others are reported.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/compression}
 read -ra models <<<"${MODELS:-mlp lenet}"
@@ -36,7 +37,7 @@ for model in "${models[@]}"; do
     read -ra keys <<<"$(keys_of "$name")"
     for seed in "${seeds[@]}"; do
       run=$out/$model/$seed/$name
-      [[ -f $run/summary.json ]] ||
+      is_done "$run" ||
         "$gossamer" simulate --run.out "$run" "${common[@]}" --model.name "$model" --run.seed "$seed" "${keys[@]}"
     done
     runs+=("$out/$model/${seeds[0]}/$name")

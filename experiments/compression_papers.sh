@@ -10,6 +10,7 @@
 #                                                   where one of these does not hold.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/compression_papers}
 mkdir -p "$out"
@@ -18,7 +19,7 @@ mkdir -p "$out"
 train() { # NAME, keys ...
   local name=$1
   shift
-  [[ -f $out/$name/summary.json ]] ||
+  is_done "$out/$name" ||
     "$gossamer" simulate --data.dataset mnist --data.partition iid --server.checkpoint_every 0 -q --run.overwrite "$@" \
       --run.out "$out/$name"
 }

@@ -6,6 +6,7 @@
 # CLIP (0.5) and LR (0.1) choose the clip norm and the clients' rate. Ends with 77 (skipped) where the data is missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/dp_fedavg_mnist}
 clip=${CLIP:-0.5}
@@ -16,7 +17,7 @@ mkdir -p "$out"
 train() { # name, keys ...
   local name=$1
   shift
-  [[ -f $out/$name/summary.json ]] ||
+  is_done "$out/$name" ||
     "$gossamer" simulate experiments/fedavg_mnist_2nn_iid.ini -q --run.out "$out/$name" --run.overwrite \
       --run.target_accuracy 0 --run.rounds 100 --run.eval_every 5 --server.checkpoint_every 0 --data.clients 1000 \
       --cohort.sampler poisson --cohort.fraction 0.1 --client.local_epochs 5 --client.lr "$lr" "$@"

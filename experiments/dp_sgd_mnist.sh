@@ -10,6 +10,7 @@
 # 100 epochs at noise 2, the CNN 94.5%.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 slow=
 if [[ ${1:-} == --slow ]]; then
@@ -26,7 +27,7 @@ noisy=(--privacy.mechanism gaussian --privacy.placement example --privacy.delta 
 train() { # NAME, keys ...
   local name=$1
   shift
-  [[ -f $out/$name/summary.json ]] || "$gossamer" simulate "$@" "${common[@]}" --run.out "$out/$name"
+  is_done "$out/$name" || "$gossamer" simulate "$@" "${common[@]}" --run.out "$out/$name"
 }
 directions() { # NOISE
   [[ -f $out/data-$1/data.ini ]] ||

@@ -7,6 +7,7 @@
 # or DOWNPOUR's is not above both.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/easgd_async}
 epochs=${EPOCHS:-10}
@@ -23,7 +24,7 @@ for name in easgd-tau1 easgd-tau16 easgd-tau64 downpour-tau64; do
   run=$out/$name tau=${name#*tau}
   rounds=$((steps * clients / tau))
   every=$((rounds / 60 > 0 ? rounds / 60 : 1))
-  [[ -f $run/summary.json ]] ||
+  is_done "$run" ||
     "$gossamer" simulate --run.out "$run" "${common[@]}" --algorithm.name "${name%-*}" --client.local_steps "$tau" \
       --run.rounds $rounds --run.eval_every $every || [[ $name == downpour* ]]
   runs+=("$run")

@@ -4,6 +4,7 @@
 #   experiments/fedavg_vs_easgd.sh [OUT_DIR]      the runs, and comparison.svg and .png: rounds, bytes, time
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/fedavg_vs_easgd}
 epochs=${EPOCHS:-10}
@@ -22,7 +23,7 @@ for tau in 1 16 64; do
     run=$out/$algorithm-tau$tau
     keys=(--algorithm.name $algorithm --client.local_steps $tau --run.rounds $rounds --run.eval_every $every)
     [[ $algorithm == fedavg ]] && keys+=(--cohort.fraction 1)
-    [[ -f $run/summary.json ]] || "$gossamer" simulate --run.out "$run" "${common[@]}" "${keys[@]}"
+    is_done "$run" || "$gossamer" simulate --run.out "$run" "${common[@]}" "${keys[@]}"
     runs+=("$run")
   done
 done

@@ -4,6 +4,7 @@
 #   experiments/fedsgd_vs_fedavg.sh [OUT_DIR]      the runs of both sweeps, and sweep.csv
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/fedsgd_vs_fedavg}
 grid=${GRID:-0.0464 0.1 0.215 0.464 1.0}
@@ -14,7 +15,7 @@ sweep() { # name, most rounds, rounds between evaluations, keys ...
   local name=$1 rounds=$2 every=$3 lr
   shift 3
   for lr in $grid; do
-    [[ -f $out/$name-$lr/summary.json ]] ||
+    is_done "$out/$name-$lr" ||
       "$gossamer" simulate experiments/fedavg_mnist_2nn_iid.ini -q --run.out "$out/$name-$lr" --run.overwrite \
         --run.rounds "$rounds" --run.eval_every "$every" --server.checkpoint_every 0 --client.lr "$lr" "$@"
   done

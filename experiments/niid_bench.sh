@@ -7,6 +7,7 @@
 # Ends with 77 if a data set is missing; with 1 if an accuracy is more than 0.5 points below its figure.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/niid_bench}
 rounds=${ROUNDS:-50}
@@ -24,7 +25,7 @@ keys_of() { # ALGORITHM: SCAFFOLD's control variates are those of plain steps
 }
 for run in "${runs[@]}"; do
   data=${run%/*} algorithm=${run#*/} folder=$out/$run
-  [[ ! -f $folder/summary.json ]] || continue
+  is_done "$folder" && continue
   "$gossamer" simulate --dry-run --data.dataset "$data" >/dev/null || { (($? == 4)) && exit 77; exit 1; }
   read -ra keys <<<"$(keys_of "$algorithm")"
   "$gossamer" simulate --run.out "$folder" --run.resume --data.dataset "$data" --algorithm.name "$algorithm" "${common[@]}" \

@@ -8,6 +8,7 @@
 # its worst attack, mean is above 50%, or one but krum loses more than 1.5 points without attackers.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/robust}
 clients=20 bad=6
@@ -33,7 +34,7 @@ for case in "${cases[@]}"; do
   for aggregator in "${aggregators[@]}"; do
     for attack in "${attacks[@]}"; do
       run=$out/$case/$aggregator/$attack
-      [[ ! -f $run/summary.json ]] || continue
+      is_done "$run" && continue
       read -ra keys <<<"${partition[$case]} $(keys_of "$aggregator" | tr '\n' ' ')"
       [[ $attack == none ]] || keys+=(--attack.name "$attack" --attack.clients "$bad")
       # A model that has diverged ends its run: that is its result.

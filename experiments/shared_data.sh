@@ -5,10 +5,11 @@
 # Ends with 77 if MNIST is missing, with 1 if 5% are worth less than 10 points.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/shared_data}
 for share in 0 0.05; do
-  [[ ! -f $out/$share/summary.json ]] || continue
+  is_done "$out/$share" && continue
   "$gossamer" simulate -q --run.out "$out/$share" --run.overwrite --data.dataset mnist --data.clients 10 \
     --data.partition shards --data.shards_per_client 1 --data.shared_fraction "$share" --cohort.fraction 1 --model.name mlp \
     --client.batch_size 100 --client.lr 0.05 --run.rounds 60 --run.eval_every 10 --server.checkpoint_every 0 ||

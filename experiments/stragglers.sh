@@ -10,6 +10,7 @@
 # s = 1, 3 or 10 needs more than 0.8 of the time that bsp needs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/stragglers}
 workers=10 lr=${LR:-0.464} rounds=${ROUNDS:-4000} every=25
@@ -45,7 +46,7 @@ for case in transient persistent; do
     run=$out/$case/$name
     read -ra keys <<<"$(keys_of "$name")"
     ratio=$((workers / keys[0]))
-    [[ -f $run/summary.json ]] ||
+    is_done "$run" ||
       "$gossamer" simulate --run.out "$run" "${common[@]}" "${devices[@]}" "${keys[@]:1}" \
         --run.rounds $((rounds * ratio)) --run.eval_every $((every * ratio))
     runs+=("$run")

@@ -8,6 +8,7 @@
 # all_to_all) is not there before the parameter server.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 gossamer=${GOSSAMER:-build/release/gossamer}
 out=${1:-runs/topologies}
 rounds=${ROUNDS:-40}
@@ -34,7 +35,7 @@ runs=()
 for name in "${names[@]}"; do
   run=$out/$name
   read -ra keys <<<"$(keys_of "$name")"
-  [[ -f $run/summary.json ]] || "$gossamer" simulate --run.out "$run" "${common[@]}" "${keys[@]}"
+  is_done "$run" || "$gossamer" simulate --run.out "$run" "${common[@]}" "${keys[@]}"
   runs+=("$run")
 done
 for x in round bytes time; do

@@ -103,7 +103,7 @@ if ((${#cpp[@]})); then
   done
   while ((running-- > 0)); do wait -n || status=1; done
 fi
-((${#shell[@]} == 0)) || shellcheck "${shell[@]}" || status=1
+((${#shell[@]} == 0)) || shellcheck --external-sources "${shell[@]}" || status=1
 ((${#python[@]} == 0)) || flake8 --max-line-length 120 "${python[@]}" || status=1
 ((${#typed[@]} == 0)) || mypy --ignore-missing-imports --no-error-summary "${typed[@]}" || status=1
 echo "lint.sh: ${#cpp[@]} C++ files, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"

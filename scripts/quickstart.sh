@@ -4,6 +4,7 @@
 # What is already there is not done again; `rm -r runs/quickstart` to train once more.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source experiments/resume.sh
 
 run=runs/quickstart
 program=build/release/gossamer
@@ -25,8 +26,8 @@ grep -A2 'reference BLAS' "$log" >&2 || true
 export CCACHE_DEPEND=1  # an empty cache would have each file preprocessed twice
 NINJA_STATUS='building the program: %p done after %es: ' cmake --build --preset release --target gossamer
 
-# A run is finished when its summary is there, and stale when the program was built after it.
-if [[ -f $run/summary.json && ! $library -nt $run/summary.json ]]; then
+# A run is stale if the program was built after it.
+if is_done "$run" && [[ ! $library -nt $run/summary.json ]]; then
   echo "Already trained: $run"
 else
   "$program" simulate --run.name quickstart --run.out "$run" --run.overwrite true

@@ -11,6 +11,8 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,8 +31,8 @@ class Skipped(Exception):
     """This machine lacks something that a group needs."""
 
 
-MODELS = [("logistic", 10), ("logistic", 64), ("mlp", 10), ("mlp", 64), ("cnn", 10), ("cnn", 64),
-          ("char_lstm", 10), ("resnet18", 10), ("resnet18", 64)]
+MODELS = [("logistic", 10), ("logistic", 64), ("mlp", 10), ("mlp", 64), ("lenet", 10), ("lenet", 64),
+          ("cnn", 10), ("cnn", 64), ("char_lstm", 10), ("resnet18", 10), ("resnet18", 64)]
 SUM_BYTES = [65536, 4194304, 16777216, 100000000]
 # 784 x 3500 + 3500 x 2000 + ...: 10 M parameters.
 WIDE = ["--model.name", "mlp", "--model.mlp.hidden", "3500,2000"]
@@ -95,11 +97,56 @@ def measure_training(gossamer: str) -> list[Value]:
     return values
 
 
-def measure_round(_: str) -> list[Value]:
+def round_seconds(gossamer: str, keys: list[str]) -> float:
+    """The mean time of a simulation's rounds, without the first."""
+    with tempfile.TemporaryDirectory() as folder:
+        run = Path(folder, "run")
+        subprocess.run([gossamer, "simulate", "-q", "--run.threads", "2", "--server.checkpoint_every", "0",
+                        "--run.out", str(run), *keys], check=True)
+        ends = [json.loads(line)["wall_s"] for line in (run / "metrics.jsonl").read_text().splitlines()]
+    return (ends[-1] - ends[0]) / (len(ends) - 1)
+
+
+def measure_logistic_round(gossamer: str) -> Value:
+    rounds = 500
+    ours = round_seconds(gossamer, ["--data.dataset", "mnist", "--data.clients", "1000", "--cohort.size", "10",
+                                    "--model.name", "logistic", "--client.batch_size", "10", "--run.eval_every", "1",
+                                    "--client.local_epochs", "1", "--run.rounds", str(rounds)])
+    tuned = dict(os.environ, MALLOC_MMAP_THRESHOLD_=str(1 << 30), MALLOC_TRIM_THRESHOLD_=str(1 << 30),
+                 OPENBLAS_NUM_THREADS="1", OMP_NUM_THREADS="1")
+    if {"avx512f", "avx512dq", "avx512bw", "avx512vl"} <= set(Path("/proc/cpuinfo").read_text().split()):
+        tuned["OPENBLAS_CORETYPE"] = "SKYLAKEX"
+    command = "gossamer-bench-reference logistic 10 5 5000 1 60"
+    program, *arguments = command.split()
+
+    def half(_: int) -> float:
+        said = subprocess.check_output([str(Path(gossamer).with_name(program)), *arguments], input="go 0\n" * rounds,
+                                       text=True, env=tuned)
+        return statistics.mean(map(float, said.split()[1:]))
+
+    with ThreadPoolExecutor(2) as pool:
+        peer = max(pool.map(half, range(2)))
+    return Value("a round of logistic on MNIST, two threads", "ms", 1e3 * ours, 1e3 * peer, f"two of {command}")
+
+
+def measure_growth(gossamer: str) -> list[Value]:
+    def seconds(cohort: int, *model: str) -> float:
+        return round_seconds(gossamer, ["--data.clients", str(cohort), "--cohort.size", str(cohort), "--run.rounds",
+                                        "3", "--data.digits.samples_per_client", "1", "--server.evaluate", "never",
+                                        "--client.lr", "0.001", "--model.name", *model])
+
+    return [Value(f"a round of {cohort:,} clients, logistic", "s", seconds(cohort, "logistic"), None, "")
+            for cohort in (1_000, 10_000, 100_000)] + [
+            Value(f"a round of 4 clients, {millions} M parameters", "s",
+                  seconds(4, "mlp", "--model.mlp.hidden", f"{width},{width}"), None, "")
+            for millions, width in ((1, 680), (10, 2790), (100, 9610))]
+
+
+def measure_round(gossamer: str) -> list[Value]:
     os.environ["REPEATS"] = "1"
     row = run_json(["experiments/bench/cnn_round.sh"], (0, 1))[0]
     return [Value("a round of the CNN on MNIST, two threads", "s", row["round_s"], row["tuned_loop_s"],
-                  "two of gossamer-bench-reference cnn 10 5 5000 1")]
+                  "two of gossamer-bench-reference cnn 10 5 5000 1"), measure_logistic_round(gossamer)]
 
 
 def measure_ddp(_: str) -> list[Value]:
@@ -151,29 +198,49 @@ def run_fleet(gossamer: str, keys: list[str]) -> tuple[float, float]:
         return peak_mb(server), of_clients
 
 
-def idle_client_mb(gossamer: str) -> float:
-    """Memory of a client that waits for a server: once it has not grown for a second."""
-    process = subprocess.Popen([gossamer, "client", "-q", "--server.connect", free_address()],
-                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        status, last, since = Path(f"/proc/{process.pid}/status"), 0.0, time.monotonic()
-        while time.monotonic() - since < 1 or last == 0:
-            lines = dict(line.split(":", 1) for line in status.read_text().splitlines())
-            now = float(lines["VmHWM"].split()[0]) * 1024e-6
-            if now > last:
-                last, since = now, time.monotonic()
-            time.sleep(0.05)
-        return last
-    finally:
-        process.terminate()
-        process.wait()
+def unshared_mb(process: int) -> float:
+    lines = Path(f"/proc/{process}/smaps_rollup").read_text().splitlines()
+    return next(float(line.split()[1]) for line in lines if line.startswith("Private_Dirty:")) * 1024e-6
+
+
+def measure_client(gossamer: str, processes: int) -> list[Value]:
+    """Unshared memory of a client that waits for the last one, and after some rounds of lenet."""
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
+        address = free_address()
+
+        def start(command: str, *words: str) -> tuple[int, Path]:
+            log = running.enter_context(tempfile.NamedTemporaryFile())
+            process = running.enter_context(subprocess.Popen(
+                [gossamer, command, "--data.clients", str(processes + 1), "--cohort.fraction", "1", "--model.name",
+                 "lenet", "--run.rounds", "100000", *words], stdout=log, stderr=log))
+            running.callback(process.terminate)
+            return process.pid, Path(log.name)
+
+        def wait_for(log: Path, text: str, times: int) -> None:
+            deadline = time.monotonic() + 120
+            while log.read_text().count(text) < times:
+                if time.monotonic() > deadline:
+                    sys.exit(f"waited in vain for '{text}':\n{log.read_text()}")
+                time.sleep(0.05)
+
+        _, server_log = start("server", "--server.listen", address, "--run.out", f"{folder}/run")
+        client, client_log = start("clients", "--server.connect", address, "--ids", f"1-{processes}")
+        wait_for(client_log, "taking part", processes)
+        if processes > 1:
+            client = int(subprocess.check_output(["pgrep", "--newest", "--parent", str(client)]))
+        waiting = unshared_mb(client)
+        start("client", "--server.connect", address, "--client.id", "0")
+        wait_for(server_log, "train loss", 5)
+        row = "unshared memory of " + ("a client" if processes == 1 else f"one of {processes} clients")
+        return [Value(f"{row}, before its first work", "MB", waiting, None, ""),
+                Value(f"{row}, training lenet", "MB", unshared_mb(client), None, "")]
 
 
 def measure_memory(gossamer: str) -> list[Value]:
     small_server, small_client = run_fleet(gossamer, ["--model.name", "lenet"])
     wide_server, wide_client = run_fleet(gossamer, WIDE)
     copies = WIDE_BYTES * 1e-6
-    return [Value("memory of a client before its first work", "MB", idle_client_mb(gossamer), None, ""),
+    return [*measure_client(gossamer, 1), *measure_client(gossamer, 10),
             Value("memory of a client with lenet", "MB", small_client, None, ""),
             Value("memory of a server with lenet", "MB", small_server, None, ""),
             Value("copies of a model of 10 M parameters, server", "", (wide_server - small_server) / copies, None, ""),
@@ -182,7 +249,7 @@ def measure_memory(gossamer: str) -> list[Value]:
 
 GROUPS: dict[str, Callable[[str], list[Value]]] = {
     "train": measure_training, "round": measure_round, "ddp": measure_ddp, "sums": measure_sums,
-    "memory": measure_memory}
+    "memory": measure_memory, "growth": measure_growth}
 
 
 def spread(values: list[float]) -> str:

@@ -23,7 +23,7 @@ test_packages=(
   clang libclang-rt-dev python3-torch python3-numpy libgloo-dev git curl
   clang-format clang-tidy shellcheck flake8 mypy
 )
-slow_packages=(debootstrap iproute2 hostname python3 slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static)
+slow_packages=(debootstrap iproute2 hostname python3 slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium)
 
 libtorch_url=https://download.pytorch.org/libtorch/cpu/libtorch-cxx11-abi-shared-with-deps-2.1.2%2Bcpu.zip
 libtorch_sha256=904b764df6106a8a35bef64c4b55b8c1590ad9d071eb276e680cf42abafe79e9

@@ -5,23 +5,26 @@
 #   scripts/test.sh          release tests, linters over new files, sanitizers over what needs no libtorch (for threads:
 #                            over what starts some), 5 seconds of fuzzing a target
 #   scripts/test.sh --all    also slow tests, sanitizers over the rest, 10 minutes of fuzzing a target, containers
+#   scripts/test.sh --chaos  only chaos, at length: 100,000 seeds per sync mode, then 10 minutes of real kills
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 exec </dev/null
 
 all=false
+chaos=false
 for argument in "$@"; do
   case $argument in
     --all) all=true ;;
+    --chaos) chaos=true ;;
     *)
-      echo "usage: scripts/test.sh [--all]   (unknown: $argument)" >&2
+      echo "usage: scripts/test.sh [--all | --chaos]   (unknown: $argument)" >&2
       exit 2
       ;;
   esac
 done
 
 dependencies=--tests
-$all && dependencies=--slow
+if $all || $chaos; then dependencies=--slow; fi
 scripts/install_deps.sh $dependencies || exit 1
 
 jobs=$(nproc)
@@ -164,23 +167,29 @@ fuzz() {
   count fuzz "$(grep -c ', no failure$' "$log")" "$bad" 0
 }
 
-quick=(-LE slow)
-$all && quick=()
-suite release release all "${quick[@]}"
-script lint scripts/lint.sh
-# Open MPI itself leaks by design and is not instrumented: its tests run in the release build only.
-suite asan asan all -LE 'slow|mpi|statistics'
-suite tsan tsan thread_tests -L threads
-if $all; then
-  fuzz 600
-  suite asan-torch asan-torch all -LE 'slow|mpi'
-  suite tsan-torch tsan-torch all -LE 'slow|mpi'
-  script package tests/scripts/package_test.sh
-  script arm64 tests/scripts/arm64_test.sh
-  script docker docker/test.sh
-  script fresh-machine tests/scripts/fresh_machine_test.sh
+if $chaos; then
+  GOSSAMER_CHAOS_SEEDS=100000 suite chaos release all -R '^(server|restarts)_tests$'
+  script kills tests/network/kills_test.sh
 else
-  fuzz 5
+  quick=(-LE slow)
+  $all && quick=()
+  suite release release all "${quick[@]}"
+  script lint scripts/lint.sh
+  # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only.
+  suite asan asan all -LE 'slow|mpi|statistics'
+  suite tsan tsan thread_tests -L threads
+  if $all; then
+    fuzz 600
+    suite asan-torch asan-torch all -LE 'slow|mpi'
+    suite tsan-torch tsan-torch all -LE 'slow|mpi'
+    script package tests/scripts/package_test.sh
+    script package-debian-13 tests/scripts/package_test.sh trixie
+    script arm64 tests/scripts/arm64_test.sh
+    script docker docker/test.sh
+    script fresh-machine tests/scripts/fresh_machine_test.sh
+  else
+    fuzz 5
+  fi
 fi
 
 printf '\n== The slowest tests\n'

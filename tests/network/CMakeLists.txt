@@ -11,4 +11,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
                          RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
   endforeach()
   set_tests_properties(network.idle PROPERTIES LABELS "integration;slow")
+  add_test(NAME network.status_page COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/status_page_test.py)
+  set_tests_properties(network.status_page PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77
+                       ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
 endif()

@@ -18,6 +18,7 @@ if(GOSSAMER_WITH_TORCH)
       models/char_lstm.cpp
       models/cnn.cpp
       models/convolution_kernels.cpp
+      models/depthwise_kernels.cpp
       models/dp_cnn.cpp
       models/easgd_cnn.cpp
       models/layers.cpp
@@ -35,6 +36,9 @@ if(GOSSAMER_WITH_TORCH)
       models/registry.cpp
       models/resnet18.cpp
       models/script_model.cpp
+      models/script_operators.cpp
+      models/script_rewrite.cpp
+      models/separable_convolution.cpp
       models/state_dict.cpp
       models/torch_reason.cpp
       optimizers/adagrad.cpp
@@ -107,7 +111,7 @@ if(GOSSAMER_WITH_TORCH)
     PROPERTIES COMPILE_OPTIONS -fno-math-errno SKIP_PRECOMPILE_HEADERS ON)
   # Compiled once for each kind of processor.
   set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp
-    models/pooled_kernels.cpp
+    models/depthwise_kernels.cpp models/pooled_kernels.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
     COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 endif()

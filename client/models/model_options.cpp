@@ -8,6 +8,10 @@ namespace gossamer {
 
 void add_model_options(OptionSchema& schema) {
   schema.add(text_option("model.file", "", "a TorchScript module to train in place of model.name"));
+  schema.add(flag_option("model.fast_layers", true,
+                         "convolutions and batch norms of model.file run on Gossamer's layers; false: on "
+                         "libtorch's, which add in another order")
+                 .local());
   schema.add(
       text_option("model.initial", "",
                   "a model.pt of another run, or a state_dict of PyTorch, from which model.name starts; "

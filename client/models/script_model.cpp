@@ -1,5 +1,6 @@
 // Any TorchScript module as a model: what torch.jit.script(module).save("model.pt") wrote.
 #include <ATen/CPUGeneratorImpl.h>
+#include <torch/csrc/jit/api/function_impl.h>
 #include <torch/csrc/jit/ir/constants.h>
 #include <torch/csrc/jit/passes/inliner.h>
 #include <torch/csrc/jit/runtime/graph_executor.h>
@@ -15,8 +16,10 @@
 #include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "client/models/model_file.h"
+#include "client/models/script_rewrite.h"
 #include "client/models/torch_reason.h"
 #include "core/error.h"
+#include "core/logging.h"
 
 namespace gossamer {
 namespace {
@@ -133,6 +136,7 @@ class ScriptModel final : public Model {
     adopt(state.parameters, state.buffers, state.frozen);
     state_ = state.all;
     check_output();
+    if (options.flag("model.fast_layers")) use_fast_layers();
     set_training(true);
   }
 
@@ -141,7 +145,8 @@ class ScriptModel final : public Model {
     // often this replica ran before. The flag is the calling thread's.
     const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
     const auto turn = random_.draws && is_training_ ? begin_draws() : std::unique_lock<std::mutex>();
-    at::Tensor output = module_.forward({features}).toTensor();
+    at::Tensor output =
+        (fast_ ? (*fast_)({module_._ivalue(), features}) : module_.forward({features})).toTensor();
     return output.dim() == 2 ? output : output.reshape({-1, output.size(-1)});
   }
 
@@ -221,6 +226,20 @@ class ScriptModel final : public Model {
     }
   }
 
+  // The module stays unchanged, so that PyTorch loads the saved one.
+  void use_fast_layers() {
+    const at::NoGradGuard no_grad;
+    try {
+      auto graph = with_fast_layers(*module_.get_method("forward").graph());
+      if (!graph) return;
+      fast_.emplace("forward", std::move(graph), nullptr);
+      forward(zeros(2));
+    } catch (const std::exception& error) {  // it relies on a memory layout of its own choice, for example
+      fast_.reset();
+      log_debug(path_ + ": runs on libtorch's layers: " + torch_reason(error));
+    }
+  }
+
   // Tried on a copy, whose statistics may change, and with the random numbers put back that dropout takes.
   bool trains_on(std::int64_t examples) const {
     const at::NoGradGuard no_grad;
@@ -243,6 +262,7 @@ class ScriptModel final : public Model {
 
   std::string path_;
   torch::jit::Module module_;
+  std::optional<torch::jit::GraphFunction> fast_;  // in place of the module's forward()
   ModelLoss loss_;
   ExampleShape shape_;
   ScriptRandomness random_;

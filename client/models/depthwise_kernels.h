@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstddef>
+
+// A 3x3 convolution of each channel by itself, padded by 1. Images have their channels last; a weight is
+// [3, 3, channels].
+namespace gossamer {
+
+// The number of channels is a multiple of this.
+inline constexpr std::size_t kDepthwiseChannels = 16;
+
+struct DepthwiseShape {
+  std::size_t examples, channels, height, width, stride;
+
+  std::size_t rows() const noexcept { return (height - 1) / stride + 1; }
+  std::size_t columns() const noexcept { return (width - 1) / stride + 1; }
+};
+
+void depthwise_forward(const DepthwiseShape& shape, const float* x, const float* weight, float* y);
+// Adds to `of_x` and `of_weight`.
+void depthwise_backward(const DepthwiseShape& shape, const float* x, const float* weight, const float* of_y,
+                        float* of_x, float* of_weight);
+
+}  // namespace gossamer

@@ -1,0 +1,105 @@
+#include "client/models/script_operators.h"
+
+#include <torch/library.h>
+#include <torch/torch.h>
+
+#include <algorithm>
+
+#include "client/models/depthwise_kernels.h"
+#include "client/models/layers.h"
+#include "client/models/pooled_convolution.h"
+#include "client/models/row_products.h"
+#include "client/models/separable_convolution.h"
+
+namespace gossamer {
+namespace {
+
+using OptionalTensor = c10::optional<at::Tensor>;
+
+// The kernels trust their arguments, and these come from a user's file.
+bool is_host_floats(const at::Tensor& tensor, std::int64_t axes) {
+  return tensor.defined() && tensor.is_cpu() && tensor.scalar_type() == at::kFloat &&
+         tensor.layout() == at::kStrided && tensor.dim() == axes && tensor.numel() > 0;
+}
+
+bool is_per_channel(const OptionalTensor& tensor, std::int64_t channels) {
+  return tensor && is_host_floats(*tensor, 1) && tensor->size(0) == channels && tensor->is_contiguous();
+}
+
+bool is_multiple(std::int64_t channels, std::size_t of) {
+  return static_cast<std::size_t>(channels) % of == 0;
+}
+
+// Returns the value of both axes, or -1 if they differ.
+std::int64_t of_both_axes(at::IntArrayRef values) {
+  return !values.empty() && values.size() <= 2 && values.front() == values.back() ? values.front() : -1;
+}
+
+bool is_plain_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
+                          at::IntArrayRef dilation, std::int64_t groups) {
+  return is_host_floats(x, 4) && is_host_floats(weight, 4) && weight.is_contiguous() &&
+         weight.size(2) == weight.size(3) && x.size(1) == weight.size(1) * groups &&
+         of_both_axes(dilation) == 1 && (!bias || is_per_channel(bias, weight.size(0)));
+}
+
+// Not defined if no layer fits.
+at::Tensor convolve_faster(const at::Tensor& x, const at::Tensor& weight, std::int64_t stride,
+                           std::int64_t padding, std::int64_t groups) {
+  const std::int64_t kernel = weight.size(2), inputs = x.size(1), outputs = weight.size(0);
+  if (kernel == 1 && stride == 1 && padding == 0 && groups == 1) return pointwise_convolution(x, weight);
+  if (kernel != 3 || padding != 1) return {};
+  if (groups == 1 && stride == 1 && is_multiple(inputs, kPanelColumns) && is_multiple(outputs, kPanelColumns))
+    return same_convolution(x, weight);
+  if (groups == inputs && groups == outputs && stride > 0 && is_multiple(groups, kDepthwiseChannels))
+    return depthwise_convolution(x, weight, stride);
+  return {};
+}
+
+at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
+                              at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
+                              std::int64_t groups) {
+  if (is_plain_convolution(x, weight, bias, dilation, groups)) {
+    const at::Tensor y = convolve_faster(x, weight, of_both_axes(stride), of_both_axes(padding), groups);
+    if (y.defined()) return bias ? y.add_(bias->view({-1, 1, 1})) : y;
+  }
+  return at::conv2d(groups == 1 ? x : x.contiguous(), weight, bias, stride, padding, dilation, groups);
+}
+
+at::Tensor script_pooled_convolution(const at::Tensor& x, const at::Tensor& weight,
+                                     const OptionalTensor& bias, at::IntArrayRef stride,
+                                     at::IntArrayRef padding, at::IntArrayRef dilation, std::int64_t groups) {
+  if (is_plain_convolution(x, weight, bias, dilation, groups) && bias && groups == 1 && weight.size(2) == 5 &&
+      of_both_axes(stride) == 1 && of_both_axes(padding) >= 0)
+    return pooled_convolution(x, weight, *bias, padding.front());
+  const at::Tensor y = script_convolution(x, weight, bias, stride, padding, dilation, groups);
+  if (is_host_floats(y, 4) && y.is_contiguous() && std::min(y.size(2), y.size(3)) >= 2)
+    return max_pool2_relu(y);
+  // relu() would keep its result for the backward pass, and the module may write to it.
+  return at::threshold(at::max_pool2d(y, 2), 0, 0);
+}
+
+template <bool kRelu>
+at::Tensor script_norm(const at::Tensor& x, const OptionalTensor& scale, const OptionalTensor& shift,
+                       const OptionalTensor& mean, const OptionalTensor& variance, bool training,
+                       double momentum, double epsilon, bool cudnn) {
+  const auto fits = [&](const OptionalTensor& tensor) { return is_per_channel(tensor, x.size(1)); };
+  if (is_host_floats(x, 4) && fits(scale) && fits(shift) && fits(mean) && fits(variance))
+    return normalise(x, {*scale, *shift, *mean, *variance, momentum, epsilon}, training, {{}, kRelu});
+  const at::Tensor y = at::batch_norm(x, scale, shift, mean, variance, training, momentum, epsilon, cudnn);
+  return kRelu ? y.relu_() : y;
+}
+
+}  // namespace
+
+void register_script_operators() {
+  static const torch::Library registered = [] {
+    torch::Library library(torch::Library::FRAGMENT, "gossamer", c10::nullopt, __FILE__, __LINE__);
+    library.def(kScriptConvolution, script_convolution);
+    library.def(kScriptPooledConvolution, script_pooled_convolution);
+    library.def(kScriptNorm, script_norm<false>);
+    library.def(kScriptNormRelu, script_norm<true>);
+    return library;
+  }();
+}
+
+}  // namespace gossamer

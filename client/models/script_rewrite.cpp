@@ -1,0 +1,165 @@
+#include "client/models/script_rewrite.h"
+
+#include <torch/csrc/jit/ir/constants.h>
+#include <torch/csrc/jit/ir/ir.h>
+#include <torch/csrc/jit/passes/constant_propagation.h>
+#include <torch/csrc/jit/passes/inliner.h>
+
+#include <algorithm>
+#include <string_view>
+#include <unordered_set>
+#include <vector>
+
+#include "client/models/script_operators.h"
+
+namespace gossamer {
+namespace {
+
+namespace jit = torch::jit;
+
+bool is_any(const jit::Node* node, std::initializer_list<std::string_view> names) {
+  return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
+}
+
+// In the order of execution, with those of branches and loops.
+std::vector<jit::Node*> nodes_in(jit::Block* block) {
+  std::vector<jit::Node*> nodes;
+  for (jit::Node* node : block->nodes()) {
+    nodes.push_back(node);
+    for (jit::Block* inner : node->blocks()) std::ranges::copy(nodes_in(inner), std::back_inserter(nodes));
+  }
+  return nodes;
+}
+
+// Null unless the node's result has exactly one use, in the same block.
+jit::Node* only_user(jit::Node* node) {
+  if (node == nullptr || node->outputs().size() != 1 || node->output()->uses().size() != 1) return nullptr;
+  jit::Node* const user = node->output()->uses().front().user;
+  return user->owningBlock() == node->owningBlock() ? user : nullptr;
+}
+
+// {-1} unless it is a constant list of integers.
+std::vector<std::int64_t> constant_list(const jit::Value* value) {
+  const auto constant = jit::toIValue(value);
+  return constant && constant->isIntList() ? constant->toIntVector() : std::vector<std::int64_t>{-1};
+}
+
+bool is_constant_false(const jit::Value* value) { return !jit::constant_as<bool>(value).value_or(true); }
+
+bool is_relu(const jit::Node* node) { return is_any(node, {"aten::relu", "aten::relu_"}); }
+
+bool is_pool_of_two(const jit::Node* node) {
+  const auto all_are = [&](std::size_t input, std::int64_t expected) {
+    return std::ranges::all_of(constant_list(node->input(input)),
+                               [&](std::int64_t value) { return value == expected; });
+  };
+  // Kernel, stride (empty: the kernel's), padding, dilation, ceil_mode.
+  return is_any(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
+         all_are(4, 1) && is_constant_false(node->input(5));
+}
+
+// The arguments of conv2d(); empty for any other node, and for a padding by name.
+std::vector<jit::Value*> convolution_arguments(jit::Node* node) {
+  const auto in = node->inputs();
+  if (is_any(node, {"aten::conv2d"}) && in[4]->type()->kind() == c10::TypeKind::ListType) return in.vec();
+  // A trace has the general form: in[3] is the stride, in[6] whether it is transposed, in[8] the groups.
+  if (is_any(node, {"aten::_convolution"}) && constant_list(in[3]).size() == 2 && is_constant_false(in[6]))
+    return {in[0], in[1], in[2], in[3], in[4], in[5], in[8]};
+  return {};
+}
+
+// Each node of `chain` is the only user of the one before.
+void replace_chain(std::vector<jit::Node*> chain, const char* name,
+                   const std::vector<jit::Value*>& arguments) {
+  jit::Node* const fast = chain.front()->owningGraph()->create(c10::Symbol::fromQualString(name), arguments);
+  fast->insertBefore(chain.front())->setSourceRange(chain.front()->sourceRange());
+  chain.back()->output()->replaceAllUsesWith(fast->output());
+  for (; !chain.empty(); chain.pop_back()) chain.back()->destroy();
+}
+
+void replace_convolution(jit::Node* node) {
+  jit::Node *const second = only_user(node), *const third = only_user(second);
+  if ((is_relu(second) && is_pool_of_two(third)) || (is_pool_of_two(second) && is_relu(third))) {
+    replace_chain({node, second, third}, kScriptPooledConvolution, convolution_arguments(node));
+  } else {
+    replace_chain({node}, kScriptConvolution, convolution_arguments(node));
+  }
+}
+
+void replace_norm(jit::Node* node) {
+  if (jit::Node* const next = only_user(node); is_relu(next)) {
+    replace_chain({node, next}, kScriptNormRelu, node->inputs().vec());
+  } else {
+    replace_chain({node}, kScriptNorm, node->inputs().vec());
+  }
+}
+
+bool is_fast_layer(const jit::Node* node) {
+  return is_any(node, {kScriptConvolution, kScriptPooledConvolution, kScriptNorm, kScriptNormRelu});
+}
+
+// These take any layout, and their result is a new tensor that may have the same.
+bool passes_layout_on(const jit::Node* node) {
+  if (!is_any(node,
+              {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
+               "aten::sigmoid", "aten::add", "aten::mul", "aten::max_pool2d", "aten::adaptive_avg_pool2d"}))
+    return false;
+  return node->maybeSchema() != nullptr && !node->schema().is_mutable();  // not the form with out=
+}
+
+bool changes_in_place(const jit::Node* node) {
+  return is_any(node, {"aten::relu_", "aten::hardtanh_", "aten::silu_", "aten::hardswish_",
+                       "aten::leaky_relu_", "aten::add_", "aten::mul_"});
+}
+
+// view() fails with another layout, and dropout would drop other values.
+bool layout_matters(const jit::Value* image) {
+  return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
+    if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
+    return !is_fast_layer(use.user) && !passes_layout_on(use.user) &&
+           !is_any(use.user, {"aten::size", "aten::dim"});
+  });
+}
+
+// A new tensor is converted before its first use, so that all its users still see one tensor.
+void restore_layouts(jit::Graph& graph) {
+  std::unordered_set<const jit::Value*> rearranged;
+  const auto is_rearranged = [&](const jit::Value* value) { return rearranged.contains(value); };
+  for (jit::Node* node : nodes_in(graph.block())) {
+    if (changes_in_place(node) && is_rearranged(node->input(0))) rearranged.insert(node->output());
+    if (!is_fast_layer(node) &&
+        !(passes_layout_on(node) && std::ranges::any_of(node->inputs(), is_rearranged)))
+      continue;
+    if (layout_matters(node->output())) {
+      const jit::WithInsertPoint behind(node->next());
+      jit::Value* const plain = graph.insert(c10::aten::contiguous, {node->output()});
+      node->output()->replaceAllUsesWith(plain);
+      plain->node()->replaceInput(0, node->output());
+    } else {
+      rearranged.insert(node->output());
+    }
+  }
+}
+
+}  // namespace
+
+std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) {
+  std::shared_ptr<jit::Graph> graph = forward.copy();
+  jit::Inline(*graph);
+  jit::ConstantPropagation(graph);
+  std::vector<jit::Node*> convolutions, norms;
+  for (jit::Node* node : nodes_in(graph->block())) {
+    if (is_any(node, {"aten::grad", "aten::backward"}))
+      return nullptr;  // the layers have no second derivative
+    if (!convolution_arguments(node).empty()) convolutions.push_back(node);
+    if (is_any(node, {"aten::batch_norm"})) norms.push_back(node);
+  }
+  if (convolutions.empty()) return nullptr;
+  register_script_operators();
+  std::ranges::for_each(convolutions, replace_convolution);
+  std::ranges::for_each(norms, replace_norm);
+  restore_layouts(*graph);
+  return graph;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,62 @@
+#include "client/models/script_rewrite.h"
+
+#include <gtest/gtest.h>
+#include <torch/script.h>
+
+#include <cstdlib>
+
+#include "client/models/script_operators.h"
+#include "tests/client/models/support.h"
+#include "tests/core/temporary_folder.h"
+#include "tests/support/folders.h"
+
+namespace gossamer {
+namespace {
+
+// Logits in training, all gradients, the model with its moved statistics, and logits in evaluation.
+std::vector<at::Tensor> results_of_script(const std::string& file, const std::string& fast) {
+  const ExampleShape shape{FeatureKind::pixels, {3, 12, 14}, 1, 10};
+  const auto model =
+      make_model(testing::model_options({{"model.file", file}, {"model.fast_layers", fast}}), shape);
+  const testing::Batch batch = testing::batch_of(shape, 9);
+  const at::Tensor logits = model->forward(batch.features);
+  model->loss(logits, batch.labels).backward();
+  std::vector<at::Tensor> gradients;
+  for (const at::Tensor& parameter : model->parameters()) gradients.push_back(parameter.grad().flatten());
+  model->set_training(false);
+  const c10::InferenceMode inference;
+  return {logits.detach(), at::cat(gradients), at::tensor(testing::copy(*model)),
+          model->forward(batch.features)};
+}
+
+std::int64_t count_operators(const std::string& file, std::string_view name) {
+  const torch::jit::Module module = torch::jit::load(file);
+  const auto graph = with_fast_layers(*module.get_method("forward").graph());
+  std::int64_t count = 0;
+  for (const torch::jit::Node* node : graph->nodes()) count += node->kind().toQualString() == name ? 1 : 0;
+  return count;
+}
+
+TEST(FastLayers, ComputeTheSameAsLibtorchs) {
+  if (std::system("/usr/bin/python3 -c 'import torch'") != 0)
+    GTEST_SKIP() << "no python3-torch on this machine";
+  const TemporaryFolder folder;
+  const std::string script = source_folder() / "tests/client/models/script_networks.py";
+  ASSERT_EQ(std::system(("/usr/bin/python3 '" + script + "' '" + folder.path().string() + "'").c_str()), 0);
+  for (const auto& file : std::filesystem::directory_iterator(folder.path())) {
+    SCOPED_TRACE(file.path().filename());
+    const auto fast = results_of_script(file.path(), "true"), plain = results_of_script(file.path(), "false");
+    for (std::size_t i = 0; i < fast.size(); ++i)
+      EXPECT_LE((fast[i] - plain[i]).norm().item<float>(), 1e-5F * plain[i].norm().item<float>()) << i;
+    // Another order of additions shows that the layers were used.
+    EXPECT_EQ(at::equal(fast[1], plain[1]), file.path().stem() == "own_layout");
+  }
+  for (const std::string form : {".scripted", ".traced"}) {
+    EXPECT_EQ(count_operators(folder / ("pooled" + form), kScriptPooledConvolution), 2) << form;
+    EXPECT_EQ(count_operators(folder / ("residual" + form), kScriptNormRelu), 3) << form;
+    EXPECT_EQ(count_operators(folder / ("residual" + form), "aten::contiguous"), 1) << form;
+  }
+}
+
+}  // namespace
+}  // namespace gossamer

@@ -1,8 +1,12 @@
 # Mirrors the tree. A folder's tests link that folder's library and what lies below it.
 add_subdirectory(support)
+add_subdirectory(privacy)
+if(NOT GOSSAMER_BUILD_FUZZERS)
+  # Halves the time to compile the tests below, which compute little by themselves. The libraries stay optimised.
+  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Og>)
+endif()
 add_subdirectory(core)
 add_subdirectory(compression)
-add_subdirectory(privacy)
 add_subdirectory(comms)
 add_subdirectory(client)
 add_subdirectory(server)

@@ -13,6 +13,7 @@
 #include "comms/topologies/topology.h"
 #include "comms/zmq_hub.h"
 #include "core/logging.h"
+#include "core/tuning.h"
 #include "server/evaluating_coordinator.h"
 #include "server/shard_process.h"
 #include "server/sharded_coordinator.h"
@@ -77,6 +78,7 @@ int hold_shard(Federation& federation, std::int64_t number) {
 }  // namespace
 
 int server_command(const CommandLine& line) {
+  release_large_blocks();
   Federation federation(line);
   if (line.dry_run) return print_plan(federation);
   const Options& options = federation.options;

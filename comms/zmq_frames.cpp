@@ -13,7 +13,7 @@ namespace gossamer {
 namespace {
 
 // Complete frames that libzmq holds for one peer before it stops reading from that peer's connection.
-constexpr int kReceiveHighWater = 4;
+constexpr int kReceiveHighWater = 2;
 
 // The memory behind a message part that libzmq sends without copying it.
 struct Kept {

@@ -18,6 +18,12 @@ void tune_allocator() {
 #endif
 }
 
+void release_large_blocks() {
+#ifdef __GLIBC__
+  mallopt(M_MMAP_THRESHOLD, 32 << 20);
+#endif
+}
+
 const char* blas_core_type() {
 #if defined(__x86_64__) && defined(__GNUC__)
   if (__builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512dq") &&

@@ -224,12 +224,14 @@ def flood(flooders: list[Flooder], process: int) -> tuple[int, int]:
     poll = select.epoll()
     of_line = {flooder.line.fileno(): flooder for flooder in flooders}
     for number in of_line:
-        poll.register(number, select.EPOLLOUT)
+        poll.register(number, select.EPOLLOUT | select.EPOLLRDHUP)
     most = 0
     end = time.monotonic() + FLOOD_SECONDS
     while of_line and time.monotonic() < end:
-        for number, _ in poll.poll(0.1):
+        for number, events in poll.poll(0.1):
             try:
+                if events & select.EPOLLRDHUP:
+                    raise ConnectionResetError
                 of_line[number].send()
             except BlockingIOError:
                 pass

@@ -88,7 +88,8 @@ def main():
         assert expected in page, page
     assert "<img" not in page, page
 
-    with fleet("--privacy.mechanism", "gaussian", "--privacy.noise_multiplier", "0.01") as (_, url):
+    with fleet("--privacy.mechanism", "gaussian", "--privacy.noise_multiplier", "0.01",
+               "--privacy.placement", "client") as (_, url):
         status = wait_for(url, lambda status: any(client["updates"] for client in status["clients"]))
     assert not any(client[name] for client in status["clients"] for name in stated), status
     return 0

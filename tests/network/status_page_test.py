@@ -23,7 +23,7 @@ MARKUP = "<img src=x onerror=\"document.title='changed'\"> & <b>gone</b>"
 
 @contextlib.contextmanager
 def running(*words):
-    with subprocess.Popen([PROGRAM, *words, *flags(3)], stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen([PROGRAM, *words, *flags(3)]) as process:
         try:
             yield
         finally:
@@ -89,7 +89,7 @@ def main():
     assert "<img" not in page, page
 
     with fleet("--privacy.mechanism", "gaussian", "--privacy.noise_multiplier", "0.01",
-               "--privacy.placement", "client") as (_, url):
+               "--privacy.placement", "client", "--privacy.clip_norm", "1") as (_, url):
         status = wait_for(url, lambda status: any(client["updates"] for client in status["clients"]))
     assert not any(client[name] for client in status["clients"] for name in stated), status
     return 0

@@ -12,7 +12,13 @@ namespace {
 
 GOSSAMER_MULTIVERSION
 void pixels_to_floats_loop(const std::uint8_t* __restrict in, float* __restrict out, std::size_t n) {
-  for (std::size_t i = 0; i < n; ++i) out[i] = static_cast<float>(in[i]) / 255.0F;
+  // The bits of a division by 255, which is slower: the first product is exact.
+  constexpr float kHigh = 257.0F / 65536;
+  constexpr auto kLow = static_cast<float>(1.0 / 255 - kHigh);
+  for (std::size_t i = 0; i < n; ++i) {
+    const auto pixel = static_cast<float>(in[i]);
+    out[i] = pixel * kHigh + pixel * kLow;
+  }
 }
 
 // Those rows, of `width` values each, that are at `indices`.
@@ -83,11 +89,14 @@ PixelExamples::PixelExamples(ExampleShape shape, PixelBytes pixels, std::vector<
 void PixelExamples::gather(std::span<const std::int64_t> indices, float* features,
                            std::int64_t* labels) const {
   const auto width = static_cast<std::size_t>(shape_.feature_count());
-  for (std::int64_t index : indices) {
-    const auto i = static_cast<std::size_t>(index);
-    pixels_to_floats(pixels_.values().subspan(i * width, width), features);
-    features += width;
-    *labels++ = labels_[i];
+  // Consecutive examples, as in an evaluation, are converted together.
+  for (std::size_t begin = 0, end = 1; end <= indices.size(); ++end) {
+    *labels++ = labels_[static_cast<std::size_t>(indices[end - 1])];
+    if (end < indices.size() && indices[end] == indices[end - 1] + 1) continue;
+    const auto first = static_cast<std::size_t>(indices[begin]);
+    pixels_to_floats(pixels_.values().subspan(first * width, (end - begin) * width),
+                     features + begin * width);
+    begin = end;
   }
 }
 

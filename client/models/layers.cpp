@@ -312,7 +312,7 @@ Tensor mean_cross_entropy(const Tensor& logits, const Tensor& labels) {
   for (std::int64_t i = 0; i < n; ++i) {
     const float* row = z + i * classes;
     float largest = row[0];
-    for (std::int64_t j = 1; j < classes; ++j) largest = larger(largest, row[j]);
+    for (std::int64_t j = 1; j < classes; ++j) largest = std::max(largest, row[j]);  // NaN reaches the sum
     for (std::int64_t j = 0; j < classes; ++j) values[i * classes + j] = row[j] - largest;
     sum -= static_cast<double>(values[i * classes + label[i]]);
   }

@@ -5,6 +5,7 @@
 
 #include <numeric>
 
+#include "client/datasets/example_sets.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {
@@ -227,6 +228,14 @@ TEST(Mnist, FoundThroughTheEnvironment) {
   if (!std::filesystem::exists(root / "mnist")) GTEST_SKIP() << "no MNIST in " << root << " (GOSSAMER_DATA)";
   ASSERT_EQ(setenv("GOSSAMER_DATA", root.c_str(), 1), 0);
   EXPECT_EQ(make_data({{"data.dataset", "mnist"}})->clients(), 100);
+}
+
+TEST(Pixels, AreDividedBy255ToTheLastBit) {
+  std::vector<std::uint8_t> pixels(256);
+  std::iota(pixels.begin(), pixels.end(), 0);
+  std::vector<float> floats(pixels.size());
+  pixels_to_floats(pixels, floats.data());
+  for (const std::uint8_t pixel : pixels) EXPECT_EQ(floats[pixel], static_cast<float>(pixel) / 255.0F);
 }
 
 }  // namespace

@@ -78,8 +78,9 @@ int hold_shard(Federation& federation, std::int64_t number) {
 }  // namespace
 
 int server_command(const CommandLine& line) {
-  release_large_blocks();
+  release_large_blocks(1);  // the tensors from which the model is made
   Federation federation(line);
+  release_large_blocks(32);  // the smaller ones of an evaluation are kept
   if (line.dry_run) return print_plan(federation);
   const Options& options = federation.options;
   const auto plan = topologies().make(options)->tree_plan(options.integer("data.clients"));

@@ -18,9 +18,9 @@ void tune_allocator() {
 #endif
 }
 
-void release_large_blocks() {
+void release_large_blocks([[maybe_unused]] int mebibytes) {
 #ifdef __GLIBC__
-  mallopt(M_MMAP_THRESHOLD, 32 << 20);
+  mallopt(M_MMAP_THRESHOLD, mebibytes << 20);
 #endif
 }
 

@@ -9,9 +9,9 @@ namespace gossamer {
 // mapped, faulted in page by page and unmapped again. Costs memory that is freed but not given back. Does
 // nothing where the C library has no such setting.
 void tune_allocator();
-// After that, for a process that does not train: blocks of 32 MiB and more go back to the system when they
+// After that, for a process that does not train: blocks of this size and more go back to the system when they
 // are freed. Otherwise the gaps between copies of a large model take as much as two more copies.
-void release_large_blocks();
+void release_large_blocks(int mebibytes);
 
 // The value of OPENBLAS_CORETYPE that fits this processor, or null where OpenBLAS's own choice is right: it
 // takes AVX-512 processors that are newer than itself for Haswell. OpenBLAS reads it when it is loaded.

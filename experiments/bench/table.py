@@ -11,7 +11,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -89,7 +89,9 @@ def measure_training(gossamer: str) -> list[Value]:
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "mobile_net.pt")
         try:
-            write_mobile_net(path)
+            # The peak memory of a child includes its parent's, so torch stays out of this process.
+            with ProcessPoolExecutor(1) as pool:
+                pool.submit(write_mobile_net, path).result()
         except Skipped as reason:
             print(f"skipped: {reason}", file=sys.stderr)
             return values

@@ -16,10 +16,11 @@ mkdir -p "$out"
 
 common=(--data.clients 10 --data.partition dirichlet --data.alpha 0.5 --cohort.fraction 1 --model.name lenet
   --client.batch_size 64 --client.local_epochs 10 --run.rounds "$rounds" --run.eval_every 5 --server.checkpoint_every 5 -q)
-keys_of() { # ALGORITHM: SCAFFOLD's control variates are those of plain steps
+keys_of() { # RUN: SCAFFOLD's control variates are those of plain steps
   case $1 in
-    scaffold) echo "--client.lr 0.05" ;;
-    fedprox) echo "--client.lr 0.01 --client.momentum 0.9 --algorithm.fedprox.mu 0.01" ;;
+    fashion_mnist/scaffold) echo "--client.lr 0.03" ;; # unstable after 25 rounds with 0.05
+    */scaffold) echo "--client.lr 0.05" ;;
+    */fedprox) echo "--client.lr 0.01 --client.momentum 0.9 --algorithm.fedprox.mu 0.01" ;;
     *) echo "--client.lr 0.01 --client.momentum 0.9" ;;
   esac
 }
@@ -27,7 +28,7 @@ for run in "${runs[@]}"; do
   data=${run%/*} algorithm=${run#*/} folder=$out/$run
   is_done "$folder" && continue
   "$gossamer" simulate --dry-run --data.dataset "$data" >/dev/null || { (($? == 4)) && exit 77; exit 1; }
-  read -ra keys <<<"$(keys_of "$algorithm")"
+  read -ra keys <<<"$(keys_of "$run")"
   "$gossamer" simulate --run.out "$folder" --run.resume --data.dataset "$data" --algorithm.name "$algorithm" "${common[@]}" \
     "${keys[@]}"
 done

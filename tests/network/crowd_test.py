@@ -227,7 +227,7 @@ def flood(flooders: list[Flooder], process: int) -> tuple[int, int]:
         poll.register(number, select.EPOLLOUT | select.EPOLLRDHUP)
     most = 0
     end = time.monotonic() + FLOOD_SECONDS
-    while of_line and time.monotonic() < end:
+    while of_line and most < 4 * QUEUE_BYTES and time.monotonic() < end:
         for number, events in poll.poll(0.1):
             try:
                 if events & select.EPOLLRDHUP:
@@ -263,17 +263,13 @@ def check_endless() -> bool:
     hello = Hello(3)
     piece = part(bytes(10_000), True)
     port = free_port()
-    with server(port, 3):
+    with server(port, 3) as process:
         line, = connect(port, range(1), hello)
-        for sent in range(0, 2 * QUEUE_BYTES, len(piece)):
-            try:
-                line.sendall(piece)
-            except ConnectionError:
-                print(f"a message without an end: cut after {sent / 1e6:.0f} MB")
-                connect(port, range(1, 2), hello)  # the server still answers
-                return True
-    print("a message without an end: the server keeps all of it")
-    return False
+        before = resident(process)
+        most, left = flood([Flooder(line, (piece, piece))], process)
+        connect(port, range(1, 2), hello)  # the server still answers
+    print(f"a message without an end: {(most - before) / 1e6:.0f} MB, {'not cut' if left else 'cut'}")
+    return left == 0
 
 
 def main() -> int:

@@ -69,6 +69,8 @@ tidy() {
     return 1
   fi
   read -ra flags < <(grep -oE -- '(-D|-I|-isystem |-std=)[^ ]+' <<<"$command" | sed 's/\\\\\\"/"/g; s/\\"/"/g' | tr '\n' ' ')
+  # Clang 14 cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
+  ! grep -q '^#include <torch/' "$file" || flags+=(-include ATen/core/ivalue.h)
   clean=$(verdict "$file" "${flags[@]}")
   [[ -z $clean || ! -e $clean ]] || return 0
   said=$(clang-tidy --quiet --warnings-as-errors='*' --line-filter="$new" "$file" -- "${flags[@]}" 2>&1)

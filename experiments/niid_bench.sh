@@ -18,7 +18,7 @@ common=(--data.clients 10 --data.partition dirichlet --data.alpha 0.5 --cohort.f
   --client.batch_size 64 --client.local_epochs 10 --run.rounds "$rounds" --run.eval_every 5 --server.checkpoint_every 5 -q)
 keys_of() { # RUN: SCAFFOLD's control variates are those of plain steps
   case $1 in
-    fashion_mnist/scaffold) echo "--client.lr 0.03" ;; # unstable after 25 rounds with 0.05
+    fashion_mnist/scaffold) echo "--client.lr 0.05 --client.clip_gradients 5" ;; # unstable without clipping
     */scaffold) echo "--client.lr 0.05" ;;
     */fedprox) echo "--client.lr 0.01 --client.momentum 0.9 --algorithm.fedprox.mu 0.01" ;;
     *) echo "--client.lr 0.01 --client.momentum 0.9" ;;

@@ -233,9 +233,10 @@ def measure_client(gossamer: str, processes: int) -> list[Value]:
         waiting = unshared_mb(client)
         start("client", "--server.connect", address, "--client.id", "0")
         wait_for(server_log, "train loss", 5)
-        row = "unshared memory of " + ("a client" if processes == 1 else f"one of {processes} clients")
-        return [Value(f"{row}, before its first work", "MB", waiting, None, ""),
-                Value(f"{row}, training lenet", "MB", unshared_mb(client), None, "")]
+        training = unshared_mb(client)
+    row = "unshared memory of " + ("a client" if processes == 1 else f"one of {processes} clients")
+    return [Value(f"{row}, before its first work", "MB", waiting, None, ""),
+            Value(f"{row}, training lenet", "MB", training, None, "")]
 
 
 def measure_memory(gossamer: str) -> list[Value]:

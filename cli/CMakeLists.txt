@@ -33,7 +33,7 @@ if(GOSSAMER_HAVE_MPI)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp keygen.cpp many_clients.cpp open_files.cpp security.cpp server.cpp status_page.cpp status_server.cpp
-                      zmq_peers.cpp)
+                      standby.cpp zmq_peers.cpp)
 endif()
 
 # Benchmarks take as long to compile as all the rest of the program.
@@ -74,8 +74,8 @@ if(GOSSAMER_HAVE_GLOO)
 endif()
 set_target_properties(gossamer_cli PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
-add_executable(gossamer main.cpp load.cpp ${PROJECT_SOURCE_DIR}/core/tuning.cpp)
-target_link_libraries(gossamer PRIVATE gossamer_flags ${CMAKE_DL_LIBS})
+add_executable(gossamer main.cpp load.cpp $<$<BOOL:${GOSSAMER_HAVE_ZMQ}>:standby.cpp>)
+target_link_libraries(gossamer PRIVATE gossamer_comms ${CMAKE_DL_LIBS})
 set_target_properties(gossamer PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
                                           BUILD_RPATH "$ORIGIN" INSTALL_RPATH "$ORIGIN/../lib")
 add_dependencies(gossamer gossamer_cli)

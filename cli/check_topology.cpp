@@ -95,11 +95,8 @@ void check_tree(const Options& options, const TreePlan& plan) {
                "begins when all its aggregators are there; leave it out");
   refuse_given("server.id", options.integer("server.id") >= plan.aggregators(),
                "has " + std::to_string(plan.aggregators()) + " aggregators here; expected less than that");
-  bool lockstep = options.text("sync.mode") == "bsp";
-  for (std::int64_t j = 0; j < plan.aggregators(); ++j)
-    lockstep = tree_sync_mode(options, plan, plan.aggregator(j)) == "bsp" && lockstep;
-  refuse_given("run.resume",
-               options.flag("run.resume") && (!lockstep || options.text("topology.tree.filter") != "none"),
+  tree_sync_mode(options, plan, plan.aggregator(0));  // refuses an invalid list
+  refuse_given("run.resume", options.flag("run.resume") && !can_resume_tree(options),
                "goes on from a checkpoint with sync.mode = bsp and topology.tree.sync = bsp, without "
                "topology.tree.filter, only: what aggregators keep is not saved");
 }

@@ -5,6 +5,7 @@
 #include "cli/many_clients.h"
 #include "cli/peers.h"
 #include "cli/security.h"
+#include "cli/standby.h"
 #include "cli/zmq_limits.h"
 #include "client/device.h"
 #include "client/participant.h"
@@ -15,10 +16,31 @@
 namespace gossamer {
 namespace {
 
+void check_standby(const CommandLine& line, const Options& options) {
+  const auto refuse_if = [](bool applies, const std::string& what) {
+    if (applies) throw ConfigError("client.standby = true: not possible with " + what + "; leave it out");
+  };
+  refuse_if(!line.next.empty(), "several configurations");
+  refuse_if(are_peers(options), "topology.name = " + options.text("topology.name"));
+  refuse_if(options.integer("server.shards") > 1, "server.shards = " + options.raw("server.shards"));
+  refuse_if(options.text("sync.pull") == "on_request", "sync.pull = on_request, which has work at once");
+  refuse_if(line.standby == nullptr, "a program that links libtorch");
+}
+
+// The connection of a client that has waited on standby, once.
+std::optional<Wakeup> take_wakeup(const CommandLine& line) {
+  if (line.standby == nullptr || !line.standby->wakeup || !line.standby->wakeup->transport)
+    return std::nullopt;
+  return std::move(line.standby->wakeup);
+}
+
 int run_with(const CommandLine& line) {
+  std::optional<Wakeup> wakeup = take_wakeup(line);
+  if (wakeup) set_up_logging(-2, false);  // the warnings were logged before the wait
   Federation federation(line);
   // Among several clients only the first has logged the warnings that hold for all.
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
+  if (line.options.flag("client.standby")) check_standby(line, federation.options);
   if (line.dry_run) return print_plan(federation);
   const Options& options = federation.options;
   const std::int64_t id = options.integer("client.id");
@@ -28,18 +50,24 @@ int run_with(const CommandLine& line) {
         "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
   }
 
-  const ClientId client = id < 0 ? kUnassignedClient : id;
+  const ClientId client = wakeup ? wakeup->client : id < 0 ? kUnassignedClient : id;
   ZmqClientSettings settings;
   settings.connect = options.text("server.connect");
   settings.keys = client_keys(options);
   settings.limits = zmq_limits(federation);
-  const auto timeout = patience(options, "client.server_timeout_s");
+  const auto timeout = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s"));
+  if (options.flag("client.standby") && !line.standby->wakeup) {
+    Participant participant(options, *federation.data, std::move(federation.model));
+    enter_standby({settings, client, participant.hello_of(client), timeout, line.verbosity,
+                   options.flag("run.timestamps")},
+                  line.standby->argv);
+  }
   const auto serve = [&](Transport& transport, const Participant::Reach& reach) {
     federation.initial.reset();  // the server sends its own
     Participant participant(options, *federation.data, std::move(federation.model));
+    if (wakeup) participant.take_over(wakeup->attempt, std::move(wakeup->messages));
     const std::string reason = participant.serve(
-        transport, {client}, std::chrono::ceil<std::chrono::seconds>(timeout),
-        [&] { return federation.stop.requested(); }, reach);
+        transport, {client}, timeout, [&] { return federation.stop.requested(); }, reach);
     if (reason == "signal") note_stop();
     if (participant.is_out()) throw RunError("this client is out of the run");
     return 0;
@@ -57,7 +85,8 @@ int run_with(const CommandLine& line) {
       }
     });
   }
-  const auto transport = at_a_distance(options, make_zmq_client(settings));
+  const auto transport =
+      at_a_distance(options, wakeup ? std::move(wakeup->transport) : make_zmq_client(settings));
   if (are_peers(options)) {
     if (!options.text("client.state_dir").empty())
       throw ConfigError("client.state_dir = " + options.text("client.state_dir") +
@@ -102,6 +131,9 @@ int run_client(const CommandLine& line) {
 
 int client_command(const CommandLine& line) {
   const std::int64_t processes = line.options.integer("client.processes");
+  if (processes > 1 && line.options.flag("client.standby"))
+    throw ConfigError(
+        "client.standby = true: several clients of one command share libtorch already; leave it out");
   if (processes == 1 || line.dry_run) return run_client(line);
   if (const std::string& key = line.options.text("security.key_file");
       !key.empty() && !has_key_folder(line.options))

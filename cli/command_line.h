@@ -33,6 +33,8 @@ struct CommandSpec {
 // The commands that this program has.
 const std::vector<CommandSpec>& commands();
 
+struct Standby;
+
 struct CommandLine {
   std::string command;  // empty only with `help` or `version`
   Options options;      // defaults, then the configuration file, then the flags
@@ -44,6 +46,7 @@ struct CommandLine {
   std::vector<std::string> positional;       // without CONFIG
   std::vector<Options> next{};               // likewise for each further CONFIG, in order
   std::vector<std::string> warnings{};       // about the configuration files, for the log
+  Standby* standby = nullptr;                // null in programs that link the library
 };
 
 // Reads the words after the program's name. Keys are type-checked here; Options::check_methods() is left to

@@ -1,6 +1,7 @@
 #include "cli/configuration.h"
 
 #include "cli/configuration_checks.h"
+#include "cli/many_clients.h"
 #include "client/attacks/attack.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/dataset.h"
@@ -63,11 +64,16 @@ void add_place_options(OptionSchema& schema) {
   schema.add(
       integer_option("client.id", -1, "this client's id, 0 .. data.clients - 1; -1: assigned by the server")
           .at_least(-1));
-  schema.add(integer_option("client.processes", 1,
-                            "`gossamer client`: so many clients at once, numbered from client.id on, that share the "
-                            "program's memory")
-                 .at_least(1)
-                 .at_most(10'000)
+  schema.add(
+      integer_option("client.processes", 1,
+                     "`gossamer client`: so many clients at once, numbered from client.id on, that share the "
+                     "program's memory")
+          .at_least(1)
+          .at_most(kMostProcesses)
+          .local());
+  schema.add(flag_option("client.standby", false,
+                         "`gossamer client`: wait for the first model without libtorch and the data in "
+                         "memory; both are loaded when it arrives")
                  .local());
   schema.add(
       integer_option(

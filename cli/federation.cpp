@@ -302,7 +302,7 @@ int run_federation(Federation& federation, VersionedModel& subject, RunFolder fo
     log_info("all examples are scaled by what the clients' features have together (data.shared_scale in " +
              keeper.folder().config().string() + ")");
   };
-  const std::optional<CheckpointReader> checkpoint = keeper.resume(subject);
+  const std::optional<CheckpointReader> checkpoint = keeper.resume(subject, place.journaled);
   if (checkpoint && checkpoint->has(kScaleSection)) settle(checkpoint->floats(kScaleSection));
   if (checkpoint && place.restore_clients) place.restore_clients(*checkpoint);
   place.services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {

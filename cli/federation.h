@@ -43,6 +43,7 @@ struct Place {
   std::string clock;  // "virtual" or "wall"
   RunServices services;
   std::function<void(const CheckpointReader&)> restore_clients;  // empty where this process holds no clients
+  bool journaled = false;                                        // see RunKeeper::resume()
   // Trains; returns what ended the run.
   std::function<std::string(RunKeeper&, const std::function<bool()>& stop_requested)> drive;
 };

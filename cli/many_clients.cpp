@@ -28,8 +28,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kLook{50};
-constexpr std::int64_t kMostProcesses = 10'000;  // the range of client.processes
-constexpr int kErrorsOnly = -2;                  // of set_up_logging()
+constexpr int kErrorsOnly = -2;  // of set_up_logging()
 
 // The errors that end clients, on their way to the process that started them.
 class Reasons {

@@ -7,6 +7,8 @@
 
 namespace gossamer {
 
+inline constexpr std::int64_t kMostProcesses = 10'000;
+
 // Sets client.id and client.processes by the value of --ids. Throws ConfigError.
 void choose_clients(const std::string& ids, Options& options);
 

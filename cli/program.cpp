@@ -72,9 +72,10 @@ void check_folders(const CommandLine& line) {
   }
 }
 
-int run(int argc, char** argv) {
+int run(int argc, char** argv, Standby* standby) {
   const auto schema = full_schema();
-  const CommandLine line = parse_command_line({argv + 1, argv + argc}, commands(), schema);
+  CommandLine line = parse_command_line({argv + 1, argv + argc}, commands(), schema);
+  line.standby = standby;
   if (line.version) {
     std::cout << "gossamer " GOSSAMER_VERSION "\n";
     return 0;
@@ -110,11 +111,11 @@ int run(int argc, char** argv) {
 }  // namespace
 }  // namespace gossamer
 
-extern "C" int gossamer_main(int argc, char** argv) {
+extern "C" int gossamer_main_with(int argc, char** argv, gossamer::Standby* standby) {
   // A file that grows beyond ulimit -f fails like one on a full disk: with an error, not with a signal.
   std::signal(SIGXFSZ, SIG_IGN);
   try {
-    return gossamer::run(argc, argv);
+    return gossamer::run(argc, argv, standby);
   } catch (const gossamer::Error& error) {
     std::fprintf(stderr, "gossamer: %s\n", error.what());
     return error.exit_code();
@@ -123,6 +124,8 @@ extern "C" int gossamer_main(int argc, char** argv) {
     return 3;
   }
 }
+
+extern "C" int gossamer_main(int argc, char** argv) { return gossamer_main_with(argc, argv, nullptr); }
 
 int gossamer::run_program(int argc, char** argv) {
   // OpenBLAS was loaded before main(). If this fails, the program is slower and does the same.

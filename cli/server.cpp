@@ -135,13 +135,18 @@ int server_command(const CommandLine& line) {
   place.services.saved = [&](Round version) {
     if (journal) journal->rest_on(version);
   };
+  place.journaled = keeps_journal(options);
   std::string stopped_by;
   place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
-    if (keeps_journal(options)) journal.emplace(journal_file, options.digest(), coordinator->version());
+    if (keeps_journal(options))
+      journal.emplace(journal_file, options.digest(), coordinator->version(), keeper.ledger_bytes());
     return stopped_by = driver.run(*coordinator, keeper, stop_requested, journal ? &*journal : nullptr);
   };
   const int code = run_federation(federation, *coordinator, std::move(folder), std::move(place));
   if (journal && stopped_by != "signal") journal->end();
+  if (journal && stopped_by == "signal" && journal->ledger_origin())
+    log_warning(journal_file.string() +
+                " has updates without noise, for run.resume; delete it before you share the folder");
   return code;
 }
 

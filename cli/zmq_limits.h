@@ -25,6 +25,8 @@ inline ZmqLimits zmq_limits(const Federation& federation) {
   limits.incoming_bytes = usable_memory() / 2;
   limits.heartbeat_timeout = timeout;
   limits.heartbeat_interval = std::min<std::chrono::milliseconds>(timeout / 4, std::chrono::seconds(1));
+  limits.crawl_timeout =
+      std::chrono::ceil<std::chrono::milliseconds>(patience(federation.options, "server.crawl_timeout_s"));
   return limits;
 }
 

@@ -36,7 +36,9 @@ Participant::Participant(const Options& options, const FederatedData& data, std:
       lockstep_(options.text("sync.mode") == "bsp"),
       schedule_(options),
       attempt_(first_attempt()),
-      models_(client_.shards().shards()) {
+      models_(client_.shards().shards()),
+      processors_(usable_threads()),
+      memory_bytes_(usable_memory()) {
   const Placement placement = privacy_plan(options).placement;
   if (placement == Placement::client || placement == Placement::example)
     ledger_.emplace(options, CountingPlan{});
@@ -108,7 +110,7 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
   std::size_t reached = 1;  // shards; the others are known once shard 0 says where they are
   Clock::time_point last_heard = Clock::now();
   Clock::time_point last_registration{};
-  bool greeted = false;
+  bool greeted = !set_aside_.empty();  // on standby
   std::vector<std::string> settings;  // which the server sends before it refuses this client
   // One client less; the others of this process go on.
   const auto remove = [&](ClientId client) {
@@ -168,7 +170,9 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
           log_info("taking part as client " + std::to_string(frame.header.client) + " of the server at " +
                    transport.endpoint() + "; waiting for its first model");
         // A server in several shards knows who wants the model once all have heard of it.
-        if (welcome[shard].insert(frame.header.client).second && on_request_ && welcome.size() == 1)
+        if (!welcome[shard].insert(frame.header.client).second) break;
+        served_.erase(frame.header.client);
+        if (on_request_ && welcome.size() == 1)
           static_cast<void>(transport.send(0, encode_signal(FrameType::ready, 0, frame.header.client)));
         break;
       case FrameType::roster:
@@ -248,8 +252,11 @@ Participant::Served Participant::serve_model(Transport& transport, const Parcel&
     }
     for (std::size_t s = 0; s < update.value().frames(); ++s)
       static_cast<void>(transport.send(static_cast<Rank>(s), update.value()[s]));
-    if (!on_request_ || again) return Served::well;
-    go_on(work, called_off);
+    if (!on_request_) return Served::well;
+    // A repeated update has used up the request of a new connection. On an old one the next request is under
+    // way.
+    if (!served_.insert(client).second && again) return Served::well;
+    if (!again) go_on(work, called_off);
     static_cast<void>(transport.send(0, encode_signal(FrameType::ready, 0, client)));
   } catch (const WorkCalledOff&) {
   }
@@ -290,25 +297,31 @@ bool Participant::is_over(Transport& transport, const FrameHeader& work) {
   }
 }
 
+void Participant::take_over(std::uint64_t attempt, std::vector<Message> messages) {
+  attempt_ = attempt;
+  for (Message& message : messages) set_aside_.emplace_back(std::move(message));
+}
+
 void Participant::register_clients(Transport& transport, Rank shard, const std::vector<ClientId>& clients) {
+  for (const ClientId client : clients)
+    static_cast<void>(transport.send(shard, encode_hello(0, client, hello_of(client), attempt_)));
+}
+
+Hello Participant::hello_of(ClientId client) {
   Hello hello{options_.digest(), client_.model().layout()->fingerprint(), 0, kProtocolVersion,
               static_cast<std::int64_t>(client_.shards().shards())};
-  const bool tells_capabilities = !privacy_plan(options_).is_private();
-  if (tells_capabilities) {
-    hello.processors = usable_threads();
-    hello.memory_bytes = usable_memory();
-  }
-  for (const ClientId client : clients) {
+  if (!privacy_plan(options_).is_private()) {
+    hello.processors = processors_;
+    hello.memory_bytes = memory_bytes_;
     // The share of a client that asks for a number is not known yet.
     const ClientId owner = options_.flag("data.own") ? 0 : client;
-    if (tells_capabilities && owner < data_.clients())
-      hello.examples = static_cast<double>(data_.examples(owner));
-    // So that it need not be sent the model again if only the update was lost.
-    const auto last = answers_.find(client);
-    const bool can_repeat = last != answers_.end() && !on_request_ && hello.shards == 1;
-    hello.held = can_repeat ? last->second.header().round : 0;
-    static_cast<void>(transport.send(shard, encode_hello(0, client, hello, attempt_)));
+    if (owner < data_.clients()) hello.examples = static_cast<double>(data_.examples(owner));
   }
+  // So that it need not be sent the model again if only the update was lost.
+  const auto last = answers_.find(client);
+  const bool can_repeat = last != answers_.end() && !on_request_ && hello.shards == 1;
+  hello.held = can_repeat ? last->second.header().round : 0;
+  return hello;
 }
 
 // A coordinator that shares its folder says so; then states come from there and go there.

@@ -13,6 +13,7 @@
 #include "client/client.h"
 #include "client/client_states.h"
 #include "client/state_folder.h"
+#include "comms/codec.h"
 #include "comms/parcel.h"
 #include "comms/transport.h"
 #include "core/checkpoint_schedule.h"
@@ -59,6 +60,11 @@ class Participant {
   std::string serve(Transport& transport, std::vector<ClientId> clients, std::chrono::seconds patience,
                     const std::function<bool()>& stop_requested, const Reach& reach = {});
 
+  // The hello that serve() says for this client.
+  Hello hello_of(ClientId client);
+  // Before serve(): that hello has been said with this attempt, and the server has answered with `messages`.
+  void take_over(std::uint64_t attempt, std::vector<Message> messages);
+
   // sync.pull = on_request: the local training that follows the answer to this model.
   void go_on(const FrameHeader& model, std::function<bool()> called_off = {});
 
@@ -99,7 +105,10 @@ class Participant {
   bool keeps_for_return_ = false;       // states, for a coordinator that goes back
   std::uint64_t attempt_;               // to register: another one for each start and each connection
   std::map<ClientId, Parcel> answers_;  // the last one of each client
+  std::set<ClientId> served_;           // on_request: clients that have been sent a model since their welcome
   ParcelAssembly models_;
+  double processors_;
+  std::uint64_t memory_bytes_;
   std::optional<PrivacyLedger> ledger_;  // of this process's clients, since it began
   // States to which a coordinator may go back, as checkpoints hold them: after which round they came about.
   std::map<Round, ByteBuffer> kept_;

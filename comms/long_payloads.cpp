@@ -128,6 +128,17 @@ void IncomingPayloads::forget_old(Clock::time_point now) {
   }
 }
 
+std::vector<Rank> IncomingPayloads::overdue(Clock::duration passed, Clock::duration limit) {
+  std::vector<Rank> peers;
+  for (auto& [peer, incoming] : started_) {
+    incoming.waited += passed;
+    if (incoming.waited <= limit) continue;
+    incoming.waited = {};
+    peers.push_back(peer);
+  }
+  return peers;
+}
+
 bool IncomingPayloads::make_room(std::uint64_t bytes) {
   const auto fits = [&] { return bytes_ == 0 || (bytes_ <= most_bytes_ && bytes <= most_bytes_ - bytes_); };
   while (!fits() && !kept_.empty()) {
@@ -138,6 +149,7 @@ bool IncomingPayloads::make_room(std::uint64_t bytes) {
 }
 
 void IncomingPayloads::ask(Rank from, Incoming& incoming) {
+  incoming.waited = {};
   const std::uint64_t size = incoming.header.payload_bytes;
   const bool is_new = incoming.asked == 0;
   if (!is_new && (incoming.asked == size || incoming.asked - incoming.arrived > kWindow / 2)) return;

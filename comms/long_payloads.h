@@ -62,6 +62,9 @@ class IncomingPayloads {
   Result<std::optional<Frame>> add(Rank from, const Frame& chunk);
   void lose(Rank from, Clock::time_point now);
   void forget_old(Clock::time_point now);
+  // To be called regularly, with the time that was spent reading since the last call. Returns the peers whose
+  // next chunk is now overdue. They hold memory that others may wait for.
+  std::vector<Rank> overdue(Clock::duration passed, Clock::duration limit);
 
   // What peers are to be asked for since the last call.
   std::vector<std::pair<Rank, Frame>> wants() { return std::exchange(wants_, {}); }
@@ -75,6 +78,7 @@ class IncomingPayloads {
     std::uint64_t asked = 0;
     RunningScan seen;
     Clock::time_point broke_off{};
+    Clock::duration waited{};  // for the next chunk
   };
 
   bool make_room(std::uint64_t bytes);

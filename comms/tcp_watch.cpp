@@ -35,13 +35,13 @@ std::uint64_t socket_of(int fd) {
 
 void TcpWatch::add(int fd) {
   const Clock::time_point now = Clock::now();
-  connections_[fd] = {socket_of(fd), bytes_received(fd), now};
+  connections_[fd] = {socket_of(fd), bytes_received(fd), now, now};
 }
 
 void TcpWatch::heard(int fd) {
   last_heard_ = Clock::now();
   if (const auto found = connections_.find(fd); found != connections_.end()) {
-    found->second.heard = last_heard_;
+    found->second.heard = found->second.last_message = last_heard_;
     found->second.has_message = true;
   }
 }
@@ -60,8 +60,11 @@ void TcpWatch::look(bool reading) {
       connection.bytes = bytes;
       connection.heard = last_heard_ = now;
       check_length(fd, connection);
+      // Silence before the message began is judged by patience_.
+      if (reading && per_message_.count() > 0 && now - connection.last_message > patience_ + per_message_)
+        end(fd);
     }
-    if (!reading) connection.heard = now;
+    if (!reading) connection.heard = connection.last_message = now;
     if (now - connection.heard > patience_) end(fd);
   }
 }

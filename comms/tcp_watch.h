@@ -7,7 +7,7 @@
 namespace gossamer {
 
 // Ends connections over which nothing has come in for too long. A connection is alive as long as bytes come
-// in, however slowly: the kernel's count says so in the middle of a message too, which libzmq's own
+// in: the kernel's count says so in the middle of a message too, which libzmq's own
 // heartbeats do not (they wait for a whole message). Also ends connections with a message that has no end:
 // libzmq limits the length of a part and the number of whole messages, but keeps any number of parts. One
 // thread.
@@ -15,7 +15,10 @@ class TcpWatch {
  public:
   using Clock = std::chrono::steady_clock;
 
-  explicit TcpWatch(std::chrono::milliseconds patience) : patience_(patience) {}
+  // `per_message`: a connection without a whole message for so long beyond `patience` is ended too; 0: no
+  // limit.
+  explicit TcpWatch(std::chrono::milliseconds patience, std::chrono::milliseconds per_message = {})
+      : patience_(patience), per_message_(per_message) {}
 
   void add(int fd);
   void remove(int fd) { connections_.erase(fd); }
@@ -34,14 +37,14 @@ class TcpWatch {
   struct Connection {
     std::uint64_t socket = 0;  // a descriptor may be another socket's by now
     std::uint64_t bytes = 0;
-    Clock::time_point heard;
+    Clock::time_point heard, last_message;
     bool has_message = false;   // since the last look
     std::uint64_t settled = 0;  // bytes that libzmq had read at the first look after its last message
   };
 
   void check_length(int fd, Connection& connection);
 
-  std::chrono::milliseconds patience_;
+  std::chrono::milliseconds patience_, per_message_;
   std::unordered_map<int, Connection> connections_;
   Clock::time_point last_heard_{};
 };

@@ -14,10 +14,17 @@ namespace gossamer {
 class ThrottledWarning {
  public:
   using Clock = std::chrono::steady_clock;
+  // For warnings whose reasons differ and matter, such as those of refused clients.
+  static constexpr std::uint64_t kManyLines = 100;
+
+  // The first `free_lines` are all logged.
+  explicit ThrottledWarning(std::uint64_t free_lines = 1) : free_lines_(free_lines) {}
 
   void warn(const std::string& line) {
     const Clock::time_point now = Clock::now();
-    if (last_ != Clock::time_point{} && now - last_ < kBetween) {
+    if (free_lines_ > 0) {
+      --free_lines_;
+    } else if (now - last_ < kBetween) {
       ++unsaid_;
       return;
     }
@@ -29,6 +36,7 @@ class ThrottledWarning {
 
  private:
   static constexpr std::chrono::seconds kBetween{5};
+  std::uint64_t free_lines_;
   Clock::time_point last_{};
   std::uint64_t unsaid_ = 0;
 };

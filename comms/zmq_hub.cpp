@@ -50,6 +50,10 @@ class Hub final : public ZmqHub {
     }
   }
 
+  void disconnect(Rank peer) override {
+    if (own_ && own_rank(peer) >= 1) own_->disconnect(own_rank(peer));
+  }
+
   Result<std::monostate> flush(Clock::time_point deadline) override {
     Result<std::monostate> all = std::monostate{};
     if (own_) all = own_->flush(deadline);

@@ -6,6 +6,8 @@
 
 #include "comms/codec.h"
 #include "comms/curve_keys.h"
+#include "comms/flood_guard.h"
+#include "comms/throttled_warning.h"
 
 namespace gossamer {
 namespace {
@@ -78,20 +80,25 @@ class ZmqPeers final : public PeerNetwork {
         const Fault& fault = message.fault();
         if (fault.kind == FaultKind::timeout) return std::nullopt;
         if (fault.kind == FaultKind::malformed) return fault;
+        flood_.forget(fault.peer);
         const auto who = neighbours_.find(fault.peer);
         if (who == neighbours_.end()) continue;
         return Fault{FaultKind::disconnected, fault.reason, static_cast<Rank>(who->second)};
       }
       const FrameHeader& header = message.value().frame.header;
-      if (header.run_id != run_id_ || !out_.contains(header.client)) continue;
-      if (header.type == FrameType::hello) {
-        neighbours_[message.value().from] = header.client;
-        continue;
+      const Rank from = message.value().from;
+      const bool is_neighbour = header.run_id == run_id_ && out_.contains(header.client);
+      const auto who = neighbours_.find(from);
+      const bool shares = (header.type == FrameType::share || header.type == FrameType::difference) &&
+                          is_neighbour && who != neighbours_.end() && who->second == header.client;
+      if (!(shares && flood_.is_of_new_round(header)) &&
+          !flood_.admits_other(from, header.payload_bytes, message.value().arrived)) {
+        dropped_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
+        inbox_->disconnect(from);
+        return std::nullopt;
       }
-      const auto who = neighbours_.find(message.value().from);
-      const bool shares = header.type == FrameType::share || header.type == FrameType::difference;
-      if (shares && who != neighbours_.end() && who->second == header.client)
-        return std::move(message.value().frame);
+      if (shares) return std::move(message.value().frame);
+      if (is_neighbour && header.type == FrameType::hello) neighbours_[from] = header.client;
     }
   }
 
@@ -100,6 +107,8 @@ class ZmqPeers final : public PeerNetwork {
   std::uint64_t run_id_;
   std::map<ClientId, std::unique_ptr<Transport>> out_;
   std::map<Rank, ClientId> neighbours_;  // who speaks over a connection of the inbox
+  FloodGuard flood_;
+  ThrottledWarning dropped_;
 };
 
 }  // namespace

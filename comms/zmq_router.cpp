@@ -43,7 +43,7 @@ class RouterWire final : public Wire {
         socket_(context, zmq::socket_type::router),
         monitor_(context, socket_,
                  ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | (zap_ ? kFailedHandshakes : 0)),
-        watch_(settings.limits.heartbeat_timeout) {
+        watch_(settings.limits.heartbeat_timeout, settings.limits.crawl_timeout) {
     const ZmqAddress address = parse_zmq_address("server.listen", settings.listen);
     if (!address.loopback && !zap_ && !settings.insecure) {
       throw ConfigError("server.listen = " + settings.listen +

@@ -26,6 +26,7 @@
 #include "comms/zmq_outbox.h"
 #include "comms/zmq_wire.h"
 #include "core/error.h"
+#include "core/logging.h"
 
 namespace gossamer {
 namespace {
@@ -193,8 +194,19 @@ class ZmqTransport final : public Transport {
     if (const Clock::time_point now = Clock::now(); now >= next_look_) {
       next_look_ = now + watch.interval();
       watch.look(reading);
+      if (reading) end_crawlers(watch.interval());
     }
     last_heard_.store(watch.last_heard().time_since_epoch().count(), std::memory_order_relaxed);
+  }
+
+  // Heartbeats keep a connection alive while its payload stands still. A client that was only paused has the
+  // whole heartbeat_timeout.
+  void end_crawlers(Clock::duration passed) {
+    if (!is_server() || limits_.crawl_timeout.count() == 0) return;
+    for (const Rank peer : incoming_.overdue(passed, limits_.heartbeat_timeout + limits_.crawl_timeout)) {
+      log_warning("ended a connection: its update arrives too slowly (server.crawl_timeout_s)");
+      wire_->end(peer);
+    }
   }
 
   // A peer that has frames of its own waiting hears from us by those.

@@ -26,6 +26,9 @@ struct ZmqLimits {
   std::chrono::milliseconds heartbeat_interval{5'000};
   // A connection over which no byte has come in for so long is ended.
   std::chrono::milliseconds heartbeat_timeout{60'000};
+  // A server ends a connection that takes longer than this plus heartbeat_timeout for one message or one
+  // requested chunk; 0: no limit.
+  std::chrono::milliseconds crawl_timeout{0};
   std::chrono::milliseconds linger{1'000};  // how long the destructor waits for frames to leave
 };
 

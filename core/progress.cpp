@@ -67,6 +67,8 @@ void ProgressPrinter::start_at(Round round, double wall_s) {
   previous_wall_s_ = wall_s;
 }
 
+void ProgressPrinter::work_begins(double wall_s) { start_at(start_round_, wall_s); }
+
 void ProgressPrinter::inside_round(Round round, std::int64_t arrived, std::int64_t cohort, double wall_s) {
   if (style_ != ProgressStyle::live || wall_s - shown_wall_s_ < kRefreshSeconds) return;
   shown_wall_s_ = wall_s;

@@ -29,6 +29,8 @@ class ProgressPrinter {
   void with_timestamps() noexcept { timestamps_ = true; }
   // A resumed run: rounds up to `round` took `wall_s` seconds, in an earlier process.
   void start_at(Round round, double wall_s);
+  // The wait for clients is over. It counts neither for speeds nor for the time left.
+  void work_begins(double wall_s);
   // Inside a round (live only): `arrived` of `cohort` updates are there. At most ten lines a second.
   void inside_round(Round round, std::int64_t arrived, std::int64_t cohort, double wall_s);
   void round_done(const RoundMetrics& metrics);

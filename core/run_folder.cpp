@@ -95,7 +95,8 @@ std::string repeatable_ini(Options options) {
 
 RunFolder RunFolder::create(const Options& options) {
   RunFolder folder(options.text("run.out").empty() ? named_folder(options) : given_folder(options));
-  folder.write_config(options);
+  // A resumed run may be refused for its configuration, and then needs the old file.
+  if (!options.flag("run.resume") || !fs::exists(folder.config())) folder.write_config(options);
   return folder;
 }
 

@@ -33,6 +33,7 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   recorder_.emplace(
       options_, coordinator, keeper,
       [this](ClientId client, const Frame& frame) {
+        flood_.ask(client, 1);
         const auto guest = guests_.find(client);
         if (guest != guests_.end()) static_cast<void>(transport_.send(guest->second.rank, frame));
       },
@@ -48,12 +49,14 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
     if (message) {
       handle(message.value());
     } else if (message.fault().kind == FaultKind::disconnected) {
+      flood_.forget(message.fault().peer);
       lose(message.fault().peer, message.fault().reason);
     } else if (message.fault().kind == FaultKind::malformed) {
-      log_warning("dropped a frame: " + message.fault().reason);
+      dropped_.warn("dropped a frame: " + message.fault().reason);
     }
     ping();
     if (!introduced_) {
+      keeper.work_begins();  // not before now
       const std::int64_t population = coordinator_->population();
       const auto is_here = [&](ClientId client) { return guests_.contains(client); };
       if (const auto news = lobby_.news({}, population, population, is_here, Clock::now())) log_info(*news);
@@ -64,13 +67,32 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   return recorder_->end()->reason;
 }
 
+// A peer reports each round once. It shows its model at most once per round and per request.
+bool MeetingPoint::is_flood(const Message& message) {
+  const FrameHeader& header = message.frame.header;
+  const auto guest = guests_.find(header.client);
+  if (guest != guests_.end() && guest->second.rank == message.from) {
+    if (header.type == FrameType::state) return !flood_.admits_answer(header.client);
+    if (header.type == FrameType::report && flood_.is_of_new_round(header)) {
+      flood_.ask(header.client, 1);
+      return false;
+    }
+  }
+  return !flood_.admits_other(message.from, header.payload_bytes, message.arrived);
+}
+
 void MeetingPoint::handle(const Message& message) {
+  if (is_flood(message)) {
+    dropped_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
+    transport_.disconnect(message.from);
+    return lose(message.from, FloodGuard::kReason);
+  }
   const FrameHeader& header = message.frame.header;
   if (header.type == FrameType::hello) return admit(message);
   const auto guest = guests_.find(header.client);
   if (guest == guests_.end() || guest->second.rank != message.from) {
-    log_warning("dropped a frame in the name of client " + std::to_string(header.client) +
-                " from somebody else");
+    dropped_.warn("dropped a frame in the name of client " + std::to_string(header.client) +
+                  " from somebody else");
     return;
   }
   if (header.type != FrameType::address) return recorder_->take(message.frame);
@@ -82,7 +104,7 @@ void MeetingPoint::handle(const Message& message) {
 
 void MeetingPoint::admit(const Message& message) {
   const auto refuse = [&](const std::string& reason) {
-    log_warning("refused a client: " + reason);
+    refused_.warn("refused a client: " + reason);
     static_cast<void>(transport_.send(message.from, encode_text(FrameType::refuse, run_id_, 0, reason)));
   };
   const auto hello = decode_hello(message.frame);

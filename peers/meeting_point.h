@@ -5,6 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "comms/flood_guard.h"
+#include "comms/throttled_warning.h"
 #include "comms/transport.h"
 #include "peers/peer_recorder.h"
 #include "server/claims.h"
@@ -30,6 +32,7 @@ class MeetingPoint {
   };
 
   void handle(const Message& message);
+  bool is_flood(const Message& message);
   void admit(const Message& message);
   void introduce();
   void lose(Rank rank, const std::string& reason);
@@ -40,6 +43,8 @@ class MeetingPoint {
   Transport& transport_;
   std::uint64_t run_id_;
   Claims claims_;
+  FloodGuard flood_;
+  ThrottledWarning dropped_, refused_{ThrottledWarning::kManyLines};
   Lobby lobby_;
   PeerCoordinator* coordinator_ = nullptr;
   std::optional<PeerRecorder> recorder_;

@@ -22,6 +22,7 @@ class AdaptiveClip {
   // Of the updates' noise, over the clip norm; above the plan's, and 0 where that is 0.
   double noise_multiplier() const noexcept { return noise_multiplier_; }
 
+  void use_key(const NoiseKey& key) noexcept { plan_.key = key; }
   void begin() noexcept { halves_ = 0; }
   void add(bool within) noexcept { halves_ += within ? 1 : -1; }
   // The next round's clip norm. Once a round.

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <limits>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "core/error.h"
 #include "privacy/accountants/search.h"
@@ -60,8 +61,15 @@ void PrivacyLedger::count(ClientId client) {
   most_ = std::max<std::uint64_t>(most_, ++participations_[i]);
 }
 
+void PrivacyLedger::note_paid(Round round, std::span<const ClientId> clients) {
+  if (plan_.placement != Placement::central) return;
+  if (std::exchange(paid_round_, round) != round) paid_.clear();
+  paid_.insert(clients.begin(), clients.end());
+}
+
 std::string PrivacyLedger::spend(Round round, std::span<const ClientId> clients) {
   for (const ClientId client : clients) count(client);
+  note_paid(round, clients);
   last_round_ = round;
   Json line{{"round", round}, {"clients", Json::array()}};
   for (const ClientId client : clients) line["clients"].push_back(client);
@@ -70,11 +78,13 @@ std::string PrivacyLedger::spend(Round round, std::span<const ClientId> clients)
 
 std::string PrivacyLedger::spend_round(Round round) {
   most_ += counting_.releases_a_round;
+  note_paid(round, {});
   last_round_ = round;
   return Json{{"round", round}, {"releases", counting_.releases_a_round}}.dump() + '\n';
 }
 
-std::size_t PrivacyLedger::restore(std::string_view text, const std::string& name) {
+std::size_t PrivacyLedger::restore(std::string_view text, const std::string& name,
+                                   std::size_t continued_from) {
   std::size_t begin = 0;
   try {
     for (;;) {
@@ -87,12 +97,14 @@ std::size_t PrivacyLedger::restore(std::string_view text, const std::string& nam
         const Json entry = Json::parse(line);
         last_round_ = static_cast<Round>(count_of(entry.at("round"), name));
         if (!entry.contains("clients")) most_ += count_of(entry.at("releases"), name);
+        std::vector<ClientId> clients;
         for (const Json& client : entry.value("clients", Json::array())) {
           const std::uint64_t id = count_of(client, name);
           if (id > std::numeric_limits<std::int32_t>::max())
             throw FileError(name + ": a client " + std::to_string(id));
-          count(static_cast<ClientId>(id));
+          count(clients.emplace_back(static_cast<ClientId>(id)));
         }
+        if (begin >= continued_from) note_paid(last_round_, clients);
       }
       begin = end + 1;
     }

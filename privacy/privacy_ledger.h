@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -49,7 +50,13 @@ class PrivacyLedger {
 
   // What was stored, head included; an unfinished last line stands for nothing, since it came before its
   // release. Returns how many bytes count. Throws FileError where it is no ledger of this run.
-  std::size_t restore(std::string_view text, const std::string& name);
+  // Lines from the byte `continued_from` on are those of rounds that a journal continues.
+  std::size_t restore(std::string_view text, const std::string& name,
+                      std::size_t continued_from = std::string_view::npos);
+  // privacy.placement = central: a round is one release, however often its model is sent. These are the last
+  // round that this process, or one that it continues, has paid for (0: no such round), and its clients.
+  Round paid_round() const noexcept { return paid_round_; }
+  bool has_paid(Round round, ClientId client) const { return round == paid_round_ && paid_.contains(client); }
   // Of the last line; 0 where nothing was released.
   Round last_round() const noexcept { return last_round_; }
 
@@ -58,6 +65,7 @@ class PrivacyLedger {
 
  private:
   void count(ClientId client);
+  void note_paid(Round round, std::span<const ClientId> clients);
 
   PrivacyPlan plan_;
   CountingPlan counting_;
@@ -66,6 +74,8 @@ class PrivacyLedger {
   std::vector<std::uint32_t> participations_;
   std::uint64_t most_ = 0;  // releases for one client so far
   Round last_round_ = 0;
+  Round paid_round_ = 0;
+  std::set<ClientId> paid_;
   std::optional<std::pair<std::uint64_t, double>> known_;  // most_ and its epsilon
 };
 

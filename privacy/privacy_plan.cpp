@@ -203,8 +203,8 @@ MakeAccountant make_accountants(const Options& options) {
 
 std::unique_ptr<NoiseSource> make_noise_source(const PrivacyPlan& plan, std::uint64_t client,
                                                std::uint64_t round) {
-  return plan.insecure_seed ? make_insecure_noise_source(*plan.insecure_seed, client, round)
-                            : make_secure_noise_source();
+  if (plan.insecure_seed) return make_insecure_noise_source(*plan.insecure_seed, client, round);
+  return plan.key ? make_keyed_noise_source(*plan.key, client, round) : make_secure_noise_source();
 }
 
 void add_privacy_options(OptionSchema& schema) {

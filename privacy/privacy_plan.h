@@ -49,6 +49,8 @@ struct PrivacyPlan {
   // placement = central: what the sum of a round is divided by, whoever took part.
   double denominator = 1;
   std::optional<std::uint64_t> insecure_seed;
+  // Set by a server with a journal, anew for each event, so that a replay draws the same noise and cohorts.
+  std::optional<NoiseKey> key;
 
   bool is_private() const noexcept { return placement != Placement::none; }
   // How far one record moves what the noise is added to. Where an update is replaced by another (placement

@@ -34,6 +34,11 @@ void PrivateSum::clip_at(double norm) {
   grid_ = grid_of(plan_, deviation_);
 }
 
+void PrivateSum::use_key(const NoiseKey& key) noexcept {
+  plan_.key = key;
+  if (adaptive_) adaptive_->use_key(key);
+}
+
 void PrivateSum::begin() {
   std::ranges::fill(sum_, 0.0);
   longest_ = 0;

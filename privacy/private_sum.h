@@ -20,6 +20,8 @@ class PrivateSum {
   // Of the first `parameters` floats; what is behind them is not released.
   PrivateSum(const PrivacyPlan& plan, std::size_t parameters);
 
+  // See PrivacyPlan::key.
+  void use_key(const NoiseKey& key) noexcept;
   void begin();
   // Takes in an update, which is overwritten. Returns whether it was longer than the clip norm (or not
   // finite, and then counts nothing). `within`: what its client said of the norm, where that is adaptive.

@@ -20,5 +20,5 @@ gossamer_library(gossamer_server
     terms/adaptive_tau.cpp terms/clip_norm.cpp terms/compression_method.cpp terms/local_steps.cpp terms/method_choice.cpp
     terms/registry.cpp
     status_board.cpp transport_driver.cpp transport_driver_clients.cpp transport_driver_shards.cpp tree_coordinator.cpp
-    flood_guard.cpp transport_driver_frames.cpp
+    transport_driver_frames.cpp coordinator.cpp transport_driver_journal.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "core/versioned_model.h"
 #include "server/actions.h"
@@ -35,8 +36,13 @@ class Coordinator : public VersionedModel {
   virtual const Children& children() const noexcept = 0;
   virtual std::int64_t population() const noexcept = 0;
   virtual bool is_present(ClientId client) const = 0;
-  // The earlier round that a client is still at (sync.late = finish); 0: none.
-  virtual Round late_work(ClientId) const { return 0; }
+  // Ascending.
+  std::vector<ClientId> present() const;
+  // After a Commit: events that replace its Committed for a coordinator restored from a checkpoint of this
+  // moment, so that it goes on exactly as this one.
+  virtual std::vector<Event> roll_call() const;
+  // After a Commit: gives up the events that wait for its Committed, so that a wrapper can tell them again.
+  virtual std::vector<Event> take_held_events() { return {}; }
   virtual const ParameterLayout& layout() const { return *model()->layout; }
 };
 

@@ -42,6 +42,12 @@ std::string tree_sync_mode(const Options& options, const TreePlan& plan, const T
   return modes[static_cast<std::size_t>(node.level) - 1];
 }
 
+bool can_resume_tree(const Options& options) {
+  const auto is_lockstep = [](const std::string& mode) { return mode == "bsp"; };
+  return is_lockstep(options.text("sync.mode")) && options.text("topology.tree.filter") == "none" &&
+         std::ranges::all_of(split(options.text("topology.tree.sync")), is_lockstep);
+}
+
 Options options_of_node(const Options& options, const TreePlan& plan, const TreeNode& node) {
   Options own = options;
   const std::string mode = tree_sync_mode(options, plan, node);

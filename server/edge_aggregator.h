@@ -15,6 +15,8 @@ namespace gossamer {
 // The sync mode of an inner node: sync.mode of the root, and of the others what topology.tree.sync says of
 // their level. Throws ConfigError.
 std::string tree_sync_mode(const Options& options, const TreePlan& plan, const TreeNode& node);
+// Whether aggregators keep nothing between rounds, so that the root's checkpoint is enough.
+bool can_resume_tree(const Options& options);
 
 // What an inner node is configured by: the root by sync.mode and all of [server], an aggregator by its
 // level's sync mode and server.aggregator. `cohort.fraction` and `cohort.min_size` hold for clients; all

@@ -36,6 +36,12 @@ Actions EvaluatingCoordinator::handle(Event event, Seconds now) {
   return actions;
 }
 
+std::vector<Event> EvaluatingCoordinator::roll_call() const {
+  std::vector<Event> roll = trains_->roll_call();
+  std::ranges::copy(later_, std::back_inserter(roll));
+  return roll;
+}
+
 Actions EvaluatingCoordinator::watch(Actions actions, Seconds now) {
   const auto found = std::ranges::find_if(
       actions, [](const Action& action) { return std::holds_alternative<Commit>(action); });
@@ -51,17 +57,12 @@ Actions EvaluatingCoordinator::watch(Actions actions, Seconds now) {
 
 Actions EvaluatingCoordinator::evaluate(Commit commit, Seconds now) {
   held_ = std::move(commit);
-  std::set<ClientId> here;
-  const ClientId first = children().first;
-  for (ClientId client = first; client < first + population(); ++client) {
-    if (is_present(client)) here.insert(client);
-  }
-  phase_.open(held_->metrics.round, WorkTerms::kEvaluate, here,
+  const std::vector<ClientId> here = present();
+  phase_.open(held_->metrics.round, WorkTerms::kEvaluate, {here.begin(), here.end()},
               deadline_s_ > 0 ? now + deadline_s_ : Phase::kNoDeadline);
   if (here.empty()) return end_evaluation();
   Rng rng(seed_, Purpose::compression);
-  return {
-      phase_.ask({here.begin(), here.end()}, down_->compress({model(), model()->values}, {}, {}, rng), now)};
+  return {phase_.ask(here, down_->compress({model(), model()->values}, {}, {}, rng), now)};
 }
 
 Actions EvaluatingCoordinator::end_evaluation() {

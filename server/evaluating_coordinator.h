@@ -18,6 +18,8 @@ class EvaluatingCoordinator final : public WrappingCoordinator {
   EvaluatingCoordinator(const Options& options, std::unique_ptr<Coordinator> trains);
 
   Actions handle(Event event, Seconds now) override;
+  std::vector<Event> roll_call() const override;
+  std::vector<Event> take_held_events() override { return std::exchange(later_, {}); }
 
  private:
   // Holds back a commit whose model is to be evaluated.

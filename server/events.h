@@ -6,13 +6,15 @@
 
 #include "core/types.h"
 #include "core/update.h"
+#include "privacy/noise/noise_source.h"
 
 namespace gossamer {
 
 // What happens to a coordinator. Its driver says so, with the time.
 struct Joined {
   ClientId client;
-  Round busy_with = 0;  // the earlier round that it is still at, if any
+  Round busy_with = 0;     // the earlier round that it is still at, if any
+  bool has_scale = false;  // data.standardize = shared: it got the scale before the checkpoint
 };
 // Work starts with those who are here. (It starts by itself when all have joined.)
 struct Begin {};
@@ -41,9 +43,13 @@ struct Ready {
 struct Committed {
   std::optional<double> accuracy;  // if the version was evaluated
 };
-using Event = std::variant<Joined, Begin, Left, Arrived, Dropped, Deadline, Ready, Committed>;
+// privacy.placement = central: the key of the noise and the cohort that the next event may draw.
+struct Keyed {
+  NoiseKey key;
+};
+using Event = std::variant<Joined, Begin, Left, Arrived, Dropped, Deadline, Ready, Committed, Keyed>;
 
-// Whom it is about; nobody in particular for Begin, Deadline and Committed.
+// Whom it is about; nobody in particular for Begin, Deadline, Committed and Keyed.
 std::optional<ClientId> client_of(const Event& event);
 
 }  // namespace gossamer

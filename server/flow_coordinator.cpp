@@ -32,6 +32,8 @@ Actions FlowCoordinator::hear(const Joined& event, Seconds now) {
     // Who was away goes on with those who are furthest behind.
     if (running_ && !laps_.empty()) clock_of(client) = std::max(clock_of(client), laps_.first());
     count_lap(clock_of(client), +1);
+    if (auto task = shelved_.extract(client); task && event.busy_with > 0)
+      add_task(client) = std::move(task.mapped());
     if (!on_request_ && task_of(client) == nullptr) idle_.push_back(client);
   } else if (on_request_) {
     return {};  // it asks for what it needs
@@ -48,6 +50,7 @@ Actions FlowCoordinator::hear(const Joined& event, Seconds now) {
 Actions FlowCoordinator::hear(const Begin&, Seconds now) {
   if (std::exchange(running_, true)) return {};
   if (!standing_.empty()) idle_ = std::move(standing_);
+  shelved_.clear();
   Actions actions;
   // A resumed run takes up the work that was under way, in the order in which it was given out.
   std::ranges::sort(tasks_, {}, &Task::order);
@@ -134,6 +137,28 @@ Actions FlowCoordinator::hear(const Ready& event, Seconds now) {
   }
   if (std::ranges::find(idle_, client) == idle_.end()) idle_.push_back(client);
   return running_ ? start_work(now) : Actions{};
+}
+
+// Central noise needs rounds in lockstep.
+Actions FlowCoordinator::hear(const Keyed&, Seconds) { return {}; }
+
+std::vector<Event> FlowCoordinator::roll_call() const {
+  if (!on_request_) return Coordinator::roll_call();
+  // Idle clients come first and in their order, since work begins when the last client has joined.
+  std::vector<Event> roll;
+  std::vector<bool> is_idle(clocks_.size());
+  for (const ClientId client : idle_) {
+    roll.emplace_back(Joined{client});
+    roll.emplace_back(Ready{client});
+    is_idle[members_.index_of(client)] = true;
+  }
+  for (const ClientId client : present()) {
+    const std::size_t index = members_.index_of(client);
+    if (!is_idle[index])
+      roll.emplace_back(Joined{client, task_index_[index] == kNoTask ? 0 : clocks_[index] + 1});
+  }
+  roll.emplace_back(Begin{});
+  return roll;
 }
 
 Actions FlowCoordinator::go_on(Seconds now) {
@@ -278,7 +303,6 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
   if (clocks.size() != clocks_.size()) throw FileError("checkpoint: it is of another number of clients");
   clocks_.assign(clocks.begin(), clocks.end());
   open_round();
-  if (on_request_) return;  // everybody asks anew
   std::map<std::uint64_t, std::shared_ptr<const Parameters>> bases;
   for (const SavedTask& saved : reader.array<SavedTask>("tasks")) {
     auto& base = bases[saved.base];
@@ -292,9 +316,10 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
     }
     if (saved.client < 0 || saved.client >= population() || task_of(saved.client) != nullptr)
       throw FileError("checkpoint: work of a client that there is not, or twice");
-    add_task(saved.client) = {saved.client, saved.version, base, saved.order, saved.since};
+    Task& task = on_request_ ? shelved_[saved.client] : add_task(saved.client);
+    task = {saved.client, saved.version, base, saved.order, saved.since};
   }
-  standing_.assign(idle.begin(), idle.end());
+  if (!on_request_) standing_.assign(idle.begin(), idle.end());
 }
 
 }  // namespace gossamer

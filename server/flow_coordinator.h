@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "server/lap_counts.h"
@@ -18,6 +19,7 @@ class FlowCoordinator final : public ServerCoordinator {
   FlowCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children = {});
 
   std::vector<HeldWork> held_work() const override;
+  std::vector<Event> roll_call() const override;
   bool can_save() const noexcept override { return at_commit_; }
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;
@@ -47,6 +49,7 @@ class FlowCoordinator final : public ServerCoordinator {
   Actions hear(const Dropped& event, Seconds now) override;
   Actions hear(const Deadline& event, Seconds now) override;
   Actions hear(const Ready& event, Seconds now) override;
+  Actions hear(const Keyed& event, Seconds now) override;
   Actions go_on(Seconds now) override;
   // Starts whoever may start; ends the run where nobody can any more.
   Actions start_work(Seconds now);
@@ -77,6 +80,8 @@ class FlowCoordinator final : public ServerCoordinator {
   bool at_commit_ = true;           // nothing has happened since the last round's end
   std::shared_ptr<const Parameters> encoded_;  // what broadcast_ holds
   Compressed broadcast_;
+  // on_request: the tasks of the checkpoint. Only a roll call revives them; other clients ask anew.
+  std::map<ClientId, Task> shelved_;
 };
 
 }  // namespace gossamer

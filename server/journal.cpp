@@ -13,6 +13,7 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "server/edge_aggregator.h"
 
 namespace gossamer {
 namespace {
@@ -25,18 +26,28 @@ struct FileHead {
   std::uint64_t format = kFormat;
   std::uint64_t run = 0;
   std::int64_t version = 0;
-
-  bool operator==(const FileHead&) const = default;
 };
 
-enum class Kind : std::uint32_t { joined = 1, begin, left, arrived, dropped, deadline, ready, committed };
+enum class Kind : std::uint32_t {
+  joined = 1,
+  begin,
+  left,
+  arrived,
+  dropped,
+  deadline,
+  ready,
+  committed,
+  joined_with_scale,
+  keyed,
+  ledger_origin
+};
 
 struct Head {
   Kind kind = Kind::begin;
-  std::uint32_t text_bytes = 0;     // a reason, metrics, or the header of an update's frame
+  std::uint32_t text_bytes = 0;     // a reason, metrics, a key, or the header of an update's frame
   std::uint64_t payload_bytes = 0;  // of that frame, whose header has its checksum
   double now = 0;
-  std::int64_t client = 0;
+  std::int64_t client = 0;  // committed: the mark of the model; ledger_origin: the origin
   std::int64_t round = 0;
   std::uint64_t checksum = 0;  // of this, being 0, and the text
 };
@@ -72,12 +83,14 @@ std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
     return write(file, Head{.kind = kind, .now = now, .client = client, .round = round}, text);
   };
   if (const auto* joined = std::get_if<Joined>(&event))
-    return signal(Kind::joined, joined->client, joined->busy_with);
+    return signal(joined->has_scale ? Kind::joined_with_scale : Kind::joined, joined->client,
+                  joined->busy_with);
   if (const auto* left = std::get_if<Left>(&event)) return signal(Kind::left, left->client, 0, left->reason);
   if (const auto* dropped = std::get_if<Dropped>(&event))
     return signal(Kind::dropped, dropped->client, dropped->round);
   if (const auto* deadline = std::get_if<Deadline>(&event)) return signal(Kind::deadline, 0, deadline->token);
   if (const auto* ready = std::get_if<Ready>(&event)) return signal(Kind::ready, ready->client);
+  if (const auto* keyed = std::get_if<Keyed>(&event)) return signal(Kind::keyed, 0, 0, text_of(keyed->key));
   if (const auto* arrived = std::get_if<Arrived>(&event)) {
     const Frame frame = encode_update(0, arrived->update);
     const HeaderBytes header = encode_header(frame.header);
@@ -103,7 +116,12 @@ std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset)
   Journal::Entry entry{Begin{}, head.now, 0, std::nullopt};
   switch (head.kind) {
     case Kind::joined:
-      entry.event = Joined{head.client, head.round};
+    case Kind::joined_with_scale:
+      entry.event = Joined{head.client, head.round, head.kind == Kind::joined_with_scale};
+      break;
+    case Kind::keyed:
+      if (text.size() != sizeof(NoiseKey)) return std::nullopt;
+      std::memcpy(entry.event.emplace<Keyed>().key.data(), text.data(), text.size());
       break;
     case Kind::begin:
       break;
@@ -134,6 +152,7 @@ std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset)
       break;
     case Kind::committed:
       entry.metrics = round_from_json(text);
+      entry.model_mark = static_cast<std::uint64_t>(head.client);
       entry.event = Committed{entry.metrics->test_accuracy};
       break;
     default:
@@ -143,11 +162,21 @@ std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset)
   return entry;
 }
 
-bool begins_with(const InputFile& file, const FileHead& expected) {
+// The round of its checkpoint; not set if the file is no journal of this run.
+std::optional<Round> checkpoint_of(const InputFile& file, std::uint64_t run) {
   FileHead head;
-  if (file.size() < sizeof head) return false;
+  if (file.size() < sizeof head) return std::nullopt;
   file.read(0, std::as_writable_bytes(std::span(&head, 1)));
-  return head == expected;
+  if (head.magic != kMagic || head.format != kFormat || head.run != run) return std::nullopt;
+  return head.version;
+}
+
+std::optional<std::uint64_t> ledger_origin_of(const InputFile& file) {
+  Head head;
+  if (file.size() < sizeof(FileHead) + sizeof head) return std::nullopt;
+  file.read(sizeof(FileHead), std::as_writable_bytes(std::span(&head, 1)));
+  if (head.kind != Kind::ledger_origin || checksum_of(head, {}) != head.checksum) return std::nullopt;
+  return static_cast<std::uint64_t>(head.client);
 }
 
 // What clients sent is nobody else's business.
@@ -162,12 +191,19 @@ AppendFile private_file(const std::filesystem::path& path) {
 
 }  // namespace
 
-Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version)
-    : path_(std::move(path)), run_(run), version_(version) {
+Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
+                 std::optional<std::uint64_t> ledger_bytes)
+    : path_(std::move(path)), run_(run), version_(version), ledger_origin_(ledger_bytes) {
   if (std::filesystem::exists(path_)) {
     old_.emplace(path_);
-    end_ = sizeof(FileHead);
-    if (begins_with(*old_, {.run = run_, .version = version_})) return;
+    const auto checkpoint = checkpoint_of(*old_, run_);
+    const auto origin = ledger_origin_of(*old_);
+    // An older one is left by a process that died right after a checkpoint.
+    if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
+      ledger_origin_ = origin;
+      end_ = sizeof(FileHead) + (origin ? sizeof(Head) : 0);
+      if (*checkpoint == version) return;
+    }
     old_.reset();
   }
   begin(version);
@@ -177,6 +213,7 @@ std::optional<Journal::Entry> Journal::next() {
   if (!old_) return std::nullopt;
   auto entry = read(*old_, end_);
   if (!entry) end_reading();
+  if (entry && std::holds_alternative<Keyed>(entry->event)) key_ = std::get<Keyed>(entry->event);
   return entry;
 }
 
@@ -189,20 +226,31 @@ void Journal::end_reading() {
   std::filesystem::resize_file(path_, end_, error);
   if (error) throw RunError("cannot write " + path_.string() + ": " + error.message());
   file_.emplace(path_, AppendFile::Start::at_end);
-  tail_ = end_;
 }
 
-void Journal::add(const Event& event, Seconds now) { end_ += write(*file_, event, now); }
+void Journal::add(const Event& event, Seconds now) {
+  end_ += write(*file_, event, now);
+  if (const auto* keyed = std::get_if<Keyed>(&event)) key_ = *keyed;
+}
 
-void Journal::committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now) {
+void Journal::committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now,
+                        std::uint64_t model_mark) {
   if (metrics.round == version_) {
     for (const Event& event : roll) add(event, now);
   } else {
-    end_ +=
-        write(*file_, Head{.kind = Kind::committed, .now = now, .round = metrics.round}, to_json(metrics));
+    const Head head{.kind = Kind::committed,
+                    .now = now,
+                    .client = static_cast<std::int64_t>(model_mark),
+                    .round = metrics.round};
+    end_ += write(*file_, head, to_json(metrics));
   }
-  committed_ = metrics.round;
+  passed(metrics.round, std::move(roll), now);
+}
+
+void Journal::passed(Round round, std::vector<Event> roll, Seconds now) {
+  committed_ = round;
   roll_ = std::move(roll);
+  if (key_) roll_.insert(roll_.begin(), *key_);
   roll_time_ = now;
   tail_ = end_;
 }
@@ -225,6 +273,9 @@ void Journal::begin(Round version) {
   const FileHead head{.run = run_, .version = version};
   file.append(text_of(head));
   std::uint64_t end = sizeof head;
+  if (ledger_origin_)
+    end += write(file,
+                 Head{.kind = Kind::ledger_origin, .client = static_cast<std::int64_t>(*ledger_origin_)}, {});
   if (committed_ == version && !roll_.empty()) {
     for (const Event& event : roll_) end += write(file, event, roll_time_);
     const InputFile old(path_);
@@ -249,9 +300,9 @@ void Journal::begin(Round version) {
 }
 
 bool keeps_journal(const Options& options) {
+  const std::string& topology = options.text("topology.name");
   return options.flag("server.journal") && options.integer("server.checkpoint_every") > 0 &&
-         options.text("privacy.placement") != "central" && options.text("sync.pull") != "on_request" &&
-         options.raw("data.standardize") != "shared" && options.text("topology.name") == "parameter_server" &&
+         (topology == "parameter_server" || (topology == "tree" && can_resume_tree(options))) &&
          options.integer("server.shards") == 1;
 }
 

@@ -23,20 +23,29 @@ class Journal {
     Seconds now;
     std::uint64_t wire_bytes = 0;         // of an update
     std::optional<RoundMetrics> metrics;  // of a Committed
+    std::uint64_t model_mark = 0;         // of its model (mark_of()); 0: not known
   };
 
   // Goes on with the file at `path` if it belongs to the configuration `run` and to the checkpoint of
   // `version` (0: there is no checkpoint yet), and otherwise begins it anew.
-  Journal(std::filesystem::path path, std::uint64_t run, Round version);
+  // `ledger_bytes`: RunKeeper::ledger_bytes().
+  Journal(std::filesystem::path path, std::uint64_t run, Round version,
+          std::optional<std::uint64_t> ledger_bytes = std::nullopt);
+
+  // privacy.placement = central: the ledger's length when the run last started without a journal. No round
+  // has been released twice since. Otherwise not set.
+  std::optional<std::uint64_t> ledger_origin() const noexcept { return ledger_origin_; }
 
   // The entries of an earlier process, one by one, to be read to the end before anything is added. One that
   // is not whole is the end: its process died over it.
   std::optional<Entry> next();
 
   void add(const Event& event, Seconds now);
-  // A round is over. `roll`: events after which a coordinator that comes from a checkpoint knows who is here,
-  // and begins.
-  void committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now);
+  // A round is over. `roll`: Coordinator::roll_call().
+  void committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now,
+                 std::uint64_t model_mark = 0);
+  // The same for the Committed that next() has just returned; writes nothing.
+  void passed(Round round, std::vector<Event> roll, Seconds now);
   // There is a checkpoint of `version`, so what came before is forgotten. Before committed() of that round or
   // any time after it.
   void rest_on(Round version);
@@ -60,11 +69,12 @@ class Journal {
   Seconds roll_time_ = 0;
   bool ended_ = false;
   std::uint64_t tail_ = 0;  // where the entries after it begin
+  std::optional<std::uint64_t> ledger_origin_;
+  std::optional<Keyed> key_;  // the last one
 };
 
-// Whether a server with this configuration has one. It has none if it adds noise itself, which must not be
-// drawn twice for one sum, if clients are in the middle of their training when they answer, or if they have
-// to hear of a common scale first.
+// Whether a server with this configuration has one. It needs whole updates, which shards and the server of
+// peers do not see.
 bool keeps_journal(const Options& options);
 
 }  // namespace gossamer

@@ -112,6 +112,12 @@ Actions LockstepCoordinator::hear(const Deadline& event, Seconds now) {
 // A client is asked when its round begins.
 Actions LockstepCoordinator::hear(const Ready&, Seconds) { return {}; }
 
+Actions LockstepCoordinator::hear(const Keyed& event, Seconds) {
+  server_.use_key(event.key);
+  sampler_->use_key(event.key);
+  return {};
+}
+
 Actions LockstepCoordinator::go_on(Seconds now) { return start_round(now); }
 
 Actions LockstepCoordinator::start_round(Seconds now) {
@@ -203,9 +209,14 @@ void LockstepCoordinator::rebase(std::shared_ptr<const Parameters> model, Round 
   version_ = version;
 }
 
-Round LockstepCoordinator::late_work(ClientId client) const {
-  const auto late = late_.find(client);
-  return late != late_.end() ? late->second : 0;
+std::vector<Event> LockstepCoordinator::roll_call() const {
+  std::vector<Event> roll;
+  for (const ClientId client : present()) {
+    const auto late = late_.find(client);
+    roll.emplace_back(Joined{client, late != late_.end() ? late->second : 0});
+  }
+  roll.emplace_back(Begin{});
+  return roll;
 }
 
 void LockstepCoordinator::save(CheckpointWriter& writer) {

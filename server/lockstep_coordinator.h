@@ -17,7 +17,7 @@ class LockstepCoordinator final : public ServerCoordinator {
                       Children children = {});
 
   void rebase(std::shared_ptr<const Parameters> model, Round version) override;
-  Round late_work(ClientId client) const override;
+  std::vector<Event> roll_call() const override;
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;
 
@@ -37,6 +37,7 @@ class LockstepCoordinator final : public ServerCoordinator {
   Actions hear(const Dropped& event, Seconds now) override;
   Actions hear(const Deadline& event, Seconds now) override;
   Actions hear(const Ready& event, Seconds now) override;
+  Actions hear(const Keyed& event, Seconds now) override;
   Actions go_on(Seconds now) override;
   Actions start_round(Seconds now);
   // The round's model to its cohort, as each needs it.

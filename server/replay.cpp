@@ -1,9 +1,12 @@
 #include "server/replay.h"
 
 #include <iterator>
+#include <set>
 
 #include "comms/codec.h"
+#include "compression/model_codec.h"
 #include "core/error.h"
+#include "core/logging.h"
 
 namespace gossamer {
 namespace {
@@ -14,36 +17,61 @@ std::uint64_t wire_bytes(const SendModel& send) {
   return send.clients.size() * (Frame{header, {}}.wire_bytes() + send.model.payload.size());
 }
 
+[[noreturn]] void refuse_journal(const RunKeeper& keeper, const std::string& reason) {
+  throw FileError("cannot go on with the run: " + keeper.folder().journal().string() + " " + reason +
+                  "; delete it to go on from the last checkpoint");
+}
+
+// Another processor or another version of the program may round otherwise.
+bool is_same_model(const Journal::Entry& entry, const Journal& journal, const Coordinator& coordinator,
+                   const RunKeeper& keeper) {
+  if (entry.model_mark == 0 || entry.model_mark == mark_of(coordinator.model()->values)) return true;
+  const std::string reason =
+      "gives another model in round " + std::to_string(coordinator.version()) + " than it did before";
+  if (journal.ledger_origin()) refuse_journal(keeper, reason);  // two sums would have the same noise
+  log_warning(keeper.folder().journal().string() + " " + reason + "; the run goes on with the new one");
+  return false;
+}
+
+// A coordinator begins by itself once everybody has joined.
+bool begins_run(const Event& event, const Coordinator& coordinator, std::set<ClientId>& lobby) {
+  if (const auto* joined = std::get_if<Joined>(&event)) lobby.insert(joined->client);
+  if (const auto* left = std::get_if<Left>(&event)) lobby.erase(left->client);
+  return std::holds_alternative<Begin>(event) || std::ssize(lobby) == coordinator.population();
+}
+
 }  // namespace
 
 Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
   Replayed result;
-  std::optional<Commit> open;  // a round whose record comes next
+  std::optional<Round> open;  // a round whose record comes next
+  std::set<ClientId> lobby;
+  bool same_models = true;
   while (const auto entry = journal.next()) {
     result.now = entry->now;
-    if (entry->metrics.has_value() != open.has_value() ||
-        (open && open->metrics.round != entry->metrics->round))
-      throw FileError("cannot go on with the run: " + keeper.folder().journal().string() +
-                      " does not fit its checkpoint; delete it to go on from there");
-    if (entry->metrics) keeper.commit_again(*entry->metrics, coordinator);
+    if (entry->metrics) {
+      if (std::exchange(open, std::nullopt) != entry->metrics->round)
+        refuse_journal(keeper, "does not fit its checkpoint");
+      same_models = same_models && is_same_model(*entry, journal, coordinator, keeper);
+      keeper.commit_again(*entry->metrics, coordinator);
+      journal.passed(entry->metrics->round, coordinator.roll_call(), entry->now);
+      result.left.clear();
+    }
     if (entry->wire_bytes > 0) keeper.count_up(entry->wire_bytes);
     if (const auto* left = std::get_if<Left>(&entry->event))
       keeper.note({coordinator.children().name_of(left->client), coordinator.progress().round, left->reason});
     if (std::holds_alternative<Deadline>(entry->event)) result.deadline.reset();
-    open.reset();
-    // Whoever comes after the end of the run changes nothing.
-    std::erase_if(result.left, [](const Action& action) { return !std::holds_alternative<Finish>(action); });
+    result.begun = result.begun || begins_run(entry->event, coordinator, lobby);
     for (Action& action : coordinator.handle(entry->event, entry->now)) {
       if (const auto* send = std::get_if<SendModel>(&action)) {
         keeper.count_down(wire_bytes(*send));
-        result.begun = true;
         if (send->deadline) result.deadline = {send->round, *send->deadline};
       } else if (const auto* refusal = std::get_if<Refuse>(&action)) {
         keeper.note({coordinator.children().name_of(refusal->client), refusal->round, refusal->reason});
       } else if (const auto* scaled = std::get_if<Scaled>(&action)) {
         keeper.note(*scaled);
       } else if (auto* commit = std::get_if<Commit>(&action)) {
-        open = *commit;
+        open = commit->metrics.round;
         result.deadline.reset();
         result.left.emplace_back(std::move(*commit));
       } else if (std::holds_alternative<Finish>(action)) {
@@ -51,17 +79,12 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
       }
     }
   }
+  const Round next = coordinator.version() + 1;
+  if (const auto origin = journal.ledger_origin(); origin && keeper.continue_ledger(*origin) > next)
+    refuse_journal(keeper, "ends before the privacy ledger");
+  if (result.left.empty() && !keeper.open_round(next))
+    result.left.emplace_back(Finish{true, RunKeeper::kOutOfBudget});
   return result;
-}
-
-std::vector<Event> roll_call(const Coordinator& coordinator) {
-  std::vector<Event> roll;
-  const ClientId first = coordinator.children().first;
-  for (ClientId client = first; client < first + coordinator.population(); ++client) {
-    if (coordinator.is_present(client)) roll.emplace_back(Joined{client, coordinator.late_work(client)});
-  }
-  roll.emplace_back(Begin{});
-  return roll;
 }
 
 }  // namespace gossamer

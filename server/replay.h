@@ -18,11 +18,7 @@ struct Replayed {
 };
 
 // Tells a coordinator, which stands at its checkpoint, all that has happened since. Models are not sent
-// again: clients get theirs when they come back.
+// again: clients get theirs when they come back. Throws FileError if the journal does not fit.
 Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper);
-
-// Events after which a coordinator that is restored from a checkpoint of this moment, between two rounds,
-// goes on with the same clients.
-std::vector<Event> roll_call(const Coordinator& coordinator);
 
 }  // namespace gossamer

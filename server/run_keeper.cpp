@@ -105,14 +105,15 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   return summary;
 }
 
-std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject) {
+std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool journaled) {
   std::optional<Round> round;
   if (options_.flag("run.resume")) round = latest_checkpoint(folder_.checkpoint_dir());
   if (!round) {
     const bool goes_on = options_.flag("run.resume") &&
                          (has_content(folder_.metrics()) || has_content(folder_.privacy_ledger()));
     recorder_.emplace(folder_.metrics(), target_of(options_));
-    begin_privacy(goes_on, {});
+    begin_privacy(goes_on, {}, journaled);
+    take_over_folder(journaled);
     return std::nullopt;
   }
   CheckpointReader reader(checkpoint_path(folder_.checkpoint_dir(), *round));
@@ -121,29 +122,51 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject) {
                       " was trained under another configuration; resume it with its own config.ini");
   }
   subject.restore(reader);
-  begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0});
+  begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0}, journaled);
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
   wall_offset_ = recorder_->wall_s();
   last_checkpoint_ = *round;
   progress_.start_at(*round, wall_offset_);
+  take_over_folder(journaled);
   return reader;
 }
 
+// Not before the configuration is known to fit: a refused start leaves the run as it was.
+void RunKeeper::take_over_folder(bool journaled) const {
+  if (!options_.flag("run.resume")) return;
+  folder_.write_config(options_);
+  // An earlier journal would not have the rounds of this process.
+  if (std::error_code ignored; !journaled) std::filesystem::remove(folder_.journal(), ignored);
+}
+
 // A resumed run goes on with what was spent, also after its last checkpoint.
-void RunKeeper::begin_privacy(bool goes_on, const LedgerMark& mark) {
+void RunKeeper::begin_privacy(bool goes_on, const LedgerMark& mark, bool journaled) {
   if (!privacy_plan(options_).is_private()) return;
   if (goes_on) {
     privacy_ = RunPrivacy::resume(options_, folder_.privacy_ledger(), mark);
   } else {
     privacy_.emplace(options_, folder_.privacy_ledger());
   }
-  if (mark.version < rounds_ && !open_round(mark.version + 1))
+  if (mark.version >= rounds_ || privacy_->counting() != Counting::rounds) return;
+  if (journaled && has_content(folder_.journal())) return;  // its open round may be paid for
+  if (!(journaled ? privacy_->allows_round() : open_round(mark.version + 1)))
     throw RunError("privacy.target_epsilon = " + options_.raw("privacy.target_epsilon") +
                    ": this run has spent it; the model of its last round is in " + folder_.path().string());
 }
 
+std::optional<std::uint64_t> RunKeeper::ledger_bytes() const {
+  if (privacy_plan(options_).placement != Placement::central) return std::nullopt;
+  return privacy_->bytes();
+}
+
+Round RunKeeper::continue_ledger(std::uint64_t origin) {
+  privacy_ = RunPrivacy::resume(options_, folder_.privacy_ledger(), {0, origin, origin});
+  return privacy_->paid_round();
+}
+
 bool RunKeeper::open_round(Round round) {
-  return privacy_->counting() != Counting::rounds || noted(privacy_->open_round(round));
+  return !privacy_ || round > rounds_ || privacy_->counting() != Counting::rounds ||
+         noted(privacy_->open_round(round));
 }
 
 // On disk before the release leaves this process. Of a simulation nothing leaves but checkpoints and the

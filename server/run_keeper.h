@@ -47,7 +47,14 @@ class RunKeeper {
   // the history back and returns the checkpoint, from which the driver restores its clients. Throws
   // ConfigError where the checkpoint was written under a configuration that trains something else, FileError
   // where none is whole.
-  std::optional<CheckpointReader> resume(VersionedModel& subject);
+  // `journaled`: the driver replays a journal next, and then calls open_round().
+  std::optional<CheckpointReader> resume(VersionedModel& subject, bool journaled = false);
+  // privacy.placement = central: the ledger's length; otherwise not set.
+  std::optional<std::uint64_t> ledger_bytes() const;
+  // The ledger's lines from this byte on have paid for the rounds of a journal. Returns the last such round.
+  Round continue_ledger(std::uint64_t origin);
+  // Pays for a round, if whole rounds are counted. False if that would pass privacy.target_epsilon.
+  bool open_round(Round round);
   void set_services(RunServices services) { services_ = std::move(services); }
 
   void count_up(std::uint64_t bytes) noexcept { bytes_up_ += bytes; }
@@ -60,6 +67,7 @@ class RunKeeper {
 
   // What the earlier parts of a resumed run have used of the driver's clock.
   Seconds time_offset() const noexcept { return recorder_->time_s(); }
+  void work_begins() { progress_.work_begins(wall_s()); }
   // Between commits: how far the round is.
   void show(const Progress& round) {
     if (progress_.is_live()) progress_.inside_round(round.round, round.arrived, round.started, wall_s());
@@ -90,9 +98,9 @@ class RunKeeper {
   void checkpoint(VersionedModel& subject);
   void record(const RoundMetrics& metrics, const VersionedModel& subject);
   void save_best();
+  void take_over_folder(bool journaled) const;
   // `goes_on`: something may have been released before.
-  void begin_privacy(bool goes_on, const LedgerMark& mark);
-  bool open_round(Round round);
+  void begin_privacy(bool goes_on, const LedgerMark& mark, bool journaled);
   bool noted(bool allowed);
   double wall_s() const;
 

@@ -29,6 +29,12 @@ bool has_every_round(const Options& options, Counting counting) {
          (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") != "poisson");
 }
 
+// A ledger with half a head could not be resumed.
+AppendFile with_head(const std::filesystem::path& file, const std::string& head) {
+  write_atomically(file, head);
+  return {file, AppendFile::Start::at_end};
+}
+
 }  // namespace
 
 CountingPlan counting_plan(const Options& options) {
@@ -63,9 +69,9 @@ CountingPlan counting_plan(const Options& options) {
 }
 
 RunPrivacy::RunPrivacy(const Options& options, const std::filesystem::path& file)
-    : ledger_(options, counting_plan(options)), file_(file, AppendFile::Start::empty) {
-  append(ledger_.head());
-}
+    : ledger_(options, counting_plan(options)),
+      file_(with_head(file, ledger_.head())),
+      bytes_(ledger_.head().size()) {}
 
 void RunPrivacy::append(const std::string& line) {
   file_.append(line);
@@ -78,7 +84,7 @@ RunPrivacy RunPrivacy::resume(const Options& options, const std::filesystem::pat
   if (!std::filesystem::exists(file))
     throw FileError(file.string() + ": not there, so nobody knows what this run has spent; start it anew");
   const std::string text = read_text(file);
-  const std::size_t whole = ledger.restore(text, file.string());
+  const std::size_t whole = ledger.restore(text, file.string(), mark.continued_from.value_or(text.size()));
   if (whole == 0) throw FileError(file.string() + ": no ledger of privacy");
   if (whole < mark.bytes ||
       (ledger.last_round() < mark.version && has_every_round(options, ledger.counting())))
@@ -89,12 +95,15 @@ RunPrivacy RunPrivacy::resume(const Options& options, const std::filesystem::pat
 }
 
 bool RunPrivacy::spend(Round round, std::span<const ClientId> clients) {
-  if (!ledger_.allows(clients)) return false;
-  append(ledger_.spend(round, clients));
+  std::vector<ClientId> unpaid(clients.begin(), clients.end());
+  std::erase_if(unpaid, [&](ClientId client) { return ledger_.has_paid(round, client); });
+  if (!ledger_.allows(unpaid)) return false;
+  if (!unpaid.empty()) append(ledger_.spend(round, unpaid));
   return true;
 }
 
 bool RunPrivacy::open_round(Round round) {
+  if (ledger_.paid_round() == round) return true;
   if (!ledger_.allows_round()) return false;
   append(ledger_.spend_round(round));
   return true;

@@ -18,6 +18,7 @@ CountingPlan counting_plan(const Options& options);
 struct LedgerMark {
   Round version = 0;        // of the checkpoint; 0: there is none
   std::uint64_t bytes = 0;  // of the ledger, when the checkpoint was written; 0: not known
+  std::optional<std::uint64_t> continued_from{};  // Journal::ledger_origin()
 };
 
 // What a private run has spent, and the file in its folder that says so before anything is released: it is to
@@ -35,6 +36,8 @@ class RunPrivacy {
   bool spend(Round round, std::span<const ClientId> clients);
   // The same before a round, for everybody.
   bool open_round(Round round);
+  bool allows_round() const { return ledger_.allows_round(); }
+  Round paid_round() const noexcept { return ledger_.paid_round(); }
 
   void sync() { file_.sync(); }
   // Of the file.

@@ -28,13 +28,31 @@ Actions ScalingCoordinator::handle(Event event, Seconds now) {
     if (!phase_.hear(event, now)) later_.push_back(std::move(event));
     return phase_.is_over() ? end_phase(now) : again;
   }
-  if (const auto* joined = std::get_if<Joined>(&event)) informed_.erase(joined->client);
+  if (const auto* joined = std::get_if<Joined>(&event)) {
+    informed_.erase(joined->client);
+    if (joined->has_scale) informed_.insert(joined->client);
+  }
   if (const auto* arrived = std::get_if<Arrived>(&event)) {
     const auto answer = arrived->update.info.notes.get<AnswerNote>();
     if (answer && (answer->task == WorkTerms::kMeasure || answer->task == WorkTerms::kScale))
       return {};  // too late
   }
-  return watch(trains_->handle(std::move(event), now), now);
+  // They pass through here one by one, as they do in a roll call.
+  std::vector<Event> held;
+  if (std::holds_alternative<Committed>(event)) held = trains_->take_held_events();
+  Actions actions = watch(trains_->handle(std::move(event), now), now);
+  for (Event& next : held) std::ranges::move(handle(std::move(next), now), std::back_inserter(actions));
+  return actions;
+}
+
+std::vector<Event> ScalingCoordinator::roll_call() const {
+  std::vector<Event> roll = trains_->roll_call();
+  for (Event& event : roll) {
+    if (std::holds_alternative<Begin>(event)) break;  // held events follow
+    if (auto* joined = std::get_if<Joined>(&event)) joined->has_scale = informed_.contains(joined->client);
+  }
+  std::ranges::copy(later_, std::back_inserter(roll));
+  return roll;
 }
 
 Actions ScalingCoordinator::watch(Actions actions, Seconds now) {

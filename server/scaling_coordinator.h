@@ -22,6 +22,7 @@ class ScalingCoordinator final : public WrappingCoordinator {
   ScalingCoordinator(std::size_t features, std::vector<float> scale, std::unique_ptr<Coordinator> trains);
 
   Actions handle(Event event, Seconds now) override;
+  std::vector<Event> roll_call() const override;
 
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;

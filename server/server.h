@@ -42,6 +42,10 @@ class Server {
   void commit(std::optional<double> denominator = std::nullopt);
   // Whether it does, and so has to be told: a model that stayed as it was would say that nobody came.
   bool noises_empty_rounds() const noexcept { return private_sum_.has_value(); }
+  // The key of that noise (PrivacyPlan::key).
+  void use_key(const NoiseKey& key) noexcept {
+    if (private_sum_) private_sum_->use_key(key);
+  }
 
   // Goes back to an earlier version of the model; what was received since the last commit() is forgotten.
   void go_back_to(std::shared_ptr<const Parameters> version);

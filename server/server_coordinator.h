@@ -64,6 +64,7 @@ class ServerCoordinator : public Coordinator {
   virtual Actions hear(const Dropped& event, Seconds now) = 0;
   virtual Actions hear(const Deadline& event, Seconds now) = 0;
   virtual Actions hear(const Ready& event, Seconds now) = 0;
+  virtual Actions hear(const Keyed& event, Seconds now) = 0;
   // The next round, or as far as the workers can go now.
   virtual Actions go_on(Seconds now) = 0;
 

@@ -86,6 +86,12 @@ void add_server_options(OptionSchema& schema) {
   schema.add(real_option("server.client_timeout_s", 10,
                          "seconds without a byte from a client after which it counts as lost")
                  .above(0));
+  schema.add(
+      real_option(
+          "server.crawl_timeout_s", 600,
+          "seconds that a client may take to send 256 KiB of an update before it counts as lost; 0: no limit")
+          .at_least(0)
+          .local());
 
   add_methods(schema, cohort_samplers().describe());
   schema.add(real_option("cohort.fraction", 0.1,

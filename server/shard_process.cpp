@@ -55,17 +55,33 @@ std::string ShardProcess::run(const std::string& address, std::chrono::duration<
       if (message.value().from == 0) last_heard = Clock::now();
       handle(message.value());
     } else if (message.fault().kind == FaultKind::malformed) {
-      log_warning("dropped a frame: " + message.fault().reason);
+      dropped_.warn("dropped a frame: " + message.fault().reason);
     } else if (message.fault().kind == FaultKind::disconnected) {
       // Orders may have been lost with the connection.
       if (message.fault().peer == 0 && welcome_) throw RunError("shard 0 is lost: " + message.fault().reason);
+      flood_.forget(message.fault().peer);
       lose(message.fault().peer);
     }
   }
   return *end_;
 }
 
+bool ShardProcess::is_flood(const Message& message) {
+  // A rank of mpirun, which has no address, speaks for any number of clients.
+  if (message.from == 0 || transport_.endpoint().empty()) return false;
+  const FrameHeader& header = message.frame.header;
+  const auto sender = clients_.find(header.client);
+  if (header.type == FrameType::update && sender != clients_.end() && sender->second.rank == message.from)
+    return !flood_.admits_answer(header.client);
+  return !flood_.admits_other(message.from, header.payload_bytes, message.arrived);
+}
+
 void ShardProcess::handle(const Message& message) {
+  if (is_flood(message)) {
+    dropped_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
+    transport_.disconnect(message.from);
+    return lose(message.from);
+  }
   switch (message.frame.header.type) {
     case FrameType::hello:
       return admit(message);
@@ -113,7 +129,7 @@ void ShardProcess::admit(const Message& message) {
   const ClientId client = message.frame.header.client;
   const std::uint64_t attempt = message.frame.header.sequence;
   const auto refuse = [&](const std::string& reason) {
-    log_warning("refused a client: " + reason);
+    refused_.warn("refused a client: " + reason);
     static_cast<void>(transport_.send(message.from, encode_text(FrameType::refuse, run_id_, 0, reason)));
   };
   const auto hello = decode_hello(message.frame);
@@ -137,8 +153,8 @@ void ShardProcess::take(const Message& message) {
   const FrameHeader& header = message.frame.header;
   const auto sender = clients_.find(header.client);
   if (sender == clients_.end() || sender->second.rank != message.from) {
-    log_warning("dropped a frame in the name of client " + std::to_string(header.client) +
-                " from somebody else");
+    dropped_.warn("dropped a frame in the name of client " + std::to_string(header.client) +
+                  " from somebody else");
     return;
   }
   bytes_up_ += message.frame.wire_bytes();
@@ -159,6 +175,7 @@ void ShardProcess::send_model(const Shard::Model& model) {
   bytes_down_ += model_.wire_bytes();
   const auto client = clients_.find(model.client);
   if (client == clients_.end()) return;  // shard 0 has been told
+  flood_.ask(model.client, 1);
   static_cast<void>(transport_.send(client->second.rank, readdress(model_, model.client)));
 }
 

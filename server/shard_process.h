@@ -5,6 +5,8 @@
 #include <map>
 #include <string>
 
+#include "comms/flood_guard.h"
+#include "comms/throttled_warning.h"
 #include "comms/transport.h"
 #include "core/shard_plan.h"
 #include "server/claims.h"
@@ -30,6 +32,7 @@ class ShardProcess {
 
   void handle(const Message& message);
   void obey(const Frame& frame);
+  bool is_flood(const Message& message);
   void admit(const Message& message);
   void take(const Message& message);
   void send_model(const Shard::Model& model);
@@ -43,6 +46,8 @@ class ShardProcess {
   const std::size_t number_;
   Transport& transport_;
   Claims claims_;
+  FloodGuard flood_;
+  ThrottledWarning dropped_, refused_{ThrottledWarning::kManyLines};
   Shard shard_;
   std::string address_;
   std::map<ClientId, Claims::Holder> clients_;

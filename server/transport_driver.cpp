@@ -48,36 +48,6 @@ std::string TransportDriver::run(Coordinator& coordinator, RunKeeper& keeper,
   }
   return drive(stop_requested);
 }
-// An earlier process may have been killed in the middle of a round.
-void TransportDriver::take_up(Journal& journal) {
-  Replayed before = replay(journal, *coordinator_, *keeper_);
-  journal_ = &journal;
-  time_offset_ = std::max(time_offset_, before.now);
-  start_ = Clock::now();
-  begun_ = before.begun;
-  deadline_ = before.deadline;
-  std::set<ClientId> clients;
-  for (const Event& event : roll_call(*coordinator_)) {
-    if (const auto* joined = std::get_if<Joined>(&event)) clients.insert(joined->client);
-  }
-  was_over_ = std::ranges::any_of(
-      before.left, [](const Action& action) { return std::holds_alternative<Finish>(action); });
-  if (was_over_) {
-    returning_.expect(std::move(clients));  // they may not know
-  } else if (begun_) {
-    log_info("going on inside round " + std::to_string(coordinator_->progress().round) + " with " +
-             std::to_string(clients.size()) + " clients, once they are back");
-    returning_.expect(std::move(clients));
-  } else {
-    for (const ClientId client : clients) tell(Left{client, "the server was started again"});
-  }
-  perform(before.left);
-}
-Actions TransportDriver::tell(Event event) {
-  const Seconds at = now();
-  if (journal_ != nullptr) journal_->add(event, at);
-  return coordinator_->handle(std::move(event), at);
-}
 std::string TransportDriver::run(EdgeAggregator& aggregator, ParentLink& parent,
                                  const std::function<bool()>& stop_requested) {
   coordinator_ = &aggregator;
@@ -149,15 +119,7 @@ void TransportDriver::perform(const Actions& first) {
       if (const auto* send = std::get_if<SendModel>(&action)) start(*send);
       if (const auto* abandon = std::get_if<Abandon>(&action)) call_off(*abandon);
       if (const auto* refusal = std::get_if<Refuse>(&action)) refuse(*refusal);
-      if (const auto* commit = std::get_if<Commit>(&action)) {
-        deadline_.reset();
-        encoder_ = ModelEncoder(run_id_);  // lets go of the model before
-        const auto accuracy = keeper_->commit(*commit, *coordinator_);
-        const Seconds at = now();  // the next round begins after the evaluation
-        if (journal_ != nullptr) journal_->committed(keeper_->last(), roll_call(*coordinator_), at);
-        next = keeper_->end() != nullptr ? Actions{Finish{true, keeper_->end()}}
-                                         : coordinator_->committed(accuracy, at);
-      }
+      if (const auto* commit = std::get_if<Commit>(&action)) next = record(*commit);
       if (const auto* report = std::get_if<Report>(&action)) parent_->send(report->update);
       if (const auto* scaled = std::get_if<Scaled>(&action)) keeper_->note(*scaled);
       if (const auto* finish = std::get_if<Finish>(&action)) finish_ = *finish;
@@ -179,7 +141,7 @@ void TransportDriver::start(const SendModel& send) {
   }
   // A client that is ahead of what the disk has could not be followed after a power failure.
   if (journal_ != nullptr) journal_->sync();
-  begun_ = true;
+  if (!std::exchange(begun_, true) && keeper_ != nullptr) keeper_->work_begins();
   if (send.deadline) deadline_ = {send.round, *send.deadline};
   const Frame& model =
       encoder_.encode(send.round, send.clients.front(), send.model, {}, send.terms, send.bases).first;

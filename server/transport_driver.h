@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "comms/flood_guard.h"
 #include "comms/parcel.h"
 #include "comms/throttled_warning.h"
 #include "comms/transport.h"
 #include "server/claims.h"
 #include "server/coordinator.h"
-#include "server/flood_guard.h"
 #include "server/lobby.h"
 #include "server/parent_link.h"
 #include "server/remote_shards.h"
@@ -73,6 +73,8 @@ class TransportDriver {
   void take_up(Journal& journal);
   // Each event goes this way, and into the journal first.
   Actions tell(Event event);
+  void renew_key(Seconds at);
+  Actions record(const Commit& commit);
   void perform(const Actions& actions);
   void listen_to_parent(Clock::time_point& wake);
   void start(const SendModel& send);
@@ -103,7 +105,6 @@ class TransportDriver {
   void wait_for_departures(const Finish& end);
   ClientId free_client() const;
   std::vector<ClientId> clients_of(Rank rank) const;
-  std::int64_t here() const;  // how many clients have joined
   void count_control();
   Seconds now() const;
 
@@ -125,7 +126,7 @@ class TransportDriver {
   std::map<ClientId, Round> held_;  // updates that clients still have, by their hellos
   Claims claims_;
   FloodGuard flood_;
-  ThrottledWarning dropped_;
+  ThrottledWarning dropped_, refused_{ThrottledWarning::kManyLines};
   Lobby lobby_;
   bool begun_ = false;
   Journal* journal_ = nullptr;  // null: none is kept

@@ -13,7 +13,7 @@ namespace gossamer {
 
 void TransportDriver::admit(const Message& message) {
   const auto refuse = [&](const std::string& reason) {
-    log_warning("refused a client: " + reason);
+    refused_.warn("refused a client: " + reason);
     if (settings_.board != nullptr) settings_.board->dropped_frame();
     static_cast<void>(transport_.send(message.from, encode_text(FrameType::refuse, run_id_, 0, reason)));
   };
@@ -63,14 +63,9 @@ void TransportDriver::admit(const Message& message) {
         client, {hello.value().examples, hello.value().processors, hello.value().memory_bytes});
   log_debug(coordinator_->children().name_of(client) + " has joined");
   join(client);
-  if (!begun_ && settings_.start_clients > 0 && here() >= settings_.start_clients) perform(tell(Begin{}));
-}
-std::int64_t TransportDriver::here() const {
-  const Children& children = coordinator_->children();
-  std::int64_t count = 0;
-  for (ClientId client = children.first; client < children.first + coordinator_->population(); ++client)
-    count += coordinator_->is_present(client) ? 1 : 0;
-  return count;
+  if (!begun_ && settings_.start_clients > 0 &&
+      std::ssize(coordinator_->present()) >= settings_.start_clients)
+    perform(tell(Begin{}));
 }
 // Of a server in several shards a client takes part once it has a connection to each.
 void TransportDriver::join(ClientId client) {

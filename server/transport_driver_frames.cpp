@@ -53,7 +53,7 @@ bool TransportDriver::is_flood(const Message& message, bool is_admitted) {
 }
 
 void TransportDriver::hang_up(Rank rank) {
-  const std::string reason = "it sends far more than it is asked for";
+  const std::string reason = FloodGuard::kReason;
   drop("ended a connection: " + reason);
   transport_.disconnect(rank);
   lose_rank(rank, reason);

@@ -14,7 +14,6 @@ class WrappingCoordinator : public Coordinator {
   const Children& children() const noexcept override { return trains_->children(); }
   std::int64_t population() const noexcept override { return trains_->population(); }
   bool is_present(ClientId client) const override { return trains_->is_present(client); }
-  Round late_work(ClientId client) const override { return trains_->late_work(client); }
   Round version() const noexcept override { return trains_->version(); }
   const std::shared_ptr<const Parameters>& model() const noexcept override { return trains_->model(); }
   bool can_save() const noexcept override { return trains_->can_save(); }

@@ -205,7 +205,7 @@ def unshared_mb(process: int) -> float:
     return next(float(line.split()[1]) for line in lines if line.startswith("Private_Dirty:")) * 1024e-6
 
 
-def measure_client(gossamer: str, processes: int) -> list[Value]:
+def measure_client(gossamer: str, processes: int, standby: bool = False) -> list[Value]:
     """Unshared memory of a client that waits for the last one, and after some rounds of lenet."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         address = free_address()
@@ -226,8 +226,9 @@ def measure_client(gossamer: str, processes: int) -> list[Value]:
                 time.sleep(0.05)
 
         _, server_log = start("server", "--server.listen", address, "--run.out", f"{folder}/run")
-        client, client_log = start("clients", "--server.connect", address, "--ids", f"1-{processes}")
-        wait_for(client_log, "taking part", processes)
+        client, client_log = start("clients", "--server.connect", address, "--ids", f"1-{processes}",
+                                   "--client.standby", str(standby).lower())
+        wait_for(client_log, " as client ", processes)
         if processes > 1:
             client = int(subprocess.check_output(["pgrep", "--newest", "--parent", str(client)]))
         waiting = unshared_mb(client)
@@ -235,6 +236,7 @@ def measure_client(gossamer: str, processes: int) -> list[Value]:
         wait_for(server_log, "train loss", 5)
         training = unshared_mb(client)
     row = "unshared memory of " + ("a client" if processes == 1 else f"one of {processes} clients")
+    row += " with client.standby" if standby else ""
     return [Value(f"{row}, before its first work", "MB", waiting, None, ""),
             Value(f"{row}, training lenet", "MB", training, None, "")]
 
@@ -243,7 +245,7 @@ def measure_memory(gossamer: str) -> list[Value]:
     small_server, small_client = run_fleet(gossamer, ["--model.name", "lenet"])
     wide_server, wide_client = run_fleet(gossamer, WIDE)
     copies = WIDE_BYTES * 1e-6
-    return [*measure_client(gossamer, 1), *measure_client(gossamer, 10),
+    return [*measure_client(gossamer, 1), *measure_client(gossamer, 1, standby=True), *measure_client(gossamer, 10),
             Value("memory of a client with lenet", "MB", small_client, None, ""),
             Value("memory of a server with lenet", "MB", small_server, None, ""),
             Value("copies of a model of 10 M parameters, server", "", (wide_server - small_server) / copies, None, ""),

@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-using NoiseKey = std::array<unsigned char, crypto_stream_chacha20_KEYBYTES>;
+static_assert(sizeof(NoiseKey) == crypto_stream_chacha20_KEYBYTES);
 
 // So many bytes are drawn under one key at most: they, and the next key, stay in the first-level cache.
 constexpr std::size_t kStretch = 8192;
@@ -47,15 +47,34 @@ void start_sodium() {
   if (sodium_init() < 0) throw RunError("libsodium: no randomness from the operating system");
 }
 
-}  // namespace
-
-std::unique_ptr<NoiseSource> make_secure_noise_source() {
-  start_sodium();
-  NoiseKey key;
-  randombytes_buf(key.data(), key.size());
+std::unique_ptr<NoiseSource> source_and_erase(NoiseKey& key) {
   auto source = std::make_unique<ChaChaSource>(key);
   sodium_memzero(key.data(), key.size());
   return source;
+}
+
+}  // namespace
+
+NoiseKey make_noise_key() {
+  start_sodium();
+  NoiseKey key;
+  randombytes_buf(key.data(), key.size());
+  return key;
+}
+
+std::unique_ptr<NoiseSource> make_secure_noise_source() {
+  NoiseKey key = make_noise_key();
+  return source_and_erase(key);
+}
+
+std::unique_ptr<NoiseSource> make_keyed_noise_source(const NoiseKey& key, std::uint64_t client,
+                                                     std::uint64_t round) {
+  start_sodium();
+  const std::array<std::uint64_t, 2> name{client, round};
+  NoiseKey derived;
+  crypto_generichash(derived.data(), derived.size(), reinterpret_cast<const unsigned char*>(name.data()),
+                     sizeof name, key.data(), key.size());
+  return source_and_erase(derived);
 }
 
 std::unique_ptr<NoiseSource> make_insecure_noise_source(std::uint64_t seed, std::uint64_t client,

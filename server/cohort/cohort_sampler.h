@@ -6,6 +6,7 @@
 #include "core/checkpoint.h"
 #include "core/registry.h"
 #include "core/types.h"
+#include "privacy/noise/noise_source.h"
 
 namespace gossamer {
 
@@ -28,6 +29,8 @@ class CohortSampler {
   // wants it secret.
   virtual std::vector<std::int64_t> sample(std::int64_t population, std::int64_t size, std::uint64_t seed,
                                            Round round) = 0;
+  // The key of secret draws (PrivacyPlan::key).
+  virtual void use_key(const NoiseKey& key) { static_cast<void>(key); }
   // Whether cohorts are of that size.
   virtual bool fixed_size() const noexcept { return true; }
 

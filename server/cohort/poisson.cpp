@@ -17,6 +17,7 @@ class PoissonSampler final : public CohortSampler {
  public:
   PoissonSampler(const PrivacyPlan& plan, double rate) : plan_(plan), rate_(rate) {}
 
+  void use_key(const NoiseKey& key) override { plan_.key = key; }
   bool fixed_size() const noexcept override { return false; }
   // Where some are away, the others do not take part more often.
   std::vector<std::int64_t> sample(std::int64_t population, std::int64_t, std::uint64_t seed,

@@ -14,6 +14,7 @@ namespace gossamer {
 class ScriptedTransport final : public Transport {
  public:
   Rank self() const noexcept override { return 0; }
+  std::string endpoint() const override { return address; }
   Result<Message> receive(Clock::time_point deadline) override {
     asked.push_back(deadline);
     if (inbox.empty()) return Fault{FaultKind::timeout, "nothing arrived"};
@@ -37,6 +38,7 @@ class ScriptedTransport final : public Transport {
   std::vector<Message> sent;             // `from` is the receiver
   std::function<void(const Frame&)> on_send;
   std::set<Rank> disconnected;
+  std::string address;
   bool hears = true;  // from everybody, all the time
 
  private:

@@ -102,6 +102,16 @@ TEST(ZmqHub, WhoConnectsComesAfterTheServers) {
   EXPECT_EQ(lost.fault().peer, 1);
 }
 
+TEST(ZmqHub, CanHangUpOnAGuest) {
+  ZmqServerSettings own;
+  own.listen = "tcp://127.0.0.1:0";
+  const auto hub = make_zmq_hub(own);
+  const auto guest = make_zmq_client(to(hub->endpoint()));
+  expect_sent(*guest, 0, update_frame(6, 1, {}));
+  hub->disconnect(expect_message(*hub).value().from);
+  EXPECT_EQ(next_item(*guest).fault().kind, FaultKind::disconnected);
+}
+
 TEST(ZmqHub, SaysWhichServerIsLost) {
   const auto first = hub_server();
   auto second = hub_server();

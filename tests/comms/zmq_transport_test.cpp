@@ -16,6 +16,9 @@
 #include <zmq.hpp>
 
 #include "comms/curve_keys.h"
+#include "comms/long_payloads.h"
+#include "comms/peer_codec.h"
+#include "comms/zmq_peers.h"
 #include "core/error.h"
 #include "tests/comms/slow_line.h"
 #include "tests/comms/transport_conformance.h"
@@ -387,6 +390,61 @@ TEST(ZmqTransport, AMessageTakesAsLongAsTheLineNeeds) {
 
   line.fall_silent();
   EXPECT_EQ(expect_fault(*server, FaultKind::disconnected).peer, rank);
+}
+
+ZmqServerSettings impatient_settings() {
+  ZmqServerSettings settings = server_settings(1'000'000);
+  settings.limits.heartbeat_timeout = 1s;
+  settings.limits.crawl_timeout = 200ms;
+  settings.limits.incoming_bytes = 1'000'000;
+  return settings;
+}
+
+TEST(ZmqTransport, AClientThatCrawlsIsDropped) {
+  const auto server = make_zmq_server(impatient_settings());
+  const SlowLine line(server->endpoint(), 20'000);
+  const auto client = make_zmq_client(client_settings(line.endpoint(), 1'000'000));
+  const Rank rank = join(*server, *client, 1);
+  expect_sent(*client, 0, update_frame(1, 1, random_bytes(200'000, 1)));
+  EXPECT_EQ(expect_fault(*server, FaultKind::disconnected).peer, rank);
+}
+
+TEST(ZmqTransport, AnUpdateThatStandsStillGivesWayToTheNext) {
+  const auto server = make_zmq_server(impatient_settings());
+  const Frame stalled = update_frame(1, 1, random_bytes(1'000'000, 1));
+  const std::jthread stalling([&, endpoint = server->endpoint()](const std::stop_token& stop) {
+    RawPeer peer(endpoint, "stalling");
+    peer.send({as_text(encode_header(stalled.header)), as_text(stalled.payload.bytes.first(kFirstPart))});
+    peer.send({as_text(encode_header(encode_signal(FrameType::ready, 0, 1).header))});
+    for (; !stop.stop_requested(); std::this_thread::sleep_for(50ms))
+      peer.send({as_text(encode_header(encode_signal(FrameType::heartbeat, 0, 1).header))});
+  });
+  const Rank rank = expect_message(*server).value().from;
+  ZmqClientSettings connection = client_settings(server->endpoint(), 1'000'000);
+  connection.limits.heartbeat_interval = 50ms;
+  const auto client = make_zmq_client(connection);
+  expect_sent(*client, 0, update_frame(2, 1, random_bytes(1'000'000, 2)));
+  EXPECT_EQ(expect_fault(*server, FaultKind::disconnected).peer, rank);
+  EXPECT_EQ(expect_message(*server).value().frame.header.client, 2);
+}
+
+TEST(ZmqPeers, TakeOneModelPerRoundAndHangUpOnAFlood) {
+  const auto recorder = server(), neighbours_inbox = server();
+  auto inbox = server();
+  const auto neighbour = client_of(*inbox);
+  const auto network =
+      make_zmq_peers(*recorder, std::move(inbox), {{1, neighbours_inbox->endpoint()}}, {0, 1, {}});
+  expect_sent(*neighbour, 0, hello_of(1));
+  const Compressed model{60'000, random_bytes(240'000, 1)};
+  const auto share = [&](Round round) {
+    expect_sent(*neighbour, 0, encode_share(1, FrameType::share, {1, 0, round, 0, model}));
+    return network->receive(soon());
+  };
+  for (Round round = 1; round <= 20; ++round) ASSERT_TRUE(share(round).ok());
+  for (int repeat = 0; repeat < 4; ++repeat) ASSERT_TRUE(share(20).ok());
+  const auto last = share(20);
+  ASSERT_FALSE(last.ok());
+  EXPECT_EQ(last.fault().kind, FaultKind::disconnected);
 }
 
 TEST(ZmqTransport, AClientLearnsThatItsServerIsGoneAndFindsTheNext) {

@@ -14,7 +14,7 @@ target_include_directories(test_rank PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 add_dependencies(integration_support test_rank gossamer)
 
 if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
-  foreach(test failures faults keys many_clients three_ways peers private_examples program released restarts shards sites tree)
+  foreach(test failures faults keys many_clients three_ways peers private_examples program released restarts shards sites standby tree)
     gossamer_test(${test}_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
       SOURCES ${test}_test.cpp LINKS integration_support gossamer_core)
   endforeach()

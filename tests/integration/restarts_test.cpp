@@ -13,8 +13,19 @@ namespace {
 struct Restarted {
   std::string name;
   Words keys;
+  FleetShape shape{};
 };
 std::ostream& operator<<(std::ostream& out, const Restarted& restarted) { return out << restarted.name; }
+
+void kill_server_repeatedly(Fleet& fleet) {
+  for (int kill = 0; kill < 4; ++kill) {
+    ASSERT_TRUE(fleet.wait_for_rounds(fleet.rounds() + 7)) << fleet.root().output();
+    fleet.root().signal(SIGKILL);
+    EXPECT_EQ(fleet.root().wait(kLimit), 128 + SIGKILL);
+    EXPECT_THAT(fleet.root().output(), ::testing::Not(::testing::HasSubstr("another model")));
+    fleet.restart_root({"--run.resume"});
+  }
+}
 
 class Restarts : public ::testing::TestWithParam<Restarted> {};
 
@@ -23,13 +34,8 @@ TEST_P(Restarts, MakeTheSameModel) {
   const Words keys = Words{"--data.clients",   "4",  "--model.name", "mlp", "--run.rounds", "120",
                            "--run.eval_every", "20", "--run.seed",   "5"} +
                      GetParam().keys;
-  Fleet fleet(keys, folder);
-  for (int kill = 0; kill < 4; ++kill) {
-    ASSERT_TRUE(fleet.wait_for_rounds(fleet.rounds() + 7)) << fleet.root().output();
-    fleet.root().signal(SIGKILL);
-    EXPECT_EQ(fleet.root().wait(kLimit), 128 + SIGKILL);
-    fleet.restart_root({"--run.resume"});
-  }
+  Fleet fleet(keys, folder, GetParam().shape);
+  ASSERT_NO_FATAL_FAILURE(kill_server_repeatedly(fleet));
   const nlohmann::json summary = fleet.finish();
   fleet.expect_others_end(0);
   EXPECT_EQ(summary.at("rounds"), 120);
@@ -37,6 +43,7 @@ TEST_P(Restarts, MakeTheSameModel) {
   const auto straight = run_to_end({kProgram, "simulate"}, keys, folder / "straight");
   EXPECT_EQ(summary.at("model_sha256"), straight.at("model_sha256"));
   EXPECT_EQ(summary.at("final_test_accuracy"), straight.at("final_test_accuracy"));
+  EXPECT_EQ(summary.value("epsilon", nlohmann::json()), straight.value("epsilon", nlohmann::json()));
   EXPECT_FALSE(std::filesystem::exists(fleet.out() / "journal.bin"));
 }
 
@@ -52,10 +59,61 @@ INSTANTIATE_TEST_SUITE_P(
                       Restarted{"WithoutJournal",
                                 {"--cohort.fraction", "0.5", "--compression.up", "one_bit",
                                  "--server.checkpoint_every", "3", "--server.journal", "false"}},
+                      Restarted{
+                          "WithCentralNoise",
+                          {"--cohort.fraction", "0.5", "--cohort.sampler", "poisson", "--privacy.mechanism",
+                           "gaussian", "--privacy.placement", "central", "--privacy.clip_norm", "0.1",
+                           "--privacy.noise_multiplier", "1", "--privacy.accountant", "rdp",
+                           "--privacy.insecure_seed", "1", "--client.lr", "0.001"}},
+                      Restarted{"AtTheRootOfATree",
+                                {"--cohort.fraction", "1", "--compression.up", "top_k", "--topology.name",
+                                 "tree", "--topology.tree.fanout", "2", "--server.checkpoint_every", "1000"},
+                                {4, {-1, -1}, {0, 0, 1, 1}}},
                       Restarted{"WithAdam",
                                 {"--cohort.fraction", "1", "--server.optimizer", "adam", "--server.lr",
                                  "0.01", "--server.checkpoint_every", "10"}}),
     [](const auto& tested) { return tested.param.name; });
+
+// With one client the order of exchanges is fixed, and a client that stops asking stops the run.
+TEST(RestartsOnRequest, MakeTheSameModel) {
+  const TemporaryFolder folder;
+  const Words keys{"--data.clients",
+                   "1",
+                   "--cohort.fraction",
+                   "1",
+                   "--model.name",
+                   "mlp",
+                   "--run.rounds",
+                   "300",
+                   "--run.eval_every",
+                   "100",
+                   "--algorithm.name",
+                   "easgd",
+                   "--sync.mode",
+                   "async",
+                   "--sync.pull",
+                   "on_request",
+                   "--client.local_steps",
+                   "2",
+                   "--network.emulated_latency_ms",
+                   "2"};
+  Fleet fleet(keys, folder, {1, {}, {}});
+  ASSERT_NO_FATAL_FAILURE(kill_server_repeatedly(fleet));
+  const TemporaryFolder other;
+  EXPECT_EQ(fleet.finish().at("model_sha256"), Fleet(keys, other, {1, {}, {}}).finish().at("model_sha256"));
+}
+
+TEST(RestartWithATypo, LeavesTheRunsConfiguration) {
+  const TemporaryFolder folder;
+  const Words keys{"--model.name", "logistic", "--run.rounds", "1"};
+  run_to_end({kProgram, "simulate"}, keys, folder / "run");
+  const std::string config = read_file(folder / "run/config.ini");
+  Process again(
+      Words{kProgram, "simulate", "--run.out", folder / "run", "--run.resume", "--client.lr", "0.7"} + keys,
+      folder / "again.log");
+  EXPECT_EQ(again.wait(kLimit), 2);
+  EXPECT_EQ(read_file(folder / "run/config.ini"), config);
+}
 
 // The clients of a run are those of the next.
 TEST(SeveralConfigurations, AreOneRunAfterTheOther) {

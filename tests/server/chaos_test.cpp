@@ -207,7 +207,7 @@ class Story {
         coordinator_->save(writer);
         checkpoint_ = writer.encode();
         journal_.clear();
-        for (Event& event : roll_call(*coordinator_)) journal_.emplace_back(std::move(event), now_);
+        for (Event& event : coordinator_->roll_call()) journal_.emplace_back(std::move(event), now_);
       } else {
         journal_.emplace_back(Committed{std::nullopt}, now_);
       }

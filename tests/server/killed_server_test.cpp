@@ -20,6 +20,28 @@ constexpr ClientId kClients = 3;
 constexpr Round kRounds = 3;
 constexpr int kNever = 0;
 
+#ifdef GOSSAMER_SANITIZED
+constexpr int kStep = 7;
+#else
+constexpr int kStep = 1;
+#endif
+
+using MoreKeys = std::map<std::string, std::string>;
+
+// Notes an output of a server in a file. stdio's writes are no points of failure.
+void publish(const std::filesystem::path& folder, const std::string& line) {
+  std::FILE* const file = std::fopen((folder / "published").c_str(), "ae");
+  std::fprintf(file, "%s\n", line.c_str());
+  std::fclose(file);
+}
+
+std::set<std::string> published_in(const std::filesystem::path& folder) {
+  std::set<std::string> lines;
+  std::istringstream text(read_text(folder / "published"));
+  for (std::string line; std::getline(text, line);) lines.insert(line);
+  return lines;
+}
+
 // Each client answers each model at once, with what its number and the round say.
 void answer(ScriptedTransport& transport, const FrameHeader& header) {
   const auto rank = static_cast<Rank>(header.client) + 1;
@@ -35,14 +57,15 @@ void answer(ScriptedTransport& transport, const FrameHeader& header) {
 
 // `stopped`: by a signal, before it has heard anybody. Returns how many clients it has told that the run is
 // over.
-std::int64_t serve(const std::filesystem::path& folder, bool stopped) {
-  const Options options = server_options({{"run.out", folder.string()},
-                                          {"run.resume", "true"},
-                                          {"data.clients", std::to_string(kClients)},
-                                          {"cohort.fraction", "1"},
-                                          {"run.rounds", std::to_string(kRounds)},
-                                          {"server.optimizer", "adam"},
-                                          {"server.checkpoint_every", "2"}});
+std::int64_t serve(const std::filesystem::path& folder, bool stopped, MoreKeys keys) {
+  keys.insert({{"run.out", folder.string()},
+               {"run.resume", "true"},
+               {"data.clients", std::to_string(kClients)},
+               {"cohort.fraction", "1"},
+               {"run.rounds", std::to_string(kRounds)},
+               {"server.optimizer", "adam"},
+               {"server.checkpoint_every", "2"}});
+  const Options options = server_options(keys);
   const auto initial = model_of({0, 0});
   ScriptedTransport transport;
   transport.on_send = [&](const Frame& frame) { answer(transport, frame.header); };
@@ -55,10 +78,13 @@ std::int64_t serve(const std::filesystem::path& folder, bool stopped) {
   RunFolder run = RunFolder::create(options);
   RunKeeper keeper(options, run, "wall", progress);
   const auto coordinator = make_server_coordinator(options, initial);
-  keeper.resume(*coordinator);
-  Journal journal(run.journal(), options.digest(), coordinator->version());
+  keeper.resume(*coordinator, true);
+  Journal journal(run.journal(), options.digest(), coordinator->version(), keeper.ledger_bytes());
   RunServices services;
-  services.evaluate = [](const Parameters&) { return Evaluation{}; };
+  services.evaluate = [&](const Parameters& model) {
+    publish(folder, std::to_string(coordinator->version()) + " " + sha256(model.values));
+    return Evaluation{};
+  };
   services.saved = [&](Round version) { journal.rest_on(version); };
   services.save_model = [](const Parameters& model, const std::filesystem::path& path) {
     write_atomically(path, {reinterpret_cast<const char*>(model.values.data()), 2 * sizeof(float)});
@@ -75,12 +101,13 @@ std::int64_t serve(const std::filesystem::path& folder, bool stopped) {
 }
 
 // In a process of its own; its exit status.
-int serve_until(const std::filesystem::path& folder, int change, bool stopped = false) {
+int serve_until(const std::filesystem::path& folder, int change, bool stopped = false,
+                const MoreKeys& keys = {}) {
   const pid_t child = fork();
   if (child == 0) {
     try {
       testing::end_at_change(change);
-      _exit(serve(folder, stopped) > 0 && stopped ? 2 : 0);
+      _exit(serve(folder, stopped, keys) > 0 && stopped ? 2 : 0);
     } catch (const std::exception& error) {
       std::fprintf(stderr, "%s\n", error.what());
       _exit(1);
@@ -108,11 +135,6 @@ TEST(KilledServer, EndsWithTheSameModelWhereverItWasKilled) {
   const TemporaryFolder folder;
   ASSERT_EQ(serve_until(folder / "whole", kNever), 0);
   const std::string expected = result_in(folder / "whole");
-#ifdef GOSSAMER_SANITIZED
-  constexpr int kStep = 7;
-#else
-  constexpr int kStep = 1;
-#endif
   int change = 1;
   for (;; change += kStep) {
     const std::filesystem::path run = folder / std::to_string(change);
@@ -138,6 +160,79 @@ TEST(KilledServer, LeavesItsClientsWaitingIfItIsStoppedAfterItsReturn) {
     EXPECT_EQ(serve_until(run, kNever), 0) << change;
   }
 }
+
+// The noise comes from the operating system, so no two runs have the same models.
+class KilledPrivateServer : public ::testing::TestWithParam<std::string> {
+ protected:
+  int run(const std::string& name, int change, bool stopped = false) const {
+    return serve_until(folder_ / name, change, stopped,
+                       {{"privacy.mechanism", "gaussian"},
+                        {"privacy.placement", "central"},
+                        {"privacy.clip_norm", "1"},
+                        {"privacy.noise_multiplier", "1"},
+                        {"privacy.accountant", "rdp"},
+                        {"cohort.sampler", GetParam()},
+                        {"cohort.fraction", GetParam() == "poisson" ? "0.4" : "1"}});
+  }
+  double epsilon(const std::string& name) const {
+    const std::string lines = read_text(RunFolder(folder_ / name).metrics());
+    return round_from_json(lines.substr(lines.rfind('\n', lines.size() - 2) + 1)).epsilon.value();
+  }
+  // Kills a run after its first release; returns its name.
+  std::string killed_after_a_release() const {
+    for (int change = 1;; ++change) {
+      std::string name = std::to_string(change);
+      if (run(name, change) != testing::kEndedAtChange ||
+          std::filesystem::exists(folder_ / name / "published"))
+        return name;
+    }
+  }
+
+  TemporaryFolder folder_;
+};
+
+TEST_P(KilledPrivateServer, ReleasesAndCountsEachRoundOnce) {
+  ASSERT_EQ(run("whole", kNever), 0);
+  int change = 1;
+  for (;; change += kStep) {
+    SCOPED_TRACE(change);
+    const std::string name = std::to_string(change);
+    const int first = run(name, change);
+    if (first == 0) break;
+    ASSERT_EQ(first, testing::kEndedAtChange);
+    // Killed again, or stopped by a signal.
+    ASSERT_NE(change % 3 == 0 ? run(name, kNever, true) : run(name, 1 + change % 20), 1);
+    ASSERT_EQ(run(name, kNever), 0);
+    ASSERT_EQ(std::ssize(published_in(folder_ / name)), kRounds);
+    ASSERT_NE(published_in(folder_ / name), published_in(folder_ / "whole"));
+    ASSERT_EQ(epsilon(name), epsilon("whole"));
+  }
+  EXPECT_GT(change, 30);
+}
+
+TEST_P(KilledPrivateServer, PaysAgainIfItsJournalIsDeleted) {
+  ASSERT_EQ(run("whole", kNever), 0);
+  const std::string name = killed_after_a_release();
+  ASSERT_TRUE(std::filesystem::remove(RunFolder(folder_ / name).journal()));
+  ASSERT_EQ(run(name, kNever, true), 0);
+  ASSERT_EQ(run(name, kNever), 0);
+  EXPECT_EQ(std::ssize(published_in(folder_ / name)), kRounds + 1);
+  EXPECT_GT(epsilon(name), epsilon("whole"));
+}
+
+// A backup, for example.
+TEST_P(KilledPrivateServer, RefusesAJournalThatIsBehindTheLedger) {
+  const std::string name = killed_after_a_release();
+  const RunFolder folder(folder_ / name);
+  const std::string old = read_text(folder.journal());
+  ASSERT_EQ(run(name, kNever), 0);
+  std::filesystem::remove_all(folder.checkpoint_dir());
+  write_atomically(folder.journal(), old);
+  EXPECT_EQ(run(name, kNever), 1);
+}
+
+INSTANTIATE_TEST_SUITE_P(Cohorts, KilledPrivateServer, ::testing::Values("poisson", "uniform"),
+                         [](const auto& sampler) { return sampler.param; });
 
 }  // namespace
 }  // namespace gossamer

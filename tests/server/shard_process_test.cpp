@@ -294,5 +294,20 @@ TEST(ShardGate, AnUpdateIsWholeWithItsLastPart) {
   EXPECT_TRUE(gate.part(1, 7, 3, true));
 }
 
+TEST_F(AShard, HangsUpOnAFloodAndServesTheOthers) {
+  transport_.address = "tcp://here:1";
+  client_joins(0, kClientRank);
+  client_joins(1, kClientRank + 1);
+  for (Round round = 1; round <= 50; ++round) {
+    orders({{Do::begin}, {Do::serve, 0, round, 5}});
+    part(0, kClientRank, round, {10, 20});
+    part(1, kClientRank + 1, round, {10, 20});
+  }
+  EXPECT_EQ(run(), "over");
+  EXPECT_THAT(transport_.disconnected, ElementsAre(kClientRank + 1));
+  EXPECT_EQ(sent(FrameType::lost, 0).at(0).header.client, 1);
+  EXPECT_EQ(std::ssize(sent(FrameType::part, 0)), 50 + FloodGuard::kSpareAnswers);
+}
+
 }  // namespace
 }  // namespace gossamer

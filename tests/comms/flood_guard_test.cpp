@@ -1,4 +1,4 @@
-#include "server/flood_guard.h"
+#include "comms/flood_guard.h"
 
 #include <gtest/gtest.h>
 

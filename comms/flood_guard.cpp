@@ -1,4 +1,4 @@
-#include "server/flood_guard.h"
+#include "comms/flood_guard.h"
 
 #include <algorithm>
 
@@ -17,6 +17,13 @@ bool FloodGuard::admits_other(Rank rank, std::uint64_t bytes, Clock::time_point 
   bucket = {std::min(kBurstFrames, bucket.frames + passed.count() * kFramesPerSecond), now};
   bucket.frames -= std::min(1 + static_cast<double>(bytes) / kBytesPerFrame, kBurstFrames / 4);
   return bucket.frames >= 0;
+}
+
+bool FloodGuard::is_of_new_round(const FrameHeader& header) {
+  const auto [last, is_first] = rounds_.try_emplace({header.client, header.type}, header.round);
+  if (header.round <= last->second) return is_first;
+  last->second = header.round;
+  return true;
 }
 
 }  // namespace gossamer

@@ -2,17 +2,20 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <unordered_map>
+#include <utility>
 
-#include "core/types.h"
+#include "comms/frame.h"
 
 namespace gossamer {
 
-// Recognises peers that send far more than the protocol asks for, before their frames reach the journal.
+// Recognises peers that send far more than the protocol asks for.
 class FloodGuard {
  public:
   using Clock = std::chrono::steady_clock;
 
+  static constexpr const char* kReason = "it sends far more than it is asked for";
   // Answers to models of an earlier server process, for example.
   static constexpr std::int64_t kSpareAnswers = 4;
   // A client that starts before its server queues a hello per second, up to two full queues.
@@ -26,6 +29,8 @@ class FloodGuard {
   bool admits_answer(ClientId client);
   // Returns whether the connection may send one more frame that is no answer of an admitted client.
   bool admits_other(Rank rank, std::uint64_t bytes, Clock::time_point now);
+  // Returns whether a frame is of a later round than all earlier ones of its type and client.
+  bool is_of_new_round(const FrameHeader& header);
   void forget(Rank rank) { buckets_.erase(rank); }
 
  private:
@@ -36,6 +41,7 @@ class FloodGuard {
 
   std::unordered_map<ClientId, std::int64_t> unasked_;
   std::unordered_map<Rank, Bucket> buckets_;
+  std::map<std::pair<ClientId, FrameType>, Round> rounds_;
 };
 
 }  // namespace gossamer

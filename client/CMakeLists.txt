@@ -29,6 +29,7 @@ if(GOSSAMER_WITH_TORCH)
       models/mlp.cpp
       models/model_file.cpp
       models/model_options.cpp
+      models/narrow_kernels.cpp
       models/native_model.cpp
       models/norm_kernels.cpp
       models/pooled_convolution.cpp
@@ -111,7 +112,7 @@ if(GOSSAMER_WITH_TORCH)
     PROPERTIES COMPILE_OPTIONS -fno-math-errno SKIP_PRECOMPILE_HEADERS ON)
   # Compiled once for each kind of processor.
   set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp
-    models/depthwise_kernels.cpp models/pooled_kernels.cpp
+    models/depthwise_kernels.cpp models/narrow_kernels.cpp models/pooled_kernels.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
     COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 endif()

@@ -11,6 +11,7 @@
 
 #include "client/models/convolution_kernels.h"
 #include "client/models/lstm_kernels.h"
+#include "client/models/narrow_kernels.h"
 #include "client/models/norm_kernels.h"
 #include "client/models/pooled_kernels.h"
 #include "client/models/row_products.h"
@@ -403,6 +404,18 @@ Tensor max_pool2_relu_backward(const Tensor& gradient, const Tensor& winners, st
 }
 
 Tensor dense(const Tensor& x, const Tensor& weight, const Tensor& bias) {
+  // In evaluations only, so that training keeps its order of sums.
+  if (c10::InferenceMode::is_enabled() && x.is_cpu() && x.dim() == 2 && x.size(1) == weight.size(1) &&
+      x.is_contiguous() && weight.is_contiguous()) {
+    const NarrowShape shape{static_cast<std::size_t>(x.size(0)), static_cast<std::size_t>(x.size(1)),
+                            static_cast<std::size_t>(weight.size(0))};
+    if (is_narrow(shape)) {
+      Tensor y = at::empty({x.size(0), weight.size(0)}, x.options());
+      narrow_forward(shape, x.data_ptr<float>(), weight.data_ptr<float>(), bias.data_ptr<float>(),
+                     y.data_ptr<float>());
+      return y;
+    }
+  }
   if (!at::GradMode::is_enabled()) return dense_forward<false>(x, weight, bias);
   return Dense<false>::apply(x, weight, bias);
 }

@@ -9,6 +9,7 @@
 #include <limits>
 #include <vector>
 
+#include "client/models/narrow_kernels.h"
 #include "client/models/pooled_convolution.h"
 
 namespace gossamer {
@@ -340,6 +341,25 @@ TEST_F(Layers, APooledConvolutionKeepsNanInItsExample) {
   EXPECT_TRUE(at::equal(y.isnan(), pooled_by_aten({x, weight, bias}, 0).isnan()));
   const Tensor spoiled = layer.input_gradient(y, winners).isnan().flatten(1).any(1);
   EXPECT_TRUE(at::equal(spoiled, at::arange(3) == 1));
+}
+
+TEST_F(Layers, ANarrowLayerIsAProduct) {
+  const c10::InferenceMode inference;
+  for (const std::int64_t rows : {1, 4, 7}) {
+    for (const std::int64_t inputs : {3, 256, 301}) {
+      for (std::int64_t outputs = 1; outputs <= 11; ++outputs) {
+        // Sums of whole numbers are exact in any order.
+        const Tensor x = at::randn({rows, inputs}).round(), weight = at::randn({outputs, inputs}).round();
+        const Tensor bias = at::randn({outputs}).round(), y = at::empty({rows, outputs});
+        narrow_forward({static_cast<std::size_t>(rows), static_cast<std::size_t>(inputs),
+                        static_cast<std::size_t>(outputs)},
+                       x.data_ptr<float>(), weight.data_ptr<float>(), bias.data_ptr<float>(),
+                       y.data_ptr<float>());
+        ASSERT_TRUE(at::equal(y, at::linear(x, weight, bias))) << rows << ' ' << inputs << ' ' << outputs;
+        ASSERT_TRUE(at::equal(y, dense(x, weight, bias)));
+      }
+    }
+  }
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "server/server.h"
 
+#include <algorithm>
+
 #include "core/clip_report.h"
 #include "core/error.h"
 #include "privacy/clip.h"
@@ -19,7 +21,6 @@ Server::Server(const Options& options, std::shared_ptr<const Parameters> initial
       aggregator_(make_aggregator(options)),
       correction_(corrections().make(options)),
       optimizer_(server_optimizers().make(options)) {
-  aggregator_->begin(model_->layout->size());
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement == Placement::central) private_sum_.emplace(plan, model_->layout->parameter_count());
 }
@@ -33,12 +34,15 @@ void Server::begin(Round round) {
 
 void Server::clear() {
   if (received_ == 0) return;
-  if (private_sum_) {
-    private_sum_->begin();
-  } else {
-    aggregator_->begin(model_->layout->size());
-  }
+  if (private_sum_) private_sum_->begin();
+  has_begun_ = false;
   received_ = 0;
+}
+
+// Begun for the first update, when the previous model's memory is free.
+Aggregator& Server::aggregator() {
+  if (!std::exchange(has_begun_, true)) aggregator_->begin(model_->layout->size());
+  return *aggregator_;
 }
 
 Result<std::monostate> Server::receive(const CompressedUpdate& update) {
@@ -61,7 +65,7 @@ Result<std::monostate> Server::receive_stale(const CompressedUpdate& update, dou
     auto decoded = decode(update.content);
     if (!decoded) return decoded.fault();
     correction_->correct(decoded.value(), model_->values, base.values);
-    aggregator_->accumulate(decoded.value(), weight);
+    aggregator().accumulate(decoded.value(), weight);
     ++received_;
   }
   note(ShardOrder::Kind::add_stale, update.info.client, update.info.round, weight);
@@ -95,7 +99,7 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
     auto decoded = decode(update.content);
     if (!decoded) return decoded.fault();
     if (private_sum_->add(decoded.value(), says_within(update.info))) ++*reclipped_;
-  } else if (auto accumulated = aggregator_->accumulate(update.content, weight, *up_); !accumulated) {
+  } else if (auto accumulated = aggregator().accumulate(update.content, weight, *up_); !accumulated) {
     return accumulated;
   }
   ++received_;
@@ -105,25 +109,27 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
 void Server::commit(std::optional<double> denominator) {
   if (received_ == 0 && !private_sum_) return;
   note(denominator ? ShardOrder::Kind::commit_over : ShardOrder::Kind::commit, 0, 0, denominator.value_or(0));
-  {
-    FloatBuffer pseudo_gradient(model_->layout->size());
-    if (private_sum_) {
-      private_sum_->finish(pseudo_gradient, static_cast<std::uint64_t>(round_));
-    } else {
-      aggregator_->finish(pseudo_gradient, denominator);
-    }
-    model_ = moved_along(pseudo_gradient);
+  if (private_sum_) {
+    FloatBuffer mean(model_->layout->size());
+    private_sum_->finish(mean, static_cast<std::uint64_t>(round_));
+    model_ = moved_along(std::move(mean));
+  } else {
+    model_ = moved_along(aggregator_->take_result(model_->layout->size(), denominator));
   }
   clear();
 }
 
-std::shared_ptr<const Parameters> Server::moved_along(std::span<const float> direction) {
+std::shared_ptr<const Parameters> Server::moved_along(FloatBuffer direction) {
+  const std::size_t trained = model_->layout->parameter_count();
+  const std::span<const float> before = model_->values;
+  for (std::size_t i = trained; i < before.size(); ++i)
+    direction[i] += before[i];  // statistics: the plain mean
+  if (optimizer_->step_over(before.first(trained), std::span(direction).first(trained)))
+    return std::make_shared<Parameters>(Parameters{model_->layout, std::move(direction)});
   auto next = std::make_shared<Parameters>(*model_);
-  const std::size_t trained = next->layout->parameter_count();
   const std::span<float> values = next->values;
-  optimizer_->step(values.first(trained), direction.first(trained));
-  for (std::size_t i = trained; i < values.size(); ++i)
-    values[i] += direction[i];  // statistics: the plain mean
+  optimizer_->step(values.first(trained), std::span(direction).first(trained));
+  std::ranges::copy(std::span(direction).subspan(trained), values.subspan(trained).begin());
   return next;
 }
 

@@ -82,7 +82,8 @@ class Server {
  private:
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
   Result<FloatBuffer> decode(const Compressed& update) const;
-  std::shared_ptr<const Parameters> moved_along(std::span<const float> direction);
+  std::shared_ptr<const Parameters> moved_along(FloatBuffer direction);
+  Aggregator& aggregator();
   void clear();
   void note(ShardOrder::Kind kind, ClientId client = 0, Round round = 0, double value = 0) {
     if (takes_notes_) notes_.push_back({kind, client, round, value});
@@ -96,6 +97,7 @@ class Server {
   std::optional<PrivateSum> private_sum_;   // privacy.placement = central: in place of the aggregator
   std::unique_ptr<Correction> correction_;  // null: none
   std::unique_ptr<ServerOptimizer> optimizer_;
+  bool has_begun_ = false;  // the aggregator
   std::int64_t received_ = 0;
   Round round_ = 0;
   std::optional<std::int64_t> reclipped_;

@@ -35,6 +35,12 @@ class Aggregator {
   // Requires at least one accumulated update; writes begin()'s size of floats. The next call is begin(). A
   // mean divides by the sum of the weights, or by `denominator`.
   virtual void finish(std::span<float> pseudo_gradient, std::optional<double> denominator) = 0;
+  // The same, for begin()'s size. An aggregator may hand over its own memory.
+  virtual FloatBuffer take_result(std::size_t size, std::optional<double> denominator) {
+    FloatBuffer result(size);
+    finish(result, denominator);
+    return result;
+  }
 };
 
 // `server.aggregator`.

@@ -1,6 +1,7 @@
 // Weighted mean over the cohort that answered: sum of (n_k / m_t) * update_k with m_t the sum of the n_k that
 // took part, not of the whole population (the renormalisation that McMahan et al.'s erratum makes).
 #include <algorithm>
+#include <utility>
 
 #include "server/aggregators/methods.h"
 
@@ -32,11 +33,13 @@ class Mean final : public Aggregator {
   }
 
   void finish(std::span<float> pseudo_gradient, std::optional<double> denominator) override {
+    std::ranges::copy(take_result(sum_.size(), denominator), pseudo_gradient.begin());
+  }
+
+  FloatBuffer take_result(std::size_t, std::optional<double> denominator) override {
     const double divisor = denominator.value_or(total_);
-    for (std::size_t i = 0; i < sum_.size(); ++i) {
-      pseudo_gradient[i] = static_cast<float>(static_cast<double>(sum_[i]) / divisor);
-    }
-    sum_ = FloatBuffer();  // the next model needs the memory first
+    for (float& value : sum_) value = static_cast<float>(static_cast<double>(value) / divisor);
+    return std::exchange(sum_, FloatBuffer());
   }
 
  private:

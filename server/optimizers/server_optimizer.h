@@ -19,6 +19,11 @@ class ServerOptimizer {
   virtual bool is_elementwise() const noexcept { return false; }
   // model.size() == pseudo_gradient.size(), the same at every call.
   virtual void step(std::span<float> model, std::span<const float> pseudo_gradient) = 0;
+  // The same step, whose result replaces the pseudo-gradient: this saves a copy of the model. Returns false,
+  // and does nothing, if the optimizer has no such step.
+  virtual bool step_over(std::span<const float> /*model*/, std::span<float> /*pseudo_gradient*/) {
+    return false;
+  }
   // The moments, in a fixed order, for checkpoints: a float for each parameter, or a single one for all.
   // Empty before the first step of a stateful optimizer.
   virtual std::vector<FloatBuffer>& state() = 0;

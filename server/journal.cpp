@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <set>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -201,12 +202,35 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
     // An older one is left by a process that died right after a checkpoint.
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
       ledger_origin_ = origin;
-      end_ = sizeof(FileHead) + (origin ? sizeof(Head) : 0);
-      if (*checkpoint == version) return;
+      end_ = first_entry();
+      if (*checkpoint < version) carry_clients_over();
+      return;
     }
     old_.reset();
   }
   begin(version);
+}
+
+std::uint64_t Journal::first_entry() const { return sizeof(FileHead) + (ledger_origin_ ? sizeof(Head) : 0); }
+
+// Without them the server would wait for all of data.clients, of which some may be gone for good.
+void Journal::carry_clients_over() {
+  std::set<ClientId> clients;
+  Seconds now = 0;
+  while (const auto entry = read(*old_, end_)) {
+    if (const auto* joined = std::get_if<Joined>(&entry->event)) clients.insert(joined->client);
+    if (const auto* left = std::get_if<Left>(&entry->event)) clients.erase(left->client);
+    now = entry->now;
+  }
+  std::vector<Event> roll;
+  roll.reserve(clients.size() + 1);
+  for (const ClientId client : clients) roll.emplace_back(Joined{client});
+  if (!clients.empty()) roll.emplace_back(Begin{});
+  if (ledger_origin_) key_ = Keyed{make_noise_key()};
+  passed(version_, std::move(roll), now);
+  begin(version_);
+  old_.emplace(path_);
+  end_ = first_entry();
 }
 
 std::optional<Journal::Entry> Journal::next() {
@@ -235,9 +259,7 @@ void Journal::add(const Event& event, Seconds now) {
 
 void Journal::committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now,
                         std::uint64_t model_mark) {
-  if (metrics.round == version_) {
-    for (const Event& event : roll) add(event, now);
-  } else {
+  if (metrics.round != saved_) {
     const Head head{.kind = Kind::committed,
                     .now = now,
                     .client = static_cast<std::int64_t>(model_mark),
@@ -245,6 +267,7 @@ void Journal::committed(const RoundMetrics& metrics, std::vector<Event> roll, Se
     end_ += write(*file_, head, to_json(metrics));
   }
   passed(metrics.round, std::move(roll), now);
+  if (metrics.round == saved_) begin(saved_);
 }
 
 void Journal::passed(Round round, std::vector<Event> roll, Seconds now) {
@@ -256,7 +279,9 @@ void Journal::passed(Round round, std::vector<Event> roll, Seconds now) {
 }
 
 void Journal::rest_on(Round version) {
-  if (version != version_ && !ended_) begin(version);
+  saved_ = version;
+  // In the middle of a commit the roll call is still to come.
+  if (version != version_ && version == committed_ && !ended_) begin(version);
 }
 
 void Journal::end() {

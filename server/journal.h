@@ -27,8 +27,8 @@ class Journal {
   };
 
   // Goes on with the file at `path` if it belongs to the configuration `run` and to the checkpoint of
-  // `version` (0: there is no checkpoint yet), and otherwise begins it anew.
-  // `ledger_bytes`: RunKeeper::ledger_bytes().
+  // `version` (0: there is no checkpoint yet), keeps only its clients if it belongs to an earlier checkpoint,
+  // and otherwise begins it anew. `ledger_bytes`: RunKeeper::ledger_bytes().
   Journal(std::filesystem::path path, std::uint64_t run, Round version,
           std::optional<std::uint64_t> ledger_bytes = std::nullopt);
 
@@ -57,6 +57,8 @@ class Journal {
  private:
   void begin(Round version);
   void end_reading();
+  void carry_clients_over();
+  std::uint64_t first_entry() const;
 
   std::filesystem::path path_;
   std::uint64_t run_;
@@ -67,6 +69,7 @@ class Journal {
   Round committed_ = 0;             // the last round that committed() was told of
   std::vector<Event> roll_;
   Seconds roll_time_ = 0;
+  Round saved_ = 0;  // the last round that rest_on() was told of
   bool ended_ = false;
   std::uint64_t tail_ = 0;  // where the entries after it begin
   std::optional<std::uint64_t> ledger_origin_;

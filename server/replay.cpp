@@ -80,8 +80,14 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
     }
   }
   const Round next = coordinator.version() + 1;
-  if (const auto origin = journal.ledger_origin(); origin && keeper.continue_ledger(*origin) > next)
-    refuse_journal(keeper, "ends before the privacy ledger");
+  if (const auto origin = journal.ledger_origin()) {
+    const Round paid = keeper.continue_ledger(*origin);
+    if (paid > next) refuse_journal(keeper, "ends before the privacy ledger");
+    // With a larger run.rounds the replay begins one more round, which is over at once if its cohort is
+    // empty.
+    if (open && paid < *open && !keeper.open_round(*open))
+      refuse_journal(keeper, "goes beyond privacy.target_epsilon");
+  }
   if (result.left.empty() && !keeper.open_round(next))
     result.left.emplace_back(Finish{true, RunKeeper::kOutOfBudget});
   return result;

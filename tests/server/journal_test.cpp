@@ -129,12 +129,27 @@ TEST_F(JournalOfAServer, EndsBeforeAnEntryThatHasChanged) {
 TEST_F(JournalOfAServer, BeginsAnewForAnotherRunOrCheckpoint) {
   { open().add(Joined{1}, 1); }
   {
-    Journal other = open(0, 8);
+    Journal other = open(5, 8);
     EXPECT_FALSE(other.next());
     other.add(Joined{2}, 1);
   }
-  Journal later = open(5, 8);
-  EXPECT_FALSE(later.next());
+  Journal earlier = open(0, 8);
+  EXPECT_FALSE(earlier.next());
+}
+
+TEST_F(JournalOfAServer, KeepsTheClientsIfItsProcessDiesRightAfterACheckpoint) {
+  {
+    Journal journal = open();
+    for (const ClientId client : {1, 2, 3}) journal.add(Joined{client}, 1);
+    journal.add(Left{2, "for good"}, 2);
+    journal.add(Arrived{update_of(1, 1, {1, 2})}, 3);
+    journal.rest_on(1);
+  }
+  for (int start = 0; start < 2; ++start) {
+    Journal journal = open(1);
+    EXPECT_EQ(read_all(journal),
+              (std::vector<std::string>{"3: joined 1 at 0", "3: joined 3 at 0", "3: begin"}));
+  }
 }
 
 TEST_F(JournalOfAServer, ForgetsWhatACheckpointHas) {

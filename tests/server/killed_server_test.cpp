@@ -1,11 +1,12 @@
 // A server that is killed at any change of its files, and started again.
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <sstream>
 
 #include "comms/codec.h"
+#include "core/error.h"
 #include "core/files.h"
 #include "server/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
@@ -233,6 +234,31 @@ TEST_P(KilledPrivateServer, RefusesAJournalThatIsBehindTheLedger) {
 
 INSTANTIATE_TEST_SUITE_P(Cohorts, KilledPrivateServer, ::testing::Values("poisson", "uniform"),
                          [](const auto& sampler) { return sampler.param; });
+
+TEST(KilledServer, NoticesThatItsJournalGivesAnotherModel) {
+  const TemporaryFolder folder;
+  const Options options = server_options({{"run.out", (folder / "run").string()},
+                                          {"data.clients", "1"},
+                                          {"privacy.mechanism", "gaussian"},
+                                          {"privacy.placement", "central"},
+                                          {"privacy.clip_norm", "1"},
+                                          {"privacy.noise_multiplier", "1"}});
+  std::ostringstream out;
+  ProgressPrinter progress(out, ProgressStyle::quiet, 1);
+  RunKeeper keeper(options, RunFolder::create(options), "wall", progress);
+  const auto coordinator = make_server_coordinator(options, model_of({0}));
+  keeper.resume(*coordinator, true);
+  const auto open = [&] { return Journal(keeper.folder().journal(), 1, 0, keeper.ledger_bytes()); };
+  Journal written = open();
+  written.add(Joined{0}, 0);
+  written.add(Arrived{update_of(0, 1, {1})}, 0);
+  RoundMetrics metrics;
+  metrics.round = 1;
+  written.committed(metrics, {}, 0, 12345);
+  Journal journal = open();
+  EXPECT_THAT([&] { replay(journal, *coordinator, keeper); },
+              ::testing::ThrowsMessage<FileError>(::testing::HasSubstr("gives another model in round 1")));
+}
 
 }  // namespace
 }  // namespace gossamer

@@ -5,21 +5,9 @@
 #include <numeric>
 
 #include "client/datasets/missing.h"
-#include "core/simd.h"
 
 namespace gossamer {
 namespace {
-
-GOSSAMER_MULTIVERSION
-void pixels_to_floats_loop(const std::uint8_t* __restrict in, float* __restrict out, std::size_t n) {
-  // The bits of a division by 255, which is slower: the first product is exact.
-  constexpr float kHigh = 257.0F / 65536;
-  constexpr auto kLow = static_cast<float>(1.0 / 255 - kHigh);
-  for (std::size_t i = 0; i < n; ++i) {
-    const auto pixel = static_cast<float>(in[i]);
-    out[i] = pixel * kHigh + pixel * kLow;
-  }
-}
 
 // Those rows, of `width` values each, that are at `indices`.
 template <class T>
@@ -78,10 +66,6 @@ class Subset final : public ExampleSet {
 };
 
 }  // namespace
-
-void pixels_to_floats(std::span<const std::uint8_t> pixels, float* floats) {
-  pixels_to_floats_loop(pixels.data(), floats, pixels.size());
-}
 
 PixelExamples::PixelExamples(ExampleShape shape, PixelBytes pixels, std::vector<std::int32_t> labels)
     : shape_(std::move(shape)), pixels_(std::move(pixels)), labels_(std::move(labels)) {}

@@ -31,9 +31,9 @@ using MoreKeys = std::map<std::string, std::string>;
 
 // Notes an output of a server in a file. stdio's writes are no points of failure.
 void publish(const std::filesystem::path& folder, const std::string& line) {
-  std::FILE* const file = std::fopen((folder / "published").c_str(), "ae");
-  std::fprintf(file, "%s\n", line.c_str());
-  std::fclose(file);
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen((folder / "published").c_str(), "ae"),
+                                                             &std::fclose);
+  std::fprintf(file.get(), "%s\n", line.c_str());
 }
 
 std::set<std::string> published_in(const std::filesystem::path& folder) {

@@ -36,7 +36,7 @@ std::optional<Wakeup> take_wakeup(const CommandLine& line) {
 
 int run_with(const CommandLine& line) {
   std::optional<Wakeup> wakeup = take_wakeup(line);
-  if (wakeup) set_up_logging(-2, false);  // the warnings were logged before the wait
+  if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
   Federation federation(line);
   // Among several clients only the first has logged the warnings that hold for all.
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));

@@ -28,7 +28,6 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kLook{50};
-constexpr int kErrorsOnly = -2;  // of set_up_logging()
 
 // The errors that end clients, on their way to the process that started them.
 class Reasons {

@@ -8,6 +8,8 @@
 namespace gossamer {
 
 inline constexpr std::int64_t kMostProcesses = 10'000;
+// The verbosity of a client whose warnings have been logged already.
+inline constexpr int kErrorsOnly = -2;
 
 // Sets client.id and client.processes by the value of --ids. Throws ConfigError.
 void choose_clients(const std::string& ids, Options& options);

@@ -169,9 +169,9 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
         if (!std::exchange(greeted, true) && !transport.endpoint().empty())
           log_info("taking part as client " + std::to_string(frame.header.client) + " of the server at " +
                    transport.endpoint() + "; waiting for its first model");
-        // A server in several shards knows who wants the model once all have heard of it.
         if (!welcome[shard].insert(frame.header.client).second) break;
         served_.erase(frame.header.client);
+        // A server in several shards knows who wants the model once all have heard of it.
         if (on_request_ && welcome.size() == 1)
           static_cast<void>(transport.send(0, encode_signal(FrameType::ready, 0, frame.header.client)));
         break;

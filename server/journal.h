@@ -23,7 +23,7 @@ class Journal {
     Seconds now;
     std::uint64_t wire_bytes = 0;         // of an update
     std::optional<RoundMetrics> metrics;  // of a Committed
-    std::uint64_t model_mark = 0;         // of its model (mark_of()); 0: not known
+    std::uint64_t model_mark = 0;         // mark_of() the committed model; 0: not known
   };
 
   // Goes on with the file at `path` if it belongs to the configuration `run` and to the checkpoint of

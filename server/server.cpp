@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/clip_report.h"
+#include "core/cohort_size.h"
 #include "core/error.h"
 #include "privacy/clip.h"
 
@@ -15,6 +16,7 @@ bool says_within(const UpdateInfo& info) { return info.notes.get_or_default<Clip
 
 Server::Server(const Options& options, std::shared_ptr<const Parameters> initial)
     : uniform_weights_(options.text("server.weighting") == "uniform"),
+      cohort_size_(cohort_size(options)),
       model_(std::move(initial)),
       up_(up_compressors().make(options, *model_->layout)),
       stream_(options, *model_->layout),
@@ -119,7 +121,18 @@ void Server::commit(std::optional<double> denominator) {
   clear();
 }
 
+// A companion is a mean over all clients, who scale their changes for a cohort of the configured size.
+void Server::scale_companions(std::span<float> direction) const {
+  if (received_ == cohort_size_) return;
+  const float factor = static_cast<float>(received_) / static_cast<float>(cohort_size_);
+  for (const TensorSpec& tensor : model_->layout->tensors()) {
+    if (tensor.role != TensorRole::companion) continue;
+    for (float& value : direction.subspan(tensor.offset, tensor.size)) value *= factor;
+  }
+}
+
 std::shared_ptr<const Parameters> Server::moved_along(FloatBuffer direction) {
+  scale_companions(direction);
   const std::size_t trained = model_->layout->parameter_count();
   const std::span<const float> before = model_->values;
   for (std::size_t i = trained; i < before.size(); ++i)

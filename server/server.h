@@ -83,6 +83,7 @@ class Server {
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
   Result<FloatBuffer> decode(const Compressed& update) const;
   std::shared_ptr<const Parameters> moved_along(FloatBuffer direction);
+  void scale_companions(std::span<float> direction) const;
   Aggregator& aggregator();
   void clear();
   void note(ShardOrder::Kind kind, ClientId client = 0, Round round = 0, double value = 0) {
@@ -90,6 +91,7 @@ class Server {
   }
 
   bool uniform_weights_;
+  std::int64_t cohort_size_;
   std::shared_ptr<const Parameters> model_;
   std::unique_ptr<Compressor> up_;
   ModelStream stream_;

@@ -46,6 +46,19 @@ TEST(Coordinator, CommitsTheWeightedMeanAndStartsTheNextRound) {
   EXPECT_EQ(sent(coordinator.committed(std::nullopt, 2)).round, 2);
 }
 
+TEST(Coordinator, ACompanionStaysTheMeanOverAllClientsIfSomeDropOut) {
+  const auto layout = std::make_shared<const ParameterLayout>(
+      std::vector<TensorSpec>{{"w", {1}, 0, 0, TensorRole::parameter},
+                              {"running", {1}, 0, 0, TensorRole::buffer},
+                              {"control", {1}, 0, 0, TensorRole::companion}});
+  LockstepCoordinator coordinator(everybody({}), std::make_shared<Parameters>(Parameters{layout, {0, 0, 0}}));
+  join_all(coordinator);
+  coordinator.arrived(update_of(0, 1, {2, 2, 2}), 1);
+  coordinator.arrived(update_of(1, 1, {6, 6, 6}), 1);
+  for (const ClientId client : {2, 3}) coordinator.dropped(client, 1, 1);
+  EXPECT_THAT(coordinator.model()->values, ElementsAre(4, 4, (2 + 6 + 0 + 0) / 4));
+}
+
 // What a round without noise would tell: that everybody who was drawn has failed.
 TEST(Coordinator, APrivateRoundThatLostEverybodyHasItsNoise) {
   LockstepCoordinator coordinator(everybody({{"data.clients", "2"},

@@ -253,8 +253,10 @@ TEST(Simulation, ClientsEvaluateOnTheirOwnTestExamples) {
 }
 
 TEST(Simulation, ScaffoldDoesNotDependOnTheNumberOfThreadsOrShards) {
-  std::map<std::string, std::string> keys{
-      {"algorithm.name", "scaffold"}, {"run.rounds", "4"}, {"client.local_steps", "3"}};
+  std::map<std::string, std::string> keys{{"algorithm.name", "scaffold"},
+                                          {"run.rounds", "4"},
+                                          {"client.local_steps", "3"},
+                                          {"devices.dropout", "0.3"}};
   const Outcome one = simulate(keys, 1);
   expect_same(one, simulate(keys, 3), "threads");
   keys["server.shards"] = "3";

@@ -23,8 +23,8 @@ class PowerOfChoice final : public ListeningSampler {
     keep_largest(drawn, size, [&](ClientId client) {
       const double chance = rng.uniform();
       const Participation* const last = last_of(client);
-      // Who never took part comes first, in any order.
-      return last == nullptr ? kUnknown + chance : last->loss;
+      // Who never took part comes first, in random order.
+      return last == nullptr ? kUnknown * (1 + chance) : last->loss;
     });
   }
 

@@ -163,6 +163,14 @@ TEST(CohortSampler, PowerOfChoiceKeepsTheLargestLosses) {
   EXPECT_EQ(chosen(*resumed, {0, 1, 2, 3}, 2), (std::vector<ClientId>{1, 3}));
 }
 
+TEST(CohortSampler, PowerOfChoiceGivesUnknownClientsEqualChances) {
+  const auto sampler = cohort_samplers().make(server_options({{"cohort.sampler", "power_of_choice"}}));
+  std::vector<int> wins(3);
+  for (Round round = 1; round <= 3000; ++round)
+    ++wins.at(static_cast<std::size_t>(chosen(*sampler, {0, 1, 2}, 1, round).at(0)));
+  for (const int count : wins) EXPECT_NEAR(count, 1000, 100);
+}
+
 TEST(CohortSampler, UtilityExploresAndThenDrawsByExamplesLossAndSpeed) {
   const auto sampler = cohort_samplers().make(server_options({{"cohort.sampler", "utility"}}));
   for (ClientId client = 0; client < 8; ++client) {

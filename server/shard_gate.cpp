@@ -51,6 +51,11 @@ std::optional<CompressedUpdate> ShardGate::part(const CompressedUpdate& first) {
   return whole(*found);
 }
 
+void ShardGate::served(ClientId client, Round round) {
+  if (const auto open = open_.find(client); open != open_.end() && open->second.round == round)
+    open_.erase(open);
+}
+
 bool ShardGate::is_open(ClientId client) const {
   const auto open = open_.find(client);
   return open != open_.end() && open->second.first.has_value();

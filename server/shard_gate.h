@@ -30,6 +30,8 @@ class ShardGate {
   bool is_open(ClientId client) const;
   // What has come in so far is not waited for any more: the client does its work again.
   void forget(ClientId client) { open_.erase(client); }
+  // The client is sent the model of this round, perhaps again. The shards then drop its parts of that round.
+  void served(ClientId client, Round round);
 
  private:
   struct Open {

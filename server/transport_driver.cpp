@@ -146,6 +146,7 @@ void TransportDriver::start(const SendModel& send) {
   const Frame& model =
       encoder_.encode(send.round, send.clients.front(), send.model, {}, send.terms, send.bases).first;
   for (const ClientId client : send.clients) {
+    if (gate_) gate_->served(client, send.round);
     const auto held = held_.extract(client);
     const bool has_answer = held && held.mapped() == send.round && send.terms.task == WorkTerms::kTrain;
     const Frame frame =

@@ -261,6 +261,15 @@ TEST(ShardGate, OpensWithTheLastLinkAndClosesWithTheFirst) {
   EXPECT_FALSE(gate.has_link(7, 0) || gate.has_link(9, 0));
 }
 
+TEST(ShardGate, ForgetsThePartsOfARoundThatIsServedAgain) {
+  ShardGate gate(2);
+  gate.part(1, 7, 1, true);
+  gate.served(7, 1);
+  EXPECT_FALSE(gate.part(update_of(7, 1, {5}))) << "shard 1 has dropped its part";
+  gate.served(7, 2);
+  EXPECT_TRUE(gate.part(1, 7, 1, true)) << "a late update still ends its client's work";
+}
+
 TEST(ShardGate, AnUpdateIsWholeWithItsLastPart) {
   ShardGate gate(3);
   EXPECT_FALSE(gate.part(2, 7, 1, true));

@@ -1,6 +1,10 @@
 #include "server/admission.h"
 
+#include <algorithm>
+#include <cmath>
 #include <utility>
+
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -62,6 +66,16 @@ std::optional<std::string> refusal_of_id(ClientId client, std::int64_t populatio
            children.name_of(end - 1) + "; connect to another one";
   return "client.id = " + std::to_string(client) +
          " is not below data.clients = " + std::to_string(population);
+}
+
+std::optional<std::string> refusal_of_claims(const UpdateInfo& info) {
+  constexpr double kMostExamples = 1e12;
+  constexpr double kMostLoss = 1e100;  // far above any float
+  const double examples = std::max(info.weight, static_cast<double>(info.samples));
+  if (examples > kMostExamples) return "its update claims " + shortest(examples) + " examples";
+  if (std::abs(info.train_loss) > kMostLoss)
+    return "its update claims a loss of " + shortest(info.train_loss);
+  return std::nullopt;
 }
 
 }  // namespace gossamer

@@ -7,6 +7,7 @@
 #include "comms/codec.h"
 #include "core/layout.h"
 #include "core/options.h"
+#include "core/update.h"
 #include "server/members.h"
 
 namespace gossamer {
@@ -22,5 +23,9 @@ std::vector<std::string> settings_of_sites(const Options& options);
 
 // Why `client` is not the id of one of so many children; none where it is one.
 std::optional<std::string> refusal_of_id(ClientId client, std::int64_t population, Children children = {});
+
+// Why a client that states these numbers is expelled: their sums over clients could overflow. Not set if they
+// are valid.
+std::optional<std::string> refusal_of_claims(const UpdateInfo& info);
 
 }  // namespace gossamer

@@ -1,16 +1,10 @@
 // The checks that a frame passes before the coordinator hears of it.
 #include "comms/codec.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "server/admission.h"
 #include "server/transport_driver.h"
 
 namespace gossamer {
-namespace {
-
-// Sums of larger counts would overflow, and the model with them.
-constexpr double kMostExamples = 1e12;
-
-}  // namespace
 
 void TransportDriver::handle(const Message& message) {
   const FrameHeader& header = message.frame.header;
@@ -70,9 +64,9 @@ void TransportDriver::handle_update(const Frame& frame) {
   ++updates_[header.client];
   const auto update = decode_update(frame);
   if (!update) return expel(header.client, header.round, update.fault().reason);
-  const double examples = std::max(header.weight, static_cast<double>(header.samples));
-  if (examples > kMostExamples && !coordinator_->children().are_aggregators)
-    return expel(header.client, header.round, "its update claims " + shortest(examples) + " examples");
+  if (const auto reason = refusal_of_claims(update.value().info);
+      reason && !coordinator_->children().are_aggregators)
+    return expel(header.client, header.round, *reason);
   if (settings_.board != nullptr)
     settings_.board->answered(header.client, {header.round, frame.wire_bytes(), header.samples}, now());
   if (!gate_) return take_in(update.value());

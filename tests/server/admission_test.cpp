@@ -39,5 +39,13 @@ TEST(Admission, SitesMayTakeOverWhatTheServersDataHas) {
   EXPECT_EQ(settings_of_sites(options), std::vector<std::string>{"data.columns=age,sex=F|M"});
 }
 
+TEST(Admission, RefusesClaimsWhoseSumsCouldOverflow) {
+  EXPECT_EQ(refusal_of_claims({.weight = 1e12, .train_loss = 3e38, .samples = 1'000'000'000'000}),
+            std::nullopt);
+  EXPECT_EQ(refusal_of_claims({.weight = 1e13}), "its update claims 1e+13 examples");
+  EXPECT_TRUE(refusal_of_claims({.samples = INT64_MAX}));
+  EXPECT_EQ(refusal_of_claims({.train_loss = -1e308}), "its update claims a loss of -1e+308");
+}
+
 }  // namespace
 }  // namespace gossamer

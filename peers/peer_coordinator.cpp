@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/kept_momentum.h"
 #include "privacy/privacy_plan.h"
+#include "server/admission.h"
 
 namespace gossamer {
 namespace {
@@ -62,6 +63,7 @@ PeerActions PeerCoordinator::left(ClientId client, const std::string& reason, Se
 
 PeerActions PeerCoordinator::reported(const PeerReport& report, Seconds now) {
   if (finished_ || !running_) return {};
+  if (auto reason = refusal_of_claims(report.info)) return {Expel{report.info.client, std::move(*reason)}};
   const Round round = report.info.round;
   if (lockstep_ && (round <= version_ || round > granted_)) {
     ++rejected_;
@@ -82,7 +84,7 @@ PeerActions PeerCoordinator::shown(const Frame& state, Seconds now) {
   const std::size_t shown = state.payload.size() / sizeof(float);
   const bool longer = shows_more_ && shown > floats && shown <= kMostPeerVectors * floats;
   auto values = std::make_shared<FloatBuffer>(longer ? shown : floats);
-  if (const auto read = read_floats(state, *values); !read) return left(client, read.fault().reason, now);
+  if (const auto read = read_floats(state, *values); !read) return {Expel{client, read.fault().reason}};
   if (lockstep_) {
     const Round round = state.header.round;
     if (round <= version_ || round > granted_) return {};

@@ -34,7 +34,12 @@ struct Show {
   Round round;  // lockstep: after that round; otherwise: now
   std::vector<ClientId> clients;
 };
-using PeerAction = std::variant<Grant, Show, Commit, Finish>;
+// The peer has sent something invalid. The driver tells it and the others, and calls left().
+struct Expel {
+  ClientId client;
+  std::string reason;
+};
+using PeerAction = std::variant<Grant, Show, Expel, Commit, Finish>;
 using PeerActions = std::vector<PeerAction>;
 
 // The state machine of a run without a server: who is there, how far the peers may go, when a round of the
@@ -54,8 +59,7 @@ class PeerCoordinator final : public VersionedModel {
   PeerActions joined(ClientId client, Seconds now);
   PeerActions left(ClientId client, const std::string& reason, Seconds now);
   PeerActions reported(const PeerReport& report, Seconds now);
-  // A peer's model, and what else it keeps: `state` as encode_state() made it. A malformed one is a peer that
-  // leaves.
+  // A peer's model, and what else it keeps: `state` as encode_state() made it.
   PeerActions shown(const Frame& state, Seconds now);
   PeerActions committed(std::optional<double> accuracy, Seconds now);
   // In place of committed(), if the run ends with this commit for somebody else's reason.

@@ -126,9 +126,10 @@ void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
   if (type == FrameType::difference) {
+    if (peer.waits_for != share.from || share.round != peer.completed + 1)
+      return drop(share, "an answer that was not asked for");
     if (const auto given = peer.model.give(share.content, *down_); !given) drop(share, given.fault().reason);
-    if (peer.waits_for == share.from) complete(share.to);
-    return;
+    return complete(share.to);
   }
   if (learns_) {
     peer.teachers.insert_or_assign(share.from, share.content);

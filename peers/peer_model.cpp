@@ -99,6 +99,7 @@ Result<std::monostate> PeerModel::give(const Compressed& difference, const Compr
 }
 
 Result<std::monostate> PeerModel::absorb(const Compressed& theirs, double weight, const Compressor& down) {
+  if (weight > 1) return malformed("a weight above 1, which is the sum over all peers");
   FloatBuffer model(values_->size());
   if (auto decompressed = down.decompress(theirs, model); !decompressed) return decompressed;
   const double total = weight_ + weight;
@@ -106,7 +107,7 @@ Result<std::monostate> PeerModel::absorb(const Compressed& theirs, double weight
   const auto share = static_cast<float>(weight / total);
   const std::span<float> values = change();
   for (std::size_t i = 0; i < values.size(); ++i) values[i] += share * (model[i] - values[i]);
-  weight_ = total;
+  weight_ = std::min(total, 1.0);  // or a lying neighbour could get this peer refused by the others
   return std::monostate{};
 }
 

@@ -248,7 +248,8 @@ void PeerProcess::lose(const Fault& fault) {
     if (end_) return;
     throw RunError("the server is lost: " + fault.reason);
   }
-  if (!end_ && !protocol_->is_lost(fault.peer))
+  // After the last round a neighbour may hear of the end first.
+  if (!end_ && !protocol_->has_completed_run() && !protocol_->is_lost(fault.peer))
     log_warning("client " + std::to_string(fault.peer) + " is lost: " + fault.reason);
   perform(protocol_->lost(fault.peer));
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "comms/codec.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/first_lesson.h"
@@ -82,6 +83,9 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
         show(header.client);
         is_done_ = !lockstep_ && header.round >= rounds_;
       }
+      break;
+    case FrameType::rejected:
+      leave(header.client, "out of the run: " + decode_text(frame).value_or("no reason given"));
       break;
     default:
       break;
@@ -172,6 +176,11 @@ PeerProtocol::Actions PeerProtocol::arrived(FrameType type, PeerShare share) {
 bool PeerProtocol::is_idle() const {
   return std::ranges::all_of(
       peers_, [](const auto& entry) { return entry.second.completed >= entry.second.granted; });
+}
+
+bool PeerProtocol::has_completed_run() const {
+  if (!lockstep_) return is_done_;
+  return std::ranges::all_of(peers_, [&](const auto& entry) { return entry.second.completed >= rounds_; });
 }
 
 void PeerProtocol::attempt(ClientId client, const std::function<void()>& step) {

@@ -64,7 +64,7 @@ class PeerProtocol {
   PeerProtocol(const Options& options, const ParameterLayout& layout, std::span<const ClientId> clients,
                bool exchanges_gradients);
 
-  // Events. A frame of the recorder: a model, a grant, a show or a loss. Others are ignored.
+  // Events. A frame of the recorder: a model, a grant, a show, a loss or a rejection. Others are ignored.
   Actions heard(const Frame& frame);
   Actions lost(ClientId client);
   // `exchanged`: while it trained. `line_is_free`: its last model has left; GoSGD sends no other before.
@@ -78,6 +78,7 @@ class PeerProtocol {
   bool is_idle() const;
   // Without common rounds: whether the last models have been shown. Peers then only answer others.
   bool is_done() const noexcept { return is_done_; }
+  bool has_completed_run() const;
   bool is_lost(ClientId client) const { return lost_.contains(client); }
   const PeerModel& model_of(ClientId client) const { return peers_.at(client).model; }
 

@@ -72,6 +72,7 @@ void PeerRecorder::perform(PeerActions actions) {
         for (const ClientId client : show->clients)
           tell(client, encode_signal(FrameType::show, run_id_, client, show->round));
       }
+      if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
         const auto accuracy = keeper_.commit(*commit, coordinator_);
         // Where a budget is spent, the grant of a next round ends the run.
@@ -96,6 +97,11 @@ void PeerRecorder::perform(const Grant& grant) {
     const bool shows = std::ranges::find(grant.show, client) != grant.show.end();
     tell(client, encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0));
   }
+}
+
+void PeerRecorder::perform(const Expel& expel) {
+  leave(expel.client, expel.reason);
+  tell(expel.client, encode_rejection(run_id_, expel.client, coordinator_.version(), expel.reason, true));
 }
 
 void PeerRecorder::tell(ClientId client, const Frame& frame) {

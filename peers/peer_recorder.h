@@ -30,6 +30,7 @@ class PeerRecorder {
  private:
   void perform(PeerActions actions);
   void perform(const Grant& grant);
+  void perform(const Expel& expel);
   void tell(ClientId client, const Frame& frame);
 
   PeerCoordinator& coordinator_;

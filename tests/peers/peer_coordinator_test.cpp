@@ -53,6 +53,8 @@ class Peers : public testing::Test {
           commits_.push_back(*commit);
           next = coordinator_->committed(accuracy_, 0);
         }
+        if (const auto* expel = std::get_if<Expel>(&action))
+          next = coordinator_->left(expel->client, expel->reason, 0);
         if (const auto* finish = std::get_if<Finish>(&action)) finish_ = *finish;
       }
       actions = std::move(next);

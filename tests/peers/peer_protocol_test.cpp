@@ -277,14 +277,16 @@ TEST(PeerProtocol, WhoAsksInPairwiseGossipWaitsForTheAnswerOrTheLoss) {
     ASSERT_THAT(question, SizeIs(1));
     EXPECT_EQ(question[0].type, FrameType::share);
     const ClientId asked = question[0].share.to;
-    EXPECT_THAT(place.hear_from(3 - asked, round, 2, 0, FrameType::difference), IsEmpty())
-        << "of a peer that was not asked";
+    const auto is_dropped = ElementsAre(testing::VariantWith<PeerProtocol::Warn>(testing::_));
+    EXPECT_THAT(place.hear_from(3 - asked, round, 2, 0, FrameType::difference), is_dropped)
+        << "from another peer";
+    EXPECT_THAT(place.hear_from(asked, round - 1, 2, 0, FrameType::difference), is_dropped) << "a replay";
     const auto end =
         answers ? place.hear_from(asked, round, 2, 0, FrameType::difference) : place->lost(asked);
     EXPECT_THAT(told(end), ElementsAre(FrameType::report));
     EXPECT_THAT(find<PeerProtocol::Train>(end), SizeIs(1)) << "without another grant";
   }
-  EXPECT_EQ(place.value(), 8 - 3 * 2);
+  EXPECT_EQ(place.value(), 8 - 2);
 }
 
 TEST(PeerProtocol, WhoIsAskedInPairwiseGossipAnswersWithHalfTheDifference) {
@@ -311,6 +313,34 @@ TEST(PeerProtocol, GoSgdSendsHalfItsWeightIfItsLineIsFree) {
   place.hear_from(1, 1, 10, 0, FrameType::share, 1 / 6.0);
   EXPECT_FLOAT_EQ(place.value(), 7);
   EXPECT_DOUBLE_EQ(place->model_of(0).weight(), 1 / 3.0);
+}
+
+TEST(PeerProtocol, GoSgdWeightsNeverExceedOne) {
+  Place place(kGoSgd);
+  place.give_model(2);
+  EXPECT_THAT(find<PeerProtocol::Warn>(place.hear_from(1, 1, 10, 0, FrameType::share, 1e308)), SizeIs(1));
+  EXPECT_EQ(place.value(), 2);
+  place.hear_from(1, 2, 10, 0, FrameType::share, 1);
+  EXPECT_EQ(place->model_of(0).weight(), 1);
+}
+
+TEST(PeerProtocol, AnExpelledPeerLeavesWithTheReason) {
+  Place place(Keys{});
+  place.give_model(2);
+  const auto left = find<PeerProtocol::Leave>(place->heard(encode_rejection(0, 0, 0, "a bad model", true)));
+  ASSERT_THAT(left, SizeIs(1));
+  EXPECT_THAT(left[0].reason, HasSubstr("out of the run: a bad model"));
+}
+
+TEST(PeerProtocol, HasCompletedTheRunAfterItsLastRound) {
+  Place place(Keys{});
+  place.give_model(2, 3);
+  place.grant(4);
+  place.train(0, 4, all_of(1));
+  place.hear_from(1, 4, 1);
+  EXPECT_FALSE(place->has_completed_run());
+  place.hear_from(2, 4, 1);
+  EXPECT_TRUE(place->has_completed_run());
 }
 
 TEST(PeerProtocol, WithoutCommonRoundsTheLastShowEndsTheWork) {

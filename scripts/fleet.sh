@@ -98,10 +98,16 @@ fi
 mkdir -p "$RESULTS"
 CONFIG=$(realpath "$CONFIG") DATA=$(realpath "$DATA") RESULTS=$(realpath "$RESULTS")
 
-# An image of an earlier version has no health check.
-if [[ $(docker image inspect --format '{{if .Config.Healthcheck}}new{{end}}' gossamer 2>/dev/null) != new ]]; then
+# The image has a checksum of its sources, so that it is built again after an update of the project.
+sources=$(
+  cd "$root"
+  find . \( -name '.?*' -o -path ./build -o -path ./data -o -path ./runs -o -path ./tests -o -path ./docker/results \) \
+    -prune -o -type f \( -name '*.cpp' -o -name '*.h' -o -name '*.cu' -o -name '*.cmake' \
+    -o -name 'CMake*' -o -name Dockerfile -o -path './docker/*.sh' \) -exec cksum {} + | LC_ALL=C sort | cksum
+)
+if [[ $(docker image inspect --format '{{index .Config.Labels "sources"}}' gossamer 2>/dev/null) != "$sources" ]]; then
   echo "building the image; this takes some minutes"
-  docker build --network=host --tag gossamer --file "$root/docker/Dockerfile" "$root"
+  docker build --network=host --tag gossamer --label "sources=$sources" --file "$root/docker/Dockerfile" "$root"
 fi
 
 end() {

@@ -12,6 +12,9 @@ cat >"$work/docker" <<'DOCKER'
 case $1 in
   ps) [[ -z ${FLEET:-} ]] || echo 5e7fe7 ;;
   exec) cat "$FLEET" ;;
+  image) cat "$0.label" ;;
+  build) printf '%s\n' "$@" | sed -n 's/^sources=//p' >"$0.label" ;;
+  compose) [[ $2 != up ]] ;;
 esac
 DOCKER
 chmod +x "$work/docker"
@@ -37,6 +40,20 @@ expect 1 'no Docker engine answers' env DOCKER_HOST="unix://$work/nobody" script
 export PATH=$work:$PATH
 expect 1 'no fleet runs here' scripts/fleet.sh --clients
 expect 1 'clients need about' scripts/fleet.sh 99999
+
+# The image is built once per state of the sources.
+mkdir -p "$work/project/scripts"
+cp scripts/fleet.sh "$work/project/scripts"
+touch "$work/project/run.ini"
+start=(env CONFIG="$work/project/run.ini" DATA="$work" "$work/project/scripts/fleet.sh" 1)
+for version in first second; do
+  echo "// $version" >"$work/project/main.cpp"
+  expect 1 'building the image' "${start[@]}"
+  echo "# $version" >"$work/project/run.ini"
+  expect 1 'the containers could not be started' "${start[@]}"
+  [[ $(<"$work/said") != *building* ]]
+done
+
 cat >"$work/status.json" <<'JSON'
 {"run":"mnist","rounds":9,"population":3,"here":1,"bytes_up":7,"bytes_down":9,"last":{"round":4,"clients":2},"clients":[{"client":0,"here":true,"updates":3,"refused":0,"examples":600,"samples_per_s":1250,"last_round":4,"bytes_up":6653480,"last_word":""},{"client":12,"here":false,"updates":1,"refused":1,"examples":0,"samples_per_s":0,"last_round":2,"bytes_up":42,"last_word":"said \"{1}\", and left"}]}
 JSON

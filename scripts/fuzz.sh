@@ -60,8 +60,9 @@ fuzz() {
   mkdir -p "$corpus"
   folders=("$corpus")
   [[ -d tests/fuzz/corpus/$target ]] && folders+=("tests/fuzz/corpus/$target")
-  if "build/fuzz/fuzz/$target" -max_total_time="$seconds" -timeout=120 -rss_limit_mb=2048 -print_final_stats=1 \
-    -artifact_prefix="build/fuzz/failures/$target-" "${folders[@]}" >"$log" 2>&1 </dev/null; then
+  # -entropic=0: the bookkeeping of that schedule takes half the time of the large targets.
+  if "build/fuzz/fuzz/$target" -entropic=0 -max_total_time="$seconds" -timeout=120 -rss_limit_mb=2048 \
+    -print_final_stats=1 -artifact_prefix="build/fuzz/failures/$target-" "${folders[@]}" >"$log" 2>&1 </dev/null; then
     runs=$(sed -n 's/^stat::number_of_executed_units: *//p' "$log")
     echo "$target: ${runs:-0} inputs in $seconds s, no failure"
   else

@@ -304,10 +304,11 @@ void Journal::begin(Round version) {
   if (committed_ == version && !roll_.empty()) {
     for (const Event& event : roll_) end += write(file, event, roll_time_);
     const InputFile old(path_);
-    ByteBuffer block(std::size_t{1} << 20U);
+    constexpr std::uint64_t kBlockBytes = 1U << 20U;
+    ByteBuffer block;
     const std::uint64_t tail = std::exchange(tail_, end);
     for (std::uint64_t at = tail; at < end_; at += block.size()) {
-      block.resize(std::min<std::uint64_t>(block.size(), end_ - at));
+      block.resize(std::min(kBlockBytes, end_ - at));
       old.read(at, block);
       file.append(as_text(block));
     }

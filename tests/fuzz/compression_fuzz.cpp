@@ -3,21 +3,17 @@
 // finite floats.
 #include <cmath>
 #include <cstdint>
-#include <cstdlib>
 #include <string>
 #include <vector>
 
 #include "compression/compressor.h"
+#include "tests/fuzz/require.h"
 
 namespace {
 
 using namespace gossamer;
 
 using Keys = std::vector<std::pair<std::string, std::string>>;
-
-void require(bool condition) {
-  if (!condition) std::abort();
-}
 
 const std::vector<Keys>& settings() {
   static const std::vector<Keys> all{

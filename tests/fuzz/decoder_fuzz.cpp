@@ -4,28 +4,25 @@
 #include <array>
 #include <cmath>
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
 #include <span>
 #include <vector>
 
 #include "comms/codec.h"
+#include "comms/collectives/segment_header.h"
 #include "comms/peer_codec.h"
 #include "comms/shard_codec.h"
 #include "core/feature_sums.h"
 #include "core/notes.h"
 #include "core/subtree_report.h"
 #include "server/filters/methods.h"
+#include "tests/fuzz/require.h"
 
 namespace {
 
 using namespace gossamer;
 
 constexpr std::uint64_t kMaxPayloadBytes = 1U << 16U;
-
-void require(bool condition) {
-  if (!condition) std::abort();
-}
 
 void decode_payload(const Frame& frame) {
   if (const auto hello = decode_hello(frame)) {
@@ -133,6 +130,14 @@ void decode_notes(std::span<const std::byte> input) {
   if (const auto report = notes.value().get<SubtreeReport>()) require(report->is_sane());
 }
 
+void decode_segment(std::span<const std::byte> input) {
+  constexpr int kPeers = 5;
+  const auto header = decode_segment_header(input, kPeers);
+  if (!header) return;
+  require(header.value().from >= 0 && header.value().from < kPeers);
+  require(std::ranges::equal(encode_segment_header(header.value()), input));
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -140,5 +145,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   decode_as_is(input);
   decode_with_checksums(input);
   decode_notes(input);
+  decode_segment(input);
   return 0;
 }

@@ -154,6 +154,7 @@ TEST(ZmqLongPayloads, TakeTheirOwnMemoryAndLittleMore) {
   auto update = server->receive(in(300s));
   ASSERT_TRUE(update.ok()) << update.fault().reason;
   EXPECT_LT(most_memory() - before, bytes + kMore);
+  RecordProperty("receiver_bytes", std::to_string(most_memory() - before));
   const Rank from = update.value().from;
   expect_sent(*server, from, encode_model(1, 1, 1, 0, {bytes / 4, std::move(update.value().frame.payload)}));
   int status = 0;

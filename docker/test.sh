@@ -93,7 +93,7 @@ wait_for() {
     sleep 0.2
   done
 }
-has_reached() { (($(rounds) >= $1)); }
+has_reached() { [[ $(rounds) -ge $1 ]]; }
 # Rounds without one client, and then with all.
 is_back() { grep -q "\"clients\":$((CLIENTS - 1))," "$metrics" && tail -n 1 "$metrics" | grep -q "\"clients\":$CLIENTS,"; }
 # goes_on WHEN: ten further rounds.

@@ -1,19 +1,19 @@
 #include "cli/federation.h"
 
 #include <ATen/Parallel.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cmath>
 #include <iostream>
 
 #include "cli/configuration.h"
+#include "cli/method_notices.h"
 #include "cli/peers.h"
 #include "cli/plot.h"
+#include "cli/privacy_notices.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/shared_scale.h"
 #include "client/models/model_options.h"
-#include "client/trainers/clipped_gradients.h"
 #include "client/trainers/federated_model.h"
 #include "client/trainers/trainer.h"
 #include "client/trainers/training_checks.h"
@@ -25,8 +25,6 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/subtree_report.h"
-#include "privacy/privacy_plan.h"
-#include "server/aggregators/aggregator.h"
 #include "server/edge_aggregator.h"
 #include "peers/peer_coordinator.h"
 #include "server/scaling_coordinator.h"
@@ -43,19 +41,6 @@ double examples_a_client(const Options& options, const FederatedData& data) {
   for (ClientId client = 0; client < counted; ++client)
     examples += static_cast<double>(data.examples(client));
   return examples / static_cast<double>(counted);
-}
-
-// privacy.placement = example: whether single examples' gradients are to be had, before anything starts.
-void check_example_gradients(const Options& options, Model& model) {
-  if (privacy_plan(options).placement != Placement::example) return;
-  const char* const key = options.text("model.file").empty() ? "model.name" : "model.file";
-  const std::string chosen = std::string(key) + " = " + options.text(key) + ": ";
-  try {
-    if (make_clipped_gradients(model)->one_by_one())
-      log_warning(chosen + "its gradients are taken example by example, many times slower than a plain step");
-  } catch (const ConfigError& error) {
-    throw ConfigError(chosen + error.what());
-  }
 }
 
 // Beyond the floats themselves: room for what a compressor may add to a small model.
@@ -176,84 +161,6 @@ void print_tree_plan(const Options& options, const TreePlan& plan, const Paramet
             << (options.text("topology.tree.filter") == "none" && of_clients.known ? "" : "at most ") << up
             << '\n'
             << "# virtual time at most " << round << " s, with bsp on every level\n";
-}
-
-// What a user of [privacy] has to know before anything is spent.
-void announce_privacy(const Options& options, const FederatedData& data, const ParameterLayout& layout) {
-  const PrivacyPlan plan = privacy_plan(options);
-  if (!plan.is_private()) return;
-  const auto clients = options.integer("data.clients");
-  std::int64_t records = clients;
-  if (plan.placement == Placement::example) {
-    records = 0;
-    for (ClientId client = 0; client < clients; ++client) records = std::max(records, data.examples(client));
-  }
-  if (plan.delta * static_cast<double>(records) >= 1)
-    log_warning("privacy.delta = " + options.raw("privacy.delta") + ": not below 1 / " +
-                std::to_string(records) + (plan.placement == Placement::example ? " examples" : " clients") +
-                ", so that publishing one of them whole would count as private; give less");
-  if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
-  if (layout.size() > layout.parameter_count() && plan.placement != Placement::example)
-    log_warning(
-        "model.name = " + options.text("model.name") +
-        ": its statistics (batch norm) stay with the clients, and are what they were in the model that "
-        "is evaluated and saved");
-  if (plan.insecure_seed) {
-    const bool terminal = ::isatty(STDERR_FILENO) == 1;
-    log_warning(std::string(terminal ? "\x1b[31m" : "") +
-                "privacy.insecure_seed: whoever knows the seed takes the noise off again. This run protects "
-                "nobody" +
-                (terminal ? "\x1b[0m" : ""));
-  }
-}
-
-// Steps of adaptive optimizers are as long as their rate, however small gradients are. The default rate is
-// SGD's.
-void announce_rate(const Options& options) {
-  const std::string& optimizer = options.text("client.optimizer");
-  const double rate = options.real("client.lr");
-  if (optimizer == "sgd" || options.given("client.lr") || rate < 0.1) return;
-  log_warning("client.lr = " + options.raw("client.lr") +
-              ": the default suits sgd and ruins most models with client.optimizer = " + optimizer +
-              "; begin with " + (optimizer == "adagrad" ? "0.01" : "0.001"));
-}
-
-// Some aggregators are told how many updates of a round may be bad, and all need others to compare them with.
-void announce_aggregator(const Options& options) {
-  const std::string& name = options.text("server.aggregator");
-  const std::int64_t at_once =
-      options.text("sync.mode") == "buffered" ? options.integer("sync.buffer") : cohort_size(options);
-  if (aggregators().make(options)->traits().whole_rounds && at_once < 3)
-    log_warning("server.aggregator = " + name + ": withstands no bad client in rounds of " +
-                std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
-  if (options.text("attack.name") == "none") return;
-  const auto cohort = static_cast<double>(cohort_size(options));
-  const double bad = cohort * static_cast<double>(options.integer("attack.clients")) /
-                     static_cast<double>(options.integer("data.clients"));
-  const auto check = [&](const std::string& key, double withstood) {
-    constexpr double kRounding = 1e-9;
-    if (withstood + kRounding < bad)
-      log_warning(key + " = " + options.raw(key) + ": too low for the " + std::to_string(std::llround(bad)) +
-                  " bad updates that a round has with attack.clients = " + options.raw("attack.clients"));
-  };
-  if (name == "krum" || name == "multi_krum") {
-    const std::string key = "server." + name + ".bad_clients";
-    check(key, static_cast<double>(options.integer(key)));
-  }
-  if (name == "trimmed_mean")
-    check("server.trimmed_mean.share", cohort * options.real("server.trimmed_mean.share"));
-  if (const std::int64_t mixing = options.integer("server.neighbour_mixing"); mixing > 0)
-    check("server.neighbour_mixing", static_cast<double>(mixing));
-}
-
-// Once per run, and not in each of its processes.
-void announce_choices(const Options& options) {
-  if (options.changed("client.local_epochs") && options.integer("client.local_steps") > 0)
-    log_warning("client.local_epochs = " + options.raw("client.local_epochs") +
-                ": not used, since client.local_steps = " + options.raw("client.local_steps") +
-                " decides how long a round is");
-  announce_rate(options);
-  announce_aggregator(options);
 }
 
 }  // namespace

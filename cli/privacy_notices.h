@@ -1,0 +1,16 @@
+#pragma once
+
+#include "client/datasets/dataset.h"
+#include "core/layout.h"
+#include "core/model.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// With privacy.placement = example, throws ConfigError if the model gives no gradients of single examples.
+void check_example_gradients(const Options& options, Model& model);
+
+// Warns of the limits of a private run, before any of its budget is spent.
+void announce_privacy(const Options& options, const FederatedData& data, const ParameterLayout& layout);
+
+}  // namespace gossamer

@@ -1,0 +1,1 @@
+# Sources and tests that are not yet in their folders' lists.

@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 #include <sys/signalfd.h>
+#include <ucontext.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -24,6 +25,17 @@ sigset_t stop_signals() {
   return signals;
 }
 
+// Runs in a thread that a library started before the signals were blocked, as OpenBLAS does when it is
+// loaded. That thread blocks the signal from now on, and sends it to the process again.
+void pass_signal_on(int number, siginfo_t*, void* context) {
+  sigaddset(&static_cast<ucontext_t*>(context)->uc_sigmask, number);
+  kill(getpid(), number);
+}
+
+void set_stop_action(const struct sigaction& action) {
+  for (const int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
+}
+
 }  // namespace
 
 bool was_stopped() noexcept { return stopped; }
@@ -32,6 +44,10 @@ void note_stop() noexcept { stopped = true; }
 void block_stop_signals() noexcept {
   const sigset_t signals = stop_signals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  struct sigaction action {};
+  action.sa_sigaction = pass_signal_on;
+  action.sa_flags = SA_SIGINFO | SA_RESTART;
+  set_stop_action(action);
 }
 
 StopSignal::StopSignal() {
@@ -48,6 +64,7 @@ bool StopSignal::requested() {
   if (!requested_ && read(descriptor_, &info, sizeof info) == sizeof info) {
     requested_ = true;
     note_stop();
+    set_stop_action({});
     const sigset_t signals = stop_signals();
     pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // in this thread: the next one has its default effect
   }

@@ -6,8 +6,8 @@
 namespace gossamer {
 
 // SIGINT and SIGTERM as something that can be asked for: a first one ends the run cleanly at the next event,
-// a second one ends the process at once. Make it before the first thread, so that every thread inherits the
-// blocked signals; or where somebody else starts threads earlier, call block_stop_signals() before that.
+// a second one ends the process at once. Threads that are started later inherit the blocked signals, and
+// earlier ones pass them on. block_stop_signals() keeps signals that arrive before it is made.
 class StopSignal {
  public:
   StopSignal();

@@ -7,11 +7,13 @@ gossamer_test(cli_plain_tests LABELS unit
           plot_test.cpp
           seeds_test.cpp
           status_test.cpp
+          stop_signal_test.cpp
           ${PROJECT_SOURCE_DIR}/cli/command_line.cpp ${PROJECT_SOURCE_DIR}/cli/completion.cpp
           ${PROJECT_SOURCE_DIR}/cli/list.cpp ${PROJECT_SOURCE_DIR}/cli/man_page.cpp
           ${PROJECT_SOURCE_DIR}/cli/picture.cpp ${PROJECT_SOURCE_DIR}/cli/plot.cpp
           ${PROJECT_SOURCE_DIR}/cli/seeds.cpp ${PROJECT_SOURCE_DIR}/cli/status_page.cpp
           ${PROJECT_SOURCE_DIR}/cli/status_server.cpp ${PROJECT_SOURCE_DIR}/server/status_board.cpp
+          ${PROJECT_SOURCE_DIR}/cli/stop_signal.cpp
   LINKS gossamer_core gossamer_comms Boost::program_options)
 
 gossamer_test(reference_tests TORCH LABELS unit

@@ -7,6 +7,7 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/files.h"
+#include "core/folder_lock.h"
 
 namespace gossamer {
 namespace {
@@ -19,9 +20,18 @@ namespace fs = std::filesystem;
 
 bool holds_anything(const fs::path& folder) {
   std::error_code error;
-  const bool empty = fs::is_empty(folder, error);
+  for (const fs::directory_entry& entry : fs::directory_iterator(folder, error)) {
+    if (entry.path().filename() != kLockFile) return true;
+  }
   if (error) cannot("read", folder, error);
-  return !empty;
+  return false;
+}
+
+void check_unused(const Options& options, const fs::path& folder) {
+  if (options.flag("run.resume") || options.flag("run.overwrite") || !holds_anything(folder)) return;
+  throw ConfigError("run.out = " + folder.string() +
+                    ": the folder is not empty; expected a new one, or --run.overwrite, " +
+                    "or --run.resume to go on with the run in it");
 }
 
 void delete_earlier_run(const RunFolder& folder) {
@@ -44,14 +54,7 @@ fs::path given_folder(const Options& options) {
   if (fs::exists(status)) {
     if (!fs::is_directory(status))
       throw ConfigError("run.out = " + out + ": that is a file; expected a folder");
-    if (!options.flag("run.resume") && holds_anything(path)) {
-      if (!options.flag("run.overwrite")) {
-        throw ConfigError("run.out = " + out +
-                          ": the folder is not empty; expected a new one, or --run.overwrite, " +
-                          "or --run.resume to go on with the run in it");
-      }
-      delete_earlier_run(RunFolder(path));
-    }
+    check_unused(options, path);  // before a lock file is put among other people's files
   }
   make_folder(path);
   return path;
@@ -95,6 +98,14 @@ std::string repeatable_ini(Options options) {
 
 RunFolder RunFolder::create(const Options& options) {
   RunFolder folder(options.text("run.out").empty() ? named_folder(options) : given_folder(options));
+  // A run that was just killed needs a moment to end.
+  folder.lock_ = lock_folder(folder.path(), std::chrono::seconds(3));
+  if (!folder.lock_) {
+    throw ConfigError("run.out = " + folder.path().string() +
+                      ": another run is using this folder; wait for its end, or give another folder");
+  }
+  check_unused(options, folder.path());
+  if (options.flag("run.overwrite") && !options.flag("run.resume")) delete_earlier_run(folder);
   // A resumed run may be refused for its configuration, and then needs the old file.
   if (!options.flag("run.resume") || !fs::exists(folder.config())) folder.write_config(options);
   return folder;

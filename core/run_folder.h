@@ -1,10 +1,13 @@
 #pragma once
 
 #include <filesystem>
+#include <memory>
 
 #include "core/options.h"
 
 namespace gossamer {
+
+class Descriptor;
 
 // Where a run's results lie (docs/reference.md, "A run's folder"). Immutable.
 class RunFolder {
@@ -16,6 +19,7 @@ class RunFolder {
   //   otherwise:      runs/<run.name>, or with the next free suffix -2, -3, ...; under run.resume the last
   //   one
   //                   that exists. Two programs that start at once get two folders.
+  // The folder is locked as long as the result or a copy of it lives: ConfigError if another process has it.
   // Throws RunError, one line with path and reason, where the folder cannot be written.
   static RunFolder create(const Options& options);
 
@@ -42,6 +46,7 @@ class RunFolder {
 
  private:
   std::filesystem::path path_;
+  std::shared_ptr<const Descriptor> lock_;
 };
 
 }  // namespace gossamer

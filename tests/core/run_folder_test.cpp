@@ -2,6 +2,8 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "core/error.h"
 #include "core/files.h"
@@ -46,6 +48,32 @@ TEST_F(Folder, TakesTheNextFreeSuffix) {
 TEST_F(Folder, ResumingWhatNeverBeganBegins) {
   EXPECT_EQ(RunFolder::create(make_options({{"run.resume", "true"}})).path(), "runs/run");
   EXPECT_TRUE(fs::exists("runs/run/config.ini"));
+}
+
+// Whether another process is refused this folder, with `flag` set.
+bool is_refused_elsewhere(const char* flag) {
+  const pid_t child = fork();
+  if (child == 0) {
+    try {
+      RunFolder::create(make_options({{"run.out", "here"}, {flag, "true"}}));
+    } catch (const ConfigError& error) {
+      _exit(std::string(error.what()).starts_with("run.out = here: another run is using") ? 7 : 1);
+    }
+    _exit(0);
+  }
+  int status = 0;
+  waitpid(child, &status, 0);
+  return WEXITSTATUS(status) == 7;
+}
+
+TEST_F(Folder, BelongsToOneProcessAtATime) {
+  {
+    const RunFolder first = RunFolder::create(make_options({{"run.out", "here"}}));
+    write_atomically(first.model(), "trained");
+    EXPECT_TRUE(is_refused_elsewhere("run.overwrite"));
+    EXPECT_EQ(read_text(first.model()), "trained");
+  }
+  EXPECT_FALSE(is_refused_elsewhere("run.resume"));
 }
 
 TEST_F(Folder, AGivenFolderMustBeEmpty) {

@@ -102,16 +102,35 @@ TEST(StatusServer, AnswersAndGoesOn) {
   const StatusServer server("127.0.0.1:0", false,
                             [](std::string_view path) { return status_page(path, "run", some_status()); });
   EXPECT_THAT(server.url(), StartsWith("http://127.0.0.1:"));
-  const std::string page = ask(server, "GET /?now HTTP/1.1\r\nHost: here\r\n\r\n");
+  const std::string page = ask(server, "GET /?now HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(page, StartsWith("HTTP/1.1 200 OK\r\n"));
   EXPECT_THAT(page, HasSubstr("Content-Type: text/html; charset=utf-8\r\n"));
   EXPECT_THAT(page, HasSubstr("</html>"));
   EXPECT_THAT(ask(server, "GET /metrics HTTP/1.0\r\n\r\n"), HasSubstr("\ngossamer_round 2\n"));
   EXPECT_THAT(ask(server, "GET /other HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 404"));
   EXPECT_THAT(ask(server, "DELETE / HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 405"));
-  EXPECT_EQ(ask(server, "nonsense\r\n\r\n"), "");
-  EXPECT_EQ(ask(server, "GET / HTTP/1.1\r\nX: " + std::string(20'000, 'x') + "\r\n\r\n"), "");
+  EXPECT_THAT(ask(server, "nonsense\r\n\r\n"), StartsWith("HTTP/1.1 400"));
+  const auto with_cookie = [&](std::size_t bytes) {
+    return ask(server, "GET / HTTP/1.1\r\nCookie: " + std::string(bytes, 'x') + "\r\n\r\n");
+  };
+  EXPECT_THAT(with_cookie(20'000), StartsWith("HTTP/1.1 200"));
+  EXPECT_THAT(with_cookie(300'000), StartsWith("HTTP/1.1 431"));
+  EXPECT_THAT(ask(server, "PUT / HTTP/1.1\r\nContent-Length: 2000000\r\n\r\n" + std::string(2'000'000, 'x')),
+              StartsWith("HTTP/1.1 405"));
   EXPECT_THAT(ask(server, "GET / HTTP/1.1\r\n\r\n"), StartsWith("HTTP/1.1 200")) << "after all of these";
+}
+
+TEST(StatusServer, AnswersOnlyUnderTheNamesOfThisMachine) {
+  const auto page = [](std::string_view path) { return status_page(path, "run", some_status()); };
+  const auto under = [](const StatusServer& server, const std::string& host) {
+    return ask(server, "GET / HTTP/1.1\r\nHost: " + host + "\r\n\r\n");
+  };
+  const StatusServer server("127.0.0.1:0", false, page);
+  for (const char* host : {"localhost", "LocalHost:81", "127.0.0.1:1", "127.3.2.1", "[::1]", "[::1]:9"})
+    EXPECT_THAT(under(server, host), StartsWith("HTTP/1.1 200")) << host;
+  for (const char* host : {"a.test", "localhost.a.test:80", "127.0.0.1.a.test", "192.0.2.1", "[", "[::2]"})
+    EXPECT_THAT(under(server, host), StartsWith("HTTP/1.1 403")) << host;
+  EXPECT_THAT(under(StatusServer("127.0.0.1:0", true, page), "a.test"), StartsWith("HTTP/1.1 200"));
 }
 
 TEST(StatusServer, RefusesAddressesThatCannotBeMeant) {

@@ -5,6 +5,7 @@
 #include "cli/commands.h"
 #include "comms/curve_keys.h"
 #include "core/error.h"
+#include "core/files.h"
 
 namespace gossamer {
 namespace {
@@ -33,6 +34,8 @@ int keygen_command(const CommandLine& line) {
   if (made == 0)
     throw ConfigError(path + ": has keys for the server and " + std::to_string(clients) +
                       " clients already; nothing was changed. Expected a new folder or more --clients");
+  const std::filesystem::path ignore = folder.server_secret().parent_path() / ".gitignore";
+  if (!std::filesystem::exists(ignore)) write_atomically(ignore, "*\n");
   std::cout << "made " << made << " key pairs in " << path;
   if (made <= clients) std::cout << "; " << clients + 1 - made << " were there already";
   std::cout << "\nserver:   --security.key_file " << folder.server_secret().string() << " --security.clients "

@@ -6,9 +6,15 @@
 namespace gossamer {
 namespace {
 
+// Any path of 40 ordinary characters is also a valid key.
+bool is_key_itself(const std::string& text) {
+  std::error_code error;
+  return is_curve_key(text) && !std::filesystem::exists(text, error);
+}
+
 std::string own_secret(const Options& options) {
   const std::string& file = options.text("security.key_file");
-  if (is_curve_key(file))  // not repeated: it would be in the log
+  if (is_key_itself(file))  // not repeated: it would be in the log
     throw ConfigError("security.key_file: expected the name of a file, not the key itself");
   if (!has_key_folder(options)) return read_secret_key(file);
   const std::int64_t client = options.integer("client.id");
@@ -20,7 +26,8 @@ std::string own_secret(const Options& options) {
 
 std::string server_key(const Options& options) {
   const std::string& given = options.text("security.server_key");
-  return is_curve_key(given) ? given : read_public_key(given);
+  // A mistyped path must not pass for a key.
+  return is_key_itself(given) && !given.ends_with(".pub") ? given : read_public_key(given);
 }
 
 void need(const Options& options, const char* key, const char* beside, const std::string& what) {

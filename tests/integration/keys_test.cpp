@@ -127,6 +127,25 @@ TEST(Keygen, WritesNothingTwice) {
   EXPECT_THAT(again("0", 2), HasSubstr("--clients = 0: expected a whole number from 1"));
   EXPECT_THAT(again("5", 0), HasSubstr("made 2 key pairs"));
   EXPECT_EQ(read_file(folder / "keys/secret/server.key"), before);
+  EXPECT_EQ(read_file(folder / "keys/secret/.gitignore"), "*\n");
+}
+
+TEST(KeyFiles, MayHavePathsThatLookLikeKeys) {
+  const TemporaryFolder folder;
+  make_keys(folder);
+  const std::string secret(40, 'a'), servers(40, 'b'), address = local_port();
+  std::filesystem::copy(folder / "keys/secret/0.key", folder / secret);
+  std::filesystem::copy(folder / "keys/server.pub", folder / servers);
+  const Words keys{"--data.clients", "1", "--model.name", "logistic", "--run.rounds", "1"};
+  KeyedRun run(folder, keys);
+  run.start("server", KeyedRun::server_flags(folder) +
+                          Words{"--server.listen", address, "--run.out", (folder / "run").string()});
+  Process client(Words{"env", "-C", (folder / ".").string(), kProgram, "client", "--server.connect", address,
+                       "--security.key_file", secret, "--security.server_key", servers} +
+                     keys,
+                 folder / "client.log");
+  ASSERT_EQ(client.wait(kLimit), 0) << client.output();
+  run.expect_all_end(0);
 }
 
 TEST(KeysOnOneSide, EndTheClientWithOneLine) {

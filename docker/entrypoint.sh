@@ -1,6 +1,6 @@
 #!/bin/sh
 # Starts the program as an ordinary user without rights: the owner of the folder mounted at /results, so that the results
-# belong to whoever mounted it. What needs root is done before:
+# belong to whoever mounted it; for a fleet's client, the owner of /data. What needs root is done before:
 #
 #   RATE=10mbit              limits what this container sends (needs NET_ADMIN)
 #   MEMBER=server|client|... gives it its part in a fleet (member.sh)
@@ -19,11 +19,15 @@ if [ -n "${RATE:-}" ]; then
   }
 fi
 
-owner=$(stat -c %u /results)
-group=$(stat -c %g /results)
-if [ "$owner" = 0 ]; then  # made by Docker itself
+folder=/results
+if [ "${MEMBER:-}" = client ] && [ -d /data ]; then folder=/data; fi
+owner=$(stat -c %u $folder)
+group=$(stat -c %g $folder)
+# Under rootless Docker the container's root is the user outside, who must keep the folder.
+outside=$(awk '$1 == 0 { print $2 }' /proc/self/uid_map)
+if [ "$owner" = 0 ] && [ "$outside" = 0 ]; then  # made by Docker itself
   owner=1000 group=1000
-  chown "$owner:$group" /results
+  [ $folder != /results ] || chown "$owner:$group" /results
 fi
 as_owner="setpriv --reuid=$owner --regid=$group --clear-groups --inh-caps=-all --bounding-set=-all --no-new-privs"
 

@@ -4,7 +4,7 @@
 #   CLIENTS       their number
 #   AGGREGATORS   of a tree, their number
 #
-# The volume /keys has the keys of all. Only root reads the secret ones there; a program gets a copy of its own.
+# The volume /keys has the keys of all. No program can read the secret ones there; each gets a copy of its own.
 # shellcheck shell=sh disable=SC2034,SC2154  # variables of entrypoint.sh
 own=/var/lib/gossamer  # kept as long as this container
 
@@ -24,7 +24,7 @@ make_keys() {
   [ ! -s "/keys/secret/$((CLIENTS - 1)).key" ] || return 0
   chown -R "$owner" /keys
   $as_owner gossamer keygen /keys --clients "$CLIENTS" >/dev/null
-  chown -R 0:0 /keys
+  chown -R daemon:daemon /keys  # not root, as whom programs run under rootless Docker
 }
 
 # Sets `number`: that of this container, if no other has it. It is taken as long as this process, and what it becomes,

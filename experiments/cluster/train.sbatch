@@ -8,11 +8,13 @@
 #SBATCH --nodes=2
 #SBATCH --ntasks-per-node=2
 #SBATCH --cpus-per-task=1
+#SBATCH --hint=nomultithread
 #SBATCH --time=01:00:00
 #SBATCH --requeue
 #SBATCH --open-mode=append
 set -euo pipefail
 
+# Ranks are bound to whole cores, so Slurm must not count the threads of a core as CPUs (--hint above).
 keys=(--bind-to core --map-by "slot:PE=${SLURM_CPUS_PER_TASK:-1}")
 if [[ -n ${NETWORK:-} ]]; then
   keys+=(--mca btl_tcp_if_include "$NETWORK" --mca oob_tcp_if_include "$NETWORK")

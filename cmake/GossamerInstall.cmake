@@ -6,10 +6,11 @@ include(CMakePackageConfigHelpers)
 set(headers ${PROJECT_BINARY_DIR}/include)
 file(GLOB_RECURSE ours ${PROJECT_SOURCE_DIR}/*/*.h)
 list(FILTER ours EXCLUDE REGEX "^${PROJECT_SOURCE_DIR}/(build|tests)/")
+file(GLOB header_lists ${PROJECT_SOURCE_DIR}/cmake/headers/*.txt)
 add_custom_command(OUTPUT ${headers}/written
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DTO=${headers} -P ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake
   COMMAND ${CMAKE_COMMAND} -E touch ${headers}/written
-  DEPENDS ${ours} ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake VERBATIM)
+  DEPENDS ${ours} ${header_lists} ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake VERBATIM)
 add_custom_target(gossamer_headers DEPENDS ${headers}/written)
 add_dependencies(gossamer_cli gossamer_headers)
 target_include_directories(gossamer_cli SYSTEM INTERFACE $<BUILD_INTERFACE:${headers}>)

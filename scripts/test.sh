@@ -4,7 +4,7 @@
 #
 #   scripts/test.sh          release tests, linters over new files, sanitizers over what needs no libtorch (for threads:
 #                            over what starts some), 5 seconds of fuzzing a target
-#   scripts/test.sh --all    also slow tests, sanitizers over the rest, 10 minutes of fuzzing a target, containers
+#   scripts/test.sh --all    also slow tests and checks, sanitizers over the rest, 10 minutes of fuzzing a target, containers
 #   scripts/test.sh --chaos  only chaos, at length: 100,000 seeds per sync mode, then 10 minutes of real kills
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
@@ -23,11 +23,22 @@ for argument in "$@"; do
   esac
 done
 
+jobs=$(nproc)
+# Minutes on two quiet cores. Compiling and linting scale with the cores; tests hardly do.
+testing_minutes=15 compiling_minutes=20
+if $all; then
+  echo "test.sh: this takes several hours"
+elif $chaos; then
+  echo "test.sh: this takes more than ten minutes after the build"
+else
+  echo "test.sh: with $jobs cores this takes about $((testing_minutes + 2 * compiling_minutes / jobs)) minutes" \
+    "the first time, and $testing_minutes once ccache has everything"
+fi
+
 dependencies=--tests
 if $all || $chaos; then dependencies=--slow; fi
 scripts/install_deps.sh $dependencies || exit 1
 
-jobs=$(nproc)
 reports=$PWD/build/reports
 mkdir -p "$reports"
 rm -f "$reports"/*.xml "$reports"/*.txt
@@ -95,12 +106,13 @@ results() {
 }
 
 # run_again NAME PRESET: runs those failed tests of a suite once more that start processes or wait for sockets, one at a
-# time, and notes in the suite's results which pass now.
+# time. They have failed whatever the result: it only tells a race from a fault that always shows.
 run_again() {
   local name=$1 preset=$2 failures binaries cases line
-  local lines=$reports/$name.txt second=$reports/$name.again.xml
+  local second=$reports/$name.again.xml
   failures=$(ctest --test-dir "build/$preset" -N -L 'mpi|zmq|integration' | sed -n 's/^ *Test *#[0-9]*: //p' |
-    awk 'NR == FNR { restless[$1]; next } $1 == "failed" { split($3, at, ":"); if (at[1] in restless) print $3 }' - "$lines")
+    awk 'NR == FNR { restless[$1]; next } $1 == "failed" { split($3, at, ":"); if (at[1] in restless) print $3 }' \
+      - "$reports/$name.txt")
   [[ -n $failures ]] || return
   printf '\n== %s: once more, alone\n' "$name"
   binaries=$(cut -d: -f1 <<<"$failures" | sort -u | sed 's/[.]/\\./g' | paste -sd '|')
@@ -109,13 +121,11 @@ run_again() {
   GOSSAMER_TEST_CASES=$cases GOSSAMER_TEST_JOBS=1 ctest --test-dir "build/$preset" --output-on-failure \
     -R "^($binaries)\$" --output-junit "$second"
   while read -r line; do
-    sed -i "s|^failed\( .* ${line//./\\.}\)\$|passed\1|" "$lines"
     again+=("$name: $line")
   done < <(results "$preset" "$second" | sed -n 's/^passed [^ ]* //p')
 }
 
-# suite NAME PRESET TARGET [ctest options]: builds a preset's target, runs its tests, counts them. The summary names the
-# tests that passed only when they ran again, alone.
+# suite NAME PRESET TARGET [ctest options]: builds a preset's target, runs its tests, counts them.
 suite() {
   local name=$1 preset=$2 target=$3
   shift 3
@@ -171,10 +181,10 @@ if $chaos; then
   GOSSAMER_CHAOS_SEEDS=100000 suite chaos release all -R '^(server|restarts)_tests$'
   script kills tests/network/kills_test.sh
 else
-  quick=(-LE slow)
-  $all && quick=()
+  quick=(-LE slow) slow_checks=()
+  $all && quick=() slow_checks=(--all)
   suite release release all "${quick[@]}"
-  script lint scripts/lint.sh
+  script lint scripts/lint.sh "${slow_checks[@]}"
   # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only.
   suite asan asan all -LE 'slow|mpi|statistics'
   suite tsan tsan thread_tests -L threads
@@ -198,6 +208,6 @@ printf '\n== The slowest tests\n'
 
 printf '\n== Summary\n'
 printf '%s\n' "${table[@]}"
-((${#again[@]} == 0)) || printf 'passed only when run again, alone: %s\n' "${again[@]}"
+((${#again[@]} == 0)) || printf 'failed, but passed when run again, alone (a race): %s\n' "${again[@]}"
 echo "$passed passed, $failed failed, $skipped skipped"
 ((failed == 0))

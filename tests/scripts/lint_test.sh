@@ -18,7 +18,7 @@ git clone --quiet --shared --no-checkout "$source" "$work/tree" 2>"$work/log" ||
 cd "$work/tree"
 exempt=$(sed -n 's/^before=//p' "$source/scripts/lint.sh")
 git checkout --quiet "$exempt"
-cp "$source/scripts/lint.sh" scripts/
+cp "$source/scripts/lint.sh" "$source/scripts/tidy.py" scripts/
 mkdir -p build/release
 printf '[{\n  "command": "c++ -std=c++20 -I%s -c core/new.cpp",\n  "file": "%s"\n}]\n' \
   "$PWD" "$PWD/core/new.cpp" >build/release/compile_commands.json
@@ -35,6 +35,21 @@ expect() {
 expect core/new.cpp 'int  a = 0;\n' 'clang-format'
 expect core/new.cpp 'int* first() { return 0; }\n' 'modernize-use-nullptr'
 expect core/new.cpp 'int CamelCase() { return 0; }\n' 'readability-identifier-naming'
+
+# Files of one group are checked together, the slowest checks only on request, and a clean result is not kept too long.
+printf '#include "core/first.cpp"\n#include "core/second.cpp"\n' >build/release/core_0.cpp
+printf '[{"command": "c++ -std=c++20 -I%s -c x", "file": "%s"}]' "$PWD" "$PWD/build/release/core_0.cpp" \
+  >build/release/compile_commands.json
+echo '#include "core/new.h"' >core/first.cpp
+printf '#define _SECOND 2\n' >core/second.cpp
+echo '#pragma once' >core/new.h
+scripts/lint.sh >"$work/log" 2>&1 || fail "it complains of a clean group: $(cat "$work/log")"
+if scripts/lint.sh --all >"$work/log" 2>&1; then fail "--all has no further checks"; fi
+grep -q 'second.cpp.*bugprone-reserved-identifier' "$work/log" || fail "--all says: $(cat "$work/log")"
+expect core/new.h 'inline int* first() { return 0; }\n' 'core/new.h:1:'
+rm core/first.cpp core/second.cpp
+expect core/new.cpp 'int a = 0;\n' 'no target of'
+
 # shellcheck disable=SC2016  # the fault
 expect scripts/new.sh '#!/bin/sh\nrm -r $1\n' 'SC2086'
 # shellcheck disable=SC2016

@@ -1,0 +1,130 @@
+#!/usr/bin/env python3
+"""Runs clang-tidy over C++ files, for scripts/lint.sh. Ends with 1 if it finds a fault in one of them.
+
+    scripts/tidy.py [--all] BUILD_DIR FILE...
+
+Most of its time goes into the libraries' headers, so files that the build compiles in groups are checked in groups
+too. Headers among the files are checked through the sources that include them. Clean groups are remembered.
+"""
+import argparse
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parent.parent
+REMEMBERED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gossamer-lint"
+REMEMBERED_SECONDS = 60 * 24 * 3600
+# A quarter of the time, for rare faults.
+SLOW_CHECKS = ["bugprone-reserved-identifier", "bugprone-stringview-nullptr", "bugprone-undelegated-constructor"]
+
+
+class Build(NamedTuple):
+    """Files with equal values can be compiled together."""
+    group: str
+    flags: tuple[str, ...]
+
+
+def flags_of(command: str) -> tuple[str, ...]:
+    words = shlex.split(command.replace("-isystem ", "-isystem"))
+    return tuple(word for word in words if word.startswith(("-D", "-I", "-isystem", "-std=")))
+
+
+def read_builds(folder: Path) -> dict[str, Build]:
+    builds: dict[str, Build] = {}
+    for entry in json.loads((folder / "compile_commands.json").read_text()):
+        path = Path(entry["file"])
+        flags = flags_of(entry["command"])
+        target = re.fullmatch(r"(.+)_\d+\.cpp", path.name)
+        if target and path.is_relative_to(folder):
+            for file in re.findall(r'^#include "(.+)"', path.read_text(), re.M):
+                builds.setdefault(file, Build(target[1], flags))
+        else:
+            builds.setdefault(os.path.relpath(path, ROOT), Build(str(path), flags))
+    return builds
+
+
+def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
+    if file.startswith("examples/"):  # another project's, which sees the headers of the library
+        return Build(file, ("-std=c++20", f"-I{folder}/include"))
+    if file.startswith("tests/fuzz/"):  # compiled by the preset fuzz alone
+        return Build(file, ("-std=c++20", f"-I{ROOT}"))
+    if file not in builds:
+        sys.exit(f"{file}: no target of {folder} compiles it")
+    build = builds[file]
+    if re.search(r"^#include <torch/", (ROOT / file).read_text(), re.M):
+        # Clang 14 cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
+        return Build(build.group, build.flags + ("-include", "ATen/core/ivalue.h"))
+    return build
+
+
+class Checker:
+    def __init__(self, files: list[str], everything: bool) -> None:
+        self.files = set(files)
+        self.options = ["--quiet", "--warnings-as-errors=*", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*"]
+        if not everything:
+            self.options.append("--checks=" + ",".join("-" + check for check in SLOW_CHECKS))
+        self.version = subprocess.check_output(["clang-tidy", "--version"], text=True)
+
+    def mark(self, unit: str, flags: tuple[str, ...]) -> Path | None:
+        """The file that exists once a group was clean: a hash of the tool, the checks, the flags and all sources."""
+        listed = subprocess.run(["clang++", *flags, "-M", unit], capture_output=True, text=True)
+        if listed.returncode != 0:
+            return None
+        sources = sorted({name.removeprefix(f"{ROOT}/") for name in listed.stdout.split()[1:]} - {"\\", unit})
+        settings = [self.version, *self.options, *flags, *(name for name in sources if name in self.files)]
+        digest = hashlib.sha256(" ".join(settings).replace(str(ROOT), "").encode())
+        for name in [".clang-tidy", *sources]:
+            digest.update((ROOT / name).read_bytes())
+        return REMEMBERED / digest.hexdigest()
+
+    def is_clean(self, build: Build, group: list[str]) -> bool:
+        with tempfile.NamedTemporaryFile("w", suffix=".cpp") as unit:
+            unit.writelines(f'#include "{ROOT / file}"\n' for file in group)
+            unit.flush()
+            mark = self.mark(unit.name, build.flags)
+            if mark is None or not mark.exists():
+                shown = json.dumps([{"name": "/" + file} for file in self.files])
+                done = subprocess.run(["clang-tidy", *self.options, "--line-filter=" + shown, unit.name, "--",
+                                       *build.flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+                if done.returncode != 0:
+                    print(done.stdout, flush=True)
+                    return False
+        if mark is not None:
+            mark.touch()
+        return True
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--all", action="store_true", help="with the slowest checks")
+    parser.add_argument("build", type=lambda folder: Path(folder).resolve())
+    parser.add_argument("files", nargs="+")
+    arguments = parser.parse_args()
+
+    REMEMBERED.mkdir(parents=True, exist_ok=True)
+    for mark in REMEMBERED.iterdir():
+        if mark.stat().st_mtime < time.time() - REMEMBERED_SECONDS:
+            mark.unlink(missing_ok=True)
+    builds = read_builds(arguments.build)
+    groups: dict[Build, list[str]] = {}
+    for file in arguments.files:
+        if file.endswith(".cpp"):
+            groups.setdefault(build_of(file, builds, arguments.build), []).append(file)
+    checker = Checker(arguments.files, arguments.all)
+    longest_first = sorted(groups, key=lambda build: -len(groups[build]))
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        clean = list(pool.map(lambda build: checker.is_clean(build, groups[build]), longest_first))
+    return 0 if all(clean) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

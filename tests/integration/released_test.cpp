@@ -1,6 +1,7 @@
-// What the released commit 1699ff9 has stored goes on to the same models as it did there. The stored runs lie
-// beside the data for tests (../shared/released, or where GOSSAMER_DATA points); without them these tests are
-// skipped.
+// Runs that the released commits stored go on to the same models as they did there. They lie beside the data
+// for tests (../shared/released, or where GOSSAMER_DATA points); without them these tests are skipped.
+#include <gmock/gmock.h>
+
 #include <sstream>
 
 #include "integration/fleet.h"
@@ -9,7 +10,29 @@
 namespace gossamer::testing {
 namespace {
 
-std::filesystem::path released() { return real_data().parent_path() / "released/1699ff9"; }
+std::filesystem::path released(const std::string& commit) {
+  return real_data().parent_path() / "released" / commit;
+}
+
+struct StoredRun {
+  std::string commit, name;
+  bool corrected = false;  // its method, so that it goes on to another model (CHANGELOG.md)
+};
+
+void PrintTo(const StoredRun& run, std::ostream* out) { *out << run.commit << '/' << run.name; }
+
+std::vector<StoredRun> stored_runs() {
+  std::vector<StoredRun> runs;
+  for (const char* name :
+       {"adaptive_clip", "adaptive_tau", "auto", "batch_norm", "buffered", "dgc_adam", "easgd", "gossip",
+        "one_bit", "one_bit_down", "private", "private_seeded", "ring", "shards", "ssp", "tree"})
+    runs.push_back({"1699ff9", name});
+  for (const char* name : {"codistillation", "diloco", "feddyn", "personal", "power_of_choice", "scaffold",
+                           "sync_one_bit", "table"})
+    runs.push_back({"caf5f53", name});
+  for (const char* name : {"adamw_kept", "centered", "fednova"}) runs.push_back({"caf5f53", name, true});
+  return runs;
+}
 
 // A line of expected.tsv: what the run came to in the end.
 struct Expected {
@@ -18,8 +41,8 @@ struct Expected {
   std::string sha, epsilon;
 };
 
-Expected expected_of(const std::string& run) {
-  std::istringstream lines(read_file(released() / "expected.tsv"));
+Expected expected_of(const StoredRun& run) {
+  std::istringstream lines(read_file(released(run.commit) / "expected.tsv"));
   for (std::string line; std::getline(lines, line);) {
     std::istringstream fields(line);
     std::string name, code, rounds;
@@ -29,12 +52,12 @@ Expected expected_of(const std::string& run) {
     std::getline(fields, rounds, '\t');
     std::getline(fields, expected.sha, '\t');
     std::getline(fields, expected.epsilon, '\t');
-    if (name != run) continue;
+    if (name != run.name) continue;
     expected.exit_code = std::stoi(code);
     expected.rounds = std::stoll(rounds);
     return expected;
   }
-  ADD_FAILURE() << run << " is not in expected.tsv";
+  ADD_FAILURE() << run.name << " is not in expected.tsv";
   return {};
 }
 
@@ -47,28 +70,61 @@ void copy_folder(const std::filesystem::path& from, const std::filesystem::path&
 }
 
 // The program with the kernels that the models were made with, started in the folder of the stored runs.
-Words program() { return {"env", "-C", released().string(), "OPENBLAS_CORETYPE=Haswell", kProgram}; }
+Words program(const std::filesystem::path& stored) {
+  return {"env", "-C", stored.string(), "OPENBLAS_CORETYPE=Haswell", kProgram};
+}
 
-class Released : public ::testing::TestWithParam<const char*> {
+class Released : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (!std::filesystem::exists(released()))
-      GTEST_SKIP() << "no stored runs in " << released() << " (GOSSAMER_DATA)";
+    if (!std::filesystem::exists(released("")))
+      GTEST_SKIP() << "no stored runs in " << released("") << " (GOSSAMER_DATA)";
   }
+
+  // Resumes a copy of a stored run with a server and two clients; with `states`, from copies of theirs.
+  nlohmann::json resume_fleet(const std::filesystem::path& run, const Words& keys, bool states) {
+    const std::string address = "tcp://127.0.0.1:" + std::to_string(free_port());
+    const Words start = program(run.parent_path());
+    const Words common = Words{(run / "config.ini").string(), "-q"} + keys;
+    copy_folder(run, out);
+    Process server(start + Words{"server"} + common +
+                       Words{"--server.listen", address, "--run.out", out.string(), "--run.resume"},
+                   folder / "server.log");
+    std::vector<std::unique_ptr<Process>> clients;
+    for (const std::string id : {"0", "1"}) {
+      Words own{"--server.connect", address, "--client.id", id};
+      if (states) {
+        copy_folder(run.string() + "_state_" + id, folder / ("state" + id));
+        own = own + Words{"--client.state_dir", (folder / ("state" + id)).string()};
+      }
+      clients.push_back(std::make_unique<Process>(start + Words{"client"} + common + own,
+                                                  folder / ("client" + id + ".log")));
+    }
+    nlohmann::json summary = finish(server, out);
+    for (const auto& client : clients) Fleet::expect_end(*client, 0);
+    return summary;
+  }
+
+  const TemporaryFolder folder;
+  const std::filesystem::path out = folder / "run";
 };
 
-TEST_P(Released, RunGoesOnToItsModel) {
-  const std::string run = GetParam();
+class ReleasedRun : public Released, public ::testing::WithParamInterface<StoredRun> {};
+
+TEST_P(ReleasedRun, GoesOnToItsModel) {
+  const StoredRun& run = GetParam();
   const Expected expected = expected_of(run);
-  const TemporaryFolder folder;
-  const std::filesystem::path out = folder / run;
-  copy_folder(released() / run, out);
-  Process process(program() + Words{"simulate", run + "/config.ini", "--run.out", out.string(),
-                                    "--run.resume", "--run.rounds", std::to_string(expected.rounds), "-q"},
+  copy_folder(released(run.commit) / run.name, out);
+  const std::string stored_rounds = read_file(out / "metrics.jsonl");
+  Process process(program(released(run.commit)) + Words{"simulate", run.name + "/config.ini", "--run.out",
+                                                        out.string(), "--run.resume", "--run.rounds",
+                                                        std::to_string(expected.rounds), "-q"},
                   folder / "log");
   const nlohmann::json summary = finish(process, out, expected.exit_code);
   EXPECT_EQ(summary.value("rounds", 0), expected.rounds) << process.output();
-  if (expected.sha.find(' ') == std::string::npos) {
+  if (run.corrected) {
+    EXPECT_THAT(read_file(out / "metrics.jsonl"), ::testing::StartsWith(stored_rounds)) << "it began anew";
+  } else if (expected.sha.find(' ') == std::string::npos) {
     EXPECT_EQ(summary.value("model_sha256", ""), expected.sha);
   }
   if (expected.epsilon != "None") {
@@ -76,40 +132,39 @@ TEST_P(Released, RunGoesOnToItsModel) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Run, Released,
-                         ::testing::Values("adaptive_clip", "adaptive_tau", "auto", "batch_norm", "buffered",
-                                           "dgc_adam", "easgd", "gossip", "one_bit", "one_bit_down",
-                                           "private", "private_seeded", "ring", "shards", "ssp", "tree"),
-                         [](const auto& tested) { return std::string(tested.param); });
+INSTANTIATE_TEST_SUITE_P(Stored, ReleasedRun, ::testing::ValuesIn(stored_runs()),
+                         [](const auto& tested) { return tested.param.name + '_' + tested.param.commit; });
 
 // The same model as one run from the first round on: what the clients had left out is in their folders.
-TEST(ReleasedFleet, GoesOnWithItsClientsStates) {
-  if (!std::filesystem::exists(released()))
-    GTEST_SKIP() << "no stored runs in " << released() << " (GOSSAMER_DATA)";
-  const TemporaryFolder folder;
-  const std::string config = (released() / "fleet/config.ini").string();
-  const std::string address = "tcp://127.0.0.1:" + std::to_string(free_port());
-  const std::filesystem::path out = folder / "fleet";
-  copy_folder(released() / "fleet", out);
-  const Words common{config, "--run.rounds", "8", "-q"};
-  Process server(program() + Words{"server"} + common +
-                     Words{"--server.listen", address, "--run.out", out.string(), "--run.resume"},
-                 folder / "server.log");
-  std::vector<std::unique_ptr<Process>> clients;
-  for (const std::string id : {"0", "1"}) {
-    copy_folder(released() / ("fleet_state_" + id), folder / ("state" + id));
-    clients.push_back(
-        std::make_unique<Process>(program() + Words{"client"} + common +
-                                      Words{"--server.connect", address, "--client.id", id,
-                                            "--client.state_dir", (folder / ("state" + id)).string()},
-                                  folder / ("client" + id + ".log")));
-  }
-  const nlohmann::json resumed = finish(server, out);
-  for (const auto& client : clients) Fleet::expect_end(*client, 0);
-  Process straight(
-      program() + Words{"simulate"} + common + Words{"--run.out", (folder / "straight").string()},
-      folder / "straight.log");
-  EXPECT_EQ(resumed.at("model_sha256"), finish(straight, folder / "straight").at("model_sha256"));
+TEST_F(Released, FleetGoesOnWithItsClientsStates) {
+  const std::filesystem::path stored = released("1699ff9");
+  const Words keys{"--run.rounds", "8"};
+  const nlohmann::json resumed = resume_fleet(stored / "fleet", keys, true);
+  const nlohmann::json straight =
+      run_to_end(program(stored) + Words{"simulate", "fleet/config.ini", "-q"}, keys, folder / "straight");
+  EXPECT_EQ(resumed.at("model_sha256"), straight.at("model_sha256"));
+}
+
+TEST_F(Released, KilledServerGoesOnFromItsJournal) {
+  const std::filesystem::path stored = released("caf5f53");
+  const nlohmann::json resumed = resume_fleet(stored / "killed", {}, false);
+  EXPECT_EQ(resumed.at("rounds"), 30);
+  // Rounds that were trained again, from the checkpoint, would have other times.
+  EXPECT_THAT(read_file(out / "metrics.jsonl"),
+              ::testing::StartsWith(read_file(stored / "killed/metrics.jsonl")));
+  const nlohmann::json untrained =
+      run_to_end(program(stored) + Words{"simulate", "killed/config.ini", "-q"},
+                 {"--model.initial", "killed/model-after-30.pt", "--run.rounds", "0"}, folder / "loaded");
+  EXPECT_EQ(resumed.at("model_sha256"), untrained.at("model_sha256"));
+}
+
+TEST_F(Released, ModelOfATablePredictsTheSame) {
+  const std::filesystem::path stored = released("caf5f53");
+  Process predict(program(stored) + Words{"predict", "table/config.ini", "--model", "table/model.pt",
+                                          "--input", "new.csv", "--out", out.string()},
+                  folder / "log");
+  ASSERT_EQ(predict.wait(kLimit), 0) << predict.output();
+  EXPECT_EQ(read_file(out), read_file(stored / "table/predicted.csv"));
 }
 
 }  // namespace

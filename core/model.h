@@ -103,7 +103,13 @@ class Model {
   virtual std::int64_t smallest_batch() { return 1; }
   // The stream that dropout and random crops draw from until the next call. A trainer gives one per task, so
   // that what a client draws depends neither on the thread nor on who trained on this replica before.
-  void set_randomness(const Rng& rng) noexcept { randomness_ = rng; }
+  // For the same reason it calls reset_local_state().
+  void set_randomness(const Rng& rng) noexcept {
+    randomness_ = rng;
+    reset_local_state();
+  }
+  // Undoes the changes that training has made outside of values(), such as to the counters of a module.
+  virtual void reset_local_state() noexcept {}
 
   // Writes the module, with its current values, as a file that Python's torch.load() (a state_dict) or, for
   // a TorchScript module, torch.jit.load() reads. An existing file is replaced as a whole or, on failure,

@@ -10,10 +10,12 @@
 #include <cstring>
 #include <exception>
 #include <filesystem>
+#include <limits>
 #include <memory>
 #include <sstream>
 #include <stdexcept>
 
+#include "client/datasets/zip_file.h"
 #include "client/models/state_dict.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -126,6 +128,21 @@ std::string read_file(const std::string& path) {
   return bytes;
 }
 
+void check_records(const std::string& path, std::istream& archive) {
+  std::vector<ZipMember> records;
+  try {
+    records = list_zip(path, archive);
+  } catch (const FileError&) {
+    // The caller's refusal names the kind of file that it expects.
+  }
+  for (const ZipMember& record : records) {
+    // After torch.serialization.set_crc32_options(False) the checksums are 0.
+    if (record.crc != 0) read_zip_member(path, archive, record, std::numeric_limits<std::uint64_t>::max());
+  }
+  archive.clear();
+  archive.seekg(0);
+}
+
 void save_state_dict(const std::string& path, const NamedTensors& state) {
   AtomicFile file(path);
   std::exception_ptr failure;  // which C code between here and there would not let pass
@@ -154,6 +171,7 @@ void save_state_dict(const std::string& path, const NamedTensors& state) {
 
 void load_state_dict(const std::string& path, const NamedTensors& state) {
   std::istringstream bytes(read_file(path));
+  check_records(path, bytes);
   std::unique_ptr<caffe2::serialize::PyTorchStreamReader> archive;
   std::vector<PickledTensor> table;
   try {

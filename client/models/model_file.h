@@ -1,5 +1,6 @@
 #pragma once
 
+#include <istream>
 #include <string>
 
 #include "core/model.h"
@@ -21,5 +22,8 @@ void copy_state(const std::string& path, const NamedTensors& found, const NamedT
 void replace_file(const std::string& path, const std::string& bytes);
 // The whole file. Throws FileError where it is missing or cannot be read.
 std::string read_file(const std::string& path);
+// Throws FileError if a record of `archive`, a file of PyTorch's, does not have its checksum: libtorch does not
+// compare them. Records without one pass, and so does a file that is no archive. Rewinds the stream.
+void check_records(const std::string& path, std::istream& archive);
 
 }  // namespace gossamer

@@ -1,31 +1,31 @@
 // Any TorchScript module as a model: what torch.jit.script(module).save("model.pt") wrote.
 #include <ATen/CPUGeneratorImpl.h>
 #include <torch/csrc/jit/api/function_impl.h>
-#include <torch/csrc/jit/ir/constants.h>
-#include <torch/csrc/jit/passes/inliner.h>
-#include <torch/csrc/jit/runtime/graph_executor.h>
 #include <torch/script.h>
 #include <torch/torch.h>
 
-#include <map>
+#include <cstring>
 #include <mutex>
 #include <optional>
 #include <sstream>
-#include <string_view>
 
 #include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "client/models/model_file.h"
+#include "client/models/script_comparison.h"
+#include "client/models/script_graph.h"
+#include "client/models/script_modes.h"
 #include "client/models/script_rewrite.h"
+#include "client/models/script_state.h"
 #include "client/models/torch_reason.h"
 #include "core/error.h"
-#include "core/logging.h"
 
 namespace gossamer {
 namespace {
 
 torch::jit::Module load_module(const std::string& path) {
   std::istringstream bytes(read_file(path));
+  check_records(path, bytes);
   try {
     return torch::jit::load(bytes, at::Device(at::kCPU));
   } catch (const std::exception& error) {
@@ -35,134 +35,81 @@ torch::jit::Module load_module(const std::string& path) {
   }
 }
 
-// Tied tensors come out of a file as two that share one storage. They have to be one again, or each would
-// become a view of its own and gather gradients of its own.
-void tie_shared_parameters(torch::jit::Module& module) {
-  std::map<const void*, at::Tensor> seen;
-  for (torch::jit::Module part : module.modules()) {
-    for (const auto& slot : part.named_parameters(/*recurse=*/false)) {
-      if (slot.value.numel() == 0) continue;
-      const auto [first, is_new] = seen.emplace(slot.value.data_ptr(), slot.value);
-      if (!is_new && first->second.sizes() == slot.value.sizes()) part.setattr(slot.name, first->second);
-    }
+// A module draws from libtorch's only generator for processors, which all replicas share: one draws at a
+// time, from a seed of its own, and puts the generator back.
+class SeededDraws {
+ public:
+  explicit SeededDraws(std::uint64_t seed) : turn_(one_at_a_time()), seed_(seed) {
+    const std::lock_guard<std::mutex> lock(generator_.mutex());
+    before_ = generator_.get_state();
+    generator_.set_current_seed(seed);
   }
-}
-
-void set_mode(const torch::jit::Module& module, bool training) {
-  for (torch::jit::Module part : module.modules()) {
-    if (part.hasattr("training")) part.setattr("training", training);
+  ~SeededDraws() {
+    const std::lock_guard<std::mutex> lock(generator_.mutex());
+    generator_.set_state(before_);
   }
-}
+  SeededDraws(const SeededDraws&) = delete;
+  SeededDraws& operator=(const SeededDraws&) = delete;
 
-struct State {
-  NamedTensors parameters, frozen, buffers, all;
+  // It draws, too, so only its first answer counts.
+  bool were_used() const {
+    return !at::equal(at::rand({4}), at::rand({4}, at::detail::createCPUGenerator(seed_)));
+  }
+
+ private:
+  static std::mutex& one_at_a_time() {
+    static std::mutex mutex;
+    return mutex;
+  }
+
+  std::lock_guard<std::mutex> turn_;
+  std::uint64_t seed_;
+  at::Generator generator_ = at::detail::getDefaultCPUGenerator();
+  at::Tensor before_;
 };
-
-// The tensors of a module; integer buffers are in `all` only.
-State state_of(const torch::jit::Module& module, const std::string& path) {
-  State state;
-  std::vector<const at::TensorImpl*> seen;
-  const auto add = [&](const std::string& name, const at::Tensor& tensor, bool parameter) {
-    for (const at::TensorImpl* other : seen) {
-      if (other == tensor.unsafeGetTensorImpl()) return;
-    }
-    seen.push_back(tensor.unsafeGetTensorImpl());
-    state.all.emplace_back(name, tensor);
-    const bool integer = at::isIntegralType(tensor.scalar_type(), /*includeBool=*/true);
-    if (!parameter && integer) return;
-    if (tensor.scalar_type() != at::kFloat || tensor.layout() != at::kStrided) {
-      throw FileError(path + ": tensor " + name + " is " + c10::toString(tensor.scalar_type()) +
-                      "; a model's parameters and buffers have to be dense 32-bit floats");
-    }
-    (!parameter               ? state.buffers
-     : tensor.requires_grad() ? state.parameters
-                              : state.frozen)
-        .emplace_back(name, tensor);
-  };
-  for (const auto& item : module.named_parameters()) add(item.name, item.value, true);
-  for (const auto& item : module.named_buffers()) add(item.name, item.value, false);
-  return state;
-}
-
-// What forward() draws at random.
-struct ScriptRandomness {
-  bool draws = false;                 // in training
-  std::optional<bool> fixed_dropout;  // of a traced module: always on, or always off
-};
-
-bool is_random(std::string_view name) {
-  for (const std::string_view drawn :
-       {"aten::rand", "aten::normal", "aten::bernoulli", "aten::multinomial", "aten::poisson",
-        "aten::exponential", "aten::uniform", "aten::rrelu"}) {
-    if (name.starts_with(drawn)) return true;
-  }
-  return name.find("dropout") != std::string_view::npos;
-}
-
-void look_at(const torch::jit::Block& block, ScriptRandomness& found) {
-  for (const torch::jit::Node* node : block.nodes()) {
-    const std::string_view name = node->kind().toQualString();
-    if (is_random(name)) {
-      found.draws = true;
-      // input, probability, whether it trains: a constant where a trace has seen one mode only
-      if (name == "aten::dropout" && node->inputs().size() == 3) {
-        const auto trains = torch::jit::toIValue(node->input(2));
-        if (trains && trains->isBool()) found.fixed_dropout = trains->toBool();
-      }
-    }
-    for (const torch::jit::Block* inner : node->blocks()) look_at(*inner, found);
-  }
-}
-
-ScriptRandomness randomness_of(const torch::jit::Module& module) {
-  const auto graph = module.get_method("forward").graph()->copy();
-  torch::jit::Inline(*graph);
-  ScriptRandomness found;
-  look_at(*graph->block(), found);
-  return found;
-}
 
 class ScriptModel final : public Model {
  public:
   ScriptModel(const Options& options, const ExampleShape& shape)
       : path_(options.text("model.file")),
         module_(load_module(path_)),
+        modes_(module_),
+        effects_(effects_of(module_)),
+        state_(module_, effects_, path_),
         loss_(options),
         shape_(shape),
-        random_(randomness_of(module_)) {
-    tie_shared_parameters(module_);
-    const State state = state_of(module_, path_);
-    if (state.parameters.empty()) throw FileError(path_ + ": has no parameters to train");
-    adopt(state.parameters, state.buffers, state.frozen);
-    state_ = state.all;
+        warnings_(modes_.warnings()) {
+    const ScriptState::Tensors& tensors = state_.tensors();
+    if (tensors.parameters.empty()) throw FileError(path_ + ": has no parameters to train");
+    adopt(tensors.parameters, tensors.buffers, tensors.frozen);
+    safe_ = rewritten(with_safe_gradients);
+    plain_ = safe_ ? safe_.get() : &module_.get_method("forward").function();
     check_output();
+    check_changes();
     if (options.flag("model.fast_layers")) use_fast_layers();
     set_training(true);
   }
 
   at::Tensor forward(const at::Tensor& features) override {
-    // The optimising executor rewrites a graph after its first runs, so that a result would depend on how
-    // often this replica ran before. The flag is the calling thread's.
-    const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
-    const auto turn = random_.draws && is_training_ ? begin_draws() : std::unique_lock<std::mutex>();
-    at::Tensor output =
-        (fast_ ? (*fast_)({module_._ivalue(), features}) : module_.forward({features})).toTensor();
-    return output.dim() == 2 ? output : output.reshape({-1, output.size(-1)});
+    std::optional<SeededDraws> draws;
+    if (is_training_ ? effects_.may_draw : draws_in_evaluation_)
+      draws.emplace(is_training_ ? randomness().bits64() : kFixedSeed);
+    return run(fast_ ? *fast_ : *plain_, features);
   }
 
   at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) override {
     return loss_(logits, labels, is_training_);
   }
   void set_training(bool training) override {
-    set_mode(module_, training);
+    modes_.set(training);
     is_training_ = training;
   }
+  void reset_local_state() noexcept override { state_.reset_local(); }
 
   std::string warning() const override {
-    if (!random_.fixed_dropout) return {};
-    return path_ + ": was traced in " + (*random_.fixed_dropout ? "training" : "evaluation") +
-           " mode, so dropout is always " + (*random_.fixed_dropout ? "on, also in tests" : "off") +
-           "; torch.jit.script() in place of torch.jit.trace() keeps both";
+    std::string line;
+    for (const std::string& clause : warnings_) line += (line.empty() ? path_ + ": " : "; ") + clause;
+    return line;
   }
 
   std::int64_t smallest_batch() override {
@@ -172,24 +119,73 @@ class ScriptModel final : public Model {
 
   void save(const std::string& path) const override {
     std::ostringstream bytes;
+    state_.prepare_saving();
+    modes_.set_as_saved();
     module_.save(bytes);
+    modes_.set(is_training_);
     replace_file(path, bytes.str());
   }
 
   void load(const std::string& path) override {
-    copy_state(path, state_of(load_module(path), path).all, state_);
+    copy_state(path, ScriptState(load_module(path), {}, path).tensors().all, state_.tensors().all);
+    state_.reset_local();
   }
 
  private:
-  // A module draws from libtorch's only generator for processors, which all replicas share: one draws at a
-  // time, from its task's own stream.
-  std::unique_lock<std::mutex> begin_draws() {
-    static std::mutex one_at_a_time;
-    std::unique_lock<std::mutex> turn(one_at_a_time);
-    at::Generator generator = at::detail::getDefaultCPUGenerator();
-    const std::lock_guard<std::mutex> lock(generator.mutex());
-    generator.set_current_seed(randomness().bits64());
-    return turn;
+  static constexpr std::uint64_t kFixedSeed = 1;  // of evaluations and trials
+  static constexpr std::int64_t kTrialBatch = 3;
+
+  // While it lasts, the module runs on a copy of the model's values, and draws the same numbers as in any
+  // other trial.
+  class Trial {
+   public:
+    Trial(ScriptModel& model, bool training)
+        : model_(model),
+          copy_(model.values().begin(), model.values().end()),
+          was_training_(model.is_training_) {
+      if (model_.effects_.may_draw) draws_.emplace(kFixedSeed);
+      model_.view_into(copy_);
+      model_.set_training(training);
+      model_.reset_local_state();
+    }
+    ~Trial() {
+      model_.reset_local_state();
+      model_.set_training(was_training_);
+      model_.view_into(model_.values());
+    }
+    Trial(const Trial&) = delete;
+    Trial& operator=(const Trial&) = delete;
+
+    bool has_drawn() const { return draws_ && draws_->were_used(); }
+    bool has_changed(const TensorSpec& tensor) const {
+      return tensor.size > 0 &&
+             std::memcmp(copy_.data() + tensor.offset, model_.values().data() + tensor.offset,
+                         tensor.size * sizeof(float)) != 0;
+    }
+
+   private:
+    ScriptModel& model_;
+    FloatBuffer copy_;
+    bool was_training_;
+    std::optional<SeededDraws> draws_;
+  };
+
+  at::Tensor run(torch::jit::Function& function, const at::Tensor& features) {
+    const at::Tensor output =
+        state_.run(is_training_, [&] { return call_with_hooks(module_, function, features); }).toTensor();
+    return output.dim() == 2 ? output : output.reshape({-1, output.size(-1)});
+  }
+
+  // Null if there is nothing to rewrite. The module keeps its own forward(), so that PyTorch loads the saved
+  // one.
+  std::unique_ptr<torch::jit::Function> rewritten(
+      std::shared_ptr<torch::jit::Graph> (*rewrite)(torch::jit::Graph&)) const {
+    const torch::jit::Method method = module_.get_method("forward");
+    auto graph = rewrite(*method.graph());
+    if (!graph) return nullptr;
+    auto function = std::make_unique<torch::jit::GraphFunction>("forward", std::move(graph), nullptr);
+    function->setSchema(method.function().getSchema());  // with the defaults of further arguments
+    return function;
   }
 
   at::Tensor zeros(std::int64_t examples) const {
@@ -198,16 +194,22 @@ class ScriptModel final : public Model {
     return at::zeros(extents, shape_.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
   }
 
+  at::Tensor random_batch(const at::Generator& generator) const {
+    const at::Tensor batch = zeros(kTrialBatch);
+    return batch.is_floating_point() ? batch.uniform_(0, 1, generator)
+                                     : batch.random_(shape_.classes, generator);
+  }
+
   // A module that does not fit the data is refused here, in one line, not in the middle of a run. It is
   // tried with two batch sizes, since torch.jit.trace() can write the one that it saw into the module.
   void check_output() {
     const at::NoGradGuard no_grad;
-    set_training(false);
+    const Trial trial(*this, false);
     for (const std::int64_t examples : {2, 3}) {
       const at::Tensor batch = zeros(examples);
       at::Tensor output;
       try {
-        output = forward(batch);
+        output = run(*plain_, batch);
       } catch (const std::exception& error) {
         std::ostringstream text;
         text << path_ << ": forward() fails on a batch of " << batch.sizes() << ": " << torch_reason(error);
@@ -224,50 +226,112 @@ class ScriptModel final : public Model {
         throw FileError(text.str());
       }
     }
+    draws_in_evaluation_ = trial.has_drawn();
+    if (draws_in_evaluation_)
+      warnings_.emplace_back(
+          "draws random numbers in evaluation too, so its tests have noise (a trace keeps the branch of one "
+          "mode; torch.jit.script() keeps both)");
   }
 
-  // The module stays unchanged, so that PyTorch loads the saved one.
-  void use_fast_layers() {
+  // Only float buffers carry a change that forward() makes to the server and into the saved module.
+  void check_changes() {
     const at::NoGradGuard no_grad;
+    const Trial trial(*this, true);
     try {
-      auto graph = with_fast_layers(*module_.get_method("forward").graph());
-      if (!graph) return;
-      fast_.emplace("forward", std::move(graph), nullptr);
-      forward(zeros(2));
-    } catch (const std::exception& error) {  // it relies on a memory layout of its own choice, for example
-      fast_.reset();
-      log_debug(path_ + ": runs on libtorch's layers: " + torch_reason(error));
-    }
-  }
-
-  // Tried on a copy, whose statistics may change, and with the random numbers put back that dropout takes.
-  bool trains_on(std::int64_t examples) const {
-    const at::NoGradGuard no_grad;
-    const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
-    torch::jit::Module copy = module_.deepcopy();
-    set_mode(copy, true);
-    at::Generator generator = at::detail::getDefaultCPUGenerator();
-    const at::Tensor random_state = generator.get_state();
-    bool trains = true;
-    try {
-      copy.forward({zeros(examples)});
-      for (const at::Tensor& buffer : copy.buffers())
-        trains = trains && (!buffer.is_floating_point() || at::isfinite(buffer).all().item<bool>());
+      run(*plain_, random_batch(at::detail::createCPUGenerator(kFixedSeed)));
     } catch (const std::exception&) {
-      trains = false;
+      return;  // it may need real examples
     }
-    generator.set_state(random_state);
-    return trains;
+    std::vector<std::string> lost = state_.changed_local();
+    std::erase_if(lost, [](const std::string& name) { return name.ends_with("num_batches_tracked"); });
+    for (const TensorSpec& tensor : layout()->tensors()) {
+      if (tensor.role == TensorRole::frozen && trial.has_changed(tensor)) lost.push_back(tensor.name);
+    }
+    if (!lost.empty())
+      warnings_.push_back(
+          "changes " + lost.front() +
+          " in forward(), but each round begins with the file's value, and that value is saved "
+          "(changes of a float buffer are kept)");
+  }
+
+  // A pass in evaluation, and one forward and backward in training.
+  TrialResults results_of(torch::jit::Function& function, const at::Tensor& features) {
+    const Trial trial(*this, false);
+    const at::Generator generator = at::detail::createCPUGenerator(kFixedSeed);
+    TrialResults results;
+    {
+      const at::NoGradGuard no_grad;
+      // A scale that begins as 0 would hide the gradients of all layers before it.
+      for (const at::Tensor& parameter : parameters()) {
+        if (!parameter.any().item<bool>()) parameter.uniform_(-0.1, 0.1, generator);
+      }
+      results.others.emplace_back("the output in evaluation", run(function, features.clone()).clone());
+    }
+    set_training(true);
+    const at::AutoGradMode with_gradients(true);
+    const at::Tensor output = run(function, features.clone());
+    results.others.emplace_back("the output in training", output.detach().clone());
+    const auto gradients =
+        torch::autograd::grad({output}, parameters(), {at::randn(output.sizes(), generator)},
+                              /*retain_graph=*/false, /*create_graph=*/false,
+                              /*allow_unused=*/true);
+    for (std::size_t i = 0; i < gradients.size(); ++i) {
+      const auto& [name, parameter] = state_.tensors().parameters[i];
+      const at::Tensor gradient = gradients[i].defined() ? gradients[i] : at::zeros_like(parameter);
+      results.gradients.emplace_back("the gradient of " + name,
+                                     gradient.is_sparse() ? gradient.to_dense() : gradient);
+    }
+    for (const auto& [name, buffer] : state_.tensors().buffers)
+      results.others.emplace_back("buffer " + name, buffer.detach().clone());
+    return results;
+  }
+
+  void use_fast_layers() {
+    std::optional<std::string> objection;
+    try {
+      fast_ = rewritten(with_fast_layers);
+      if (!fast_) return;
+      const at::Generator generator = at::detail::createCPUGenerator(kFixedSeed);
+      objection = find_difference([&](const at::Tensor& features) { return results_of(*plain_, features); },
+                                  [&](const at::Tensor& features) { return results_of(*fast_, features); },
+                                  [&] { return random_batch(generator); });
+    } catch (const std::exception& error) {  // it relies on a memory layout of its own choice, for example
+      objection = torch_reason(error);
+    }
+    if (!objection) return;
+    fast_.reset();
+    warnings_.push_back(
+        "runs on libtorch's layers, as with model.fast_layers = false, since the fast layers "
+        "failed their trial: " +
+        *objection);
+  }
+
+  bool trains_on(std::int64_t examples) {
+    const at::NoGradGuard no_grad;
+    const Trial trial(*this, true);
+    try {
+      run(*plain_, zeros(examples));
+    } catch (const std::exception&) {
+      return false;
+    }
+    for (const auto& buffer : state_.tensors().buffers) {
+      if (!at::isfinite(buffer.second).all().item<bool>()) return false;
+    }
+    return true;
   }
 
   std::string path_;
   torch::jit::Module module_;
-  std::optional<torch::jit::GraphFunction> fast_;  // in place of the module's forward()
+  ScriptModes modes_;
+  ScriptEffects effects_;
+  ScriptState state_;
+  std::unique_ptr<torch::jit::Function> safe_, fast_;  // in place of the module's forward()
+  torch::jit::Function* plain_ = nullptr;              // safe_, or else the module's
   ModelLoss loss_;
   ExampleShape shape_;
-  ScriptRandomness random_;
+  std::vector<std::string> warnings_;
   bool is_training_ = true;
-  NamedTensors state_;
+  bool draws_in_evaluation_ = false;
   std::int64_t smallest_batch_ = 0;  // 0: not known yet
 };
 

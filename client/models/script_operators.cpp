@@ -89,6 +89,27 @@ at::Tensor script_norm(const at::Tensor& x, const OptionalTensor& scale, const O
   return kRelu ? y.relu_() : y;
 }
 
+class ContiguousGradient final : public torch::autograd::FunctionPreHook {
+ public:
+  explicit ContiguousGradient(std::size_t output) : output_(output) {}
+
+  torch::autograd::variable_list operator()(const torch::autograd::variable_list& gradients) override {
+    torch::autograd::variable_list result = gradients;
+    if (result[output_].defined()) result[output_] = result[output_].contiguous();
+    return result;
+  }
+
+ private:
+  std::size_t output_;
+};
+
+// A hook, since the module may write to x or to its views, which the result of an autograd function forbids.
+at::Tensor script_contiguous_gradient(const at::Tensor& x) {
+  if (at::GradMode::is_enabled() && x.requires_grad() && x.grad_fn() != nullptr)
+    x.grad_fn()->add_pre_hook(std::make_unique<ContiguousGradient>(static_cast<std::size_t>(x.output_nr())));
+  return x;
+}
+
 }  // namespace
 
 void register_script_operators() {
@@ -98,6 +119,7 @@ void register_script_operators() {
     library.def(kScriptPooledConvolution, script_pooled_convolution);
     library.def(kScriptNorm, script_norm<false>);
     library.def(kScriptNormRelu, script_norm<true>);
+    library.def(kScriptContiguousGradient, script_contiguous_gradient);
     return library;
   }();
 }

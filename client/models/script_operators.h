@@ -9,6 +9,9 @@ inline constexpr const char* kScriptConvolution = "gossamer::conv2d";
 inline constexpr const char* kScriptPooledConvolution = "gossamer::pooled_conv2d";
 inline constexpr const char* kScriptNorm = "gossamer::batch_norm";
 inline constexpr const char* kScriptNormRelu = "gossamer::batch_norm_relu";
+// Returns its argument, whose gradient will be contiguous when it reaches the operator that made the
+// argument.
+inline constexpr const char* kScriptContiguousGradient = "gossamer::contiguous_gradient";
 
 // Any thread, any number of times.
 void register_script_operators();

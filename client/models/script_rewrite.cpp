@@ -10,6 +10,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "client/models/script_graph.h"
 #include "client/models/script_operators.h"
 
 namespace gossamer {
@@ -21,21 +22,23 @@ bool is_any(const jit::Node* node, std::initializer_list<std::string_view> names
   return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
 }
 
-// In the order of execution, with those of branches and loops.
-std::vector<jit::Node*> nodes_in(jit::Block* block) {
-  std::vector<jit::Node*> nodes;
-  for (jit::Node* node : block->nodes()) {
-    nodes.push_back(node);
-    for (jit::Block* inner : node->blocks()) std::ranges::copy(nodes_in(inner), std::back_inserter(nodes));
-  }
-  return nodes;
+// A `with` block, such as that of no_grad(), may; so may a call that is not inlined.
+bool may_switch_gradients(jit::Node* node) {
+  return is_any(node, {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
+         std::ranges::any_of(node->blocks(), [](jit::Block* inner) {
+           return std::ranges::any_of(nodes_in(inner), may_switch_gradients);
+         });
 }
 
-// Null unless the node's result has exactly one use, in the same block.
+// Null unless the node's result has exactly one use, in the same block and the same gradient mode.
 jit::Node* only_user(jit::Node* node) {
   if (node == nullptr || node->outputs().size() != 1 || node->output()->uses().size() != 1) return nullptr;
   jit::Node* const user = node->output()->uses().front().user;
-  return user->owningBlock() == node->owningBlock() ? user : nullptr;
+  if (user->owningBlock() != node->owningBlock()) return nullptr;
+  for (jit::Node* between = node->next(); between != user; between = between->next()) {
+    if (may_switch_gradients(between)) return nullptr;
+  }
+  return user;
 }
 
 // {-1} unless it is a constant list of integers.
@@ -121,15 +124,52 @@ bool layout_matters(const jit::Value* image) {
   });
 }
 
+// The gradient of the node's input becomes contiguous.
+void guard_gradient(jit::Node* node, std::size_t input) {
+  jit::Node* const guard = node->owningGraph()->create(c10::Symbol::fromQualString(kScriptContiguousGradient),
+                                                       {node->input(input)});
+  node->replaceInput(input, guard->insertBefore(node)->output());
+}
+
+// libtorch's GELU leaves its result unwritten if the input is contiguous and the gradient is not, as behind
+// permute(). Returns whether the graph has one.
+bool guard_fragile_gradients(jit::Graph& graph) {
+  bool found = false;
+  for (jit::Node* node : nodes_in(graph.block())) {
+    if (!is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
+    register_script_operators();
+    // The hook stays with the node of autograd, whoever uses the result.
+    jit::Node* const guard = graph.create(c10::Symbol::fromQualString(kScriptContiguousGradient));
+    node->output()->replaceAllUsesWith(guard->insertAfter(node)->output());
+    guard->addInput(node->output());
+    found = true;
+  }
+  return found;
+}
+
+// Gradients that leave the rearranged part of the graph.
+void restore_gradient_layouts(jit::Node* node, const std::unordered_set<const jit::Value*>& rearranged) {
+  const std::size_t images = is_fast_layer(node) ? 1 : node->inputs().size();
+  for (std::size_t i = 0; i < images; ++i) {
+    const jit::Value* const input = node->input(i);
+    if (!rearranged.contains(input) && input->type()->kind() == c10::TypeKind::TensorType)
+      guard_gradient(node, i);
+  }
+}
+
 // A new tensor is converted before its first use, so that all its users still see one tensor.
 void restore_layouts(jit::Graph& graph) {
   std::unordered_set<const jit::Value*> rearranged;
   const auto is_rearranged = [&](const jit::Value* value) { return rearranged.contains(value); };
   for (jit::Node* node : nodes_in(graph.block())) {
-    if (changes_in_place(node) && is_rearranged(node->input(0))) rearranged.insert(node->output());
+    if (changes_in_place(node) && is_rearranged(node->input(0))) {
+      rearranged.insert(node->output());
+      restore_gradient_layouts(node, rearranged);
+    }
     if (!is_fast_layer(node) &&
         !(passes_layout_on(node) && std::ranges::any_of(node->inputs(), is_rearranged)))
       continue;
+    restore_gradient_layouts(node, rearranged);
     if (layout_matters(node->output())) {
       const jit::WithInsertPoint behind(node->next());
       jit::Value* const plain = graph.insert(c10::aten::contiguous, {node->output()});
@@ -159,7 +199,14 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
   std::ranges::for_each(convolutions, replace_convolution);
   std::ranges::for_each(norms, replace_norm);
   restore_layouts(*graph);
+  guard_fragile_gradients(*graph);
   return graph;
+}
+
+std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward) {
+  std::shared_ptr<jit::Graph> graph = forward.copy();
+  jit::Inline(*graph);
+  return guard_fragile_gradients(*graph) ? graph : nullptr;
 }
 
 }  // namespace gossamer

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <torch/csrc/jit/api/module.h>
+#include <torch/csrc/jit/ir/ir.h>
+
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace gossamer {
+
+// In the order of execution, with those of branches and loops.
+std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block);
+
+// Returns the position of the input that has one of these names in the operator's schema.
+std::optional<std::size_t> input_named(const torch::jit::Node* node,
+                                       std::initializer_list<std::string_view> names);
+
+// Returns whether the node is dropout, or contains it, with a probability that is not the constant 0.
+bool drops_out(const torch::jit::Node* node);
+
+// The effects of a call of a module, as far as the code of forward() and its hooks shows them.
+struct ScriptEffects {
+  bool may_draw = false;                                        // random numbers
+  std::set<std::pair<const c10::Type*, std::string>> assigned;  // attributes, by their class and name
+};
+ScriptEffects effects_of(const torch::jit::Module& module);
+
+// Python's module(features): the module's own hooks, with `forward` between them.
+c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Function& forward,
+                            const at::Tensor& features);
+
+}  // namespace gossamer

@@ -1,0 +1,105 @@
+"""One step of the program on a randomly composed module equals PyTorch's, with the fast layers and without.
+
+    /usr/bin/python3 tests/oracles/pytorch/oracle.py build/release/gossamer [--modules N] [--only SEED] [--keep FOLDER]
+
+Compared are weights and buffers, the test loss, and the loss of the saved module. A module with dropout cannot equal
+PyTorch's step; it has to give one model twice. A warning about the module is a finding, since a fall-back to libtorch's
+layers would hide a wrong fast layer.
+"""
+import argparse
+import collections
+import importlib
+import json
+import multiprocessing
+import re
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parent.parent / "combinations"))
+processes = importlib.import_module("processes")
+
+EXPECTED_WARNING = re.compile(r"net\.pt: was traced in evaluation mode[^;]*$")
+
+
+def serve(program, connection):
+    """Runs commands in forks of a process that has the program, but not Python's torch with its settings."""
+    become = processes.load(program)
+    for words, log in iter(connection.recv, None):
+        process = processes.Process(become, words, log)
+        code = process.poll(processes.LIMIT_S)
+        process.kill()
+        connection.send((code, process.errors()))
+
+
+def run(connection, case, name, fast, rate):
+    """Returns the faults of one run, and the hash of its model."""
+    out = case.folder / name
+    connection.send((["simulate", "-q", "--data.dataset=npy", f"--data.path={case.folder / 'data.npz'}",
+                      "--data.clients=2", "--data.partition=natural", "--cohort.fraction=1", "--run.threads=1",
+                      "--run.rounds=1", "--client.batch_size=0", f"--client.lr={rate}", f"--run.out={out}",
+                      f"--model.file={case.folder / 'net.pt'}", f"--model.fast_layers={fast}"], f"{out}.log"))
+    code, errors = connection.recv()
+    if code != 0:
+        return [f"exit code {code}: {errors.strip()[:400]}"], None
+    summary = json.loads((out / "summary.json").read_text())
+    faults = [line for line in errors.splitlines()
+              if "net.pt" in line and not (case.form == "traced in evaluation" and EXPECTED_WARNING.search(line))]
+    if summary.get("faults"):
+        faults.append(f"a client has failed: {errors.strip()[:400]}")
+    test_loss = json.loads((out / "metrics.jsonl").read_text().splitlines()[-1])["test_loss"]
+    return faults + list(case.faults_of(out / "model.pt", test_loss)), summary["model_sha256"]
+
+
+def check(connection, case, rate):
+    """Returns the findings, and whether the fast layers have left a trace in the rounding."""
+    findings, hashes = [], []
+    for name, fast in [("fast", "true"), ("plain", "false")] + [("again", "true")] * case.draws:
+        faults, model = run(connection, case, name, fast, rate)
+        findings += [f"model.fast_layers = {fast}: {fault}" for fault in faults if name != "again"]
+        hashes.append(model)
+    if case.draws and hashes[0] != hashes[2]:
+        findings.append("one seed gives two models")
+    return findings, hashes[0] != hashes[1]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", type=lambda path: Path(path).resolve())
+    parser.add_argument("--first", type=int, default=1, help="seed of the first module")
+    parser.add_argument("--modules", type=int, default=50, help="random ones, after those of known.py")
+    parser.add_argument("--only", help="one seed, or one name of known.py")
+    parser.add_argument("--keep", type=Path, help="folder for the source, files and runs of each module with a finding")
+    arguments = parser.parse_args()
+    processes.settle_environment(arguments.program)
+    connection, other_end = multiprocessing.Pipe()
+    multiprocessing.Process(target=serve, args=(arguments.program, other_end), daemon=True).start()
+    other_end.close()
+    reference = importlib.import_module("reference")  # imports torch, so after the fork
+
+    counts = collections.Counter()
+    seeds = range(arguments.first, arguments.first + arguments.modules)
+    names = [arguments.only] if arguments.only else [*reference.KNOWN, *map(str, seeds)]
+    for name in names:
+        with tempfile.TemporaryDirectory() as folder:
+            case = reference.Case(name, Path(folder))
+            findings, was_fast = check(connection, case, reference.RATE)
+            counts.update(wrong=bool(findings), fast=was_fast, traced=case.form.startswith("traced"),
+                          draws=case.draws, redrawn=case.redrawn)
+            if findings:
+                print(f"module {name}, {case.form}:", *findings, f"repeat: {sys.executable} {sys.argv[0]} "
+                      f"{arguments.program} --only {name} --keep kept", sep="\n  ", flush=True)
+                if arguments.keep:
+                    shutil.copytree(folder, arguments.keep / name, dirs_exist_ok=True)
+    connection.send(None)
+    print(f"{len(names)} modules, {counts['wrong']} with findings; {counts['traced']} traced, {counts['fast']} "
+          f"on fast layers, {counts['draws']} with dropout; {counts['redrawn']} others were unstable or untrainable")
+    if not arguments.only and counts["fast"] < len(names) / 5:
+        sys.exit("the fast layers have hardly been used")
+    sys.exit(1 if counts["wrong"] else 0)
+
+
+if __name__ == "__main__":
+    main()

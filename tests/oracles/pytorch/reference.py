@@ -1,0 +1,139 @@
+"""A composed module with its batch, and PyTorch's step on it in 64-bit floats."""
+import importlib.util
+import random
+import sys
+import warnings
+
+import numpy
+import torch
+from torch.nn import functional
+
+from composing import CLASSES, Composer
+from known import KNOWN, SHAPE
+
+RATE = 0.1
+BOUND = 1e-4
+SHAKE = 3e-6  # some tens of the rounding errors of a 32-bit float
+
+warnings.simplefilter("ignore")
+torch.set_num_threads(1)
+
+
+def floats_of(module):
+    return {name: value.detach().double().clone() for name, value in module.state_dict().items()
+            if value.is_floating_point()}
+
+
+def largest_gap(found, expected):
+    """Returns the largest difference and the name of its tensor. A value that is not finite differs without bound."""
+    return max(((found[name] - value).abs().nan_to_num(float("inf")).max().item(), name)
+               for name, value in expected.items())
+
+
+class Case:
+    """Writes net.py, net.pt and data.npz into a folder. `redrawn` counts the modules that were of no use before."""
+
+    def __init__(self, name, folder):
+        """`name` is a seed, or a key of KNOWN."""
+        self.folder = folder
+        for self.redrawn in range(100):
+            if self.draw(name, f"{name}_{self.redrawn}"):
+                self.save()
+                return
+        raise RuntimeError(f"{name} gives no module that PyTorch can train")
+
+    def compose(self, name, rng):
+        """Returns the source and the shape of an example."""
+        if name in KNOWN:
+            self.form, made, called = KNOWN[name]
+            composer = Composer(rng, self.form == "scripted", SHAPE)
+            if not composer.add(called, made):
+                raise RuntimeError(f"the layers of {name} do not fit")
+            return composer.finish(), SHAPE
+        self.form = rng.choices(["scripted", "scripted in evaluation", "traced", "traced in evaluation"],
+                                [5, 1, 3, 1])[0]
+        shape = (rng.choice([1, 3, 3]), rng.randint(4, 8), rng.randint(4, 8)) if rng.random() < 0.85 else (20,)
+        composer = Composer(rng, self.form.startswith("scripted"), shape)
+        composer.compose()
+        return composer.finish(), shape
+
+    def draw(self, name, attempt):
+        rng = random.Random(attempt)
+        torch.manual_seed(rng.getrandbits(32))
+        source, shape = self.compose(name, rng)
+        self.network = self.define(f"net_{attempt}", source)
+        self.module = self.network()
+        self.given = {name: value.clone() for name, value in self.module.state_dict().items()}
+        self.x = torch.randn(rng.randint(4, 7), *shape)
+        self.y = torch.arange(len(self.x)) % CLASSES
+        try:
+            self.expected = self.step()
+        except RuntimeError as error:
+            if "inplace operation" not in str(error) and "inplace." not in str(error):
+                raise
+            return False  # an operator has overwritten a tensor that the backward pass needs
+        self.draws = not torch.equal(torch.get_rng_state(), torch.Generator().manual_seed(1).get_state())
+        return self.is_stable()
+
+    def define(self, name, source):
+        path = self.folder / "net.py"
+        path.write_text(source)
+        module = sys.modules[name] = importlib.util.module_from_spec(importlib.util.spec_from_file_location(name, path))
+        exec(compile(source, path, "exec"), vars(module))
+        return module.Net
+
+    def in_doubles(self, state):
+        # double() would untie weights.
+        torch.set_default_dtype(torch.float64)
+        module = self.network()
+        torch.set_default_dtype(torch.float32)
+        module.load_state_dict(state)
+        return module
+
+    def step(self, shake=0.0, noise=0):
+        """Returns the weights and buffers after a step, less the noise that was added to the weights before it."""
+        module = self.in_doubles(self.given)
+        if self.form != "scripted" and self.form != "traced":
+            module.train(self.form == "scripted in evaluation")
+        generator = torch.Generator().manual_seed(noise)
+        with torch.no_grad():
+            x = self.x.double()
+            for tensor in [x, *module.parameters()] if shake else []:
+                tensor += shake * tensor * torch.randn(tensor.shape, generator=generator)
+        before = floats_of(module)
+        torch.manual_seed(1)
+        functional.cross_entropy(module(x), self.y).backward()
+        torch.optim.SGD([p for p in module.parameters() if p.requires_grad], lr=RATE).step()
+        return {name: value - before[name] + self.given[name] for name, value in floats_of(module).items()}
+
+    def is_stable(self):
+        """Rounding must not decide the step, as it does at the kink of a ReLU or in the norm of equal values."""
+        return all(largest_gap(self.step(shake, noise), self.expected)[0] <= BOUND / 2
+                   for noise in (1, 2) for shake in (SHAKE, -SHAKE))
+
+    def save(self):
+        if self.form.endswith("in evaluation"):
+            self.module.eval()
+        if self.form.startswith("scripted"):
+            saved = torch.jit.script(self.module)
+        else:
+            saved = torch.jit.trace(self.module, self.x.clone(), check_trace=False)
+            self.module.load_state_dict(self.given)  # tracing has moved the statistics
+        saved.save(str(self.folder / "net.pt"))
+        # Two clients with one batch: their mean is one step, unless the first leaves something in the replica.
+        x, y = self.x.numpy(), self.y.numpy()
+        numpy.savez(self.folder / "data.npz", x_train=numpy.concatenate([x, x]), y_train=numpy.concatenate([y, y]),
+                    client_train=numpy.repeat([0, 1], len(y)), x_test=x, y_test=y)
+
+    def faults_of(self, path, test_loss):
+        """Compares a trained module, and the test loss that the program has reported for it, with PyTorch's."""
+        trained = torch.jit.load(str(path))
+        gap, name = largest_gap(floats_of(trained), self.expected)
+        if gap > BOUND and not self.draws:
+            yield f"{name} is {gap:.2g} from PyTorch's"
+        with torch.no_grad(), torch.jit.optimized_execution(False):
+            outputs = self.in_doubles(trained.state_dict()).eval()(self.x.double()), trained.eval()(self.x.clone())
+            right, saved = (functional.cross_entropy(output, self.y).item() for output in outputs)
+        for loss, what in (test_loss, "the test loss"), (saved, "the loss of the saved module"):
+            if loss is None or not abs(loss - right) <= BOUND * max(1, right):
+                yield f"{what} is {loss}, and PyTorch's {right}"

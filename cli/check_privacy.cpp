@@ -1,4 +1,10 @@
 #include "cli/configuration_checks.h"
+#include "cli/privacy_checks.h"
+#include "client/client_states.h"
+#include "client/datasets/content_split.h"
+#include "client/trainers/training_checks.h"
+#include "compression/compressor.h"
+#include "core/not_covered.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/edge_aggregator.h"
 #include "server/run_privacy.h"
@@ -52,7 +58,52 @@ void check_countable(const Options& options, const Topology& topology) {
         "bsp");
 }
 
+// Test examples that are protected too must not decide which model is the last.
+void check_held_out(Options& options) {
+  if (options.text("server.evaluate") == "never") set_not_covered(options, "test_rows", false);
+  if (!is_not_covered(options, "test_rows") || !splits_by_content(options)) return;
+  for (const char* key : {"run.patience", "run.target_accuracy"}) {
+    if (options.changed(key))
+      refuse(std::string(key) + " = " + options.raw(key) +
+             ": the test examples are held out of the protected data, and would end the run without noise; "
+             "give test examples of their own, or leave it out");
+  }
+}
+
+// Before the lots are settled.
+void list_run_limits(Options& options) {
+  const bool counts_rows =
+      options.real("privacy.sampling_rate") == 0 ||
+      (options.real("privacy.lot_size") == 0 && options.integer("client.batch_size") == 0);
+  if (options.text("privacy.placement") == "example" && options.text("data.dataset") != "digits" &&
+      counts_rows)
+    set_not_covered(options, "row_count");
+  set_not_covered(options, "timing",
+                  options.text("sync.mode") != "bsp" || options.real("cohort.deadline_s") > 0 ||
+                      options.integer("sync.backup_workers") > 0 || options.text("compression.up") == "auto");
+  set_not_covered(options, "repeats", options.integer("privacy.repeats") > 1);
+  set_not_covered(options, "records");
+}
+
 }  // namespace
+
+void check_private_states(Options& options, RunsIn place) {
+  // With placement = example a state is made of noisy gradients, and with client so is a residual.
+  const Placement placement = privacy_plan(options).placement;
+  if (placement != Placement::client && placement != Placement::central) return;
+  const bool without_noise =
+      trainer_keeps_state(options) || (placement == Placement::central && keeps_state(options));
+  const bool in_folder =
+      place == RunsIn::simulation || (place == RunsIn::mpi && options.text("client.state_dir").empty());
+  const bool stored = without_noise && in_folder && options.integer("server.checkpoint_every") > 0 &&
+                      saves_client_state(options, place == RunsIn::simulation);
+  if (stored && place == RunsIn::mpi && placement == Placement::client && !options.flag("run.resume"))
+    refuse(
+        "client.state_dir is missing: with privacy.placement = client the coordinator is not trusted, and "
+        "its checkpoints would have the clients' states without noise; give a folder that only the clients "
+        "read, or server.checkpoint_every = 0");
+  set_not_covered(options, "states", stored);
+}
 
 void check_listening_cohorts(const Options& options) {
   if (!cohort_samplers().make(options)->listens()) return;
@@ -99,6 +150,10 @@ void check_privacy(Options& options, const Topology& topology, const AlgorithmTr
              " use algorithm.name = " + algorithm.alternative);
     // An exact number of examples does not leave its client.
     options.preset("server.weighting", "uniform", chosen);
+    check_held_out(options);
+    list_run_limits(options);
+  } else if (splits_by_content(options)) {
+    refuse("data.split = content: only used with noise; here privacy.mechanism = none");
   }
   settle_lots(options, examples_a_client);
   settle_privacy(options, options.text("privacy.mechanism") == "none" ? 0 : counting_plan(options).planned);

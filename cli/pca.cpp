@@ -10,6 +10,7 @@
 #include "client/principal_components.h"
 #include "core/error.h"
 #include "core/files.h"
+#include "core/not_covered.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -43,6 +44,10 @@ int pca_command(const CommandLine& line) {
     throw ConfigError("data.clients = " + options.raw("data.clients") +
                       ": gossamer pca needs all examples in one place; expected 1");
   check_settled(options);
+  const auto noise = number_of<double>(line, "noise", 0, "a number of at least 0");
+  const std::string& dataset = options.text("data.dataset");
+  if (noise > 0 && dataset != "digits" && dataset != "shakespeare" && options.text("data.split") == "auto")
+    options.set("data.split", "content");
   const auto data = make_dataset(options);
   const ExampleShape& shape = data->shape();
   if (shape.kind == FeatureKind::tokens || shape.labels != 1)
@@ -52,7 +57,6 @@ int pca_command(const CommandLine& line) {
   if (dimensions > shape.feature_count())
     throw ConfigError("--dimensions = " + std::to_string(dimensions) + ": expected at most " +
                       std::to_string(shape.feature_count()) + ", the features of an example");
-  const auto noise = number_of<double>(line, "noise", 0, "a number of at least 0");
   const std::int64_t seed = options.integer("privacy.insecure_seed");
   const auto source =
       seed >= 0 ? make_insecure_noise_source(static_cast<std::uint64_t>(seed)) : make_secure_noise_source();
@@ -68,7 +72,11 @@ int pca_command(const CommandLine& line) {
   write_examples(folder, "test", directions, *data->test());
   std::string ini =
       "[data]\ndataset = npy\npath = " + std::filesystem::absolute(folder).string() + "\nclients = 1\n";
-  if (noise > 0) ini += "[privacy]\nsetup_noise = " + shortest(noise) + "\n";
+  if (noise > 0) {
+    if (!shape.has_numbers()) ini += "classes = " + std::to_string(shape.classes) + "\n";
+    ini += "[privacy]\nsetup_noise = " + shortest(noise) + "\n";
+    if (!not_covered(options).empty()) ini += "not_covered = " + options.text("privacy.not_covered") + "\n";
+  }
   write_atomically(folder / "data.ini", ini);
   if (line.verbosity >= 0)
     std::printf("%lld training and %lld test examples of %lld numbers%s\nconfiguration: %s\n",

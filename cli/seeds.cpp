@@ -1,5 +1,6 @@
 #include "cli/seeds.h"
 
+#include <algorithm>
 #include <string>
 
 namespace gossamer {
@@ -13,6 +14,8 @@ std::vector<Options> runs_by_seed(const Options& options) {
     const std::string seed = std::to_string(options.integer("run.seed") + run);
     one.set("run.seeds", "1");
     one.set("run.seed", seed);
+    if (options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none")
+      one.set("privacy.repeats", std::to_string(std::max(runs, options.integer("privacy.repeats"))));
     const std::string ending = "-seed" + seed;
     std::string folder = options.text("run.out");
     while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();

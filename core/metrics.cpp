@@ -133,6 +133,7 @@ Json object_of(const RunSummary& summary) {
               {"peak_rss_mb", number(summary.peak_rss_mb)},
               {"spilled_mb", number(summary.spilled_mb)},
               {"epsilon", number(summary.epsilon)},
+              {"not_covered", summary.not_covered.empty() ? Json(nullptr) : Json(summary.not_covered)},
               {"insecure_seed", whole(summary.insecure_seed)},
               {"compression", text_or_null(summary.compression)},
               {"client_accuracy", of_clients(summary.client_accuracy)},
@@ -157,6 +158,8 @@ RunSummary summary_of(const Json& object) {
   summary.peak_rss_mb = number_or_nan(object, "peak_rss_mb");
   summary.spilled_mb = optional_number(object, "spilled_mb").value_or(0);
   summary.epsilon = optional_number(object, "epsilon");
+  if (const auto limits = object.find("not_covered"); limits != object.end() && !limits->is_null())
+    summary.not_covered = limits->get<std::map<std::string, std::string>>();
   summary.insecure_seed = optional_integer(object, "insecure_seed");
   summary.compression = text_or_empty(object, "compression");
   summary.client_accuracy = of_clients(object, "client_accuracy");

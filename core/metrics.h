@@ -77,6 +77,7 @@ struct RunSummary {
   std::vector<ClientFault> faults;             // the first kMostFaults of the run
   std::string model_sha256;
   std::string stopped_by;
+  std::map<std::string, std::string> not_covered{};  // by epsilon: names of privacy.not_covered, explained
 
   static constexpr std::size_t kMostFaults = 100;
 

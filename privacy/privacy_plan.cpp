@@ -259,6 +259,16 @@ void add_privacy_options(OptionSchema& schema) {
                             "noise from this seed: for tests and identical reruns, without any privacy; -1: "
                             "from the operating system")
                  .at_least(-1));
+  schema.add(integer_option("privacy.repeats", 1,
+                            "so many runs like this one use the same data, and their joint epsilon is "
+                            "stated; run.seeds sets it")
+                 .at_least(1)
+                 .at_most(1e6)
+                 .local());
+  schema.add(text_option("privacy.not_covered", "",
+                         "written by a private run: names of its releases that epsilon does not cover, which "
+                         "summary.json explains")
+                 .local());
 }
 
 void settle_lots(Options& options, double examples_a_client) {

@@ -6,6 +6,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/not_covered.h"
+#include "server/privacy_limits.h"
 
 namespace gossamer {
 namespace {
@@ -100,6 +102,7 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   summary.wall_s = wall_s();
   if (const auto seed = privacy_plan(options_).insecure_seed)
     summary.insecure_seed = static_cast<std::int64_t>(*seed);
+  summary.not_covered = privacy_limits(options_);
   if (services_.spilled_bytes) summary.spilled_mb = static_cast<double>(services_.spilled_bytes()) * 1e-6;
   write_atomically(folder_.summary(), to_json(summary) + "\n");
   return summary;
@@ -186,6 +189,8 @@ bool RunKeeper::spend_grant(Round round) {
 }
 
 void RunKeeper::save_best() {
+  // Protected examples must not choose among the models.
+  if (privacy_ && is_not_covered(options_, "test_rows")) best_ = nullptr;
   if (best_) services_.save_model(*std::exchange(best_, nullptr), folder_.best_model());
 }
 

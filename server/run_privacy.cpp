@@ -10,23 +10,36 @@
 namespace gossamer {
 namespace {
 
-// In how many of the run's rounds a client takes part at most, but for bad luck: a cohort is drawn anew each
-// round, and the run ends earlier where luck is that bad.
-std::uint64_t likely_participations(const Options& options, Round rounds) {
+// In how many of `draws` a client takes part at most, but for bad luck, if each draw takes `drawn` clients.
+// The run ends earlier if luck is that bad.
+std::uint64_t likely_participations(const Options& options, std::uint64_t draws, std::int64_t drawn) {
   const auto clients = static_cast<double>(options.integer("data.clients"));
-  const double share = static_cast<double>(cohort_size(options)) / clients;
-  const double mean = static_cast<double>(rounds) * share;
-  if (share >= 1) return static_cast<std::uint64_t>(rounds);
+  const double share = static_cast<double>(drawn) / clients;
+  const double mean = static_cast<double>(draws) * share;
+  if (share >= 1) return draws;
   const double rare = std::log(100 * clients);
   const double most = std::ceil(mean + std::sqrt(2 * mean * rare) + rare / 3);
-  return static_cast<std::uint64_t>(std::min(most, static_cast<double>(rounds)));
+  return static_cast<std::uint64_t>(std::min(most, static_cast<double>(draws)));
+}
+
+// Updates are divided among the clients, of which the fastest make more. Each update is followed by a new
+// piece of work, and the first cohort's work counts too.
+std::uint64_t participations_in_flow(const Options& options, std::uint64_t rounds) {
+  const std::string& mode = options.text("sync.mode");
+  if (mode == "ssp") return rounds;
+  const auto clients = static_cast<std::uint64_t>(options.integer("data.clients"));
+  const std::uint64_t updates =
+      mode == "buffered" ? rounds * static_cast<std::uint64_t>(options.integer("sync.buffer")) : rounds;
+  const std::uint64_t sent = updates + static_cast<std::uint64_t>(cohort_size(options)) - 1;
+  return std::min(updates, std::max(2 * (updates / clients + 1), likely_participations(options, sent, 1)));
 }
 
 // Whether each round of the run has a line in its ledger. Clients with clocks of their own have other rounds,
-// and a Poisson cohort may be empty.
+// and a Poisson cohort, or one of stragglers, may be empty.
 bool has_every_round(const Options& options, Counting counting) {
   return counting != Counting::participations ||
-         (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") != "poisson");
+         (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") != "poisson" &&
+          options.real("devices.straggler_fraction") == 0);
 }
 
 // A ledger with half a head could not be resumed.
@@ -58,12 +71,10 @@ CountingPlan counting_plan(const Options& options) {
     plan.by = Counting::rounds;
     plan.planned = rounds;
   } else if (lockstep) {
-    plan.planned = likely_participations(options, options.integer("run.rounds"));
+    plan.planned =
+        likely_participations(options, rounds, cohort_size(options) + options.integer("sync.backup_workers"));
   } else {
-    // Versions are divided among the clients, of which the fastest make more.
-    const auto clients = static_cast<std::uint64_t>(options.integer("data.clients"));
-    const std::uint64_t updates = options.text("sync.mode") == "ssp" ? rounds * clients : rounds;
-    plan.planned = std::min(rounds, 2 * (updates / clients + 1));
+    plan.planned = participations_in_flow(options, rounds);
   }
   return plan;
 }

@@ -253,6 +253,7 @@ LabelledExamples examples_of(CsvTable table, std::int64_t classes) {
   LabelledExamples examples;
   examples.labels = table.labels;
   examples.owners = std::move(table.owners);
+  examples.owner_names = std::move(table.clients);
   const bool categorical = have_categories(table.names);
   if (!categorical) shape.names = table.names;
   examples.set = std::make_shared<const RealExamples>(std::move(shape), std::move(table.values),

@@ -5,8 +5,11 @@
 #include <cstdlib>
 
 #include "client/datasets/absent_data.h"
+#include "client/datasets/content_split.h"
 #include "client/datasets/csv_files.h"
 #include "client/datasets/data_file.h"
+#include "client/datasets/data_limits.h"
+#include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/normalised.h"
@@ -50,15 +53,17 @@ void name_columns(Options& options, const ExampleShape& shape) {
   if (!shape.names.empty()) options.set("data.columns", joined(shape.names, ","));
 }
 
-// One example may be the only one of its category.
-void warn_of_found_categories(const Options& options) {
-  const bool is_private =
-      options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none";
-  if (is_private && !have_categories(split(options.text("data.columns"))))
-    log_warning(
-        "the categories are found in the data, which privacy does not cover: the model has a feature for "
-        "each; "
-        "list them in data.columns");
+bool holds_out_test(const Options& options, const FederatedData& data) {
+  const auto* const divided = dynamic_cast<const DividedData*>(&data);
+  return options.text("data.dataset") == "shakespeare" || (divided != nullptr && divided->is_held_out());
+}
+
+// A split by content may hold out none of a few examples.
+void check_tested(const Options& options, const FederatedData& data) {
+  if (data.test()->size() > 0 || options.text("server.evaluate") != "server") return;
+  throw ConfigError("data.test_fraction = " + shortest(test_fraction(options)) +
+                    ": no example of " + data_path(options, options.text("data.dataset")).string() +
+                    " is held out; give more, test examples of their own, or server.evaluate = never");
 }
 
 // So that new files, and other sites, have the same classes.
@@ -114,6 +119,7 @@ void add_data_options(OptionSchema& schema) {
           .one_of({"shared"})
           .newer());
   add_shared_scale_options(schema);
+  add_split_option(schema);
   add_missing_options(schema);
   schema.add(text_option("data.target", "class",
                          "what is learnt from csv and npy data: the class of an example, or a number (then "
@@ -150,6 +156,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   const std::string& name = options.text("data.dataset");
   check_target(options);
   check_missing(options);
+  settle_split(options);
   const bool own = options.flag("data.own");
   if (user == DataUser::server && needs_no_data(options)) {
     auto absent = make_absent_data(options);
@@ -165,16 +172,18 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
                       " has no features to scale; leave it out");
   const bool one_site = own && user != DataUser::all_clients;
   if (has_natural_clients(options) && !one_site) options.set_default("data.partition", "natural");
-  std::unique_ptr<FederatedData> data;
+  std::unique_ptr<FederatedData> data = datasets().make(one_site ? for_one_client(options) : options);
+  const bool held_out = holds_out_test(options, *data);
+  if (held_out && user != DataUser::client) check_tested(options, *data);
   if (one_site) {
-    data = make_own_data(datasets().make(for_one_client(options)), options.integer("data.clients"));
+    data = make_own_data(std::move(data), options.integer("data.clients"));
   } else {
-    data = with_shared_examples(options, datasets().make(options));
+    data = with_shared_examples(options, std::move(data));
     options.set_default("data.clients", std::to_string(data->clients()));
     if (own)
       log_info("data.own = true: in one process the clients share the data; data.partition divides it");
   }
-  if (have_categories(data->shape().names)) warn_of_found_categories(options);
+  list_data_limits(options, data->shape(), held_out, user);
   if (own || have_categories(data->shape().names)) name_columns(options, data->shape());
   if (options.text("data.classes").empty()) name_classes(options, data->shape());
   if (user == DataUser::client && !own && name != "digits" && data->clients() > 1) {

@@ -157,6 +157,7 @@ void JoinedExamples::gather(std::span<const std::int64_t> indices, float* featur
 // One part for each run of examples from one set: a single one for a natural client.
 std::shared_ptr<const ExampleSet> JoinedExamples::copy(std::span<const std::uint32_t> indices) const {
   constexpr std::size_t kMostParts = 64;
+  if (indices.empty()) return nullptr;
   std::vector<std::shared_ptr<const ExampleSet>> parts;
   std::vector<std::uint32_t> inside;
   for (std::size_t i = 0; i < indices.size();) {

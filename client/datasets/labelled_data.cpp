@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "client/datasets/content_split.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/missing.h"
@@ -21,6 +22,7 @@ namespace {
 
 // The stream of random numbers that holds examples out for testing; divide() uses number 0.
 constexpr std::uint64_t kHeldOut = 1;
+constexpr std::uint64_t kDealt = 2;  // by content
 
 std::vector<std::int64_t> count_owners(std::span<const std::int32_t> owners) {
   std::vector<std::int64_t> counts(owners.empty() ? 0
@@ -91,9 +93,34 @@ std::shared_ptr<const ExampleSet> hold_out(const Options& options, const std::st
   return held_out;
 }
 
-// data.missing = drop. An owner without a complete example is none.
+std::shared_ptr<const ExampleSet> hold_out_by_content(const Options& options, bool by_owner,
+                                                      LabelledExamples& examples) {
+  const double fraction = test_fraction(options);
+  const std::vector<double> draws =
+      draws_by_content(examples, by_owner, static_cast<std::uint64_t>(options.integer("run.seed")), kHeldOut);
+  std::vector<std::uint32_t> test;
+  std::vector<std::uint32_t> train;
+  for (std::uint32_t i = 0; i < draws.size(); ++i) (draws[i] < fraction ? test : train).push_back(i);
+  auto held_out = pick(examples.set, std::move(test));
+  keep(examples, std::move(train));
+  return held_out;
+}
+
+Division divide_by_content(const Partition& partition, const PartitionTask& task,
+                           const LabelledExamples& examples) {
+  if (partition.one_source() || (task.clients == 1 && task.examples > 0)) return partition.divide(task);
+  if (task.clients > 1) check_enough(task);
+  std::vector<std::vector<std::uint32_t>> lists(static_cast<std::size_t>(task.clients));
+  if (task.examples == 0) return Division(lists);
+  const std::vector<std::size_t> clients =
+      partition.assign(task, draws_by_content(examples, false, task.seed, kDealt));
+  for (std::uint32_t i = 0; i < clients.size(); ++i) lists[clients[i]].push_back(i);
+  return Division(lists);
+}
+
+// data.missing = drop. An owner without a complete example is none, unless `keeps_owners`.
 void drop_incomplete(const std::string& dataset, LabelledExamples& train,
-                     std::shared_ptr<const ExampleSet>& test) {
+                     std::shared_ptr<const ExampleSet>& test, bool keeps_owners) {
   const auto complete = [&](const ExampleSet& examples, const std::string& which) {
     const std::vector<std::uint32_t> incomplete = count_missing(examples).examples;
     std::vector<std::uint32_t> all(static_cast<std::size_t>(examples.size())), rest;
@@ -108,7 +135,7 @@ void drop_incomplete(const std::string& dataset, LabelledExamples& train,
   std::vector<std::uint32_t> rest = complete(*train.set, "");
   if (std::ssize(rest) < train.set->size()) {
     keep(train, std::move(rest));
-    number_owners(train.owners);
+    if (!keeps_owners) number_owners(train.owners);
   }
   if (test == nullptr) return;
   rest = complete(*test, "test ");
@@ -146,8 +173,9 @@ void keep_largest_owners(LabelledExamples& examples, std::vector<std::int64_t> c
 }
 
 // The number of clients under the natural partition: all owners, or as many as data.clients says.
-std::int64_t choose_owners(const Options& options, const std::string& dataset, LabelledExamples& examples) {
-  const std::vector<std::int64_t> counts = count_owners(examples.owners);
+// `counts` ranks the owners.
+std::int64_t choose_owners(const Options& options, const std::string& dataset, LabelledExamples& examples,
+                           const std::vector<std::int64_t>& counts) {
   const auto owners = static_cast<std::int64_t>(counts.size());
   if (!options.given("data.clients")) return owners;
   const std::int64_t wanted = options.integer("data.clients");
@@ -164,12 +192,19 @@ std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std
                                                LabelledExamples train,
                                                std::shared_ptr<const ExampleSet> test) {
   const MissingRule missing = missing_rule(options);
-  if (missing == MissingRule::drop) drop_incomplete(dataset, train, test);
-  if (test == nullptr) test = hold_out(options, dataset, train);
   const std::unique_ptr<Partition> partition = partitions().make(options);
   const bool natural = partition->one_source() && !train.owners.empty();
+  const bool by_content = splits_by_content(options);
+  if (by_content) number_owners_by_name(train);
+  // By content all owners rank alike and stay clients, so that no example decides who is one.
+  const std::vector<std::int64_t> alike(count_owners(train.owners).size(), 1);
+  if (missing == MissingRule::drop) drop_incomplete(dataset, train, test, by_content);
+  const bool holds_out = test == nullptr;
+  if (holds_out)
+    test = by_content ? hold_out_by_content(options, natural, train) : hold_out(options, dataset, train);
   const std::int64_t clients =
-      natural ? choose_owners(options, dataset, train) : options.integer("data.clients");
+      natural ? choose_owners(options, dataset, train, by_content ? alike : count_owners(train.owners))
+              : options.integer("data.clients");
   if (missing == MissingRule::mean) fill_missing(options, dataset, train, test);
   std::shared_ptr<const FeatureScale> scale;
   if (options.flag("data.standardize")) {
@@ -187,9 +222,11 @@ std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std
   if (!train.set->shape().has_numbers()) task.labels = train.labels;
   task.owners = train.owners;
   task.seed = static_cast<std::uint64_t>(options.integer("run.seed"));
-  Division division = partition->divide(task);
-  return std::make_unique<DividedData>(std::move(train.set), std::move(test), std::move(division),
-                                       std::move(scale));
+  Division division = by_content ? divide_by_content(*partition, task, train) : partition->divide(task);
+  auto data = std::make_unique<DividedData>(std::move(train.set), std::move(test), std::move(division),
+                                            std::move(scale));
+  if (holds_out) data->note_held_out();
+  return data;
 }
 
 }  // namespace gossamer

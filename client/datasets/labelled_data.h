@@ -15,7 +15,8 @@ namespace gossamer {
 struct LabelledExamples {
   std::shared_ptr<const ExampleSet> set;
   std::vector<std::int32_t> labels;
-  std::vector<std::int32_t> owners{};  // the natural client of each, numbered from 0; empty: not known
+  std::vector<std::int32_t> owners{};      // the natural client of each, numbered from 0; empty: not known
+  std::vector<std::string> owner_names{};  // by their numbers; empty: not known
 };
 
 template <class Examples>
@@ -25,8 +26,9 @@ LabelledExamples with_labels(std::shared_ptr<const Examples> set) {
 }
 
 // Divides examples by the chosen partition and data.clients. Without a test set, data.test_fraction of them
-// (of each owner's, if they have owners) are held out. Missing values are treated by data.missing, and with
-// data.standardize features are scaled, both by what the training examples have. `dataset` is for messages.
+// (of each owner's, if they have owners) are held out, as data.split says. Missing values are treated by
+// data.missing, and with data.standardize features are scaled, both by what the training examples have.
+// `dataset` is for messages.
 std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std::string& dataset,
                                                LabelledExamples train,
                                                std::shared_ptr<const ExampleSet> test = nullptr);

@@ -33,6 +33,12 @@ std::vector<std::uint8_t> Partition::draw_labels(std::uint64_t seed, ClientId cl
   return labels;
 }
 
+std::vector<std::size_t> Partition::assign(const PartitionTask&, std::span<const double>) const {
+  throw ConfigError(
+      "data.split = content: this data.partition cannot place each example by itself; use data.partition = "
+      "iid, or data.split = position");
+}
+
 const Registry<Partition>& partitions() {
   static const Registry<Partition> table{
       "partitions",
@@ -101,6 +107,16 @@ std::vector<double> draw_dirichlet(Rng& rng, double alpha, std::size_t dimension
     weights[rng.below(dimensions)] = 1;
   }
   return weights;
+}
+
+std::vector<double> running_sums(std::vector<double> weights) {
+  std::partial_sum(weights.begin(), weights.end(), weights.begin());
+  return weights;
+}
+
+std::size_t index_at(std::span<const double> sums, double draw) {
+  const auto found = std::ranges::upper_bound(sums, draw * sums.back());
+  return std::min(static_cast<std::size_t>(found - sums.begin()), sums.size() - 1);
 }
 
 std::vector<std::int64_t> proportional_sizes(std::int64_t total, std::span<const double> weights) {

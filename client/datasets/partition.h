@@ -22,7 +22,7 @@ struct PartitionTask {
   std::uint64_t seed = 0;
 };
 
-// Which examples each client has. Every example has one client and every client at least one example.
+// Which examples each client has. Every example has one client.
 class Division {
  public:
   // Takes each client's list of examples.
@@ -48,7 +48,8 @@ class Partition {
  public:
   virtual ~Partition() = default;
 
-  // Deterministic in the task. Throws ConfigError where the data cannot be divided in this way.
+  // Deterministic in the task; every client gets an example. Throws ConfigError if the data cannot be
+  // divided in this way.
   virtual Division divide(const PartitionTask& task) const = 0;
 
   // The number of examples of a client whose peers have `mean` on average; at least 1.
@@ -58,6 +59,10 @@ class Partition {
                                                 int classes) const;
   // Whether a client's examples come from one source (a writer), and differ in style from its peers'.
   virtual bool one_source() const { return false; }
+
+  // data.split = content: the client of each example, from that example's uniform draw in [0, 1) and label
+  // alone. A client may get none. Not asked if one_source(). Unless overridden, throws ConfigError.
+  virtual std::vector<std::size_t> assign(const PartitionTask& task, std::span<const double> draws) const;
 };
 
 // `data.partition`.
@@ -75,6 +80,10 @@ std::vector<std::uint32_t> shuffled_examples(const PartitionTask& task, Rng& rng
 std::vector<std::int64_t> equal_sizes(std::int64_t total, std::int64_t parts);
 // A point of the simplex from the symmetric Dirichlet distribution with parameter alpha.
 std::vector<double> draw_dirichlet(Rng& rng, double alpha, std::size_t dimensions);
+// Running sums of weights, for index_at().
+std::vector<double> running_sums(std::vector<double> weights);
+// The index that a uniform draw in [0, 1) chooses, in proportion to the weights.
+std::size_t index_at(std::span<const double> sums, double draw);
 // Splits `total` in proportion to `weights` (any sum above 0) by largest remainder.
 std::vector<std::int64_t> proportional_sizes(std::int64_t total, std::span<const double> weights);
 

@@ -36,6 +36,21 @@ class DirichletPartition final : public Partition {
     return Division(lists);
   }
 
+  std::vector<std::size_t> assign(const PartitionTask& task, std::span<const double> draws) const override {
+    check_labels(task, "dirichlet");
+    std::vector<std::vector<std::size_t>> by_class(static_cast<std::size_t>(task.classes));
+    for (std::size_t i = 0; i < draws.size(); ++i)
+      by_class[static_cast<std::size_t>(task.labels[i])].push_back(i);
+    std::vector<std::size_t> clients(draws.size());
+    for (std::size_t label = 0; label < by_class.size(); ++label) {
+      if (by_class[label].empty()) continue;
+      Rng rng(task.seed, Purpose::partition, 0, label);  // whichever other classes occur
+      const auto sums = running_sums(draw_dirichlet(rng, alpha_, static_cast<std::size_t>(task.clients)));
+      for (const std::size_t i : by_class[label]) clients[i] = index_at(sums, draws[i]);
+    }
+    return clients;
+  }
+
   std::vector<std::uint8_t> draw_labels(std::uint64_t seed, ClientId client, std::int64_t size,
                                         int classes) const override {
     Rng rng(seed, Purpose::digits_label, static_cast<std::uint64_t>(client));

@@ -22,6 +22,14 @@ class QuantitySkewPartition final : public Partition {
     return {sizes, shuffled_examples(task, rng)};
   }
 
+  std::vector<std::size_t> assign(const PartitionTask& task, std::span<const double> draws) const override {
+    Rng rng(task.seed, Purpose::partition);
+    const auto sums = running_sums(draw_dirichlet(rng, alpha_, static_cast<std::size_t>(task.clients)));
+    std::vector<std::size_t> clients;
+    for (const double draw : draws) clients.push_back(index_at(sums, draw));
+    return clients;
+  }
+
   // The components of a Dirichlet draw over many clients are independent gammas over their (near constant)
   // sum, so one client's size needs its own gamma only.
   std::int64_t draw_size(std::uint64_t seed, ClientId client, std::int64_t mean) const override {

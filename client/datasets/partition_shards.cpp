@@ -15,12 +15,7 @@ class ShardsPartition final : public Partition {
 
   Division divide(const PartitionTask& task) const override {
     check_enough(task);
-    check_labels(task, "shards");
-    if (shards_per_client_ > task.examples / task.clients) {
-      throw ConfigError("data.shards_per_client = " + std::to_string(shards_per_client_) + ": " +
-                        std::to_string(task.clients) + " clients share " + std::to_string(task.examples) +
-                        " examples, so at most " + std::to_string(task.examples / task.clients));
-    }
+    check_shards(task);
     std::vector<std::uint32_t> sorted(static_cast<std::size_t>(task.examples));
     std::iota(sorted.begin(), sorted.end(), 0U);
     std::ranges::stable_sort(sorted, {}, [&](std::uint32_t example) { return task.labels[example]; });
@@ -41,6 +36,23 @@ class ShardsPartition final : public Partition {
     return {sizes, std::move(dealt)};
   }
 
+  // The shards are cut as if all classes were equally frequent.
+  std::vector<std::size_t> assign(const PartitionTask& task, std::span<const double> draws) const override {
+    check_shards(task);
+    PartitionTask deal = task;
+    deal.examples = task.clients * shards_per_client_;
+    Rng rng(task.seed, Purpose::partition);
+    const std::vector<std::uint32_t> order = shuffled_examples(deal, rng);
+    const double per_class = static_cast<double>(order.size()) / static_cast<double>(task.classes);
+    std::vector<std::size_t> clients;
+    for (std::size_t i = 0; i < draws.size(); ++i) {
+      const auto shard = static_cast<std::size_t>((task.labels[i] + draws[i]) * per_class);
+      clients.push_back(order[std::min(shard, order.size() - 1)] /
+                        static_cast<std::size_t>(shards_per_client_));
+    }
+    return clients;
+  }
+
   std::vector<std::uint8_t> draw_labels(std::uint64_t seed, ClientId client, std::int64_t size,
                                         int classes) const override {
     Rng rng(seed, Purpose::digits_label, static_cast<std::uint64_t>(client));
@@ -53,6 +65,15 @@ class ShardsPartition final : public Partition {
   }
 
  private:
+  void check_shards(const PartitionTask& task) const {
+    check_labels(task, "shards");
+    if (shards_per_client_ > task.examples / task.clients) {
+      throw ConfigError("data.shards_per_client = " + std::to_string(shards_per_client_) + ": " +
+                        std::to_string(task.clients) + " clients share " + std::to_string(task.examples) +
+                        " examples, so at most " + std::to_string(task.examples / task.clients));
+    }
+  }
+
   std::int64_t shards_per_client_;
 };
 

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/datasets/content_split.h"
+#include "core/checksum.h"
 #include "core/error.h"
 #include "core/rng.h"
 
@@ -47,6 +49,7 @@ class AugmentedExamples final : public ExampleSet {
     std::int64_t padding;
     bool flips;
     std::vector<float> fill;  // of each channel
+    bool by_content;
   };
   AugmentedExamples(std::shared_ptr<const ExampleSet> examples, Settings settings)
       : examples_(std::move(examples)),
@@ -67,7 +70,8 @@ class AugmentedExamples final : public ExampleSet {
 
  private:
   void augment(std::span<float> image, std::uint64_t index) const {
-    Rng rng(settings_.seed, Purpose::augmentation, settings_.client | index << 32U,
+    Rng rng(settings_.seed, Purpose::augmentation,
+            settings_.by_content ? checksum_of(std::as_bytes(image)) : settings_.client | index << 32U,
             settings_.round | std::uint64_t{seen_[index]++} << 32U);
     const auto& features = shape().features;
     const Extents extents{features[features.size() - 2], features.back()};
@@ -96,7 +100,8 @@ class AugmentedExamples final : public ExampleSet {
 Augmentation::Augmentation(const Options& options)
     : seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       padding_(options.integer(kCrop)),
-      flips_(options.flag(kFlip)) {
+      flips_(options.flag(kFlip)),
+      by_content_(splits_by_content(options)) {
   if (!is_none()) normalisation_ = Normalisation(options);
 }
 
@@ -115,9 +120,9 @@ std::shared_ptr<const ExampleSet> Augmentation::of(const TrainTask& task) const 
   for (std::size_t channel = 0; channel < channels_of(task.examples->shape()); ++channel)
     fill.push_back(normalisation_.zero(channel));
   return std::make_shared<AugmentedExamples>(
-      task.examples,
-      AugmentedExamples::Settings{seed_, static_cast<std::uint64_t>(task.client),
-                                  static_cast<std::uint64_t>(task.round), padding_, flips_, std::move(fill)});
+      task.examples, AugmentedExamples::Settings{seed_, static_cast<std::uint64_t>(task.client),
+                                                 static_cast<std::uint64_t>(task.round), padding_, flips_,
+                                                 std::move(fill), by_content_});
 }
 
 void add_augmentation_options(OptionSchema& schema) {

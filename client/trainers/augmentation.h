@@ -10,7 +10,8 @@ namespace gossamer {
 
 // client.random_crop and client.random_flip: images that look a little different each time that a client
 // trains on them. The change to one follows from run.seed, client, round, its index and how often it came
-// before, so neither threads nor other examples make a difference. Thread-safe.
+// before, so neither threads nor other examples make a difference. With data.split = content its pixels stand
+// for client and index, which other examples would shift. Thread-safe.
 class Augmentation {
  public:
   explicit Augmentation(const Options& options);
@@ -25,6 +26,7 @@ class Augmentation {
   std::uint64_t seed_;
   std::int64_t padding_;
   bool flips_;
+  bool by_content_;
   Normalisation normalisation_;
 };
 

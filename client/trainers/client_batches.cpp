@@ -23,10 +23,10 @@ void start_batches(Minibatches& batches, const BatchSettings& settings, const Tr
   if (examples < smallest)
     throw TrainingError(task.client, task.round,
                         "it has one example, and the model's batch norm needs 2 or more to train on");
-  batches.start(task.examples, settings.size,
-                Rng(settings.seed, Purpose::shuffle, static_cast<std::uint64_t>(task.client),
-                    static_cast<std::uint64_t>(task.round)),
-                smallest);
+  batches.start(
+      task.examples, settings.size,
+      Rng(settings.seed, Purpose::shuffle, task.stream_key(), static_cast<std::uint64_t>(task.round)),
+      smallest);
 }
 
 }  // namespace gossamer

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "client/datasets/content_split.h"
 #include "client/models/torch_reason.h"
 #include "core/checksum.h"
 #include "core/logging.h"
@@ -27,7 +28,15 @@ void check_finite(const TrainTask& task, const Update& update) {
 }  // namespace
 
 ClientTraining::ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer)
-    : is_private_(privacy_plan(options).is_private()), augmentation_(options), trainer_(std::move(trainer)) {}
+    : is_private_(privacy_plan(options).is_private()),
+      streams_by_content_(privacy_plan(options).placement == Placement::central &&
+                          splits_by_content(options)),
+      augmentation_(options),
+      trainer_(std::move(trainer)) {}
+
+std::uint64_t ClientTraining::stream_of(ClientId client, const FederatedData& data) const {
+  return streams_by_content_ ? fingerprint_of(*data.client(client)) : static_cast<std::uint64_t>(client);
+}
 
 Result<Update> ClientTraining::train(std::span<const float> global, const TrainTask& task) {
   Update update;
@@ -54,6 +63,7 @@ std::optional<Fault> ClientTraining::go_on(const TrainTask& task) {
 
 TrainTask ClientTraining::prepared(const TrainTask& task) const {
   TrainTask prepared = task;
+  if (streams_by_content_) prepared.stream = fingerprint_of(*task.examples);
   if (!augmentation_.is_none()) prepared.examples = augmentation_.of(task);
   return prepared;
 }

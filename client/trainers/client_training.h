@@ -26,6 +26,11 @@ class ClientTraining {
   // The fault, if there is one.
   std::optional<Fault> go_on(const TrainTask& task);
 
+  // The key of a client's random streams: its number, or a checksum of its examples if the server adds the
+  // noise to a file's clients. A client less in the file renumbers the others, and must not change their
+  // updates.
+  std::uint64_t stream_of(ClientId client, const FederatedData& data) const;
+
  private:
   std::optional<Fault> run(const TrainTask& task, const std::function<void()>& work) const;
 
@@ -33,6 +38,7 @@ class ClientTraining {
   TrainTask prepared(const TrainTask& task) const;
 
   bool is_private_;
+  bool streams_by_content_;
   Augmentation augmentation_;
   std::unique_ptr<LocalTrainer> trainer_;
 };

@@ -4,13 +4,17 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <optional>
+#include <utility>
 
+#include "client/models/torch_reason.h"
 #include "client/trainers/clipped_gradients.h"
 #include "client/trainers/example_kernels.h"
 #include "client/trainers/gradients.h"
 #include "client/trainers/vectors.h"
 #include "core/buffers.h"
 #include "core/error.h"
+#include "core/logging.h"
 
 namespace gossamer {
 namespace {
@@ -26,7 +30,14 @@ class OneByOneGradients final : public ClippedGradients {
                           std::span<double> norms) override {
     const std::span<float> buffers = model_.values().subspan(sum.size());
     buffers_.assign(buffers.begin(), buffers.end());
-    const float loss = gradients_->compute(features, labels, 1, false);
+    model_.reset_local_state();  // a module's attributes must not carry one example into the next
+    const std::optional<float> loss = loss_of(features, labels);
+    if (!loss) {
+      std::ranges::copy(buffers_, buffers.begin());
+      std::ranges::fill(norms, NAN);
+      if (!add) std::ranges::fill(sum, 0.0F);
+      return {0, 1};
+    }
     check(buffers);
     const std::vector<TensorSpec>& tensors = model_.layout()->tensors();
     std::ranges::fill(norms, 0.0);
@@ -46,7 +57,21 @@ class OneByOneGradients final : public ClippedGradients {
       add_scaled(sum.subspan(tensors[i].offset, gradient.size()),
                  factors_[bound_of(tensors[i].offset, bounds.size())], gradient);
     }
-    return {loss, 0};
+    return {*loss, 0};
+  }
+
+  // Not set if the model fails on the example. It then adds nothing, since an end of the steps would end
+  // their noise too.
+  std::optional<float> loss_of(const at::Tensor& features, const at::Tensor& labels) {
+    try {
+      return gradients_->compute(features, labels, 1, false);
+    } catch (const Error&) {
+      throw;
+    } catch (const std::exception& error) {
+      if (!std::exchange(has_failed_, true))
+        log_warning("an example counts as 0, since the model fails on it: " + torch_reason(error));
+      return std::nullopt;
+    }
   }
 
   void check(std::span<float> buffers) const {
@@ -61,6 +86,7 @@ class OneByOneGradients final : public ClippedGradients {
   FloatBuffer buffers_;  // as they were before the example
   std::vector<float> factors_;
   std::vector<std::int64_t> bad_;
+  bool has_failed_ = false;
 };
 
 }  // namespace

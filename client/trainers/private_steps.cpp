@@ -1,5 +1,6 @@
 #include "client/trainers/private_steps.h"
 
+#include <array>
 #include <cmath>
 #include <stdexcept>
 #include <vector>
@@ -18,6 +19,7 @@ std::vector<double> lot_bounds(const Options& options, const PrivacyPlan& plan, 
 
 PrivateSteps::PrivateSteps(const Options& options, const PrivacyPlan& plan, Model& model)
     : plan_(plan),
+      model_(model),
       gradients_(make_clipped_gradients(model)),
       step_(*gradients_, lot_bounds(options, plan, gradients_->layers()), plan.noise_multiplier,
             plan.nominal_lot),
@@ -35,6 +37,12 @@ void PrivateSteps::begin(const TrainTask& task) {
 NoisyGradient& PrivateSteps::next() {
   if (left_ == 0) throw std::logic_error("more private steps than are accounted for");
   --left_;
+  if (!plan_.insecure_seed) {
+    // Dropout goes by an example's place in the lot, which other examples shift: so its masks are secret.
+    std::array<std::uint64_t, 3> key{};
+    source_->fill(std::as_writable_bytes(std::span(key)));
+    model_.set_randomness(Rng(key[0], Purpose::dropout, key[1], key[2]));
+  }
   lots_.draw();
   while (const auto part = lots_.next()) step_.add(part->features, part->labels);
   NoisyGradient& gradient = step_.finish(*source_);

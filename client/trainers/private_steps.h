@@ -30,6 +30,7 @@ class PrivateSteps {
 
  private:
   PrivacyPlan plan_;
+  Model& model_;
   std::unique_ptr<ClippedGradients> gradients_;
   DpSgdStep step_;
   PoissonLots lots_;

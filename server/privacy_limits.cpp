@@ -1,0 +1,101 @@
+#include "server/privacy_limits.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "core/not_covered.h"
+#include "core/text.h"
+#include "privacy/privacy_plan.h"
+#include "server/run_privacy.h"
+
+namespace gossamer {
+namespace {
+
+// Rounded up to two decimals.
+double epsilon_of_repeats(const Options& options, const PrivacyPlan& plan) {
+  const MakeAccountant make = make_accountants(options);
+  PrivacyEvent event = plan.event();
+  event.steps *= std::max<std::uint64_t>(1, counting_plan(options).planned);
+  if (plan.target_epsilon)
+    event.steps = std::min(event.steps, steps_for(make, event, plan.delta, *plan.target_epsilon));
+  event.steps *= static_cast<std::uint64_t>(options.integer("privacy.repeats"));
+  const auto accountant = make();
+  accountant->add(event);
+  return std::ceil(accountant->epsilon(plan.delta) * 100) / 100;
+}
+
+std::string limit_of_repeats(const Options& options, const PrivacyPlan& plan) {
+  std::string line = "privacy.repeats = " + options.raw("privacy.repeats") +
+                     " (run.seeds): each run states its own epsilon, and the epsilons of runs on the same "
+                     "data add up";
+  if (plan.noise_multiplier == 0) return line;
+  return line + "; all together are planned to spend " + shortest(epsilon_of_repeats(options, plan));
+}
+
+// Empty for an unknown name.
+std::string limit_named(const std::string& name, const Options& options, const PrivacyPlan& plan) {
+  const auto chosen = [&](const std::string& key) { return key + " = " + options.raw(key) + ": "; };
+  if (name == "categories")
+    return "the categories are found in the data, which privacy does not cover: the model has a feature for "
+           "each; list them in data.columns";
+  if (name == "channels")
+    return chosen("data.dataset") +
+           "the first picture decides whether all are read as grey or in colour, which privacy does not "
+           "cover; store all in one way";
+  if (name == "classes")
+    return "the classes are found in the data, which privacy does not cover: the model has an output for "
+           "each, and config.ini their names; give data.classes";
+  if (name == "clients")
+    return chosen("data.clients") +
+           "the list of clients is found in the data, which privacy does not cover: their number, and "
+           "cohorts that are drawn from run.seed, tell who is on it";
+  if (name == "records")
+    return std::string("the run's records are for its operator: times and bytes are without noise") +
+           (plan.placement == Placement::central
+                ? ", metrics.jsonl tells who took part, and a journal has the updates"
+                : "") +
+           "; publish model.pt and epsilon";
+  if (name == "repeats") return limit_of_repeats(options, plan);
+  if (name == "row_count")
+    return "the lots follow from the number of examples, which privacy does not cover; give "
+           "privacy.sampling_rate and privacy.lot_size";
+  if (name == "shares")
+    return chosen("data.partition") +
+           "epsilon holds for a client's whole share, not for a person with examples in several shares; "
+           "data.partition = natural makes each person a client";
+  if (name == "split")
+    return "data.split = position: one example less divides all others anew, so epsilon holds for the "
+           "clients' shares and not for the file" +
+           std::string(options.text("data.dataset") == "shakespeare"
+                           ? ""
+                           : "; a new run with data.split = content covers the file");
+  if (name == "states")
+    return "the checkpoints have the clients' states without noise, which privacy does not cover; keep the "
+           "run's folder as secret as the data, or give server.checkpoint_every = 0";
+  if (name == "test_rows")
+    return "the test examples are held out of the protected data, and privacy does not cover test accuracy "
+           "and loss; give test examples of their own, or server.evaluate = never";
+  if (name == "timing")
+    return "the model depends on the clients' running times, which follow their numbers of examples and "
+           "which privacy does not cover; use sync.mode = bsp without cohort.deadline_s, "
+           "sync.backup_workers and compression.up = auto";
+  if (name == "vocabulary")
+    return chosen("data.dataset") +
+           "the characters are found in the text, which privacy does not cover: the model has an output "
+           "for each";
+  return "";
+}
+
+}  // namespace
+
+std::map<std::string, std::string> privacy_limits(const Options& options) {
+  const PrivacyPlan plan = privacy_plan(options);
+  std::map<std::string, std::string> limits;
+  if (!plan.is_private()) return limits;
+  for (const std::string& name : not_covered(options)) {
+    if (std::string line = limit_named(name, options, plan); !line.empty()) limits[name] = std::move(line);
+  }
+  return limits;
+}
+
+}  // namespace gossamer

@@ -4,10 +4,12 @@
 #include <cctype>
 #include <cmath>
 #include <iostream>
+#include <nlohmann/json.hpp>
 
 #include "core/error.h"
 #include "core/files.h"
 #include "core/key_hint.h"
+#include "core/local_keys.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -96,13 +98,17 @@ std::vector<const OptionSpec*> grouped(const OptionSchema& schema, const std::st
   return keys;
 }
 
-std::string key_tables(const OptionSchema& schema) {
+std::vector<std::string> sections_of(const OptionSchema& schema) {
   std::vector<std::string> sections;
   for (const OptionSpec& spec : schema.specs()) {
     if (std::ranges::find(sections, section_of(spec)) == sections.end()) sections.push_back(section_of(spec));
   }
+  return sections;
+}
+
+std::string key_tables(const OptionSchema& schema) {
   std::string text;
-  for (const std::string& section : sections) {
+  for (const std::string& section : sections_of(schema)) {
     text += "### [" + section + "]\n\n" + row({"key", "default", "accepted", "meaning"}) +
             "| --- | --- | --- | --- |\n";
     const OptionSpec* before = nullptr;
@@ -116,6 +122,20 @@ std::string key_tables(const OptionSchema& schema) {
     text += '\n';
   }
   return text;
+}
+
+std::string local_keys(const OptionSchema& schema) {
+  std::string text =
+      "### Local keys\n\nThese may differ between the processes of a run, and when it is resumed; all other "
+      "keys are compared. `server.shards` is checked by itself.\n\n";
+  for (const std::string& section : sections_of(schema)) {
+    std::vector<std::string> keys;
+    for (const OptionSpec* spec : grouped(schema, section)) {
+      if (is_local_key(*spec)) keys.push_back(code(spec->key));
+    }
+    if (!keys.empty()) text += "- " + joined(keys) + '\n';
+  }
+  return text + '\n';
 }
 
 std::string method_tables(const std::vector<MethodGroup>& groups) {
@@ -137,7 +157,54 @@ std::string method_tables(const std::vector<MethodGroup>& groups) {
   return text;
 }
 
+const char* kind_name(OptionKind kind) {
+  switch (kind) {
+    case OptionKind::integer:
+      return "integer";
+    case OptionKind::real:
+      return "real";
+    case OptionKind::flag:
+      return "flag";
+    case OptionKind::text:
+      break;
+  }
+  return "text";
+}
+
+// JSON has no infinity: an open end of a range is written as null.
+nlohmann::ordered_json key_as_json(const OptionSpec& spec) {
+  return {{"key", spec.key},
+          {"kind", kind_name(spec.kind)},
+          {"default", spec.default_value},
+          {"minimum", spec.minimum},
+          {"minimum_excluded", spec.minimum_excluded},
+          {"maximum", spec.maximum},
+          {"may_be_infinite", spec.may_be_infinite},
+          {"choices", spec.choices},
+          {"choosers", spec.choosers},
+          {"method", spec.method},
+          {"local", is_local_key(spec)},
+          {"help", spec.help}};
+}
+
+nlohmann::ordered_json registry_as_json(const MethodGroup& group) {
+  auto methods = nlohmann::ordered_json::array();
+  for (const MethodInfo& method : group.methods)
+    methods.push_back({{"name", method.name}, {"help", method.help}, {"paper", method.paper}});
+  return {{"kind", group.kind},
+          {"chooser", group.chooser},
+          {"default", group.default_name},
+          {"methods", methods}};
+}
+
 }  // namespace
+
+std::string list_as_json(const OptionSchema& schema, const std::vector<MethodGroup>& groups) {
+  nlohmann::ordered_json all;
+  for (const OptionSpec& spec : schema.specs()) all["keys"].push_back(key_as_json(spec));
+  for (const MethodGroup& group : groups) all["registries"].push_back(registry_as_json(group));
+  return all.dump(2) + '\n';
+}
 
 std::string list_methods(const std::vector<MethodGroup>& groups, std::string_view kind) {
   const std::vector<Kind> kinds = kinds_of(groups);
@@ -170,7 +237,7 @@ std::string list_methods(const std::vector<MethodGroup>& groups, std::string_vie
 }
 
 std::string reference_keys(const OptionSchema& schema, const std::vector<MethodGroup>& groups) {
-  return "## Keys\n\n" + key_tables(schema) + "## Methods\n\n" + method_tables(groups);
+  return "## Keys\n\n" + key_tables(schema) + local_keys(schema) + "## Methods\n\n" + method_tables(groups);
 }
 
 std::string update_reference(std::string_view page, const OptionSchema& schema,
@@ -190,6 +257,12 @@ std::string update_reference(std::string_view page, const OptionSchema& schema,
 int list_command(const CommandLine& line, const std::vector<MethodGroup>& groups) {
   if (const auto page = line.extra.find("reference"); page != line.extra.end()) {
     write_atomically(page->second, update_reference(read_text(page->second), line.options.schema(), groups));
+    return 0;
+  }
+  if (line.extra.contains("json")) {
+    if (!line.positional.empty())
+      throw ConfigError("list " + line.positional.front() + ": --json prints all kinds; leave the kind out");
+    std::cout << list_as_json(line.options.schema(), groups);
     return 0;
   }
   std::cout << list_methods(groups, line.positional.empty() ? std::string() : line.positional.front());

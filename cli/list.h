@@ -14,6 +14,9 @@ namespace gossamer {
 // nearest kind, on an unknown one.
 std::string list_methods(const std::vector<MethodGroup>& groups, std::string_view kind = {});
 
+// `gossamer list --json`: one object with "keys" (the fields of each OptionSpec) and "registries".
+std::string list_as_json(const OptionSchema& schema, const std::vector<MethodGroup>& groups);
+
 // The tables of docs/reference.md, in Markdown: the keys of each section with default, accepted values and
 // meaning, then the methods of each kind with their papers.
 std::string reference_keys(const OptionSchema& schema, const std::vector<MethodGroup>& groups);
@@ -23,7 +26,7 @@ std::string reference_keys(const OptionSchema& schema, const std::vector<MethodG
 std::string update_reference(std::string_view page, const OptionSchema& schema,
                              const std::vector<MethodGroup>& groups);
 
-// The command: prints list_methods(), or with --reference FILE brings that page's tables up to date.
+// The command: prints list_methods() or list_as_json(), or updates the tables of the page --reference FILE.
 int list_command(const CommandLine& line, const std::vector<MethodGroup>& groups);
 
 }  // namespace gossamer

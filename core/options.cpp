@@ -11,6 +11,7 @@
 #include "core/error.h"
 #include "core/ini.h"
 #include "core/key_hint.h"
+#include "core/local_keys.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -40,11 +41,6 @@ constexpr std::array<std::string_view, 22> kLocalKeys{"run.out",
                                                       "client.server_timeout_s",
                                                       "devices.speed"};
 constexpr std::array<std::string_view, 3> kLocalSections{"security.", "network.", "train."};
-
-bool is_local(const OptionSpec& spec) {
-  return spec.is_local || std::ranges::find(kLocalKeys, spec.key) != kLocalKeys.end() ||
-         std::ranges::any_of(kLocalSections, [&](std::string_view s) { return spec.key.starts_with(s); });
-}
 
 template <class T>
 std::optional<T> parse(std::string_view text) {
@@ -127,6 +123,11 @@ OptionSpec option(std::string key, OptionKind kind, std::string default_value, s
 }
 
 }  // namespace
+
+bool is_local_key(const OptionSpec& spec) {
+  return spec.is_local || std::ranges::find(kLocalKeys, spec.key) != kLocalKeys.end() ||
+         std::ranges::any_of(kLocalSections, [&](std::string_view s) { return spec.key.starts_with(s); });
+}
 
 OptionSpec OptionSpec::at_least(double bound) && {
   minimum = bound;
@@ -290,7 +291,7 @@ std::uint64_t Options::digest() const {
   std::string described;
   for (std::size_t i = 0; i < values_.size(); ++i) {
     const OptionSpec& spec = schema_->specs()[i];
-    if (is_local(spec) || !applies(spec)) continue;
+    if (is_local_key(spec) || !applies(spec)) continue;
     if (spec.is_new && values_[i].text == values_[i].default_text) continue;
     described += spec.key + '=' + values_[i].text + '\n';
   }

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <nlohmann/json.hpp>
 
 #include "core/error.h"
 #include "core/files.h"
@@ -58,6 +59,20 @@ TEST(List, AnUnknownKindIsRefusedWithTheNearest) {
   }
 }
 
+TEST(List, AsJsonHasEveryKeyAndRegistry) {
+  const auto all = nlohmann::json::parse(list_as_json(listed_schema(), make_groups()));
+  ASSERT_EQ(all.at("keys").size(), 6U);
+  EXPECT_EQ(all["keys"][0], nlohmann::json::parse(R"({"key": "run.rounds", "kind": "integer", "default": "20",
+      "minimum": 1, "minimum_excluded": false, "maximum": null, "may_be_infinite": false, "choices": [],
+      "choosers": [], "method": "", "local": true, "help": "how many rounds"})"));
+  EXPECT_EQ(all["keys"][5], nlohmann::json::parse(R"({"key": "compression.top_k.keep", "kind": "real",
+      "default": "0.01", "minimum": 0, "minimum_excluded": true, "maximum": 1, "may_be_infinite": false,
+      "choices": [], "choosers": ["compression.up"], "method": "top_k", "local": false, "help": "share kept"})"));
+  ASSERT_EQ(all.at("registries").size(), 3U);
+  EXPECT_EQ(all["registries"][0], nlohmann::json::parse(R"({"kind": "models", "chooser": "model.name",
+      "default": "mlp", "methods": [{"name": "mlp", "help": "two hidden layers", "paper": ""}]})"));
+}
+
 TEST(Reference, SaysDefaultRangeAndMeaningOfEveryKey) {
   const std::string page = reference_keys(listed_schema(), make_groups());
   EXPECT_THAT(page, HasSubstr("### [run]\n\n| key | default | accepted | meaning |\n| --- |"));
@@ -71,6 +86,13 @@ TEST(Reference, SaysDefaultRangeAndMeaningOfEveryKey) {
   EXPECT_THAT(page, HasSubstr("Chosen by `compression.up` (default `none`) and `compression.down`"));
   EXPECT_THAT(page,
               HasSubstr("| `top_k` | the largest entries | Aji, Heafield: Sparse communication, 2017 |\n"));
+}
+
+TEST(Reference, ListsTheLocalKeysAndNoOthers) {
+  OptionSchema schema = listed_schema();
+  schema.add(text_option("model.cache", "", "folder").local());
+  EXPECT_THAT(reference_keys(schema, make_groups()),
+              HasSubstr("\n\n- `run.rounds`, `run.overwrite`, `run.out`\n- `model.cache`\n\n## Methods"));
 }
 
 TEST(Reference, IsWrittenBetweenTheMarkersAndIsThenUpToDate) {

@@ -1,7 +1,10 @@
 #include "cli/configuration.h"
 
+#include <algorithm>
+
 #include "cli/configuration_checks.h"
 #include "cli/many_clients.h"
+#include "cli/privacy_checks.h"
 #include "client/attacks/attack.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/dataset.h"
@@ -85,10 +88,10 @@ void add_place_options(OptionSchema& schema) {
                          "address on which a peer listens for the other peers (ZeroMQ); port *: a free one"));
   schema.add(text_option(
       "client.state_dir", "",
-      "a folder for what this process's clients keep from round to round (residuals, their "
-      "algorithm's states), written after each round, from which they go on when they are "
-      "started again; empty: in memory, and in lockstep in the coordinator's checkpoints; not for "
-      "simulations and peers, whose checkpoints have all of it"));
+      "a folder for the states of this process's clients (residuals, the algorithm's states, personal "
+      "layers), written after each round, from which they go on when they are started again; empty: in "
+      "memory, and under mpirun in the checkpoints; a ZeroMQ client that is started again without it loses "
+      "its state; not for simulations and peers, whose checkpoints have all of it"));
   schema.add(real_option("client.server_timeout_s", 60,
                          "seconds without a byte from the server after which a client gives up")
                  .above(0));
@@ -145,6 +148,26 @@ void check_device(const Options& options, const AlgorithmTraits& algorithm) {
            ": a module's constants lie where it was made; with " + chosen + " use model.name");
 }
 
+// Otherwise the run would end before its first round. `tree`: null if there is none.
+void check_min_size(const Options& options, const TreePlan* tree) {
+  std::int64_t most = tree == nullptr ? options.integer("data.clients") : 0;
+  for (std::int64_t j = 0; tree != nullptr && j < tree->aggregators(); ++j) {
+    if (tree->aggregator(j).over_clients) most = std::max<std::int64_t>(most, tree->aggregator(j).children);
+  }
+  if (options.integer("cohort.min_size") <= most) return;
+  refuse("cohort.min_size = " + options.raw("cohort.min_size") + ": expected at most " +
+         std::to_string(most) + (tree == nullptr ? " (data.clients)" : ", the clients of one aggregator"));
+}
+
+// Steps of adaptive optimizers are as long as their rate, however small gradients are: SGD's rate ruins a
+// model.
+void set_client_rate(Options& options) {
+  const std::string& optimizer = options.text("client.optimizer");
+  if (optimizer == "adagrad") options.set_default("client.lr", "0.01");
+  if (optimizer == "adam" || optimizer == "adamw" || optimizer == "rmsprop")
+    options.set_default("client.lr", "0.001");
+}
+
 }  // namespace
 
 std::vector<MethodGroup> all_methods() {
@@ -188,6 +211,7 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
            ": only gossamer simulate repeats a run; leave it out, and give run.seed each time");
   }
   const std::unique_ptr<Algorithm> algorithm = algorithms().make(options);
+  set_client_rate(options);
   algorithm->preset(options);
   AlgorithmTraits traits = algorithm->traits();
   traits.client_state = trainer_keeps_state(options);
@@ -208,8 +232,10 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
     if (tree) check_tree(options, *tree);
     check_aggregator(options, tree.get());
     check_sync(options, traits, tree.get());
+    check_min_size(options, tree.get());
   } else {
     check_peers(options, *topology, traits);
+    check_min_size(options, nullptr);
   }
   settle_learning_rate(options);  // by run.rounds, which sync modes have settled
   check_compression(options, *topology);
@@ -230,8 +256,9 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
            options.text("server.evaluate"));
   check_scaling(options);
   check_poisson_cohorts(options);
-  check_listening_cohorts(options);
   check_privacy(options, *topology, traits, examples_a_client);
+  check_private_states(options, place);
+  check_listening_cohorts(options);  // makes the sampler, which reads the settled privacy keys
   check_measured(options, place);
   check_device(options, traits);
   check_attack(options, traits, place);

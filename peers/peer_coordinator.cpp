@@ -112,11 +112,14 @@ PeerActions PeerCoordinator::stop(Seconds) {
     stopping_ = true;
     return {};
   }
-  const bool shows_anyway = due(granted_);
+  // An evaluation may have asked for one peer's model, and the checkpoint needs everybody's state.
+  const auto asked = std::ssize(due(granted_) ? showing(granted_) : std::vector<ClientId>{});
   stopping_ = true;
   forced_ = granted_;
-  if (shows_anyway) return {};
-  return {Show{granted_, showing(granted_)}};
+  std::vector<ClientId> others = showing(granted_);
+  others.erase(others.begin(), others.begin() + asked);
+  if (others.empty()) return {};
+  return {Show{granted_, std::move(others)}};
 }
 
 PeerActions PeerCoordinator::go_on(Seconds now) {

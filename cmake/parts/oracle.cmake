@@ -1,1 +1,11 @@
 # Sources and tests that are not yet in their folders' lists.
+if(GOSSAMER_BUILD_TESTS AND GOSSAMER_WITH_TORCH AND NOT GOSSAMER_SANITIZE)
+  set(combinations ${PROJECT_SOURCE_DIR}/tests/oracles/combinations/oracle.py $<TARGET_FILE:gossamer>)
+  if(NOT (GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ))
+    list(APPEND combinations --simulate-only)
+  endif()
+  add_test(NAME oracle.combinations COMMAND ${combinations} mended,1-90)
+  add_test(NAME oracle.combinations_long COMMAND ${combinations} 91-900)
+  set_tests_properties(oracle.combinations PROPERTIES LABELS "integration;mpi;zmq" TIMEOUT 900 PROCESSORS 2)
+  set_tests_properties(oracle.combinations_long PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 5400 PROCESSORS 2)
+endif()

@@ -1,0 +1,208 @@
+"""Random configurations from the program's own schema (gossamer list --json)."""
+import random
+import re
+from pathlib import Path
+
+# Keys that the oracle sets itself, or that name devices, addresses and secrets.
+NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
+                       r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients)$|data\.(path|own)$|"
+                       r"privacy\.(insecure_seed|not_covered)$|.*(listen|connect|timeout_s)$")
+
+# A run of a few hundredths of a second. These keys give way to features, and to refusals that name them.
+SMALL = {"run.rounds": 6, "run.threads": 1, "server.checkpoint_every": 2, "data.clients": 4, "cohort.fraction": 1,
+         "data.digits.samples_per_client": 12, "data.digits.test_samples": 24, "model.name": "mlp",
+         "model.mlp.hidden": 6, "client.batch_size": 4, "client.lr": 0.02, "compression.min_size": 16,
+         "sync.buffer": 2, "server.krum.bad_clients": 0,
+         "server.multi_krum.bad_clients": 0, "algorithm.codistillation.burn_in_rounds": 1, "topology.degree": 2}
+
+# The schema knows no values for free text. Keys that are not listed get ANY_TEXT.
+TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync": ["ssp", "async", "buffered"],
+         "topology.graph": ["torus", "exponential", "random_regular", "complete"], "model.mlp.hidden": ["5,4", "17"],
+         "model.personal": ["fc2", "fc1", "norm"], "compression.skip": ["fc1", "fc2"], "data.drop": ["a"],
+         "data.classes": ["10", "3"], "data.columns": ["c,a,b"], "data.label": ["label", "kind"],
+         "devices.trace": ["{inputs}/devices.csv"]}
+ANY_TEXT = ["1", "2", "0.5", "a"]
+ROW_SETS = ("csv", "npy", "leaf")
+
+
+def as_words(keys):
+    return [word for key, value in keys.items() for word in ("--" + key, str(value))]
+
+
+class Schema:
+    def __init__(self, listed, known=None):
+        """`known`: the keys of an older program, if `listed` is a newer one's."""
+        self.keys = {spec["key"]: spec for spec in listed["keys"] if known is None or spec["key"] in known}
+        self.choosers = [registry["chooser"] for registry in listed["registries"] if registry["chooser"] in self.keys]
+
+    def applies(self, key, keys):
+        spec = self.keys.get(key)
+        return spec and (not spec["choosers"] or any(
+            keys.get(chooser, self.keys[chooser]["default"]) == spec["method"] for chooser in spec["choosers"]))
+
+    def values(self, key):
+        """Values other than the default that make a difference in a small run."""
+        spec = self.keys[key]
+        if spec["kind"] == "flag":
+            values = ["true", "false", *spec["choices"]]
+        elif spec["choices"] or spec["kind"] == "text":
+            values = spec["choices"] or TEXTS.get(key, ANY_TEXT)
+        else:
+            default = float(spec["default"])
+            low = spec["minimum"] if spec["minimum"] is not None else -1
+            high = spec["maximum"] if spec["maximum"] is not None else float("inf")
+            if spec["kind"] == "integer":
+                numbers = [0, 1, 2, 3, 5, int(low), int(low) + 1]
+            else:
+                numbers = [0, 0.25, 0.5, 1, 2] + [default / 2, default * 2] * (0 < default < 1e6)
+            values = [f"{number:g}" for number in sorted(set(numbers)) if number != default and number <= high
+                      and (number > low if spec["minimum_excluded"] else number >= low)]
+        return [value for value in values if value != spec["default"]] or [spec["default"]]
+
+
+class Draw:
+    """The features of one seed. Each choice has a stream of its own, so a new key leaves most seeds as they are."""
+    refusal = None  # any is right
+
+    def __init__(self, schema, seed, inputs):
+        self.schema, self.seed, self.inputs = schema, seed, inputs
+        # A third of the weight each: features that need files or several keys, registries, all other keys.
+        named = [self.table, self.module, self.partial_cohort, self.tree, self.client_state, self.private]
+        plain = [key for key in schema.keys if not NOT_DRAWN.match(key) and key not in schema.choosers
+                 and key != "model.file"]
+        features = [(self.rng(feature.__name__).expovariate(1 / len(named)), feature.__name__) for feature in named]
+        for keys in (schema.choosers, plain):
+            shares = [len(schema.values(key)) + 2 if keys is schema.choosers else 1 for key in keys]
+            features += [(self.rng(key).expovariate(share / sum(shares)), key) for key, share in zip(keys, shares)]
+        self.candidates = [name for _, name in sorted(features)]
+        self.count = self.rng("count").randint(3, 6)
+        self.has_state_dir = self.rng("client.state_dir").random() < 0.4
+        self.compose()
+
+    def compose(self):
+        self.keys, self.small, self.feature_of = {}, dict(SMALL), {}
+        features = self.candidates[:self.count]
+        for name in features:
+            self.vary(name) if name in self.schema.keys else getattr(self, name)()
+            self.feature_of = {**dict.fromkeys(self.keys, name), **self.feature_of}
+        if "module" in features:
+            kind = "rows" if self.keys.get("data.dataset") in ROW_SETS else "images"
+            self.keys["model.file"] = f"{self.inputs}/{kind}_{self.pick('module', ['plain', 'norm'])}.pt"
+            self.feature_of["model.file"] = "module"
+            del self.small["model.name"]
+
+    def rng(self, purpose):
+        return random.Random(f"{self.seed} {purpose}")
+
+    def pick(self, purpose, values):
+        return max(values, key=lambda value: self.rng(f"{purpose} {value}").random())
+
+    def set(self, key, value):
+        """Sets a key unless an earlier feature has, with the method that it belongs to and some of its own keys."""
+        if key in self.keys or key not in self.schema.keys:
+            return
+        spec = self.schema.keys[key]
+        if not self.schema.applies(key, {**self.small, **self.keys}):
+            self.set(self.pick(key, spec["choosers"]), spec["method"])
+            if not self.schema.applies(key, self.keys):
+                return
+        self.keys[key] = str(value).format(inputs=self.inputs)
+        for own, of_method in self.schema.keys.items():
+            if key in of_method["choosers"] and of_method["method"] == value and self.rng("own " + own).random() < 0.2:
+                self.vary(own)
+
+    def vary(self, key):
+        if NOT_DRAWN.match(key) or key in self.keys:
+            return
+        self.set(key, self.pick(key, self.schema.values(key)))
+        if key not in self.keys:
+            return
+        if key.startswith("privacy."):
+            self.private()
+        elif key.startswith("compression.") and not self.keys.keys() & {"compression.up", "compression.down"}:
+            self.vary("compression.up")
+        elif key.startswith("attack.") and "attack.name" not in self.keys:
+            self.vary("attack.name")
+        elif key.startswith("data.") and key not in self.schema.choosers and key != "data.clients":
+            self.table()
+
+    def table(self):
+        self.set("data.dataset", "csv")
+        if self.keys["data.dataset"] != "csv":
+            return
+        file = self.pick("table", ["csv", "whole.csv", "gaps", "sites"])
+        self.set("data.path", "{inputs}/" + file)
+        if file == "gaps":
+            self.vary("data.missing")
+        elif file == "sites":
+            self.set("data.client_column", "site")
+        if self.rng("scaled").random() < 0.3:
+            self.vary("data.standardize")
+
+    def module(self):
+        """Its file depends on the data set, and so is chosen last."""
+
+    def partial_cohort(self):
+        self.set("data.clients", self.pick("clients", [4, 5, 6]))
+        self.set("cohort.fraction", self.pick("cohort", [0.25, 0.5, 0.7]))
+
+    def tree(self):
+        self.set("topology.name", "tree")
+
+    def client_state(self):
+        states = [{"algorithm.name": "scaffold"}, {"algorithm.name": "feddyn"}, {"algorithm.name": "easgd"},
+                  {"client.optimizer_state": "keep", "client.optimizer": "adam"}, {"model.personal": "fc2"},
+                  {"client.optimizer_state": "keep", "client.momentum": 0.5}, {"compression.up": "top_k"}]
+        for key, value in self.pick("state", states).items():
+            self.set(key, value)
+
+    def private(self):
+        self.set("privacy.insecure_seed", 7)
+        self.set("privacy.mechanism", "gaussian")
+        self.set("privacy.placement", self.pick("placement", self.schema.values("privacy.placement")))
+        self.set("privacy.clip_norm", 0.1)
+        if "privacy.target_epsilon" not in self.keys:
+            self.set("privacy.noise_multiplier", 0.5)
+
+    def all_keys(self):
+        keys = {**self.small, **self.keys, "run.seed": self.keys.get("run.seed", self.seed)}
+        return {key: value for key, value in keys.items() if key in self.keys or self.schema.applies(key, keys)
+                and (key != "model.mlp.hidden" or "model.name" in keys)}
+
+    def follow(self, refusal):
+        """Takes a refusal's advice, or else replaces a feature that it names."""
+        named = re.findall(r"[a-z]+\.[a-z_0-9.]*[a-z0-9]", refusal)
+        for key in named[:1] + ["cohort.fraction"] * ("cohort.fraction is given too" in refusal):
+            if key in self.small and key not in self.keys and key != "run.rounds":
+                del self.small[key]
+                return
+        for key, value in re.findall(r"(?:use|or|with) (\w+\.[\w.]+) = (\w+)", refusal.partition(": ")[2]):
+            # A key that came along with the refused one may change too.
+            free = key not in self.keys or (key not in self.candidates[:self.count] and self.keys[key] != value
+                                            and key in self.feature_of and key != named[0]
+                                            and self.feature_of[key] == self.feature_of.get(named[0]))
+            if key in self.schema.keys and free and not NOT_DRAWN.match(key):
+                self.keys[key] = value
+                self.feature_of.pop(key, None)
+                return
+        # The first key that was drawn goes last, or features that fit few others would never run.
+        first = next(name for name in self.candidates if name in self.schema.keys)
+        blamed = [self.feature_of[key] for key in named if key in self.feature_of] or self.candidates[:self.count]
+        self.candidates.remove(self.pick("dropped", [name for name in blamed if name != first] or blamed))
+        self.compose()
+
+
+def mended_cases():
+    """Returns the lines of mended.txt by their seeds, such as m5 for line 5."""
+    lines = Path(__file__).with_name("mended.txt").read_text().splitlines()
+    return {f"m{number}": line for number, line in enumerate(lines, 1) if line.startswith("--")}
+
+
+class Mended(Draw):
+    """A line of mended.txt in place of random features."""
+
+    def compose(self):
+        flags, _, self.refusal = mended_cases()[self.seed].partition(" => ")
+        self.small = dict(SMALL)
+        self.has_state_dir = False
+        self.keys = {"run.seed": 1, **dict(re.findall(r"--(\S+) (\S+)", flags))}

@@ -1,0 +1,324 @@
+#!/usr/bin/python3
+"""The oracle of combinations: a random configuration of three to six features is refused in one line, or it runs.
+
+If it runs, it has no internal error. In lockstep it gives one model: from its own config.ini, if it is stopped or
+killed and resumed, under mpirun and over ZeroMQ.
+"""
+import argparse
+import collections
+import json
+import multiprocessing
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from drawing import SMALL, Draw, Mended, Schema, as_words, mended_cases
+from inputs import write_inputs
+from processes import LIMIT_S, Finding, Process, load, settle_environment
+from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
+
+MOST_FLOATS = 200_000  # larger models are only planned
+MOST_STEPS = 10  # per round; some algorithms have hundreds by default
+MOST_REFUSALS = 8  # per seed
+ALL_WAYS_EVERY = 3  # seeds
+# Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
+EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
+REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
+RESULT = ("model_sha256", "rounds", "best_test_accuracy")
+TRAFFIC = ("bytes_up", "bytes_down")
+
+
+def in_lockstep(plan):
+    return plan.keys["sync.mode"] == "bsp" and plan.keys.get("topology.tree.sync", "bsp") == "bsp"
+
+
+def goes_by_the_clock(plan):
+    """Returns whether the model depends on times, which only a simulation repeats."""
+    timed = ("cohort.deadline_s", "sync.backup_workers", "server.start_clients", "cohort.utility.slowness")
+    return (not in_lockstep(plan) or any(plan.number(key) > 0 for key in timed)
+            or plan.keys["compression.up"] == "auto" or plan.keys["sync.local_steps"] == "adaptive")
+
+
+def resumes_exactly(plan, way):
+    if way is not Simulation:
+        return not goes_by_the_clock(plan)
+    # No checkpoint has the messages that are under way between peers, or the queue on a server's line.
+    return in_lockstep(plan) or not (plan.peers or plan.number("network.server_mbps"))
+
+
+def has_virtual_absences(plan):
+    return plan.number("devices.dropout") > 0 or plan.number("devices.availability") < 1
+
+
+@dataclass
+class Verdict:
+    seed: int
+    keys: dict = field(default_factory=dict)
+    counts: list = field(default_factory=list)
+    remarks: list = field(default_factory=list)
+    findings: list = field(default_factory=list)
+
+
+class Trial:
+    """All checks of one seed, in the working directory."""
+
+    def __init__(self, become, draw, verdict):
+        self.become, self.draw, self.verdict = become, draw, verdict
+        self.plan = None
+        self.words = []
+
+    def note(self, count, remark=None):
+        self.verdict.counts.append(count)
+        if remark:
+            self.verdict.remarks.append(f"{count}: {remark}")
+
+    def check(self, what, step, *arguments):
+        try:
+            return step(*arguments)
+        except Finding as finding:
+            self.verdict.findings.append(f"{what}: {finding}")
+            return None
+
+    def make_plan(self):
+        for _ in range(MOST_REFUSALS):
+            self.verdict.keys = self.draw.all_keys()
+            self.words = as_words(self.verdict.keys)
+            with open("plan.ini", "w") as output:
+                process = Process(self.become, ["simulate", *self.words, "--dry-run"], "plan.log", output.fileno())
+            if process.poll(LIMIT_S) is None:
+                process.kill()
+                raise Finding("hangs")
+            refusal = error_of(process)
+            if self.draw.refusal not in (None, refusal):
+                raise Finding(f"the refusal is '{refusal}', not '{self.draw.refusal}'")
+            if process.code == 0:
+                plan = Plan.parse(Path("plan.ini").read_text())
+                if plan.number("client.local_steps") <= MOST_STEPS:
+                    return plan
+                self.draw.small["client.local_steps"] = 3
+                continue
+            if process.code not in REFUSALS:
+                raise Finding(f"exit code {process.code}: {refusal}")
+            self.note("refusals", refusal)
+            if self.draw.refusal:
+                break
+            self.draw.follow(refusal)
+        return None
+
+    def open(self, way, name):
+        more = [self.draw.pick("ranks", [2, 3])] if way is Cluster else []
+        return way(self.become, self.plan, f"{way.name}-{name}", *more)
+
+    def words_for(self, run):
+        has_folder = not isinstance(run, Simulation) and not self.plan.peers and self.draw.has_state_dir
+        return ["--client.state_dir", f"{run.out}-states"] * has_folder
+
+    def straight(self, way):
+        """Returns the summary of a run without interruption, if it has one."""
+        with self.open(way, "straight") as run:
+            run.start(self.words + self.words_for(run))
+            end = run.finish()
+        if end.error.startswith("client.state_dir") and not self.draw.has_state_dir and way is not Simulation:
+            self.draw.has_state_dir = True
+            return self.straight(way)
+        # --dry-run has read the files.
+        if end.code not in (0, 2) and not EXCUSED_FAILURE.search(end.error):
+            raise Finding(f"exit code {end.code}: {end.error}")
+        self.note(f"{way.name} " + {0: "ran", 2: "refused"}.get(end.code, "could not train"), end.error)
+        return end.summary
+
+    def from_its_own_file(self, expected):
+        with self.open(Simulation, "again") as run:
+            run.start(["simulate-straight/config.ini", "--run.threads", "2"])
+            compare(run.finish(), expected, RESULT + ("epsilon",))
+
+    def elsewhere(self, way, expected):
+        summary = self.straight(way)
+        if summary and not goes_by_the_clock(self.plan) and not has_virtual_absences(self.plan):
+            differ(summary, expected, RESULT + ("epsilon",) + (() if expected["faults"] else TRAFFIC))
+            self.note(f"{way.name} compared")
+        return summary
+
+    def interrupt_and_resume(self, run, killed, clients_stay, round_):
+        """Returns the end of the resumed run, or of the first one if it did not get that far."""
+        more = self.words_for(run) + ["--server.end_clients", "false"] * clients_stay
+        run.start(self.words + more)
+        if not run.reach(round_):
+            return run.finish()
+        if killed:
+            (run.root if clients_stay else run).kill()
+        else:
+            run.stop()
+            if (end := run.finish(clients_stay)).code != 0:
+                return end
+        words = self.draw.pick(f"resumed {run.out}", ["flags", "file"])
+        run.start((self.words if words == "flags" else [f"{run.out}/config.ini"]) + more + ["--run.resume"])
+        return run.finish()
+
+    def interrupted(self, way, killed, expected):
+        rng = self.draw.rng(f"{way.name} {killed}")
+        round_ = rng.randint(1, expected["rounds"] - 2)
+        one_server = not self.plan.peers and self.plan.number("server.shards") == 1
+        clients_stay = way is Fleet and one_server and rng.random() < 0.4
+        with self.open(way, "killed" if killed else "stopped") as run:
+            end = self.interrupt_and_resume(run, killed, clients_stay, round_)
+        may_lose_states = way is Fleet and not clients_stay and not self.words_for(run)
+        # Rounds that are made again are paid again, so a budget may end the run sooner.
+        out_of_budget = "target_epsilon" in (end.error or end.summary["stopped_by"])
+        if end.code == 2 and REFUSAL_TO_RESUME.search(end.error) and "another configuration" not in end.error:
+            self.note(f"{way.name} refused to resume", end.error)
+        elif may_lose_states and any("client.state_dir" in line for line in end.warnings):
+            compare(end, expected, (), excused=True)
+            self.note(f"{way.name} warned of lost states")
+        elif out_of_budget:
+            self.note(f"{way.name} resumed until its budget was spent")
+        elif not resumes_exactly(self.plan, way):
+            compare(end, expected, (), excused=True)
+            self.note(f"{way.name} resumed")
+        else:
+            compare(end, expected, RESULT)
+            if expected["epsilon"] is not None and end.summary["epsilon"] < expected["epsilon"]:
+                raise Finding(f"epsilon is {end.summary['epsilon']}, less than {expected['epsilon']}")
+            self.note(f"{way.name} resumed to the same model")
+
+    def resumed(self, way, expected):
+        if expected["rounds"] < 3:
+            return
+        for killed in (False, True) if way is Simulation else (self.draw.pick(way.name, [False, True]),):
+            self.check(f"{way.name}, {'killed' if killed else 'stopped'} and resumed", self.interrupted, way, killed,
+                       expected)
+
+    def run(self, ways):
+        self.plan = self.check("--dry-run", self.make_plan)
+        if not self.plan:
+            return
+        if self.plan.floats > MOST_FLOATS:
+            return self.note("only planned")
+        expected = self.check("simulate", self.straight, Simulation)
+        if not expected:
+            return
+        self.check("from its config.ini", self.from_its_own_file, expected)
+        self.resumed(Simulation, expected)
+        for way in ways:
+            if summary := self.check(way.name, self.elsewhere, way, expected):
+                self.resumed(way, summary)
+        if {"mpirun compared", "ZeroMQ compared"} <= set(self.verdict.counts):
+            self.note("one model in all three ways")
+
+
+def differ(summary, expected, fields):
+    differences = [f"{name} is {summary[name]}, not {expected[name]}" for name in fields
+                   if summary[name] != expected[name]]
+    if differences:
+        raise Finding(re.sub(r"\b([0-9a-f]{8})[0-9a-f]{56}\b", r"\1", "; ".join(differences)))
+
+
+def compare(end, expected, fields, excused=False):
+    if end.code != 0 and not (excused and EXCUSED_FAILURE.search(end.error)):
+        raise Finding(f"exit code {end.code}: {end.error}")
+    differ(end.summary, expected, fields)
+
+
+def try_seed(seed):
+    arguments, become, schema, folder = CONTEXT
+    own = folder / str(seed)
+    own.mkdir()
+    os.chdir(own)
+    verdict = Verdict(seed)
+    mended = isinstance(seed, str)
+    ways = (Cluster, Fleet) if (mended or seed % ALL_WAYS_EVERY == 0) and not arguments.simulate_only else ()
+    Trial(become, (Mended if mended else Draw)(schema, seed, folder / "inputs"), verdict).run(ways)
+    os.chdir(folder)
+    if not arguments.keep:
+        shutil.rmtree(own, ignore_errors=True)
+    return verdict
+
+
+def read_schema(arguments):
+    def output(*words):
+        return subprocess.run(words, check=True, capture_output=True, text=True).stdout
+
+    if not arguments.schema:
+        return Schema(json.loads(output(arguments.program, "list", "--json")))
+    known = re.findall(r"^  --(\w+\.\S+)", output(arguments.program, "simulate", "--help"), re.M)
+    return Schema(json.loads(arguments.schema.read_text()), set(known))
+
+
+def parse_arguments():
+    def seeds(text):
+        if "," in text:
+            return [seed for part in text.split(",") for seed in seeds(part)]
+        if text.startswith("m"):
+            return list(mended_cases()) if text == "mended" else [text]
+        return list(range(int(text.split("-")[0]), int(text.split("-")[-1]) + 1))
+
+    def path(text):
+        return Path(text).resolve()
+
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=path, help="gossamer in its build folder")
+    parser.add_argument("seeds", type=seeds, help="such as 7, 1-600 or 3,9-12; mended: the lines of mended.txt")
+    parser.add_argument("--jobs", type=int, default=2)
+    parser.add_argument("--schema", type=path, help="for a program without `list --json`: that output of a later one")
+    parser.add_argument("--simulate-only", action="store_true", help="for builds without MPI or ZeroMQ")
+    parser.add_argument("--keep", type=path, help="a new folder that keeps inputs, runs, commands and logs")
+    parser.add_argument("--verbose", action="store_true", help="print every configuration and refusal")
+    return parser.parse_args()
+
+
+def report(verdict, arguments):
+    if verdict.findings or arguments.verbose:
+        print(f"seed {verdict.seed}:", *as_words({key: value for key, value in verdict.keys.items()
+                                                  if SMALL.get(key) != value and key != "run.seed"}))
+    for remark in verdict.remarks * arguments.verbose:
+        print("   ", remark)
+    for finding in verdict.findings:
+        print("    FOUND", finding)
+    if verdict.findings:
+        schema = ["--schema", arguments.schema] if arguments.schema else []
+        print("    to repeat it:", Path(__file__).resolve(), arguments.program, verdict.seed, *schema,
+              f"--keep seed-{verdict.seed}")
+    sys.stdout.flush()
+
+
+def main():
+    global CONTEXT
+    arguments = parse_arguments()
+    settle_environment(arguments.program)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # removes the scratch folder
+    schema = read_schema(arguments)
+    counts, ran = collections.Counter(), set()
+    # In memory if possible: checkpoints wait for the disk.
+    in_memory = os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 1 << 30
+    with tempfile.TemporaryDirectory(prefix="gossamer-", dir="/dev/shm" if in_memory else None) as scratch:
+        folder = arguments.keep or Path(scratch)
+        write_inputs(folder / "inputs")
+        os.environ["GOSSAMER_DATA"] = str(folder / "inputs")
+        CONTEXT = arguments, load(arguments.program), schema, folder
+        with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
+            for verdict in pool.imap_unordered(try_seed, arguments.seeds):
+                report(verdict, arguments)
+                counts.update(verdict.counts + ["with findings"] * bool(verdict.findings))
+                if "simulate ran" in verdict.counts:
+                    ran |= {*verdict.keys, *verdict.keys.items()}
+    print(f"{len(arguments.seeds)} seeds")
+    for name, count in sorted(counts.items()):
+        print(f"{count:6} {name}")
+    if arguments.verbose:
+        methods = [(key, value) for key in schema.choosers for value in schema.values(key)]
+        print("methods that never ran:", ", ".join(" = ".join(method) for method in methods if method not in ran))
+        print("keys that never ran:", ", ".join(key for key in schema.keys if key not in ran))
+    # An oracle whose configurations are all refused would find nothing.
+    if len(arguments.seeds) >= 30 and counts["simulate ran"] < len(arguments.seeds) / 4:
+        sys.exit("fewer than a quarter of the configurations have run")
+    sys.exit(1 if counts["with findings"] else 0)
+
+
+if __name__ == "__main__":
+    main()

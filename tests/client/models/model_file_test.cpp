@@ -215,6 +215,21 @@ TEST_F(ModelFile, ExtraTensorsAreRefused) {
   EXPECT_EQ(a.sum().item<float>(), 0);
 }
 
+TEST_F(ModelFile, DamagedWeightsAreRefusedIfTheFileHasChecksums) {
+  const auto model = make("logistic");
+  model->save(path("whole.pt"));
+  std::string bytes = read_file(path("whole.pt"));
+  bytes[10'000] = static_cast<char>(bytes[10'000] ^ 1);
+  replace_file(path("flipped.pt"), bytes);
+  EXPECT_THAT(refusal(*model, path("flipped.pt")), AllOf(HasSubstr("flipped.pt"), HasSubstr("checksum")));
+
+  // PyTorch can be told to write zeros for them.
+  for (auto entry = bytes.find("PK\1\2"); entry != std::string::npos; entry = bytes.find("PK\1\2", entry + 1))
+    bytes.replace(entry + 16, 4, 4, '\0');
+  replace_file(path("unchecked.pt"), bytes);
+  EXPECT_NO_THROW(model->load(path("unchecked.pt")));
+}
+
 TEST_F(ModelFile, MissingAndCorruptFilesAreRefusedInOneLine) {
   const auto model = make("logistic");
   EXPECT_THAT(refusal(*model, path("absent.pt")), AllOf(HasSubstr("absent.pt"), HasSubstr("No such file")));

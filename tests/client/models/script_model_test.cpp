@@ -75,6 +75,19 @@ class ScriptModel : public ::testing::Test {
     return path("module.pt");
   }
 
+  static torch::jit::Module linear() {
+    torch::jit::Module module("Linear");
+    module.register_attribute("training", c10::BoolType::get(), true);
+    module.register_parameter("w", parameter({10, 784}), false);
+    return module;
+  }
+  // A linear() whose forward() begins with these statements, separated by "; ".
+  std::string save_linear(torch::jit::Module module, const std::string& statements) const {
+    std::string body;
+    for (const char letter : statements) body += letter == ';' ? "\n   " : std::string(1, letter);
+    return save_module(module, "    " + body + "\n    return torch.matmul(torch.flatten(x, 1), self.w.t())\n");
+  }
+
   static std::unique_ptr<Model> load(const std::string& file) {
     return make_model(model_options({{"model.file", file}}), images(1, 28));
   }
@@ -173,15 +186,115 @@ TEST_F(ScriptModel, DropoutDrawsFromTheTasksStream) {
   EXPECT_TRUE(at::equal(forward(*one, 1), forward(*one, 2)));
 }
 
-TEST_F(ScriptModel, ADropoutThatWasTracedIsWarnedOf) {
-  for (const auto& [constant, mode] : {std::pair{"True", "training"}, std::pair{"False", "evaluation"}}) {
-    torch::jit::Module module("Traced");
-    module.register_parameter("w", parameter({10, 784}), false);
-    const auto model = load(save_module(module, std::string("        return torch.matmul(torch.dropout("
-                                                            "torch.flatten(x, 1), 0.5, ") +
-                                                    constant + "), self.w.t())\n"));
-    EXPECT_THAT(model->warning(), HasSubstr(std::string("traced in ") + mode));
+TEST_F(ScriptModel, ADropoutThatWasTracedInTrainingFollowsTheMode) {
+  const auto model = load(save_linear(linear(), "x = torch.dropout(x, 0.5, True)"));
+  EXPECT_EQ(model->warning(), "");
+  const at::Tensor x = at::ones({2, 1, 28, 28});
+  EXPECT_FALSE(at::equal(model->forward(x), model->forward(x)));
+  model->set_training(false);
+  EXPECT_TRUE(at::allclose(model->forward(x), at::matmul(x.flatten(1), model->parameters()[0].t())));
+}
+
+TEST_F(ScriptModel, ADropoutThatWasTracedInEvaluationIsWarnedOf) {
+  EXPECT_THAT(load(save_linear(linear(), "x = torch.dropout(x, 0.5, False)"))->warning(),
+              HasSubstr("traced in evaluation"));
+  EXPECT_EQ(load(save_linear(linear(), "x = torch.dropout(x, 0.0, False)"))->warning(), "");
+}
+
+TEST_F(ScriptModel, DrawsInEvaluationAreSeededAndWarnedOf) {
+  const auto model = load(save_linear(linear(), "x = x * torch.empty_like(x).cauchy_()"));
+  EXPECT_THAT(model->warning(), HasSubstr("random numbers in evaluation"));
+  model->set_training(false);
+  const at::Tensor x = at::ones({2, 1, 28, 28});
+  EXPECT_TRUE(at::equal(model->forward(x), model->forward(x)));
+}
+
+TEST_F(ScriptModel, CountersLastForOneTask) {
+  torch::jit::Module module = linear();
+  module.register_buffer("calls", at::zeros({}, at::kLong));
+  module.register_attribute("steps", c10::IntType::get(), 0);
+  const auto model =
+      load(save_linear(module, "self.steps += 1; self.calls.add_(2); x = x * (self.calls + self.steps)"));
+  EXPECT_THAT(model->warning(), HasSubstr("changes calls in forward()"));
+  const at::Tensor x = at::ones({2, 1, 28, 28}), first = model->forward(x);
+  EXPECT_TRUE(at::allclose(first, 3 * at::matmul(x.flatten(1), model->parameters()[0].t()), 1e-4, 1e-4));
+  model->set_training(false);
+  EXPECT_TRUE(at::equal(model->forward(x), first));
+  model->set_training(true);
+  EXPECT_TRUE(at::equal(model->forward(x), 2 * first));
+  model->set_randomness(Rng(1, Purpose::test));
+  EXPECT_TRUE(at::equal(model->forward(x), first));
+}
+
+TEST_F(ScriptModel, AFrozenParameterThatChangesIsWarnedOf) {
+  torch::jit::Module module = linear();
+  module.register_parameter("teacher", at::ones({1}), false);
+  const auto model = load(save_linear(module, "x = x * self.teacher.mul_(0.5)"));
+  EXPECT_THAT(model->warning(), HasSubstr("changes teacher in forward()"));
+  EXPECT_EQ(model->values().back(), 1);  // the trials have run on a copy
+}
+
+TEST_F(ScriptModel, PartsKeepTheModesThatTheyWereSavedIn) {
+  const auto saved_with = [&](bool whole, bool norm) {
+    torch::jit::Module module = torch::jit::load(save_network("network.pt"));
+    module.setattr("training", whole);
+    module.attr("norm").toModule().setattr("training", norm);
+    module.save(path("modes.pt"));
+    return load(path("modes.pt"));
+  };
+  for (const bool whole : {true, false}) {
+    const auto model = saved_with(whole, false);
+    EXPECT_EQ(model->warning().find("'norm' in evaluation mode") != std::string::npos, whole);
+    step(*model, batch_of(images(1, 28), 4), 0.1F);
+    EXPECT_EQ(model->values().back() == 1, whole);  // a running variance
+    model->save(path("trained.pt"));
+    const torch::jit::Module trained = torch::jit::load(path("trained.pt"));
+    EXPECT_EQ(trained.attr("training").toBool(), whole);
+    EXPECT_FALSE(trained.attr("norm").toModule().attr("training").toBool());
   }
+}
+
+TEST_F(ScriptModel, ATransposedWeightIsSavedAndLoadedAsOne) {
+  torch::jit::Module module = linear();
+  module.register_parameter("back", module.attr("w").toTensor().t().detach().set_requires_grad(true), false);
+  const std::string file = save_linear(module, "x = x * torch.matmul(torch.flatten(x, 1), self.back).mean()");
+  const auto model = load(file), other = load(file);
+  EXPECT_EQ(model->layout()->size(), 7'840U);
+  step(*model, batch_of(images(1, 28), 4), 0.1F);
+  model->save(path("trained.pt"));
+  other->load(path("trained.pt"));
+  EXPECT_EQ(copy(*other), copy(*model));
+}
+
+TEST_F(ScriptModel, WeightsThatOverlapInPartAreRefused) {
+  torch::jit::Module module = linear();
+  const at::Tensor both = at::rand({6});
+  module.register_parameter("left", both.narrow(0, 0, 4).detach().set_requires_grad(true), false);
+  module.register_parameter("right", both.narrow(0, 2, 4).detach().set_requires_grad(true), false);
+  EXPECT_THAT(refusal(save_linear(module, "x = x * torch.dot(self.left, self.right)")),
+              HasSubstr("left and right share memory"));
+}
+
+TEST_F(ScriptModel, FastLayersThatComputeSomethingElseAreNotUsed) {
+  torch::jit::Module module = linear();
+  module.register_parameter("mix", parameter({2, 2, 1, 1}), false);
+  // The stride tells the layout, which libtorch's convolution passes on.
+  const std::string file = save_linear(
+      module,
+      "y = torch.conv2d(torch.cat([x, x], 1).permute(0, 2, 3, 1).contiguous().permute(0, 3, 1, 2), self.mix); "
+      "x = y[:, :1] * y.stride(1)");
+  const auto model = load(file);
+  EXPECT_THAT(model->warning(), AllOf(HasSubstr("runs on libtorch's layers"), HasSubstr("differs by")));
+  const at::Tensor x = at::ones({2, 1, 28, 28});
+  EXPECT_TRUE(at::allclose(model->forward(x), torch::jit::load(file).forward({x}).toTensor()));
+}
+
+TEST_F(ScriptModel, DamagedWeightsAreRefused) {
+  const std::string file = save_network("network.pt");
+  const auto model = load(file);
+  std::fstream(file).seekp(20'000) << "damage";
+  EXPECT_THAT(refusal(file), AllOf(HasSubstr("network.pt"), HasSubstr("checksum")));
+  EXPECT_THROW(model->load(file), FileError);
 }
 
 TEST_F(ScriptModel, FrozenParametersAreNotTrained) {

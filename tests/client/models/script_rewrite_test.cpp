@@ -3,8 +3,10 @@
 #include <gtest/gtest.h>
 #include <torch/script.h>
 
+#include <cmath>
 #include <cstdlib>
 
+#include "client/models/script_comparison.h"
 #include "client/models/script_operators.h"
 #include "tests/client/models/support.h"
 #include "tests/core/temporary_folder.h"
@@ -18,6 +20,9 @@ std::vector<at::Tensor> results_of_script(const std::string& file, const std::st
   const ExampleShape shape{FeatureKind::pixels, {3, 12, 14}, 1, 10};
   const auto model =
       make_model(testing::model_options({{"model.file", file}, {"model.fast_layers", fast}}), shape);
+  EXPECT_EQ(model->warning().find("libtorch's layers") != std::string::npos,
+            fast == "true" && file.find("own_layout") != std::string::npos)
+      << model->warning();
   const testing::Batch batch = testing::batch_of(shape, 9);
   const at::Tensor logits = model->forward(batch.features);
   model->loss(logits, batch.labels).backward();
@@ -56,6 +61,29 @@ TEST(FastLayers, ComputeTheSameAsLibtorchs) {
     EXPECT_EQ(count_operators(folder / ("residual" + form), kScriptNormRelu), 3) << form;
     EXPECT_EQ(count_operators(folder / ("residual" + form), "aten::contiguous"), 1) << form;
   }
+}
+
+// A small gradient beside a large one; `error` is the small one's relative error.
+ScriptTrial trial_with(const std::function<double()>& error) {
+  return [error](const at::Tensor& x) {
+    return TrialResults{{{"large", x * 10}, {"small", x * (1 + error())}}, {{"output", x}}};
+  };
+}
+
+std::string difference_with(const std::function<double()>& error) {
+  return find_difference(trial_with([] { return 0.0; }), trial_with(error), [] { return at::rand({50}); })
+      .value_or("");
+}
+
+TEST(FastLayers, TheirTrialFindsAWrongGradient) {
+  EXPECT_TRUE(difference_with([] { return 0.005; }).starts_with("small"));
+  EXPECT_NE(difference_with([] { return std::nan(""); }), "");
+}
+
+TEST(FastLayers, TheirTrialAllowsRounding) {
+  EXPECT_EQ(difference_with([] { return 1e-5; }), "");
+  int batches = 0;
+  EXPECT_EQ(difference_with([&] { return batches++ == 0 ? 0.1 : 0.0; }), "");  // as if a ReLU had flipped
 }
 
 }  // namespace

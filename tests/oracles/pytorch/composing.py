@@ -68,7 +68,7 @@ class Composer:
             made.append(f"[nn.init.uniform_(t, 0.5, 1.5) for t in {name}.state_dict().values() if t.dim()]")
         if self.rng.random() < 0.1:
             made.append(f"{name}.requires_grad_(False)" + self.pick("", ".eval()"))
-        elif text.startswith(("Conv", "Linear")) and self.rng.random() < 0.04:
+        elif text.startswith(("Conv1d", "Conv2d", "Linear")) and self.rng.random() < 0.04:
             made.append(f"{name}.register_forward_pre_hook(doubled)")
         fits = self.add([call.format(name)], made)
         if fits and self.shape == before and self.rng.random() < 0.06:

@@ -34,6 +34,8 @@ KNOWN = {
     "tied_recurrent_weight": ("scripted", [SQUARE, "self.rnn = nn.RNN(4, 4, batch_first=True)",
                                            "self.rnn.weight_hh_l0 = nn.Parameter(self.first.weight.t())"],
                               ["x = self.rnn(self.first(x).flatten(1, 2))[0]"]),
+    "attention": ("scripted", ["self.block = nn.TransformerEncoderLayer(16, 2, 8, 0.0, 'gelu', batch_first=True)"],
+                  ["x = self.block(x.flatten(2))"]),
     "recurrent_dropout": ("scripted", ["self.rnn = nn.GRU(16, 5, 2, batch_first=True, dropout=0.3)"],
                           ["x = self.rnn(x.flatten(2))[0]"]),
     "traced_dropout": ("traced", ["self.rnn = nn.LSTM(16, 5, 2, batch_first=True, dropout=0.3)"],

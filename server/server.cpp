@@ -39,6 +39,7 @@ void Server::clear() {
   if (private_sum_) private_sum_->begin();
   has_begun_ = false;
   received_ = 0;
+  received_weight_ = 0;
 }
 
 // Begun for the first update, when the previous model's memory is free.
@@ -62,16 +63,23 @@ Result<std::monostate> Server::receive(const CompressedUpdate& update, double we
 Result<std::monostate> Server::receive_stale(const CompressedUpdate& update, double weight,
                                              const Parameters& base) {
   if (!correction_) {
-    if (auto accumulated = accumulate(update, weight); !accumulated) return accumulated;
-  } else {
-    auto decoded = decode(update.content);
-    if (!decoded) return decoded.fault();
-    correction_->correct(decoded.value(), model_->values, base.values);
-    aggregator().accumulate(decoded.value(), weight);
-    ++received_;
+    auto accumulated = accumulate(update, weight);
+    if (accumulated) note(ShardOrder::Kind::add_stale, update.info.client, update.info.round, weight);
+    return accumulated;
   }
-  note(ShardOrder::Kind::add_stale, update.info.client, update.info.round, weight);
+  auto decoded = decode(update.content);
+  if (!decoded) return decoded.fault();
+  receive_stale(update.info, std::move(decoded).value(), weight, base);
   return std::monostate{};
+}
+
+void Server::receive_stale(const UpdateInfo& info, FloatBuffer values, double weight,
+                           const Parameters& base) {
+  if (correction_) correction_->correct(values, model_->values, base.values);
+  aggregator().accumulate(values, weight);
+  ++received_;
+  received_weight_ += weight;
+  note(ShardOrder::Kind::add_stale, info.client, info.round, weight);
 }
 
 Result<std::monostate> Server::check(const Compressed& update) const {
@@ -105,6 +113,7 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
     return accumulated;
   }
   ++received_;
+  received_weight_ += weight;
   return std::monostate{};
 }
 
@@ -116,7 +125,13 @@ void Server::commit(std::optional<double> denominator) {
     private_sum_->finish(mean, static_cast<std::uint64_t>(round_));
     model_ = moved_along(std::move(mean));
   } else {
-    model_ = moved_along(aggregator_->take_result(model_->layout->size(), denominator));
+    FloatBuffer direction = aggregator_->take_result(model_->layout->size(), denominator);
+    if (denominator && *denominator < received_weight_) {
+      // Beyond its mean a running variance may be negative.
+      const auto back = static_cast<float>(*denominator / received_weight_);
+      for (float& value : std::span(direction).subspan(model_->layout->parameter_count())) value *= back;
+    }
+    model_ = moved_along(std::move(direction));
   }
   clear();
 }
@@ -158,6 +173,8 @@ void Server::save(CheckpointWriter& writer) {
   for (std::size_t i = 0; i < moments.size(); ++i)
     writer.add_floats("moment " + std::to_string(i), moments[i]);
   if (correction_) writer.add_floats("correction", correction_->state());
+  if (const FloatBuffer* kept = aggregator_->state(); kept != nullptr && !kept->empty())
+    writer.add_floats("aggregator", *kept);
   if (const auto norm = round_clip_norm()) writer.add_pod("clip norm", *norm);
   stream_.save(writer);
 }
@@ -181,6 +198,15 @@ void Server::restore(const CheckpointReader& reader) {
   if (correction_) {
     const auto state = reader.floats("correction");
     correction_->state().assign(state.begin(), state.end());
+  }
+  if (FloatBuffer* kept = aggregator_->state(); kept != nullptr) {
+    kept->clear();
+    if (reader.has("aggregator")) {
+      const auto state = reader.floats("aggregator");
+      if (state.size() != values.size())
+        throw FileError("checkpoint: the aggregator's state does not fit the model");
+      kept->assign(state.begin(), state.end());
+    }
   }
   if (round_clip_norm()) private_sum_->restore(reader.pod<double>("clip norm"));
   stream_.restore(reader);

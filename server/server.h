@@ -36,9 +36,13 @@ class Server {
   Result<std::monostate> receive(const CompressedUpdate& update);
   Result<std::monostate> receive(const CompressedUpdate& update, double weight);
   Result<std::monostate> receive_stale(const CompressedUpdate& update, double weight, const Parameters& base);
+  // The floats of an update, and receive_stale() of floats that the caller has decoded and changed.
+  Result<FloatBuffer> decode(const Compressed& update) const;
+  void receive_stale(const UpdateInfo& info, FloatBuffer values, double weight, const Parameters& base);
   // Makes the next model version of what was received. Without a single update the model stays as it is, but
   // with privacy.placement = central, where it gets a round's noise.
-  // `denominator`: what a mean divides by, if not by the sum of the weights.
+  // `denominator`: what a mean divides by, if not by the sum of the weights. Statistics never go beyond
+  // their mean.
   void commit(std::optional<double> denominator = std::nullopt);
   // Whether it does, and so has to be told: a model that stayed as it was would say that nobody came.
   bool noises_empty_rounds() const noexcept { return private_sum_.has_value(); }
@@ -75,13 +79,12 @@ class Server {
   void read_updates_with(std::unique_ptr<Compressor> codec) { up_ = std::move(codec); }
 
   const std::shared_ptr<const Parameters>& model() const noexcept { return model_; }
-  // Between commits: model, moments of the optimizer, state of the correction, what receivers hold.
+  // Between commits: model, states of optimizer, aggregator and correction, what receivers hold.
   void save(CheckpointWriter& writer);
   void restore(const CheckpointReader& reader);
 
  private:
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
-  Result<FloatBuffer> decode(const Compressed& update) const;
   std::shared_ptr<const Parameters> moved_along(FloatBuffer direction);
   void scale_companions(std::span<float> direction) const;
   Aggregator& aggregator();
@@ -101,6 +104,7 @@ class Server {
   std::unique_ptr<ServerOptimizer> optimizer_;
   bool has_begun_ = false;  // the aggregator
   std::int64_t received_ = 0;
+  double received_weight_ = 0;
   Round round_ = 0;
   std::optional<std::int64_t> reclipped_;
   bool takes_notes_ = false;

@@ -41,6 +41,9 @@ class Aggregator {
     finish(result, denominator);
     return result;
   }
+  // The floats that it keeps from round to round, for checkpoints: empty, or as many as an update has. Null
+  // if it keeps none. An elementwise aggregator keeps none, since shards would not save them.
+  virtual FloatBuffer* state() noexcept { return nullptr; }
 };
 
 // `server.aggregator`.

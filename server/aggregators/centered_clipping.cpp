@@ -1,8 +1,7 @@
 // Karimireddy, He, Jaggi: "Learning from history for Byzantine robust optimization", ICML 2021. Each
 // iteration moves the centre by the mean of the updates' differences to it, each of them shortened to the
-// radius. Begins at no change in every round, so that nothing is kept between rounds.
+// radius. The centre begins at the last round's result, or, without history, at no change.
 #include <algorithm>
-#include <cmath>
 
 #include "server/aggregators/distances.h"
 #include "server/aggregators/methods.h"
@@ -12,18 +11,22 @@ namespace {
 
 class CenteredClipping final : public WholeRounds {
  public:
-  CenteredClipping(double radius, std::int64_t iterations) : radius_(radius), iterations_(iterations) {}
+  CenteredClipping(double radius, std::int64_t iterations, bool history)
+      : radius_(radius), iterations_(iterations), history_(history) {}
   AggregatorTraits traits() const noexcept override { return {.whole_rounds = true}; }
+  FloatBuffer* state() noexcept override { return history_ ? &last_ : nullptr; }
 
  private:
   void combine(RoundUpdates updates, std::span<float> centre) override {
-    std::ranges::fill(centre, 0.0F);
-    std::vector<double> distances(updates.size());
+    if (last_.size() == centre.size()) {
+      std::ranges::copy(last_, centre.begin());
+    } else {
+      std::ranges::fill(centre, 0.0F);
+    }
     moved_.resize(centre.size());
     for (std::int64_t left = iterations_; left > 0; --left) {
-      for (std::size_t k = 0; k < updates.size(); ++k)
-        distances[k] = std::sqrt(squared_distance(updates[k], centre));
-      const double radius = radius_ > 0 ? radius_ : median_of(distances);
+      const std::vector<double> distances = distances_to(centre, updates);
+      const double radius = radius_ > 0 ? radius_ : median_distance(distances);
       std::ranges::copy(centre, moved_.begin());
       for (std::size_t k = 0; k < updates.size(); ++k) {
         const double within = distances[k] > radius ? radius / distances[k] : 1;
@@ -33,17 +36,13 @@ class CenteredClipping final : public WholeRounds {
       }
       std::ranges::copy(moved_, centre.begin());
     }
-  }
-
-  // The lower one of two.
-  static double median_of(std::vector<double> values) {
-    const auto middle = values.begin() + static_cast<std::ptrdiff_t>((values.size() - 1) / 2);
-    std::ranges::nth_element(values, middle);
-    return *middle;
+    if (history_) last_.assign(centre.begin(), centre.end());
   }
 
   double radius_;
   std::int64_t iterations_;
+  bool history_;
+  FloatBuffer last_;  // the last round's result; empty before the first, and without history
   FloatBuffer moved_;
 };
 
@@ -51,7 +50,8 @@ class CenteredClipping final : public WholeRounds {
 
 std::unique_ptr<Aggregator> make_centered_clipping(const Options& options) {
   return std::make_unique<CenteredClipping>(options.real("server.centered_clipping.radius"),
-                                            options.integer("server.centered_clipping.iterations"));
+                                            options.integer("server.centered_clipping.iterations"),
+                                            options.flag("server.centered_clipping.history"));
 }
 
 }  // namespace gossamer

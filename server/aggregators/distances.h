@@ -10,5 +10,9 @@ namespace gossamer {
 double squared_distance(std::span<const float> a, std::span<const float> b);
 // The distance of each update to each other, row by row.
 std::vector<double> squared_distances(RoundUpdates updates);
+// The distance, not squared, of each update to a point.
+std::vector<double> distances_to(std::span<const float> point, RoundUpdates updates);
+// The middle one of at least one distance; the lower one of two.
+double median_distance(std::vector<double> distances);
 
 }  // namespace gossamer

@@ -1,12 +1,12 @@
 // Pillutla, Kakade, Harchaoui: "Robust aggregation for federated learning", IEEE Transactions on Signal
 // Processing 2022. The vector with the least sum of distances to the updates, by Weiszfeld's steps: each goes
-// to the mean of the updates, weighted by the inverse of their distances (not below kSmoothing). Begins at no
-// change, which is near the honest updates, whatever the others are.
+// to the mean of the updates, weighted by the inverse of their distances (not below kSmoothing). Begins at
+// the median of each float, which lies among the honest updates, whatever the others are.
 #include <algorithm>
-#include <cmath>
 
 #include "server/aggregators/distances.h"
 #include "server/aggregators/methods.h"
+#include "server/aggregators/sorted_values.h"
 
 namespace gossamer {
 namespace {
@@ -20,12 +20,15 @@ class GeometricMedian final : public WholeRounds {
 
  private:
   void combine(RoundUpdates updates, std::span<float> result) override {
-    std::ranges::fill(result, 0.0F);
+    median_of_each_float(updates, result);
     std::vector<double> weights(updates.size());
-    for (std::int64_t left = iterations_; left > 0; --left) {
+    for (std::int64_t done = 0; done < iterations_; ++done) {
+      const std::vector<double> distances = distances_to(result, updates);
+      // An update at the start would hold the steps there, so in the first one the nearer half counts alike.
+      const double least = done == 0 ? std::max(kSmoothing, median_distance(distances)) : kSmoothing;
       double sum = 0;
       for (std::size_t k = 0; k < updates.size(); ++k) {
-        weights[k] = 1 / std::max(kSmoothing, std::sqrt(squared_distance(updates[k], result)));
+        weights[k] = 1 / std::max(least, distances[k]);
         sum += weights[k];
       }
       if (sum == 0) return;  // all are infinitely far away

@@ -13,10 +13,7 @@ class Median final : public WholeRounds {
 
  private:
   void combine(RoundUpdates updates, std::span<float> result) override {
-    for_sorted_values(updates, [&](std::size_t begin, SortedRows rows) {
-      const std::span<const float> below = rows[(rows.size() - 1) / 2], above = rows[rows.size() / 2];
-      for (std::size_t i = 0; i < below.size(); ++i) result[begin + i] = 0.5F * below[i] + 0.5F * above[i];
-    });
+    median_of_each_float(updates, result);
   }
 };
 

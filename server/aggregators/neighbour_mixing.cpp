@@ -20,6 +20,7 @@ class NeighbourMixing final : public WholeRounds {
     traits.elementwise = false;
     return traits;
   }
+  FloatBuffer* state() noexcept override { return inner_->state(); }
 
  private:
   void combine(RoundUpdates updates, std::span<float> result) override {

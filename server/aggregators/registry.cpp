@@ -39,7 +39,9 @@ const Registry<Aggregator>& aggregators() {
        {{"trimmed_mean",
          "the mean of each float without its smallest and largest values",
          kYin,
-         {real_option("server.trimmed_mean.share", 0.2, "share of the updates that is left out at each end")
+         {real_option(
+              "server.trimmed_mean.share", 0.2,
+              "share of the updates that is left out at each end; above 0, at least one of three or more")
               .at_least(0)
               .at_most(0.5)
               .newer()}},
@@ -71,6 +73,10 @@ const Registry<Aggregator>& aggregators() {
           integer_option("server.centered_clipping.iterations", 5, "moves of the centre per round")
               .at_least(1)
               .at_most(1000)
+              .newer(),
+          flag_option("server.centered_clipping.history", true,
+                      "the centre begins at the last round's result; false, and below the root of a tree: at "
+                      "zero")
               .newer()}},
         make_centered_clipping}}};
   return table;

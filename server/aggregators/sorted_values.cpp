@@ -56,4 +56,11 @@ void for_sorted_values(RoundUpdates updates,
   }
 }
 
+void median_of_each_float(RoundUpdates updates, std::span<float> result) {
+  for_sorted_values(updates, [&](std::size_t begin, SortedRows rows) {
+    const std::span<const float> below = rows[(rows.size() - 1) / 2], above = rows[rows.size() / 2];
+    for (std::size_t i = 0; i < below.size(); ++i) result[begin + i] = 0.5F * below[i] + 0.5F * above[i];
+  });
+}
+
 }  // namespace gossamer

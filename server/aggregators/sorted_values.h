@@ -12,4 +12,7 @@ using SortedRows = std::span<const std::span<const float>>;
 void for_sorted_values(RoundUpdates updates,
                        const std::function<void(std::size_t begin, SortedRows rows)>& use);
 
+// The median of each float; of an even number of updates, the mean of the two in the middle.
+void median_of_each_float(RoundUpdates updates, std::span<float> result);
+
 }  // namespace gossamer

@@ -19,7 +19,8 @@ class TrimmedMean final : public WholeRounds {
     constexpr double kRounding = 1e-9;  // 0.29 * 100 is below 29
     const std::size_t most = (updates.size() - 1) / 2;
     const auto wanted = static_cast<std::size_t>(share_ * static_cast<double>(updates.size()) + kRounding);
-    const std::size_t cut = std::min(wanted, most);
+    const std::size_t least = share_ > 0 ? 1 : 0;  // else small rounds would be a plain mean
+    const std::size_t cut = std::min(std::max(wanted, least), most);
     const auto kept = static_cast<float>(updates.size() - 2 * cut);
     for_sorted_values(updates, [&](std::size_t begin, SortedRows rows) {
       const std::span<float> mean = result.subspan(begin, rows.front().size());

@@ -5,11 +5,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <random>
 
 #include "coordinator_support.h"
+#include "core/error.h"
 
 namespace gossamer {
 namespace {
@@ -66,12 +66,19 @@ TEST(TrimmedMean, LeavesOutTheSameShareAtBothEnds) {
     return aggregate({{"server.aggregator", "trimmed_mean"}, {"server.trimmed_mean.share", share}}, updates);
   };
   EXPECT_THAT(trimmed("0"), ElementsAre(-0.8F, 19.8F));
-  EXPECT_THAT(trimmed("0.19"), ElementsAre(-0.8F, 19.8F));
+  EXPECT_THAT(trimmed("0.01"), ElementsAre(2, 2)) << "at least one";
   EXPECT_THAT(trimmed("0.2"), ElementsAre(2, 2));
   EXPECT_THAT(trimmed("0.5"), ElementsAre(2, 2)) << "the median";
   const std::vector<Floats> rows{{1, 2, 3}, {4, 5, 6}, {7, 8, 9}};
   EXPECT_THAT(aggregate({{"server.aggregator", "trimmed_mean"}, {"server.trimmed_mean.share", "0.34"}}, rows),
               ElementsAre(4, 5, 6));
+}
+
+TEST(TrimmedMean, RoundsItsShareDownButNotToNothing) {
+  const std::map<std::string, std::string> keys{{"server.aggregator", "trimmed_mean"}};
+  EXPECT_THAT(aggregate(keys, {{1}, {4}}), ElementsAre(2.5F));
+  EXPECT_THAT(aggregate(keys, {{1}, {900}, {4}, {2}}), ElementsAre(3));
+  EXPECT_THAT(aggregate(keys, {{0}, {0}, {0}, {0}, {0}, {0}, {0}, {7}, {900}}), ElementsAre(1));
 }
 
 // Three scores of 27: of equal ones the first counts.
@@ -91,18 +98,35 @@ TEST(Krum, ScoresByTheNearestOthers) {
   EXPECT_THAT(aggregate({{"server.aggregator", "multi_krum"}}, updates), ElementsAre(2.2F));
 }
 
-TEST(GeometricMedian, TakesWeiszfeldsSteps) {
-  const std::vector<Floats> rows{{1, 2, 3}, {4, 5, 6}, {7, 8, 9}};
+// The point from which the sides of a triangle are seen under 120 degrees each.
+TEST(GeometricMedian, OfATriangleIsItsFermatPoint) {
+  const std::vector<Floats> corners{{1, 1}, {2, 1}, {1, 2}};  // the median of each float is the first
   const auto after = [&](const char* iterations) {
     return aggregate(
         {{"server.aggregator", "geometric_median"}, {"server.geometric_median.iterations", iterations}},
-        rows);
+        corners);
   };
-  const Floats three = after("3"), many = after("30");
-  const std::array<double, 3> expected{3.787887641, 4.787887641, 5.787887641};
-  for (std::size_t i = 0; i < 3; ++i) {
-    EXPECT_NEAR(three[i], expected[i], 1e-5);
-    EXPECT_NEAR(many[i], 4 + static_cast<double>(i), 1e-5);
+  const float fermat = 1 + (3 - std::sqrt(3.0F)) / 6;
+  EXPECT_THAT(after("8"), Pointwise(FloatNear(0.01F), {fermat, fermat}));
+  EXPECT_THAT(after("60"), Pointwise(FloatNear(1e-5F), {fermat, fermat}));
+}
+
+// With the default number of steps it has to be near the converged one, also if most floats are 0.
+TEST(GeometricMedian, IsNotHeldByUpdatesNearZero) {
+  for (const bool sparse : {false, true}) {
+    std::vector<Floats> updates = random_updates(9, 900);
+    for (std::size_t k = 0; k < updates.size(); ++k) {
+      for (std::size_t i = 0; i < updates[k].size(); ++i) {
+        const bool left_out = sparse && i % 2 != k % 2;
+        updates[k][i] = k < 2 ? 1e-12F : left_out ? 0 : 3 + updates[k][i];
+      }
+    }
+    std::map<std::string, std::string> keys{{"server.aggregator", "geometric_median"}};
+    const Floats result = aggregate(keys, updates);
+    keys["server.geometric_median.iterations"] = "500";
+    const Floats converged = aggregate(keys, updates);
+    EXPECT_GT(converged[0], 0.5) << sparse;
+    EXPECT_THAT(result, Pointwise(FloatNear(0.1F), converged)) << sparse;
   }
 }
 
@@ -119,6 +143,62 @@ TEST(CenteredClipping, ShortensDifferencesToTheRadius) {
   // From there (28.5, 37.5) has the length sqrt(2218.5), and (-1.5, -1.5) is short enough.
   const float share = 2.5F / std::sqrt(2218.5F);
   EXPECT_THAT(after("2"), Pointwise(FloatNear(1e-5F), {0.75F + 28.5F * share, 1.75F + 37.5F * share}));
+}
+
+// All updates are 10, and a round moves the centre by the radius of 1 at most.
+Options slowly_clipping(std::map<std::string, std::string> more = {}) {
+  more.insert({{"server.aggregator", "centered_clipping"},
+               {"server.centered_clipping.radius", "1"},
+               {"server.centered_clipping.iterations", "1"}});
+  return server_options(more);
+}
+
+float step_towards_ten(Server& server) {
+  const float before = server.model()->values[0];
+  server.begin();
+  for (ClientId client = 0; client < 4; ++client)
+    EXPECT_TRUE(server.receive(update_of(client, 1, {10})).ok());
+  server.commit();
+  return server.model()->values[0] - before;
+}
+
+ByteBuffer checkpoint_of(Server& server) {
+  CheckpointWriter writer;
+  server.save(writer);
+  return writer.encode();
+}
+
+TEST(CenteredClipping, BeginsAtTheLastRoundsResultAlsoAfterACheckpoint) {
+  for (const char* mixing : {"0", "1"}) {
+    const Options options = slowly_clipping({{"server.neighbour_mixing", mixing}});
+    Server server(options, model_of({0}));
+    EXPECT_FLOAT_EQ(step_towards_ten(server), 1);
+    EXPECT_FLOAT_EQ(step_towards_ten(server), 2);
+    const ByteBuffer saved = checkpoint_of(server);
+    Server resumed(options, model_of({0}));
+    resumed.restore(CheckpointReader(saved, "saved"));
+    EXPECT_FLOAT_EQ(step_towards_ten(resumed), 3) << mixing;
+  }
+}
+
+TEST(CenteredClipping, BeginsAtZeroWithoutHistoryAndAfterACheckpointThatHasNone) {
+  Server server(slowly_clipping({{"server.centered_clipping.history", "false"}}), model_of({0}));
+  for (int round = 0; round < 2; ++round) EXPECT_FLOAT_EQ(step_towards_ten(server), 1);
+  const ByteBuffer saved = checkpoint_of(server);
+  Server resumed(slowly_clipping(), model_of({0}));
+  resumed.restore(CheckpointReader(saved, "saved"));
+  EXPECT_FLOAT_EQ(step_towards_ten(resumed), 1);
+  EXPECT_FLOAT_EQ(step_towards_ten(resumed), 2);
+}
+
+TEST(CenteredClipping, RefusesAHistoryOfAnotherSize) {
+  Server server(slowly_clipping(), model_of({0}));
+  CheckpointWriter writer;
+  server.save(writer);
+  const Floats history{1, 2};
+  writer.add_floats("aggregator", history);
+  const ByteBuffer saved = writer.encode();
+  EXPECT_THROW(server.restore(CheckpointReader(saved, "saved")), FileError);
 }
 
 // The two nearest of 0 are 0 and 1, of 1 as well (0 is first among equals), of 2: 2 and 1, and of 90: 90
@@ -167,6 +247,8 @@ TEST(EveryAggregator, WorksOnRangesWhereItSaysSo) {
     parts.insert(parts.end(), more.begin(), more.end());
     EXPECT_EQ(parts == aggregate(keys, updates), aggregators().make_default(name)->traits().elementwise)
         << name;
+    const auto aggregator = aggregators().make_default(name);
+    EXPECT_FALSE(aggregator->traits().elementwise && aggregator->state() != nullptr) << name;
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/accuracy_report.h"
 #include "core/clip_report.h"
+#include "core/step_report.h"
 #include "core/subtree_report.h"
 #include "core/tau_report.h"
 #include "core/work_terms.h"
@@ -49,7 +50,8 @@ Result<Notes> Notes::read(std::span<const std::byte> bytes) {
     const auto kind = static_cast<NoteKind>(head.kind);
     if (notes.find(kind).data() != rest.data() + kHeadBytes)
       return malformed("two notes of kind " + std::to_string(head.kind));
-    if (!is_sane<WorkTerms, TauReport, SubtreeReport, ClipReport, AccuracyReport, AnswerNote>(kind, notes))
+    if (!is_sane<WorkTerms, TauReport, SubtreeReport, ClipReport, AccuracyReport, AnswerNote, StepReport>(
+            kind, notes))
       return malformed("a note of kind " + std::to_string(head.kind) + " that is invalid");
     rest = rest.subspan(kHeadBytes + head.length);
   }

@@ -124,8 +124,12 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   for (const auto& chosen : chosen_) {
     if (auto reason = chosen->ends_run()) return finish(true, std::move(*reason));
   }
-  if (version_ >= rounds_) return finish(true, "rounds");
-  if (members_.present() < min_size_) return finish(false, members_.too_few(min_size_));
+  // Clients may leave once the last round has its updates.
+  const bool over = version_ >= rounds_;
+  const bool fell_short = progress_.started > 0 && !has_enough_updates();
+  if (members_.present() < min_size_ && (!over || fell_short))
+    return finish(false, members_.too_few(min_size_));
+  if (over) return finish(true, "rounds");
   progress_ = {};
   open_round();
   participants_.clear();
@@ -195,14 +199,17 @@ Actions LockstepCoordinator::commit_if_ready(Seconds now) {
 RoundEnd LockstepCoordinator::make_model(Seconds now) {
   RoundEnd end{server_.model(), since_, now, updates_};
   for (const auto& chosen : chosen_) chosen->close(end);
-  const bool enough = server_.noises_empty_rounds() || updates_ >= std::min(min_size_, progress_.started);
+  const bool enough = server_.noises_empty_rounds() || has_enough_updates();
   if (end.goes_back_to) {
     server_.go_back_to(end.goes_back_to);
   } else if (enough && !end.discards_updates) {
-    server_.commit();
+    server_.commit(end.denominator);
   }
   return end;
 }
+
+// However few have started: Poisson cohorts and those with stragglers are smaller by chance.
+bool LockstepCoordinator::has_enough_updates() const { return updates_ >= std::min(min_size_, cohort_size_); }
 
 void LockstepCoordinator::rebase(std::shared_ptr<const Parameters> model, Round version) {
   ServerCoordinator::rebase(std::move(model), version);
@@ -217,6 +224,12 @@ std::vector<Event> LockstepCoordinator::roll_call() const {
   }
   roll.emplace_back(Begin{});
   return roll;
+}
+
+// An open round has already moved the stream of differences, and a sampler that listens has heard a part of
+// it.
+bool LockstepCoordinator::can_save() const noexcept {
+  return participants_.empty() || !(broadcast_.difference || sampler_->listens());
 }
 
 void LockstepCoordinator::save(CheckpointWriter& writer) {

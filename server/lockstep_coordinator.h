@@ -18,6 +18,7 @@ class LockstepCoordinator final : public ServerCoordinator {
 
   void rebase(std::shared_ptr<const Parameters> model, Round version) override;
   std::vector<Event> roll_call() const override;
+  bool can_save() const noexcept override;
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;
 
@@ -45,6 +46,7 @@ class LockstepCoordinator final : public ServerCoordinator {
   Actions commit_if_ready(Seconds now);
   // Makes the next model of what was added, unless the round's terms say otherwise.
   RoundEnd make_model(Seconds now);
+  bool has_enough_updates() const;
   void add_in_client_order(bool skip_waiting);
   // Why this update does not count; none where it has been taken in.
   std::optional<std::string> take_in(const CompressedUpdate& update, const Participant& participant);

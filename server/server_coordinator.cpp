@@ -56,6 +56,10 @@ Actions ServerCoordinator::finish(bool success, std::string reason) {
   // A model that nobody has trained is no success.
   if (success && !counted_ && !last_refusal_.empty())
     return {Finish{false, "no update counted: " + last_refusal_}};
+  // A run with central noise does not tell whether anybody came.
+  if (success && !counted_ && rounds_ > 0 && version_ >= rounds_ && !server_.noises_empty_rounds())
+    return {
+        Finish{false, "no update counted: none arrived in time in run.rounds = " + std::to_string(rounds_)}};
   return {Finish{success, std::move(reason)}};
 }
 

@@ -8,6 +8,7 @@
 
 #include "comms/codec.h"
 #include "core/clip_report.h"
+#include "core/step_report.h"
 #include "core/tau_report.h"
 
 namespace gossamer {
@@ -25,6 +26,9 @@ EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan)
   }
   if (algorithms().make(options)->traits().reports_on_tau) lengths.front() += kNoteBytes<TauReport>;
   if (privacy_plan(options).adaptive) lengths.front() += kNoteBytes<ClipReport>;
+  if (options.text("algorithm.name") == "fednova" &&
+      options.text("algorithm.fednova.effective_steps") == "mean")
+    lengths.front() += kNoteBytes<StepReport>;
   return lengths;
 }
 

@@ -1,14 +1,15 @@
 // Wang, Liu, Liang, Joshi, Poor: "Tackling the objective inconsistency problem in heterogeneous federated
 // optimization", NeurIPS 2020. Clients that make more steps do not pull the model towards their own optimum:
 // each update counts divided by its number of steps (with momentum, by the sum of its gradients'
-// coefficients). The paper then multiplies by an effective number of steps, which is free to choose. Here it
-// is the harmonic mean, which the server's weighted mean yields by itself.
+// coefficients). The server multiplies by an effective number of steps: their mean, weighted by examples
+// (server/terms/effective_steps.cpp). If updates do not report their steps, that is the harmonic mean.
 #include <algorithm>
 
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/partial_work.h"
 #include "core/error.h"
+#include "core/step_report.h"
 
 namespace gossamer {
 namespace {
@@ -19,7 +20,8 @@ class NormalisedTrainer final : public LocalTrainer {
       : work_(options, std::move(model)),
         partial_(options),
         momentum_(options.real("client.momentum")),
-        nesterov_(options.flag("client.nesterov")) {}
+        nesterov_(options.flag("client.nesterov")),
+        reports_steps_(options.text("algorithm.fednova.effective_steps") == "mean") {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
     std::ranges::copy(global, work_.weights().begin());
@@ -27,7 +29,9 @@ class NormalisedTrainer final : public LocalTrainer {
     const std::int64_t steps = partial_.steps(work_, task);
     for (std::int64_t left = steps; left > 0; --left) work_.step();
     Update update = difference_update(work_, global);
-    if (steps > 0) update.info.weight /= coefficients(steps);
+    const StepReport report{steps > 0 ? coefficients(steps) : 1};
+    update.info.weight /= report.steps;
+    if (reports_steps_) update.info.notes.set(report);
     return update;
   }
 
@@ -47,6 +51,7 @@ class NormalisedTrainer final : public LocalTrainer {
   PartialWork partial_;
   double momentum_;
   bool nesterov_;
+  bool reports_steps_;
 };
 
 class FedNova final : public Algorithm {

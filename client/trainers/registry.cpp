@@ -45,7 +45,11 @@ const Registry<Algorithm>& algorithms() {
             "kept",
             "Wang, Liu, Liang, Joshi, Poor: Tackling the objective inconsistency problem in heterogeneous "
             "federated optimization, 2020",
-            {}},
+            {text_option("algorithm.fednova.effective_steps", "mean",
+                         "steps that a round stands for: the mean of the clients' steps, weighted by "
+                         "examples, as published; or the harmonic one, which never goes beyond their models")
+                 .one_of({"mean", "harmonic"})
+                 .newer()}},
            make_fednova},
           {{"feddyn",
             "fedavg whose clients' losses get terms that bring their optima together, for data that differs "

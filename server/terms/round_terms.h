@@ -26,6 +26,8 @@ struct RoundEnd {
   std::shared_ptr<const Parameters> goes_back_to{};
   bool last = false;   // of the run
   std::string note{};  // for people; mostly empty
+  // Divides the weighted sum of the updates in place of the sum of their weights.
+  std::optional<double> denominator{};
 };
 
 // Something that a server chooses anew for each round in lockstep, such as the number of local steps. No I/O,
@@ -53,6 +55,7 @@ class RoundTerms {
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options, const Server& server);
 
 std::unique_ptr<RoundTerms> make_clip_norm_terms(const Server& server);
+std::unique_ptr<RoundTerms> make_effective_steps_terms();
 std::unique_ptr<RoundTerms> make_local_steps_terms(const Options& options);
 std::unique_ptr<RoundTerms> make_method_terms(const Options& options);
 

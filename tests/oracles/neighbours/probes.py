@@ -1,0 +1,291 @@
+"""Three ways to compare the runs on two neighbouring files. Each works in the current directory."""
+import math
+import re
+import struct
+from pathlib import Path
+
+import pairs
+from drawing import as_words
+from pair_draws import PairDraw
+from processes import Finding, Process, wait_until
+from releases import differences, releases_of, rounds_of, settings_of, summary_of, weights_of
+from wiretap import Wiretap
+
+REFUSALS = (2, 4)
+FAILURE = 3
+SIDES = ("first", "second")
+MOST_FLOATS = 200_000  # larger models are only planned
+# The norm in which a mechanism bounds a contribution. Every norm bounds the largest value.
+NORMS = {"gaussian": lambda values: math.hypot(*values), "laplace": lambda values: math.fsum(map(abs, values))}
+# The values that may differ if summary.json lists a name in not_covered.
+EXCUSES = {"records": r".* time_s$", "test_rows": r".*test_(accuracy|loss)$", "states": r".*\.ckpt client"}
+OPERATOR_ONLY = r".* (bytes_up|reclipped)$"  # part of "records" if the server is trusted
+
+
+class Refused(Exception):
+    """The configuration is refused, or too large."""
+
+
+class Probe:
+    def __init__(self, become, schema, seed, module):
+        self.become = become
+        self.draw = self.make_draw(schema, seed, module)
+        self.keys = self.draw.keys
+
+    def write_files(self):
+        for side in SIDES:
+            self.draw.files.write(Path(side), getattr(self.draw, side), self.draw.test)
+
+    def check_end(self, process):
+        errors = process.errors()
+        has_too_few = process.code == FAILURE and "cohort.min_size" in errors
+        if (process.code in REFUSALS or has_too_few) and "internal error" not in errors:
+            raise Refused(errors.strip().splitlines()[-1])
+        if process.code != 0:
+            raise Finding(f"exit code {process.code}: {errors.strip().splitlines()[-1:]}")
+
+    def run_to_end(self, words, log, output=None):
+        process = Process(self.become, words, log, output)
+        try:
+            wait_until(lambda: process.poll() is not None, "its end", lambda: [process.ended])
+        finally:
+            process.kill()
+        self.check_end(process)
+
+    def check_size(self):
+        if self.keys.get("model.name", "mlp") in ("mlp", "logistic"):
+            return
+        with open("plan", "w") as plan:
+            self.run_to_end(["simulate", "--dry-run", *as_words({**self.keys, "data.path": "first"})], "plan.log",
+                            plan.fileno())
+        if int(re.search(r"(\d+) floats a model", Path("plan").read_text())[1]) > MOST_FLOATS:
+            raise Refused("too large")
+
+    def simulate(self, side, out, more=None):
+        keys = {**self.keys, "data.path": side, "run.out": out, **(more or {})}
+        self.run_to_end(["simulate", *as_words(keys)], f"{out}.log")
+        return Path(out)
+
+    def named(self, out):
+        """The names in not_covered, which have to stand at the start of the run as well."""
+        limits = summary_of(out).get("not_covered") or {}
+        for name, line in limits.items():
+            if line not in Path(f"{out}.log").read_text():
+                raise Finding(f"summary.json lists {name} as not covered, and the log does not")
+        return set(limits)
+
+
+class Sensitivity(Probe):
+    """Without noise, one step moves the released sum by at most the sensitivity that the accountant assumes.
+
+    The model shows the sum if all that follows the noise is linear. So only keys that act before it are drawn.
+    """
+    CLIP = 0.02
+
+    def make_draw(self, schema, seed, module):
+        draw = PairDraw(schema, seed, module)
+        fixed = {"run.rounds": 1, "privacy.clip_norm": self.CLIP, "privacy.noise_multiplier": 0, "sync.mode": "bsp",
+                 "server.optimizer": "sgd", "server.aggregator": "mean", "client.lr": 0.5}
+        sections = r"data\.|model\.|client\.|privacy\.|cohort\.sampler"
+        if draw.placement == "example":
+            fixed.update({"privacy.sampling_rate": 1, "privacy.lot_size": 5, "client.local_steps": 1,
+                          "client.optimizer": "sgd", "client.nesterov": "false"})
+        else:
+            sections += r"|algorithm\."
+        if draw.placement == "central":
+            sections += r"|compression\.(?!down)"
+            fixed.update({"privacy.total_weight": 4, "privacy.insecure_seed": 5})  # the same secret cohort
+        draw.add_features(sections, fixed)
+        # The list of clients is public, and cohorts that are drawn from it would differ.
+        draw.draw_rows(may_add_client=draw.keys["cohort.fraction"] == 1, rare=False)
+        return draw
+
+    def gain(self, out):
+        """The model's step per unit of the released sum."""
+        settings, cohort = settings_of(out), max(1, rounds_of(out)[0]["clients"])
+        if self.draw.placement == "central":
+            is_poisson = settings["cohort.sampler"] == "poisson"
+            share = float(settings["cohort.fraction"]) if is_poisson else cohort / int(settings["data.clients"])
+            return float(settings["server.lr"]) / (share * float(settings["privacy.total_weight"]))
+        gain = float(settings["server.lr"]) / cohort
+        if self.draw.placement == "example":
+            gain *= float(settings["client.lr"]) / float(settings["privacy.lot_size"])
+        return gain
+
+    def moved(self, first, second):
+        """In units of the sensitivity."""
+        norm = NORMS.get(self.keys["privacy.mechanism"], lambda values: max(map(abs, values)))
+        change = [a - b for a, b in zip(weights_of(first / "model.pt"), weights_of(second / "model.pt"), strict=True)]
+        sensitivity = self.CLIP * (2 if self.draw.placement == "client" else 1)
+        return norm(change) / self.gain(first) / (sensitivity * self.draw.steps)
+
+    def check(self):
+        self.write_files()
+        self.check_size()
+        first, second = (self.simulate(side, f"{side}-run") for side in SIDES)
+        if "split" in self.named(first):
+            return "named"
+        moved = self.moved(first, second)
+        if moved <= 1.02:  # the model's floats are rounded
+            return "tight" if moved > 0.9 else "within"
+        # Secret random numbers move the sum too, and tell nothing.
+        chance = self.moved(first, self.simulate("first", "again"))
+        if moved > 1.02 + 2 * chance:
+            raise Finding(f"one unit moves the released sum by {moved:.2f} times the sensitivity")
+        return "random"
+
+
+class Drowned(Probe):
+    """If the same noise drowns all that is clipped, both runs leave the same files, and none has the planted value.
+
+    This holds for any method after the noise, so keys of all sections are drawn.
+    """
+    NOISE_SEEDS = (1, 2, 3)
+    FIXED = {"run.rounds": 3, "server.checkpoint_every": 2, "privacy.clip_norm": 2e-5,
+             "privacy.noise_multiplier": 1e4}
+
+    def make_draw(self, schema, seed, module):
+        draw = PairDraw(schema, seed, module)
+        fixed = dict(self.FIXED)
+        if draw.rng.random() < 0.3:
+            draw.add_state()
+        if draw.rng.random() < 0.85:
+            fixed["devices.speed"] = 1e200  # so times do not follow the numbers of examples
+        if draw.placement == "example" and draw.rng.random() < 0.9:
+            fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
+        draw.add_features("", fixed)
+        draw.draw_rows(may_add_client=False, rare=True)
+        return draw
+
+    def run_pair(self, noise):
+        return [self.simulate(side, f"{side}-{noise}", {"privacy.insecure_seed": noise}) for side in SIDES]
+
+    def is_named_whole(self, named):
+        """Returns whether a named limit lets everything differ for this pair."""
+        return (named & {"split", "row_count"} or ("classes" in named and self.draw.finds_classes)
+                or ("categories" in named and self.draw.finds_categories)
+                or ("timing" in named and self.keys.get("devices.speed") != 1e200))
+
+    def search_files(self, out, named):
+        for file in sorted(path for path in out.rglob("*") if path.is_file()):
+            if "states" in named and file.suffix == ".ckpt":
+                continue
+            if found := pairs.planted_in(file.read_bytes()):
+                raise Finding(f"{file.relative_to(out)} has {found}")
+
+    def excuses(self, named):
+        excuses = [EXCUSES[name] for name in named & EXCUSES.keys()]
+        return excuses + [OPERATOR_ONLY] * ("records" in named and self.draw.placement == "central")
+
+    def check(self):
+        self.write_files()
+        self.check_size()
+        lasting = None
+        # A choice after the noise, such as that of top_k, may flip by chance. A leak shows with any noise.
+        for noise in self.NOISE_SEEDS:
+            first, second = self.run_pair(noise)
+            named = self.named(second)
+            if self.is_named_whole(named):
+                return "named"
+            if noise == self.NOISE_SEEDS[0]:
+                self.search_files(second, named)
+            excuses = self.excuses(named)
+            differing = {name for name in differences(first, second)
+                         if not any(re.match(excuse, name) for excuse in excuses)}
+            lasting = differing if lasting is None else lasting & differing
+            if not lasting:
+                return "same"
+        values = [releases_of(out) for out in (first, second)]
+        shown = [name + "".join(f" [{own[name]}]" for own in values if isinstance(own.get(name), (str, int, float)))
+                 for name in sorted(lasting, key=lambda name: ("time_s" in name, name))[:4]]
+        raise Finding(f"one unit changes {len(lasting)} values in spite of the noise: {', '.join(shown)}")
+
+
+class Tapped(Drowned):
+    """The same for a server that is not trusted and two sites with their own files. Its frames and log count too."""
+
+    def make_draw(self, schema, seed, module):
+        draw = PairDraw(schema, seed, module, placements=("example", "client"), forms=("csv", "npy", "images"))
+        draw.files.has_owners = draw.natural = False
+        for key in ("data.partition", "data.client_column"):
+            draw.keys.pop(key, None)
+        fixed = {**self.FIXED, "data.own": "true", "data.clients": 2, "cohort.fraction": 1, "sync.mode": "bsp",
+                 "server.shards": 1, "server.start_clients": 0}
+        if draw.placement == "example":
+            fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
+        if draw.rng.random() < 0.5:
+            draw.add_state()
+        draw.add_features(r"(?!topology|devices|network|train)", fixed)
+        draw.draw_rows(may_add_client=False, rare=False)
+        return draw
+
+    def write_files(self):
+        super().write_files()
+        for other in ("server", "site"):
+            self.draw.files.write(Path(other), pairs.ordinary_rows(self.draw.rng, 60), self.draw.test)
+
+    def run_fleet(self, side, out, more):
+        """Returns the bytes that each connection has brought to the server."""
+        words = as_words({**self.keys, **more})
+        with Wiretap() as tap:
+            processes = [Process(self.become, ["server", *words, "--data.path", "server", "--run.out", out,
+                                               "--server.listen", tap.server_address], f"{out}.log")]
+            for number, path in enumerate((side, "site")):
+                own = ["--data.path", path, "--client.id", str(number), "--server.connect", tap.client_address]
+                processes.append(Process(self.become, ["client", *words, *own], f"{out}-{number}.log"))
+
+            def is_over():
+                tap.move()
+                return any(process.poll() for process in processes) or processes[0].poll() == 0
+
+            try:
+                wait_until(is_over, "the server's end", tap.watched)
+            finally:
+                ended = [process for process in processes if process.poll() is not None]
+                for process in processes:
+                    process.kill()
+        for process in sorted(ended, key=lambda process: process.code not in REFUSALS):
+            self.check_end(process)
+        return [bytes(heard) for heard in tap.heard.values()]
+
+    def leaks_in(self, streams, out):
+        rows = len(self.draw.second)
+        found = [f"a frame has {pairs.planted_in(stream)}" for stream in streams if pairs.planted_in(stream)]
+        found += ["a frame has the number of rows" for stream in streams if struct.pack("<d", rows) in stream]
+        if in_log := pairs.planted_in(Path(f"{out}.log").read_bytes()):
+            found.append(f"the server's log has {in_log}")
+        return found
+
+    def run_pair(self, noise):
+        for side in SIDES:
+            streams = self.run_fleet(side, f"{side}-{noise}", {"privacy.insecure_seed": noise})
+        if leaks := self.leaks_in(streams, f"second-{noise}"):
+            raise Finding(leaks[0])
+        return [Path(f"{side}-{noise}") for side in SIDES]
+
+    def is_named_whole(self, named):
+        return "timing" in named
+
+    def excuses(self, named):
+        # Real times, heartbeats, and the order in which frames arrive. The journal is searched, and not compared.
+        return [r".* (time_s|bytes_control)$", r"journal\.bin"]
+
+
+class Control(Tapped):
+    """Without privacy the wiretap has to see the planted row and the number of rows; else it is blind."""
+
+    def make_draw(self, schema, seed, module):
+        draw = PairDraw(schema, seed, module, placements=("client",))
+        draw.files = pairs.Files("npy", has_test=True, has_owners=False)
+        draw.natural = True  # for planted rows of all classes
+        draw.keys = {"data.dataset": "npy", "data.own": "true", "data.clients": 2, "cohort.fraction": 1,
+                     "run.rounds": 1, "model.name": "logistic", "client.batch_size": 0}
+        draw.draw_rows(may_add_client=False, rare=False)
+        return draw
+
+    def check(self):
+        self.write_files()
+        leaks = self.leaks_in(self.run_fleet("second", "open", {}), "open")
+        if len(set(leaks)) != 2:
+            raise Finding(f"without privacy the wiretap sees only {leaks}")
+        return "seen"

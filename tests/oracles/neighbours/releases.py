@@ -1,0 +1,77 @@
+"""Everything in a run's folder as named values, and the differences between two such folders."""
+import configparser
+import json
+import math
+import re
+import struct
+import zipfile
+from array import array
+
+# Measures of the machine, and checksums of values that are compared themselves.
+UNREPEATABLE = re.compile(r"(wall_s|rss_mb|samples_per_s|model_sha256|data\.path|listen|connect|"
+                          r"\.ckpt (history|config))$")
+TOLERANCE = 1e-3
+
+
+def settings_of(folder):
+    ini = configparser.ConfigParser(interpolation=None)
+    ini.read(folder / "config.ini")
+    return {f"{section}.{key}": value for section in ini.sections() for key, value in ini[section].items()}
+
+
+def summary_of(folder):
+    return json.loads((folder / "summary.json").read_text())
+
+
+def rounds_of(folder):
+    return [json.loads(line) for line in (folder / "metrics.jsonl").read_text().splitlines()]
+
+
+def weights_of(file):
+    with zipfile.ZipFile(file) as model:
+        names = sorted(name for name in model.namelist() if re.search(r"/data/\d+$", name))
+        return array("f", b"".join(model.read(name) for name in names))
+
+
+def sections_of(checkpoint):
+    """The format is in core/checkpoint.h."""
+    at = 32
+    for _ in range(struct.unpack_from("<I", checkpoint, 12)[0]):
+        letters, _, length, offset = struct.unpack_from("<IIQQ", checkpoint, at)
+        data = checkpoint[offset:offset + length]
+        name = checkpoint[at + 24:at + 24 + letters].decode()
+        yield name, array("f", data) if length % 4 == 0 and length > 8 else data
+        at += 24 + letters
+
+
+def releases_of(folder):
+    """A file of an unknown kind is one value, so that a later one is compared too."""
+    values = {}
+    for file in sorted(path for path in folder.rglob("*") if path.is_file()):
+        name = str(file.relative_to(folder))
+        if name == "config.ini":
+            parts = settings_of(folder).items()
+        elif name == "summary.json":
+            parts = summary_of(folder).items()
+        elif name == "metrics.jsonl":
+            parts = [(f"{line['round']} {key}", value) for line in rounds_of(folder) for key, value in line.items()]
+        elif file.suffix == ".ckpt":
+            parts = sections_of(file.read_bytes())
+        else:
+            parts = [("", weights_of(file) if file.suffix == ".pt" else file.read_bytes())]
+        values.update((f"{name} {part}".strip(), value) for part, value in parts)
+    return {name: value for name, value in values.items() if not UNREPEATABLE.search(name)}
+
+
+def are_close(first, second):
+    if isinstance(first, array) and isinstance(second, array) and len(first) == len(second):
+        return (first.tobytes() == second.tobytes()
+                or math.dist(first, second) <= TOLERANCE * math.hypot(*first))
+    if isinstance(first, float) and isinstance(second, float):
+        return math.isclose(first, second, rel_tol=TOLERANCE)
+    return first == second
+
+
+def differences(first, second):
+    first, second = releases_of(first), releases_of(second)
+    return {name for name in first.keys() | second.keys() if not are_close(first.get(name), second.get(name))}

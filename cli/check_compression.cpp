@@ -1,3 +1,4 @@
+#include "cli/compression_notices.h"
 #include "cli/configuration_checks.h"
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
@@ -63,10 +64,21 @@ void check_choice(const Options& options) {
     refuse("compression.momentum_correction = on: " + chosen + " keeps a residual and nothing else");
 }
 
+// dgc's momentum is for gradients. On updates of many steps it overshoots, unless the rate is made for it.
+void preset_momentum_correction(Options& options) {
+  if (options.text("compression.up") != "dgc" || is_one_step(options)) return;
+  for (const char* key : {"compression.momentum", "compression.nesterov", "compression.factor_masking",
+                          "compression.local_clip"}) {
+    if (options.given(key)) return;
+  }
+  options.set_default("compression.momentum_correction", "off");
+}
+
 }  // namespace
 
 // A method for each way, and what each needs.
-void check_compression(const Options& options, const Topology& topology) {
+void check_compression(Options& options, const Topology& topology) {
+  preset_momentum_correction(options);
   if (options.text("compression.up") == "auto") check_choice(options);
   const std::string where = "topology.name = " + options.text("topology.name");
   const auto refuse_way = [&](const char* way, const std::string& why) {

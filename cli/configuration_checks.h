@@ -36,7 +36,7 @@ bool set_adaptive_rate(Options& options, std::int64_t steps_a_round);
 // What an aggregator of whole rounds asks of a server, or of a tree.
 void check_aggregator(Options& options, const TreePlan* tree);
 
-void check_compression(const Options& options, const Topology& topology);
+void check_compression(Options& options, const Topology& topology);
 
 void check_poisson_cohorts(const Options& options);
 void check_listening_cohorts(const Options& options);

@@ -29,6 +29,19 @@ std::vector<std::unique_ptr<Compressor>> on_this_journey(const CompressorRegistr
   return one_a_shard(registry, options, plan);
 }
 
+// Without the examples.
+TrainTask task_of(const FrameHeader& model, ClientState* state, std::function<bool()> called_off) {
+  const auto terms = model.notes.get_or_default<WorkTerms>();
+  TrainTask task;
+  task.client = model.client;
+  task.round = model.round;
+  task.state = state == nullptr ? nullptr : &state->training;
+  task.called_off = std::move(called_off);
+  task.steps = terms.steps;
+  task.model_round = terms.model_round;
+  return task;
+}
+
 }  // namespace
 
 Client::Client(const Options& options, const FederatedData& data, std::shared_ptr<ReceivedModels> received)
@@ -72,14 +85,15 @@ Result<Parcel> Client::take_part(const Parcel& models, ClientState* state, std::
   if (terms->task == WorkTerms::kEvaluate) return evaluate(models.header(), model.value().values, state);
   if (terms->task != WorkTerms::kTrain) return malformed("a request for an unknown task");
   if (state != nullptr && !state->failure.empty()) return Fault{FaultKind::failed, state->failure};
-  auto trained = train(
-      model.value().values,
-      {client, round, {}, state == nullptr ? nullptr : &state->training, std::move(called_off), terms->steps},
-      terms->clip_norm);
+  const TrainTask work = task_of(models.header(), state, std::move(called_off));
+  auto trained = train(model.value().values, work, terms->clip_norm);
   if (!trained) return trained.fault();
-  Rng rng(seed_, Purpose::compression, static_cast<std::uint64_t>(client), static_cast<std::uint64_t>(round));
+  Rng rng(seed_, Purpose::compression, training_.stream_of(client, data_), static_cast<std::uint64_t>(round));
+  // A compressor's warm-up follows the model's round; the answer names the round that was asked for.
+  trained.value().info.round = work.round_of_schedules();
   CompressedUpdate compressed =
       compress(up_, plan_, std::move(trained).value(), residuals(state), rng, terms->method, encoder_.get());
+  compressed.info.round = round;
   return encode_update_parcel(models.header().run_id, compressed);
 }
 
@@ -153,12 +167,8 @@ void Client::rewind(ClientId client, Round round) {
 }
 
 void Client::go_on(const FrameHeader& model, ClientState* state, std::function<bool()> called_off) {
-  const TrainTask task{model.client,
-                       model.round,
-                       data_.client(model.client),
-                       state == nullptr ? nullptr : &state->training,
-                       std::move(called_off),
-                       model.notes.get_or_default<WorkTerms>().steps};
+  TrainTask task = task_of(model, state, std::move(called_off));
+  task.examples = data_.client(model.client);
   const auto failure = training_.go_on(task);
   if (failure && state != nullptr) state->failure = failure->reason;
 }

@@ -48,8 +48,9 @@ Result<std::vector<ShardOrder>> decode_orders(const Frame& frame);
 
 // One of the vectors that a shard holds, on its way to or from shard 0.
 struct ShardSection {
-  enum class Kind : std::uint8_t { model = 1, moment, correction, base, end, reference };  // up to kLast
-  static constexpr Kind kLast = Kind::reference;
+  // Up to kLast. `touches`: of a base, how many updates have changed each float since.
+  enum class Kind : std::uint8_t { model = 1, moment, correction, base, end, reference, touches };
+  static constexpr Kind kLast = Kind::touches;
 
   Kind kind = Kind::end;
   std::uint64_t number = 0;  // of a moment or a base

@@ -1,15 +1,11 @@
 // AdaComp (Hardy, Le Merrer, Sericola: "Distributed deep learning on edge-devices: feasibility via adaptive
 // compression", NCA 2017): of each tensor the share compression.adacomp.density of its values, at least one,
-// that are the largest in magnitude of what has added up since they were last sent; the others wait. And old
-// news count less: the paper's server takes the step eta / sigma for a value whose update is sigma updates
-// stale.
+// that are the largest in magnitude of what has added up since they were last sent; the others wait. The
+// method's other half is the server's, which divides each value by its staleness
+// (server/staleness/value_staleness.h).
 //
-// Servers here know of no single value, and with rounds in lockstep a whole update is never stale; but its
-// values are, and the sender knows by how much: sigma is how many messages ago the value was last sent (1: it
-// was in the one before), and in the first messages, how many there have been. What is sent is what has added
-// up, divided by sigma, which is its mean over the messages that it waited. What the division takes away is
-// not kept: as in the paper, what has been sent begins again from zero. Messages are counted, not rounds: in
-// a round that a client sits out nothing of its own gets older.
+// compression.adacomp.divide_by_wait is not in the paper: the sender divides a value by the number of its
+// messages since that value was last sent, and discards the rest. It sends the mean of the waiting updates.
 //
 // The payload is that of top_k (sparse_floats.h).
 #include "compression/methods.h"
@@ -65,7 +61,7 @@ class AdaComp final : public Method {
 
 std::unique_ptr<Method> make_adacomp(const Options& options) {
   return std::make_unique<AdaComp>(options.real("compression.adacomp.density"),
-                                   options.flag("compression.adacomp.staleness"));
+                                   options.flag("compression.adacomp.divide_by_wait"));
 }
 
 }  // namespace gossamer

@@ -17,10 +17,12 @@ class DgcSchedule {
     densities_.back() = density;
   }
 
+  // Rounds begin with 1.
   double density_in(std::int64_t round) const noexcept {
     constexpr std::int64_t kSteps = 4;
-    if (round >= warmup_rounds_) return densities_.back();
-    return densities_[static_cast<std::size_t>(kSteps * round / warmup_rounds_)];
+    const std::int64_t past = std::max<std::int64_t>(round, 1) - 1;
+    if (past >= warmup_rounds_) return densities_.back();
+    return densities_[static_cast<std::size_t>(kSteps * past / warmup_rounds_)];
   }
   // All that there are.
   const std::array<double, 5>& densities() const noexcept { return densities_; }

@@ -93,14 +93,15 @@ MethodTable<CompressorEntry>& method_table() {
        any_shape<make_top_k>,
        Memory::by_default},
       {{"dgc",
-        "the largest of each tensor, with momentum correction",
+        "the largest of each tensor, after a warm-up; with momentum correction for single steps",
         "Lin, Han, Mao, Wang, Dally: Deep gradient compression, 2018",
         {real_option("compression.dgc.density", 0.001,
                      "fraction of the values that is sent after the warm-up")
              .above(0)
              .at_most(1),
          integer_option("compression.dgc.warmup_rounds", 4,
-                        "rounds over which the fraction falls from 25%, to a quarter at each step")
+                        "first rounds of the run, over which the fraction falls in four stages: 25%, 6.25%, "
+                        "1.56%, 0.39%")
              .at_least(0)
              .at_most(1e9)}},
        any_shape<make_dgc>,
@@ -135,14 +136,19 @@ MethodTable<CompressorEntry>& method_table() {
        any_shape<make_wangni>,
        Memory::on_demand},
       {{"adacomp",
-        "the largest of each tensor, divided by the number of messages that they have waited",
+        "the largest of each tensor; an asynchronous server divides each value by its staleness",
         "Hardy, Le Merrer, Sericola: Distributed deep learning on edge-devices: feasibility via adaptive "
         "compression, 2017",
         {real_option("compression.adacomp.density", 0.01, "fraction of the values that is sent")
              .above(0)
              .at_most(1),
          flag_option("compression.adacomp.staleness", true,
-                     "divide each value by the number of messages that it has waited")}},
+                     "with sync.mode = async or buffered the server divides each value by the number of "
+                     "updates that have changed it since the client got its model, at least 1"),
+         flag_option("compression.adacomp.divide_by_wait", false,
+                     "the client divides each value by the number of its messages since that value was last "
+                     "sent, and discards the rest; not in the paper, and much slower")
+             .newer()}},
        any_shape<make_adacomp>,
        Memory::own},
       {{"esgd",
@@ -275,6 +281,7 @@ std::vector<Entry> entries_by(Make make, bool models) {
                                 return make_no_compressor(layout.size());
                               })}};
   for (const CompressorEntry& method : methods()) {
+    if (models && method.feedback == Memory::own && !method.fits_models) continue;  // see check_down_form()
     entries.push_back({method.info, of_travelling(models, [&method, make](const Options& options,
                                                                            const ParameterLayout& layout) {
                          return make(method, options, layout);
@@ -383,9 +390,9 @@ void add_compression_options(OptionSchema& schema) {
   add_methods(schema, down_compressors().describe());
   schema.add(
       text_option("compression.down_form", "auto",
-                  "whether compression.down encodes each model as a whole, or its difference to what "
-                  "those hold who have the model before (sync.mode = bsp; others get it as it is; with "
-                  "topology.name = gossip to a copy that its neighbours hold: CHOCO-SGD); "
+                  "whether compression.down encodes each model as a whole, or its difference from the "
+                  "previous model, for clients that hold that one (the others get 32-bit floats; needs "
+                  "sync.mode = bsp; with topology.name = gossip this is CHOCO-SGD); "
                   "auto: model with fp16, bf16 and int8, difference with the other methods")
           .one_of({"auto", "model", "difference"}));
   schema.add(text_option(
@@ -408,7 +415,8 @@ void add_compression_options(OptionSchema& schema) {
                   "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd")
           .one_of({"auto", "on", "off"}));
   schema.add(text_option("compression.momentum_correction", "auto",
-                         "apply momentum before compression instead of after it; auto: on for dgc")
+                         "apply momentum before compression instead of after it; auto: on for dgc; the "
+                         "default is off if an update of dgc is more than one local step")
                  .one_of({"auto", "on", "off"}));
   schema.add(
       real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1));

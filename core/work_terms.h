@@ -20,9 +20,13 @@ struct WorkTerms {
   std::int64_t steps = 0;  // local steps
   std::size_t method = 0;  // by which the update is to travel (MessageContext::method)
   double clip_norm = 0;    // of the round (privacy.clipping = adaptive)
+  // The round of the run that schedules follow, if it is not the frame's round: that one counts the client's
+  // own work outside of lockstep, and its aggregator's rounds in a tree.
+  std::int64_t model_round = 0;
 
   bool is_sane() const {
-    return task >= 0 && task < kTasks && steps >= 0 && std::isfinite(clip_norm) && clip_norm >= 0;
+    return task >= 0 && task < kTasks && steps >= 0 && std::isfinite(clip_norm) && clip_norm >= 0 &&
+           model_round >= 0;
   }
   bool operator==(const WorkTerms&) const = default;
 };

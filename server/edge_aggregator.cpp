@@ -1,13 +1,15 @@
 #include "server/edge_aggregator.h"
 
 #include <algorithm>
+#include <cmath>
 #include <stdexcept>
 #include <utility>
 #include <vector>
 
-#include "comms/frame.h"
+#include "comms/codec.h"
 #include "core/error.h"
 #include "core/text.h"
+#include "server/model_round.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -19,6 +21,14 @@ constexpr std::int64_t kEndless = std::int64_t{1} << 40;
 Children children_of(const TreePlan& plan, const TreeNode& node) {
   if (node.over_clients) return {node.first_child, false, 0};
   return {node.first_child, true, plan.clients()};
+}
+
+// An aggregator compresses its models by its own rounds, of which each of the root's has many.
+void stretch_dgc_warmup(Options& own, const TreeNode& node) {
+  const char* const key = "compression.dgc.warmup_rounds";
+  const double rounds = static_cast<double>(own.integer(key)) *
+                        std::pow(static_cast<double>(own.integer("topology.tree.rounds")), node.level);
+  own.set(key, std::to_string(std::llround(std::min(rounds, own.schema().find(key)->maximum))));
 }
 
 }  // namespace
@@ -54,7 +64,8 @@ Options options_of_node(const Options& options, const TreePlan& plan, const Tree
   own.set("sync.mode", mode);
   own.set("data.clients", std::to_string(node.children));
   if (!node.over_clients) {
-    own.set("cohort.min_size", "1");
+    const std::int64_t fewest = aggregators().make(options)->traits().fewest_updates;
+    own.set("cohort.min_size", std::to_string(std::min(options.integer("cohort.min_size"), fewest)));
     own.set("devices.straggler_fraction", "0");
     own.set("server.outlier_factor", "0");  // they answer for as many clients and rounds as they like
   }
@@ -68,9 +79,11 @@ Options options_of_node(const Options& options, const TreePlan& plan, const Tree
   own.set("run.rounds", std::to_string(kEndless));
   own.set("run.target_accuracy", "0");
   own.set("server.optimizer", "sgd");
+  own.set("server.centered_clipping.history", "false");  // checkpoints have only the root's state
   own.set("server.lr", mode == "async" ? std::to_string(1.0 / static_cast<double>(at_work)) : "1");
   own.set("sync.staleness_weight", "constant");
   own.set("sync.correction", "none");
+  if (options.text("compression.down") == "dgc") stretch_dgc_warmup(own, node);
   return own;
 }
 
@@ -89,6 +102,7 @@ EdgeAggregator::EdgeAggregator(const Options& options, const TreePlan& plan, con
       rounds_(options.integer("topology.tree.rounds")),
       laps_(tree_sync_mode(options, plan, node) == "async" ? cohort_size(options_of_node(options, plan, node))
                                                            : 1),
+      tells_round_(needs_model_round(options)),
       coordinator_(make_node_coordinator(options, plan, node, std::move(initial))),
       filter_(update_filters().make(options)),
       codec_(options, *coordinator_->model()->layout),
@@ -96,9 +110,19 @@ EdgeAggregator::EdgeAggregator(const Options& options, const TreePlan& plan, con
 
 Result<Actions> EdgeAggregator::asked(Round round, const Compressed& content, Seconds now,
                                       std::uint64_t source) {
+  return take({round, content, source, round}, now);
+}
+
+Result<Actions> EdgeAggregator::asked(const FrameHeader& header, const Compressed& content, Seconds now) {
+  const Round told = header.notes.get_or_default<WorkTerms>().model_round;
+  return take({header.round, content, base_of(header), told > 0 ? told : header.round}, now);
+}
+
+Result<Actions> EdgeAggregator::take(const Order& order, Seconds now) {
+  const auto& [round, content, source, root_round] = order;
   if (last_ && last_->info.round == round) return Actions{Report{*last_}};
   if (working_) {
-    if (round != round_) next_ = {round, content, source};
+    if (round != round_) next_ = order;
     return Actions{};
   }
   auto base = std::make_shared<Parameters>(*coordinator_->model());
@@ -107,6 +131,7 @@ Result<Actions> EdgeAggregator::asked(Round round, const Compressed& content, Se
   if (auto read = codec_.decode(content, source, held, base->values); !read) return read.fault();
   base_ = base;
   round_ = round;
+  root_round_ = root_round;
   working_ = true;
   last_.reset();
   commits_ = samples_ = 0;
@@ -150,9 +175,12 @@ Actions EdgeAggregator::digested(Actions actions, Seconds now) {
         more = count(*commit, now);
         continue;
       }
-      if (const auto* send = std::get_if<SendModel>(&action))
+      if (auto* send = std::get_if<SendModel>(&action)) {
+        if (tells_round_) send->terms.model_round = root_round_;
+        const std::size_t header = kFrameHeaderBytes + (tells_round_ ? kNoteBytes<WorkTerms> : 0);
         below_.bytes_down +=
-            static_cast<double>(send->clients.size() * (kFrameHeaderBytes + send->model.payload.size()));
+            static_cast<double>(send->clients.size() * (header + send->model.payload.size()));
+      }
       out.push_back(std::move(action));
     }
     actions = std::move(more);
@@ -161,7 +189,7 @@ Actions EdgeAggregator::digested(Actions actions, Seconds now) {
       out.emplace_back(report());
       if (!next_) break;
       const Order order = *std::exchange(next_, std::nullopt);
-      auto answer = asked(order.round, order.model, now, order.base);
+      auto answer = take(order, now);
       if (!answer) {
         out.emplace_back(Finish{false, answer.fault().reason});
       } else {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "comms/frame.h"
 #include "comms/topologies/tree.h"
 #include "core/subtree_report.h"
 #include "server/filters/update_filter.h"
@@ -42,6 +43,8 @@ class EdgeAggregator final : public Coordinator {
   // the last that came. The same round again is answered with the same update; while the children work,
   // another one waits until they have finished.
   Result<Actions> asked(Round round, const Compressed& model, Seconds now, std::uint64_t base = 0);
+  // The same, by the header of the parent's frame, which may name the root's round (WorkTerms::model_round).
+  Result<Actions> asked(const FrameHeader& header, const Compressed& model, Seconds now);
   bool waits_for_parent() const noexcept { return !working_; }
 
   // An event of the children. Of the actions, Report is for the parent; Finish says why the aggregator cannot
@@ -63,8 +66,10 @@ class EdgeAggregator final : public Coordinator {
     Round round;
     Compressed model;
     std::uint64_t base;
+    Round root_round;
   };
 
+  Result<Actions> take(const Order& order, Seconds now);
   Actions go_on(Seconds now);
   // Passes on what is for the children, and sees to the rest.
   Actions digested(Actions actions, Seconds now);
@@ -74,6 +79,7 @@ class EdgeAggregator final : public Coordinator {
   const ClientId id_;
   const Round rounds_;       // for each of the parent's
   const std::int64_t laps_;  // commits that are a round
+  const bool tells_round_;   // the root's, to the children
   std::unique_ptr<ServerCoordinator> coordinator_;
   std::unique_ptr<UpdateFilter> filter_;
   ModelCodec codec_;
@@ -82,6 +88,7 @@ class EdgeAggregator final : public Coordinator {
   bool working_ = false;
   bool paused_ = false;  // the coordinator waits for committed()
   Round round_ = 0;      // the parent's
+  Round root_round_ = 0;
   std::shared_ptr<const Parameters> base_;
   std::int64_t commits_ = 0;
   double weight_ = 0, loss_ = 0;  // sums over the commits

@@ -6,11 +6,14 @@
 
 #include "core/error.h"
 #include "core/rng.h"
+#include "server/model_round.h"
+#include "server/staleness/value_staleness.h"
 
 namespace gossamer {
 namespace {
 
 constexpr std::uint32_t kNoTask = UINT32_MAX;
+constexpr const char* kWarmsUpByVersions = "warms up by versions";
 
 }  // namespace
 
@@ -20,6 +23,10 @@ FlowCoordinator::FlowCoordinator(const Options& options, std::shared_ptr<const P
       staleness_weight_(staleness_weights().make(options)),
       everybody_works_(sync_->everybody_works()),
       on_request_(options.text("sync.pull") == "on_request"),
+      // Under ssp each client does every round of the run, so its own count is the run's.
+      tells_round_(!everybody_works_ && needs_model_round(options)),
+      only_dgc_counts_(tells_round_ && !has_rate_schedule(options)),
+      value_staleness_(children.are_aggregators ? nullptr : make_value_staleness(options)),
       task_index_(static_cast<std::size_t>(population()), kNoTask),
       clocks_(static_cast<std::size_t>(population())) {
   open_round();
@@ -99,7 +106,9 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
   at_commit_ = false;
   const Task task = std::move(*found);
   const Round staleness = model_version_ - task.version;
-  const auto received = server_.receive_stale(update, staleness_weight_->of(staleness), *task.base);
+  const double weight = staleness_weight_->of(staleness);
+  const auto received = value_staleness_ ? value_staleness_->pass_to(server_, update, weight, *task.base)
+                                         : server_.receive_stale(update, weight, *task.base);
   if (received) {
     ++progress_.arrived;
     ++progress_.pending;
@@ -111,6 +120,7 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
   if (sync_->apply(progress_)) {
     progress_.workers = members_.present();
     server_.commit(sync_->denominator(progress_));
+    if (value_staleness_) value_staleness_->commit();
     ++model_version_;
     progress_.applied += progress_.pending;
     progress_.pending = 0;
@@ -211,13 +221,19 @@ void FlowCoordinator::give(ClientId client, Seconds now, Actions& actions) {
   const bool again = given != nullptr;
   Task& task = again ? *given : add_task(client);
   if (!again) task = {client, model_version_, server_.model(), given_++, now};
+  if (value_staleness_) value_staleness_->watch(task.base);
   if (encoded_ != task.base) {
     encoded_ = task.base;
     broadcast_ = server_.encode(encoded_);
   }
   progress_.started = static_cast<std::int64_t>(tasks_.size());
-  actions.emplace_back(
-      SendModel{clock_of(client) + 1, {client}, broadcast_, std::nullopt, task.since, again});
+  actions.emplace_back(SendModel{clock_of(client) + 1, {client}, broadcast_, std::nullopt, task.since, again,
+                                 WorkTerms{.model_round = model_round_of(task)}});
+}
+
+Round FlowCoordinator::model_round_of(const Task& task) {
+  if (!tells_round_) return 0;
+  return keeps_released_warmup_ ? clock_of(task.client) + 2 : task.version + 1;
 }
 
 ClientId FlowCoordinator::draw_idle() {
@@ -271,6 +287,7 @@ void FlowCoordinator::save(CheckpointWriter& writer) {
   };
   writer.add_pod("model version", model_version_);
   writer.add_pod("tasks given", given_);
+  if (only_dgc_counts_ && !keeps_released_warmup_) writer.add_pod(kWarmsUpByVersions, std::uint8_t{1});
   add("clocks", clocks_);
   add("idle", idle_);
   std::vector<SavedTask> saved;
@@ -278,7 +295,11 @@ void FlowCoordinator::save(CheckpointWriter& writer) {
   const std::vector<HeldWork> held = held_work();
   for (std::size_t i = 0; i < tasks_.size(); ++i) {
     const Task& task = tasks_[i];
-    if (held[i].base == bases) writer.add_floats("base " + std::to_string(bases++), task.base->values);
+    if (held[i].base == bases) {
+      const std::string number = std::to_string(bases++);
+      writer.add_floats("base " + number, task.base->values);
+      if (value_staleness_) writer.add_floats("touches " + number, value_staleness_->touches(*task.base));
+    }
     saved.push_back({task.client, task.version, task.order, held[i].base, task.since});
   }
   add("tasks", saved);
@@ -298,6 +319,7 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
   ServerCoordinator::restore(reader);
   model_version_ = reader.pod<Round>("model version");
   given_ = reader.pod<std::uint64_t>("tasks given");
+  keeps_released_warmup_ = only_dgc_counts_ && !reader.has(kWarmsUpByVersions);
   const auto clocks = reader.array<Round>("clocks");
   const auto idle = reader.array<ClientId>("idle");
   if (clocks.size() != clocks_.size()) throw FileError("checkpoint: it is of another number of clients");
@@ -313,6 +335,11 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
       auto version = std::make_shared<Parameters>(*model());
       version->values.assign(values.begin(), values.end());
       base = std::move(version);
+      const std::string touches = "touches " + std::to_string(saved.base);
+      if (value_staleness_) {
+        value_staleness_->watch(base);
+        if (reader.has(touches)) value_staleness_->restore(*base, reader.floats(touches));
+      }
     }
     if (saved.client < 0 || saved.client >= population() || task_of(saved.client) != nullptr)
       throw FileError("checkpoint: work of a client that there is not, or twice");

@@ -9,6 +9,8 @@
 
 namespace gossamer {
 
+class ValueStaleness;
+
 // Everybody goes on by itself: an update becomes part of the model when the policy says so, and its sender
 // gets the model of that moment. At any time cohort_size() clients are at work, drawn from those who are
 // idle; or all of them, where the policy wants that. A client's clock counts its own rounds of work. With
@@ -56,6 +58,7 @@ class FlowCoordinator final : public ServerCoordinator {
   // Ends the round where the policy says that it is over.
   std::optional<Commit> advance(Seconds now);
   void give(ClientId client, Seconds now, Actions& actions);
+  Round model_round_of(const Task& task);
   ClientId draw_idle();
   // Null where the client has none. Pointers are good until the next task is added or removed.
   Task* task_of(ClientId client);
@@ -68,6 +71,12 @@ class FlowCoordinator final : public ServerCoordinator {
   const std::unique_ptr<StalenessWeight> staleness_weight_;
   const bool everybody_works_;
   const bool on_request_;
+  const bool tells_round_;  // WorkTerms::model_round
+  // A run that commit caf5f53 or an earlier one began ends dgc's warm-up as it began it: by each client's own
+  // rounds, and one round ahead.
+  const bool only_dgc_counts_;
+  bool keeps_released_warmup_ = false;
+  const std::shared_ptr<ValueStaleness> value_staleness_;  // null unless adacomp needs it
   std::vector<Task> tasks_;                // in no order
   std::vector<std::uint32_t> task_index_;  // of each client, in tasks_
   std::vector<Round> clocks_;              // rounds of work that each client has completed

@@ -123,7 +123,7 @@ std::vector<std::vector<ShardSection>> RemoteShards::show(std::vector<ShardOrder
     }
     auto section = decode_section(message.value().frame);
     auto& sections = shown[*shard - 1];
-    if (!section || sections.size() > orders.size() + kMostMoments)
+    if (!section || sections.size() > 2 * orders.size() + kMostMoments)
       throw RunError(lost(*shard, section ? "it shows more than it was asked for" : section.fault().reason));
     if (section.value().kind == ShardSection::Kind::end) {
       --open;

@@ -4,11 +4,12 @@
 #include <utility>
 
 #include "core/error.h"
+#include "server/staleness/value_staleness.h"
 
 namespace gossamer {
 
 Shard::Shard(const Options& options, std::shared_ptr<const Parameters> range)
-    : server_(options, std::move(range)) {}
+    : server_(options, std::move(range)), value_staleness_(make_value_staleness(options)) {}
 
 void Shard::carry_out(const ShardOrder& order, const Answers& answers) {
   using Kind = ShardOrder::Kind;
@@ -25,9 +26,9 @@ void Shard::carry_out(const ShardOrder& order, const Answers& answers) {
     case Kind::add_stale:
       return add(order);
     case Kind::commit:
-      return server_.commit();
+      return commit(std::nullopt);
     case Kind::commit_over:
-      return server_.commit(order.value);
+      return commit(order.value);
     case Kind::forget:
       work_.erase(order.client);
       return;
@@ -41,12 +42,8 @@ void Shard::carry_out(const ShardOrder& order, const Answers& answers) {
       return answers.show({ShardSection::Kind::model, 0, server_.model()->values});
     case Kind::show_state:
       return show_state(answers);
-    case Kind::show_base: {
-      const auto work = work_.find(order.client);
-      if (work == work_.end()) throw RunError("shard: asked for the version of a client that is not at work");
-      return answers.show(
-          {ShardSection::Kind::base, static_cast<std::uint64_t>(order.round), work->second.base->values});
-    }
+    case Kind::show_base:
+      return show_base(order, answers);
     case Kind::show_end:
       return answers.show({});
   }
@@ -57,6 +54,7 @@ void Shard::serve(const ShardOrder& order, const Answers& answers) {
   const bool again =
       order.kind == ShardOrder::Kind::serve_again && work.base != nullptr && work.round == order.round;
   if (!again) work.base = server_.model();
+  if (value_staleness_) value_staleness_->watch(work.base);
   work.round = order.round;
   work.serving = order.value;
   work.part.reset();
@@ -93,11 +91,26 @@ void Shard::add(const ShardOrder& order) {
                    std::to_string(order.round) + ", that is not here");
   }
   const CompressedUpdate& part = *work->second.part;
-  const auto added = order.kind == ShardOrder::Kind::add
-                         ? server_.receive(part, order.value)
-                         : server_.receive_stale(part, order.value, *work->second.base);
+  const Parameters& base = *work->second.base;
+  const auto added = order.kind == ShardOrder::Kind::add ? server_.receive(part, order.value)
+                     : value_staleness_ ? value_staleness_->pass_to(server_, part, order.value, base)
+                                        : server_.receive_stale(part, order.value, base);
   if (!added) throw RunError("shard: " + added.fault().reason);
   work_.erase(work);
+}
+
+void Shard::commit(std::optional<double> denominator) {
+  server_.commit(denominator);
+  if (value_staleness_) value_staleness_->commit();
+}
+
+void Shard::show_base(const ShardOrder& order, const Answers& answers) {
+  const auto work = work_.find(order.client);
+  if (work == work_.end()) throw RunError("shard: asked for the version of a client that is not at work");
+  const Parameters& base = *work->second.base;
+  const auto number = static_cast<std::uint64_t>(order.round);
+  answers.show({ShardSection::Kind::base, number, base.values});
+  if (value_staleness_) answers.show({ShardSection::Kind::touches, number, value_staleness_->touches(base)});
 }
 
 // What Server::save() writes, beside the model.
@@ -125,7 +138,14 @@ void Shard::restore(ShardSection section) {
     if (section.values.size() != base->values.size())
       throw RunError("shard: a version of the checkpoint does not fit the range");
     base->values = std::move(section.values);
+    if (value_staleness_) value_staleness_->watch(base);
     bases_[section.number] = std::move(base);
+    return;
+  }
+  if (section.kind == ShardSection::Kind::touches) {
+    const auto base = bases_.find(section.number);
+    if (!value_staleness_ || base == bases_.end()) throw RunError("shard: counts of an unknown version");
+    value_staleness_->restore(*base->second, section.values);
     return;
   }
   if (section.kind != ShardSection::Kind::end) {
@@ -156,6 +176,8 @@ std::string name_of(const ShardSection& section) {
       return "base " + std::to_string(section.number);
     case ShardSection::Kind::reference:
       return "reference";
+    case ShardSection::Kind::touches:
+      return "touches " + std::to_string(section.number);
     case ShardSection::Kind::end:
       break;
   }

@@ -12,6 +12,8 @@
 
 namespace gossamer {
 
+class ValueStaleness;
+
 // A shard of a server beside the first: a Server over its range of the model, and the clients' parts until
 // shard 0 has them added. Carries out orders, in order, and decides nothing. Each client it has served has
 // one part here at most, and nobody else any. No I/O, no clock. Not thread-safe.
@@ -54,9 +56,12 @@ class Shard {
   void serve(const ShardOrder& order, const Answers& answers);
   void encode(const ShardOrder& order, const std::shared_ptr<const Parameters>& base);
   void add(const ShardOrder& order);
+  void commit(std::optional<double> denominator);
   void show_state(const Answers& answers);
+  void show_base(const ShardOrder& order, const Answers& answers);
 
   Server server_;
+  std::shared_ptr<ValueStaleness> value_staleness_;  // null unless adacomp needs it
   std::map<ClientId, Work> work_;
   std::shared_ptr<const Parameters> encoded_;  // what broadcast_ holds, where models travel as a whole
   Round round_ = 0;                            // the same, where differences do

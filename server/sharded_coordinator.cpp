@@ -75,8 +75,8 @@ class LocalShards final : public ShardPort {
 // Vectors of a checkpoint that lie on the shards, a range each.
 bool is_divided(const std::string& name, Values values, std::size_t whole, std::size_t trained) {
   if (name.starts_with("moment ")) return values.size() == trained;  // else it is one for all of them
-  const bool one_a_float =
-      name == "model" || name == "correction" || name == "reference" || name.starts_with("base ");
+  const bool one_a_float = name == "model" || name == "correction" || name == "reference" ||
+                           name.starts_with("base ") || name.starts_with("touches ");
   return one_a_float && values.size() == whole;
 }
 
@@ -233,7 +233,10 @@ void ShardedCoordinator::restore(const CheckpointReader& reader) {
       add(ShardSection::Kind::moment, i);
     if (reader.has("correction")) add(ShardSection::Kind::correction, 0);
     if (reader.has("reference")) add(ShardSection::Kind::reference, 0);
-    for (std::uint64_t i = 0; i < bases; ++i) add(ShardSection::Kind::base, i);
+    for (std::uint64_t i = 0; i < bases; ++i) {
+      add(ShardSection::Kind::base, i);
+      if (reader.has(name_of({ShardSection::Kind::touches, i, {}}))) add(ShardSection::Kind::touches, i);
+    }
     port_->restore(s, std::move(sections));
   }
   if (!orders.empty()) port_->tell(orders);

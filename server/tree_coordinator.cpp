@@ -91,8 +91,7 @@ Actions TreeCoordinator::deliver(const Delivery& delivery, Seconds now) {
   if (delivery.frame.header.type == FrameType::model) {
     const auto model = decode_model(received.value());
     if (!model) return lose(model.fault());
-    auto actions =
-        aggregator(id).asked(delivery.frame.header.round, model.value(), now, base_of(delivery.frame.header));
+    auto actions = aggregator(id).asked(delivery.frame.header, model.value(), now);
     if (!actions) return lose(actions.fault());
     return perform(id, std::move(actions).value(), now);
   }

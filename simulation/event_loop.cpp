@@ -290,7 +290,8 @@ Actions EventLoop::handle(const Due& event, Coordinator& coordinator, RunKeeper&
       Result<Parcel> update = outcome_of(event.work);
       if (!update) return lose(event.work, client, update.fault().reason, coordinator, keeper);
       slots_[event.work].update = std::move(update).value();
-      push(event.work, slots_[event.work].update.wire_bytes(), now_);
+      // Not now_: in a resumed run the update may have left before the checkpoint.
+      push(event.work, slots_[event.work].update.wire_bytes(), event.time);
       return {};
     }
     case EventKind::pushed: {

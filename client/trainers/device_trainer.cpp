@@ -131,15 +131,14 @@ Update DeviceTrainer::train(std::span<const float> global, const TrainTask& task
 void DeviceTrainer::begin(const TrainTask& task) {
   if (at::get_num_threads() != 1) at::set_num_threads(1);
   samples_ = 0;
-  rate_ = settings_.rates.at(task.round);
+  rate_ = settings_.rates.at(task.round_of_schedules());
   loss_sum_.zero_();
   if (settings_.momentum != 0) velocity_.zero_();
   if (settings_.keeps_momentum && task.state != nullptr && !task.state->empty()) resume(task);
-  const auto client = static_cast<std::uint64_t>(task.client);
   const auto round = static_cast<std::uint64_t>(task.round);
   if (task.examples->size() > 0) start_batches(batches_, settings_.batches, task, *model_);
   model_->set_training(true);
-  model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, client, round));
+  model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
 }
 
 void DeviceTrainer::resume(const TrainTask& task) {

@@ -25,7 +25,7 @@ Curve curve_of(const Options& options) {
     const auto all = static_cast<double>(std::max<std::int64_t>(options.integer(kCosineRounds), 1));
     const double last = options.real("client.lr_schedule.cosine.final");
     return [=](double rounds) {
-      const double done = std::min(rounds, all - 1) / all;
+      const double done = std::min(rounds, all) / all;
       return last + (1 - last) * (1 + std::cos(std::numbers::pi * done)) / 2;
     };
   }
@@ -60,8 +60,9 @@ double LearningRate::at(Round round) const {
 void add_learning_rate_options(OptionSchema& schema) {
   schema.add(
       text_option(kSchedule, "constant",
-                  "how client.lr changes from round to round (with sync.mode = async or buffered, from "
-                  "version to version of the model); inverse_sqrt: as 1 / sqrt(round)")
+                  "how client.lr changes over the rounds that run.rounds counts (with sync.mode = async or "
+                  "buffered the model's versions, in a tree the root's rounds); inverse_sqrt: as 1 / "
+                  "sqrt(round)")
           .one_of({"constant", "step", "cosine", "exponential", "inverse_sqrt"})
           .newer());
   schema.add(integer_option("client.warmup_rounds", 0,
@@ -77,8 +78,8 @@ void add_learning_rate_options(OptionSchema& schema) {
   add("step", integer_option("client.lr_schedule.step.rounds", 30, "rounds between steps").at_least(1));
   add("step", real_option("client.lr_schedule.step.factor", 0.1, "factor of each step").above(0).at_most(1));
   add("cosine", integer_option(kCosineRounds, 0,
-                               "rounds until the rate is at its lowest, where it stays; 0: those that "
-                               "run.rounds leaves after the warm-up")
+                               "rounds after which the rate is at its lowest, where it stays; 0: those "
+                               "that run.rounds leaves after the warm-up")
                     .at_least(0));
   add("cosine", real_option("client.lr_schedule.cosine.final", 0, "the lowest rate, as a share of client.lr")
                     .at_least(0)

@@ -8,13 +8,13 @@
 namespace gossamer {
 
 // client.lr from round to round: it rises during client.warmup_rounds and then follows client.lr_schedule.
-// It depends on the round's number alone, so that nothing about it travels.
+// It depends on the round's number alone.
 class LearningRate {
  public:
   explicit LearningRate(const Options& options);
 
   bool is_constant() const noexcept { return warmup_ == 0 && !curve_; }
-  // Always above 0. Rounds begin with 1; with versions in place of rounds, it is the version to be made.
+  // Always above 0. `round`: as run.rounds counts, from 1 (TrainTask::round_of_schedules()).
   double at(Round round) const;
 
  private:

@@ -57,7 +57,7 @@ void LocalWork::begin(const TrainTask& task) {
   optimizer_->reset();
   if (others_) learn_from({}, 0);
   if (!rates_.is_constant()) {
-    const double rate = rates_.at(task.round);
+    const double rate = rates_.at(task.round_of_schedules());
     rate_ = static_cast<float>(rate);
     optimizer_->set_rate(rate);
   }
@@ -66,14 +66,13 @@ void LocalWork::begin(const TrainTask& task) {
   } else if (task.examples->size() == 0) {
     return;
   }
-  const auto client = static_cast<std::uint64_t>(task.client);
   const auto round = static_cast<std::uint64_t>(task.round);
   if (!private_) {
     start_batches(batches_, settings_.batches, task, *model_);
     epoch_steps_ = batches_.batches_per_epoch();
   }
   model_->set_training(true);
-  model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, client, round));
+  model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
 }
 
 void LocalWork::resume_optimizer() {
@@ -330,7 +329,7 @@ UpdateInfo LocalWork::info() const {
     if (private_->not_finite() > 0)
       log_warning("client " + std::to_string(task_.client) + ", round " + std::to_string(task_.round) + ": " +
                   std::to_string(private_->not_finite()) +
-                  " gradients of single examples were not finite and count as 0");
+                  " gradients of single examples failed or were not finite and count as 0");
     info.weight = 1;
     return info;
   }

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,12 @@ struct TrainTask {
   GradientExchange* exchange = nullptr;  // with the other peers, where the algorithm exchanges gradients
   // The neighbours' models, as compression.down sends them, if the algorithm learns from these.
   std::vector<Compressed> teachers{};
+  Round model_round = 0;  // WorkTerms::model_round; 0: `round`
+  // Keys the client's shuffles, dropout and augmentation; not set: its number.
+  std::optional<std::uint64_t> stream{};
+
+  std::uint64_t stream_key() const noexcept { return stream.value_or(static_cast<std::uint64_t>(client)); }
+  Round round_of_schedules() const noexcept { return model_round > 0 ? model_round : round; }
 };
 
 // Nobody waits for this work any more.

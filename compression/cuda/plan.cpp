@@ -41,7 +41,7 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
   } else if (method == "adacomp") {
     plan.kind = Plan::Kind::adacomp;
     plan.density = options.real("compression.adacomp.density");
-    plan.divides = options.flag("compression.adacomp.staleness");
+    plan.divides = options.flag("compression.adacomp.divide_by_wait");
   } else if (method == "esgd") {
     plan.kind = Plan::Kind::esgd;
     plan.density = options.real("compression.esgd.density");

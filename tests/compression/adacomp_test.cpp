@@ -1,4 +1,4 @@
-// What has waited, divided by how long.
+// The sender's half of AdaComp; the server's is in tests/server/value_staleness_test.cpp.
 #include <gtest/gtest.h>
 
 #include "compression/methods.h"
@@ -8,8 +8,14 @@
 namespace gossamer {
 namespace {
 
+Keys dividing_by_wait(const std::string& density) {
+  return {{"compression.up", "adacomp"},
+          {"compression.adacomp.density", density},
+          {"compression.adacomp.divide_by_wait", "true"}};
+}
+
 TEST(AdaComp, DividesByTheMessagesThatAValueHasWaited) {
-  Stream stream({{"compression.up", "adacomp"}, {"compression.adacomp.density", "0.25"}}, 4);
+  Stream stream(dividing_by_wait("0.25"), 4);
   EXPECT_EQ(stream.send({1, 2, 8, 0}), (FloatBuffer{0, 0, 8, 0}));
   EXPECT_EQ(stream.send({1, 2, 8, 0}), (FloatBuffer{0, 0, 8, 0}));  // sent in the one before: 1
   EXPECT_EQ(stream.send({1, 6, 8, 0}), (FloatBuffer{0, 10 / 3.0F, 0, 0}));
@@ -21,7 +27,7 @@ TEST(AdaComp, DividesByTheMessagesThatAValueHasWaited) {
 
 TEST(AdaComp, OfASteadyGradientSendsItsMean) {
   // Whatever is sent has added up as many times as it is divided by.
-  Stream stream({{"compression.up", "adacomp"}, {"compression.adacomp.density", "0.1"}}, 500);
+  Stream stream(dividing_by_wait("0.1"), 500);
   FloatBuffer g(500);
   for (std::size_t i = 0; i < g.size(); ++i) g[i] = static_cast<float>(1 + i % 7);
   std::size_t sent = 0;
@@ -33,11 +39,8 @@ TEST(AdaComp, OfASteadyGradientSendsItsMean) {
   EXPECT_EQ(sent, 60 * 50U);
 }
 
-TEST(AdaComp, WithoutStalenessIsTopKWithErrorFeedback) {
-  Stream one({{"compression.up", "adacomp"},
-              {"compression.adacomp.density", "0.02"},
-              {"compression.adacomp.staleness", "false"}},
-             3000);
+TEST(AdaComp, SendsAsTopKWithErrorFeedbackDoes) {
+  Stream one({{"compression.up", "adacomp"}, {"compression.adacomp.density", "0.02"}}, 3000);
   Stream other({{"compression.up", "top_k"}, {"compression.top_k.density", "0.02"}}, 3000);
   for (std::uint64_t step = 0; step < 30; ++step) {
     const FloatBuffer g = normal_floats(3000, step);

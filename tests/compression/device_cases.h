@@ -56,7 +56,7 @@ inline const std::vector<DeviceCase>& device_cases() {
       {"dgc", {{"compression.momentum_correction", "off"}}},
       {"adacomp", {}},
       {"adacomp", {{"compression.adacomp.density", "0.2"}, {"compression.momentum_correction", "on"}}},
-      {"adacomp", {{"compression.adacomp.staleness", "false"}}},
+      {"adacomp", {{"compression.adacomp.divide_by_wait", "true"}}},
       {"esgd", {}},
       {"esgd", {{"compression.esgd.density", "0.003"}, {"compression.esgd.momentum", "1"}}},
       {"threshold", {{"compression.threshold.tau", "0.01"}}},

@@ -133,14 +133,14 @@ TEST(Dgc, AStarvedValueCarriesTheSumOfItsVelocities) {
 
 TEST(Dgc, WarmsUpAsThePaperDoes) {
   Stream stream(dgc({{"compression.dgc.density", "0.001"}, {"compression.dgc.warmup_rounds", "8"}}), 64'000);
-  const std::map<Round, std::size_t> kept{{0, 16'000}, {1, 16'000}, {2, 4000}, {3, 4000}, {4, 1000},
-                                          {5, 1000},   {6, 250},    {7, 250},  {8, 64},   {1000, 64}};
+  const std::map<Round, std::size_t> kept{{1, 16'000}, {2, 16'000}, {3, 4000}, {4, 4000}, {5, 1000},
+                                          {6, 1000},   {7, 250},    {8, 250},  {9, 64},   {1000, 64}};
   for (const auto& [round, k] : kept)
     EXPECT_EQ(non_zeros(stream.send(normal_floats(64'000, static_cast<std::uint64_t>(round)), {round})), k)
         << round;
   // Never below the share that it ends with.
   Stream dense(dgc({{"compression.dgc.density", "0.1"}, {"compression.dgc.warmup_rounds", "4"}}), 1000);
-  for (const auto& [round, k] : std::map<Round, std::size_t>{{0, 250}, {1, 100}, {3, 100}, {4, 100}})
+  for (const auto& [round, k] : std::map<Round, std::size_t>{{1, 250}, {2, 100}, {4, 100}, {5, 100}})
     EXPECT_EQ(non_zeros(dense.send(normal_floats(1000, 1), {round})), k) << round;
 }
 
@@ -149,7 +149,7 @@ TEST(Dgc, RefusesANumberOfValuesThatNoRoundHas) {
   const FloatBuffer values = normal_floats(1000, 1);
   ByteBuffer room(method->room_bytes(1000));
   for (const auto& [round, k] :
-       std::map<Round, std::uint32_t>{{0, 250}, {1, 63}, {2, 50}, {3, 50}, {9, 50}}) {
+       std::map<Round, std::uint32_t>{{1, 250}, {2, 63}, {3, 50}, {4, 50}, {9, 50}}) {
     const auto length = method->encode(values, {}, {1, round}, room);
     ASSERT_TRUE(length);
     ByteBuffer payload(room.begin(), room.begin() + static_cast<std::ptrdiff_t>(*length));
@@ -199,8 +199,8 @@ TEST(Dgc, TakesTheBytesOfItsFormula) {
         compressor->compress(SharedFloats::of(values), state, {round}, rng).payload.size());
   };
   const double whole = 4 * static_cast<double>(cnn.size());
-  EXPECT_LT(whole / (bytes(0) + kHeader), 4);  // of the warm-up
-  EXPECT_GE(whole / (bytes(4) + kHeader), 500);
+  EXPECT_LT(whole / (bytes(1) + kHeader), 4);  // of the warm-up
+  EXPECT_GE(whole / (bytes(5) + kHeader), 500);
 
   // A length and a number of them, and of each value four bytes and at most twelve bits for where it is.
   Stream stream(dgc(), 1'000'000);

@@ -50,9 +50,8 @@ TEST(DownForm, WhatDoesNotFitIsRefused) {
               HasSubstr("whole models travel with none, fp16, bf16, int8"));
   EXPECT_THAT(refusal({{"compression.down_form", "difference"}}), HasSubstr("choose a method"));
   for (const char* method : {"adacomp", "esgd"}) {
-    EXPECT_THAT(refusal({{"compression.down", method}}), HasSubstr("in its own way")) << method;
-    EXPECT_THROW(down_compressors().make(options_with({{"compression.down", method}}), layout_of(9)),
-                 ConfigError);
+    EXPECT_THAT(down_compressors().names(), testing::Not(testing::Contains(method)));
+    EXPECT_THROW(options_with({{"compression.down", method}}), ConfigError);
   }
   EXPECT_EQ(refusal({}), "");
   EXPECT_EQ(refusal({{"compression.down", "top_k"}}), "");

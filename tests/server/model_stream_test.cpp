@@ -77,7 +77,7 @@ double distance(std::span<const float> one, std::span<const float> other) {
 std::vector<Given> difference_settings() {
   std::vector<Given> all;
   for (const std::string& method : down_compressors().names()) {
-    if (method == "none" || method == "adacomp" || method == "esgd") continue;
+    if (method == "none") continue;
     all.push_back({{"compression.down", method}, {"compression.down_form", "difference"}});
   }
   all.push_back({{"compression.down", "qsgd"}, {"compression.qsgd.bits", "2"}});

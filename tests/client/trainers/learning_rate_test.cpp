@@ -40,13 +40,13 @@ TEST(LearningRate, FollowsItsSchedule) {
       {2, 1, 0.5});
   expect_rates(rates({{"client.lr_schedule", "inverse_sqrt"}}, 4),
                {2, 2 / std::sqrt(2.0), 2 / std::sqrt(3.0), 1});
-  // Half a period in four rounds, from 2 to 0.4; the last of them is where it stays.
+  // Half a period in four rounds, from 2 to 0.4, where it stays after them.
   const double last = 0.4 + 1.6 * (1 - std::sqrt(0.5)) / 2;
   expect_rates(rates({{"client.lr_schedule", "cosine"},
                       {"client.lr_schedule.cosine.rounds", "4"},
                       {"client.lr_schedule.cosine.final", "0.2"}},
                      6),
-               {2, 0.4 + 1.6 * (1 + std::sqrt(0.5)) / 2, 1.2, last, last, last});
+               {2, 0.4 + 1.6 * (1 + std::sqrt(0.5)) / 2, 1.2, last, 0.4, 0.4});
 }
 
 TEST(LearningRate, RisesFirst) {

@@ -1,0 +1,46 @@
+#include "cli/compression_notices.h"
+
+#include <string>
+
+#include "client/trainers/trainer.h"
+#include "core/logging.h"
+
+namespace gossamer {
+namespace {
+
+void announce_dgc_momentum(const Options& options) {
+  if (options.text("compression.up") != "dgc" || options.text("compression.momentum_correction") != "auto" ||
+      is_one_step(options))
+    return;
+  log_warning(
+      "compression.momentum_correction = auto: dgc puts momentum on updates of many local steps, which "
+      "overshoots; use off, or on with a lower client.lr");
+}
+
+// The server's copy has to stay the exact mean of the clients' states.
+void announce_companions(const Options& options) {
+  const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
+  const auto companions = algorithms().make(options)->companions(any_model);
+  if (companions.empty()) return;
+  for (const char* key : {"compression.up", "compression.down"}) {
+    if (options.text(key) == "none") continue;
+    log_warning(std::string(key) + " = " + options.text(key) + ": saves at most half of the bytes, since " +
+                companions.front().name + " is as long as the model and travels uncompressed; " +
+                "algorithm.name = fedavg has no such vector");
+  }
+}
+
+}  // namespace
+
+bool is_one_step(const Options& options) {
+  const std::int64_t steps = options.integer("client.local_steps");
+  if (steps > 0) return steps == 1;
+  return options.integer("client.batch_size") == 0 && options.integer("client.local_epochs") == 1;
+}
+
+void announce_compression(const Options& options) {
+  announce_dgc_momentum(options);
+  announce_companions(options);
+}
+
+}  // namespace gossamer

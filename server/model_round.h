@@ -1,0 +1,19 @@
+#pragma once
+
+#include "core/options.h"
+
+namespace gossamer {
+
+// Whether client.lr changes from round to round. A program without clients may lack their keys.
+inline bool has_rate_schedule(const Options& options) {
+  return options.schema().find("client.lr_schedule") != nullptr &&
+         (options.text("client.lr_schedule") != "constant" || options.integer("client.warmup_rounds") > 0);
+}
+
+// Whether a client's work depends on the round of the run (WorkTerms::model_round).
+inline bool needs_model_round(const Options& options) {
+  return has_rate_schedule(options) ||
+         (options.text("compression.up") == "dgc" && options.integer("compression.dgc.warmup_rounds") > 0);
+}
+
+}  // namespace gossamer

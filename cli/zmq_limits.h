@@ -27,6 +27,8 @@ inline ZmqLimits zmq_limits(const Federation& federation) {
   limits.heartbeat_interval = std::min<std::chrono::milliseconds>(timeout / 4, std::chrono::seconds(1));
   limits.crawl_timeout =
       std::chrono::ceil<std::chrono::milliseconds>(patience(federation.options, "server.crawl_timeout_s"));
+  // A killed process looks like a broken connection, so it is missed this much later.
+  limits.resume_timeout = std::min<std::chrono::milliseconds>(timeout / 4, std::chrono::seconds(10));
   return limits;
 }
 

@@ -1,12 +1,18 @@
 // gossamer server and gossamer client where the clients are peers.
 #include "comms/zmq_peers.h"
+
+#include <deque>
+
 #include "cli/emulated_network.h"
 #include "cli/peers.h"
 #include "cli/security.h"
 #include "cli/zmq_limits.h"
 #include "client/evaluator.h"
+#include "client/intervals.h"
+#include "comms/codec.h"
 #include "comms/collectives/zmq_link.h"
 #include "core/error.h"
+#include "core/run_ended.h"
 #include "peers/meeting_point.h"
 #include "peers/peer_process.h"
 #include "peers/peer_registration.h"
@@ -14,14 +20,63 @@
 namespace gossamer {
 namespace {
 
+// The run has ended well before this peer has met the others.
+struct NoRoundIsLeft {};
+
+// A neighbour may fail in its first round, or hear of the end, and leave before this peer has met the others.
+// The server knows why, so the peer reads ahead on that connection meanwhile.
+class ServerLine final : public Transport {
+ public:
+  explicit ServerLine(Transport& transport) : transport_(transport) {}
+
+  void throw_if_run_ended(Clock::time_point deadline) {
+    for (;;) {
+      Result<Message> item = transport_.receive(deadline);
+      if (!item && item.fault().kind == FaultKind::timeout) return;
+      if (item && item.value().frame.header.type == FrameType::finish) {
+        if (!is_failure(item.value().frame)) throw NoRoundIsLeft{};
+        throw RunEnded(decode_text(item.value().frame).value_or("no reason"));
+      }
+      ahead_.push_back(std::move(item));
+    }
+  }
+
+  Rank self() const noexcept override { return transport_.self(); }
+  Clock::time_point last_heard() const noexcept override { return transport_.last_heard(); }
+  Result<std::monostate> flush(Clock::time_point deadline) override { return transport_.flush(deadline); }
+  Result<Message> receive(Clock::time_point deadline) override {
+    if (ahead_.empty()) return transport_.receive(deadline);
+    Result<Message> first = std::move(ahead_.front());
+    ahead_.pop_front();
+    return first;
+  }
+
+ private:
+  Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
+    return transport_.send(to, frame);
+  }
+
+  Transport& transport_;
+  std::deque<Result<Message>> ahead_;
+};
+
 std::unique_ptr<Link> link_to_peers(const Options& options, const Topology& topology, ZmqEndpoint& endpoint,
-                                    const Introduction& introduction,
-                                    std::chrono::duration<double> patience) {
+                                    ServerLine& server, const Introduction& introduction,
+                                    const PeerPlace& place) {
+  const auto limit = std::chrono::ceil<std::chrono::milliseconds>(place.patience);
   auto link = endpoint.connect(topology, static_cast<Rank>(introduction.client), introduction.addresses,
-                               Link::Clock::now() + std::chrono::ceil<std::chrono::milliseconds>(patience));
+                               Link::Clock::now() + limit);
   if (!link) {
-    throw RunError("client " + std::to_string(link.fault().peer) + " cannot be reached (" +
-                   link.fault().reason + ")");
+    const Fault& fault = link.fault();
+    const bool is_invalid = fault.kind == FaultKind::malformed;
+    const std::string peer = "client " + std::to_string(fault.peer);
+    const std::string reason =
+        (is_invalid ? "invalid data from " + peer : peer + " cannot be reached") + " (" + fault.reason + ")";
+    if (!is_invalid) server.throw_if_run_ended(Link::Clock::now() + place.word_of_a_loss);
+    static_cast<void>(
+        server.send(0, encode_text(FrameType::leave, options.digest(), introduction.client, reason)));
+    static_cast<void>(server.flush(Link::Clock::now() + kFlushTime));
+    throw RunError(reason);
   }
   return at_a_distance(options, std::move(link).value());
 }
@@ -53,6 +108,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   const auto timeout = patience(options, "client.server_timeout_s");
   const auto stop_requested = [&] { return federation.stop.requested(); };
 
+  ServerLine server(transport);
   std::optional<ZmqEndpoint> endpoint;
   std::unique_ptr<Transport> inbox;
   if (plan) {
@@ -70,6 +126,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     settings.group = options.digest();
     settings.heartbeat_interval = limits.heartbeat_interval;
     settings.heartbeat_timeout = limits.heartbeat_timeout;
+    settings.while_meeting = [&] { server.throw_if_run_ended(Transport::Clock::now()); };
     endpoint.emplace(settings);
   }
   PeerProcess process(options, *federation.data);
@@ -82,18 +139,24 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
 
   std::map<ClientId, std::string> neighbours;
   PeerPlace place;
+  place.patience = timeout;
+  place.word_of_a_loss += limits.resume_timeout;  // the server waits for a lost peer first
   if (plan) {
     for (const Rank peer : plan->graph().neighbours[static_cast<std::size_t>(introduction->client)])
       neighbours[peer] = introduction->addresses[static_cast<std::size_t>(peer)];
   } else {
-    sum_over(link_to_peers(options, *topology, *endpoint, *introduction, timeout), options, *topology, place);
+    try {
+      sum_over(link_to_peers(options, *topology, *endpoint, server, *introduction, place), options, *topology,
+               place);
+    } catch (const NoRoundIsLeft&) {
+      return 0;
+    }
   }
-  const auto network = make_zmq_peers(transport, std::move(inbox), neighbours,
+  const auto network = make_zmq_peers(server, std::move(inbox), neighbours,
                                       {introduction->client, options.digest(), limits, keys});
   place.network = network.get();
   place.clients = {introduction->client};
   place.stop_requested = stop_requested;
-  place.patience = timeout;
   process.run(std::move(place));
   return 0;
 }

@@ -184,6 +184,10 @@ Frame encode_setting(std::uint64_t run_id, std::string_view setting) {
   return frame;
 }
 
+Frame encode_saved(std::uint64_t run_id, ClientId client, Round version) {
+  return encode_signal(FrameType::ready, run_id, client, version, 1);
+}
+
 Frame encode_finish(std::uint64_t run_id, ClientId client, std::string_view reason, bool success) {
   Frame frame = encode_text(FrameType::finish, run_id, client, reason);
   frame.header.sequence = success ? 0 : 1;

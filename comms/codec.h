@@ -18,7 +18,7 @@ namespace gossamer {
 
 // What is said over frames, in which order: the next number where an older program would not understand. The
 // layout of frames (kWireVersion) stays, so that such a one can be told.
-inline constexpr std::uint32_t kProtocolVersion = 4;
+inline constexpr std::uint32_t kProtocolVersion = 5;
 
 // What a client says first. Two sides that differ in the first two would train different models.
 struct Hello {
@@ -75,6 +75,14 @@ inline bool is_failure(const Frame& finish) noexcept { return finish.header.sequ
 // A rejected, whose text is the reason.
 Frame encode_rejection(std::uint64_t run_id, ClientId client, Round round, std::string_view reason, bool out);
 inline bool is_out(const Frame& rejection) noexcept { return rejection.header.sequence == 1; }
+
+// The `sequence` of a welcome from an aggregator that its own parent has not welcomed yet. Another follows.
+inline constexpr std::uint64_t kPreliminaryWelcome = 1;
+// The answer to a server's show: the states of this process's clients are in the checkpoint of `version`.
+Frame encode_saved(std::uint64_t run_id, ClientId client, Round version);
+inline bool is_saved(const FrameHeader& header) noexcept {
+  return header.type == FrameType::ready && header.sequence == 1;
+}
 
 // Of a frame that is not of the type that its receiver asked for.
 Fault unexpected(FrameType type);

@@ -52,6 +52,26 @@ void TcpWatch::end(int fd) {
   if (found != connections_.end() && socket_of(fd) == found->second.socket) shutdown(fd, SHUT_RDWR);
 }
 
+void TcpWatch::time_out(int fd, Connection& connection) {
+  connection.timed_out = true;
+  end(fd);
+}
+
+bool TcpWatch::has_timed_out(int fd) const {
+  const auto found = connections_.find(fd);
+  return found != connections_.end() && found->second.timed_out;
+}
+
+// Bytes that arrive between the two questions make the result too low, never too high.
+std::uint64_t TcpWatch::bytes_read(int fd) const {
+  const auto found = connections_.find(fd);
+  if (found == connections_.end() || socket_of(fd) != found->second.socket) return 0;
+  const std::uint64_t received = bytes_received(fd);
+  int waiting = 0;
+  if (ioctl(fd, FIONREAD, &waiting) != 0) return 0;
+  return received - std::min(received, static_cast<std::uint64_t>(waiting));
+}
+
 void TcpWatch::look(bool reading) {
   const Clock::time_point now = Clock::now();
   for (auto& [fd, connection] : connections_) {
@@ -59,13 +79,13 @@ void TcpWatch::look(bool reading) {
     if (bytes != connection.bytes) {
       connection.bytes = bytes;
       connection.heard = last_heard_ = now;
-      check_length(fd, connection);
+      if (checks_length_) check_length(fd, connection);
       // Silence before the message began is judged by patience_.
       if (reading && per_message_.count() > 0 && now - connection.last_message > patience_ + per_message_)
-        end(fd);
+        time_out(fd, connection);
     }
     if (!reading) connection.heard = connection.last_message = now;
-    if (now - connection.heard > patience_) end(fd);
+    if (now - connection.heard > patience_) time_out(fd, connection);
   }
 }
 
@@ -77,7 +97,7 @@ void TcpWatch::check_length(int fd, Connection& connection) {
   if (std::exchange(connection.has_message, false)) {
     connection.settled = std::max(bytes_received(fd), unread) - unread;
   } else if (connection.bytes > connection.settled + unread + kMostUndelivered) {
-    end(fd);
+    time_out(fd, connection);
   }
 }
 

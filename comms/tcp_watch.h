@@ -26,6 +26,12 @@ class TcpWatch {
   void heard(int fd);
   // Ends a connection now.
   void end(int fd);
+  // Returns whether look() has ended it.
+  bool has_timed_out(int fd) const;
+  // Bytes that the process has read from it; 0 if it is not TCP, or gone.
+  std::uint64_t bytes_read(int fd) const;
+  // For a protocol that bounds what a peer may send by other means.
+  void allow_any_length() noexcept { checks_length_ = false; }
   // Where this process does not read, silence says nothing about the others.
   void look(bool reading);
   // How often look() is to be called.
@@ -40,13 +46,16 @@ class TcpWatch {
     Clock::time_point heard, last_message;
     bool has_message = false;   // since the last look
     std::uint64_t settled = 0;  // bytes that libzmq had read at the first look after its last message
+    bool timed_out = false;
   };
 
   void check_length(int fd, Connection& connection);
+  void time_out(int fd, Connection& connection);
 
   std::chrono::milliseconds patience_, per_message_;
   std::unordered_map<int, Connection> connections_;
   Clock::time_point last_heard_{};
+  bool checks_length_ = true;
 };
 
 }  // namespace gossamer

@@ -1,4 +1,5 @@
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,41 +14,32 @@
 namespace gossamer {
 namespace {
 
+// Each connection has a socket of its own. After a protocol error libzmq does not connect again, and after a
+// message that it cannot decrypt it may not even close the connection.
 class DealerWire final : public Wire {
  public:
+  using Clock = std::chrono::steady_clock;
+
   DealerWire(zmq::context_t& context, const ZmqClientSettings& settings)
-      : settings_(settings),
-        socket_(context, zmq::socket_type::dealer),
-        monitor_(context, socket_,
-                 ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED |
-                     ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
-                     ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL),
-        watch_(settings.limits.heartbeat_timeout) {
-    const ZmqAddress address = parse_zmq_address("server.connect", settings.connect);
-    endpoint_ = address.text;
-    apply_limits(socket_, settings.limits, address.ipv6, settings.keys.has_value());
-    if (settings.keys) use_keys(socket_, *settings.keys);
-    socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(settings.reconnect_min));
-    socket_.set(zmq::sockopt::reconnect_ivl_max, zmq_milliseconds(settings.reconnect_max));
-    // Only a connection that stands has a queue, and the queue goes with it.
-    socket_.set(zmq::sockopt::immediate, true);
-    try {
-      socket_.connect(address.text);
-    } catch (const zmq::error_t& error) {
-      throw ConfigError("server.connect = " + settings.connect + ": " + error.what() + "; " +
-                        std::string(kZmqAddresses));
-    }
+      : context_(context),
+        settings_(settings),
+        address_(parse_zmq_address("server.connect", settings.connect)),
+        watch_(settings.limits.heartbeat_timeout),
+        endpoint_(address_.text) {
+    make_socket();
+    connect_if_due();
   }
 
   Rank self() const noexcept override { return 1; }
   std::string endpoint() const override { return endpoint_; }
   zmq::socket_t& socket() noexcept override { return socket_; }
-  zmq::socket_t& monitor() noexcept override { return monitor_.socket(); }
+  zmq::socket_t& monitor() noexcept override { return monitor_->socket(); }
   TcpWatch& watch() noexcept override { return watch_; }
   bool tells_writable() const noexcept override { return true; }
 
   Sent write(const Outgoing& outgoing) override {
-    if ((socket_.get(zmq::sockopt::events) & ZMQ_POLLOUT) == 0) return Sent::blocked;
+    if (broken_ || (socket_.get(zmq::sockopt::events) & ZMQ_POLLOUT) == 0) return Sent::blocked;
+    connected_ = true;
     auto parts = parts_of(outgoing);
     for (std::size_t i = 0; i < parts.size(); ++i) {
       const auto last = i + 1 == parts.size() ? zmq::send_flags::none : zmq::send_flags::sndmore;
@@ -56,7 +48,11 @@ class DealerWire final : public Wire {
     return Sent::yes;
   }
 
-  void end(Rank) override { watch_.end(fd_); }
+  // Also without a connection, so that a loss is reported in any case.
+  void end(Rank) override { broken_ = connected_ = true; }
+
+  std::uint64_t bytes_read(Rank) const override { return watch_.bytes_read(fd_); }
+  std::string loss_of(Rank) const override { return "connection to " + endpoint_ + " was lost"; }
 
   bool read(const Sink& sink) override {
     zmq::message_t first;
@@ -73,36 +69,72 @@ class DealerWire final : public Wire {
   }
 
   void note_events() override {
-    while (const auto event = monitor_.next()) {
+    connect_if_due();
+    while (const auto event = monitor_->next()) {
       if (event->kind == ZMQ_EVENT_CONNECTED) {
-        fd_ = event->fd;
+        watch_.remove(std::exchange(fd_, event->fd));
         watch_.add(fd_);
       } else if (event->kind == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
         connected_ = true;
-      } else if (event->kind != ZMQ_EVENT_DISCONNECTED) {
-        handshake_failed(*event);
+        mismatched_.reset();
+        first_failure_.reset();
       } else {
-        watch_.remove(event->fd);
-        lost_ = std::exchange(connected_, false) || lost_;
+        if (event->kind != ZMQ_EVENT_DISCONNECTED && !connected_) handshake_failed(*event);
+        broken_ = true;
       }
     }
   }
 
   void report_losses(const Sink& sink) override {
-    if (std::exchange(lost_, false)) {
-      sink(Fault{FaultKind::disconnected, "connection to " + endpoint_ + " was lost", 0});
-    }
+    if (!std::exchange(broken_, false)) return;
+    watch_.remove(std::exchange(fd_, -1));
+    socket_.set(zmq::sockopt::linger, 0);
+    make_socket();
+    connect_if_due();
+    if (std::exchange(connected_, false)) sink(Fault{FaultKind::disconnected, loss_of(0), 0});
   }
 
  private:
-  // libzmq does not try again after the first two, and the same would come of it.
+  void make_socket() {
+    monitor_.reset();
+    socket_ = zmq::socket_t(context_, zmq::socket_type::dealer);
+    monitor_ = std::make_unique<ZmqMonitor>(context_, socket_,
+                                            ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
+                                                ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL |
+                                                ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
+                                                ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL,
+                                            sockets_++);
+    apply_limits(socket_, settings_.limits, address_.ipv6, settings_.keys.has_value());
+    if (settings_.keys) use_keys(socket_, *settings_.keys);
+    socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(settings_.reconnect_min));
+    socket_.set(zmq::sockopt::reconnect_ivl_max, zmq_milliseconds(settings_.reconnect_max));
+    // Only a connection that stands has a queue, and the queue goes with it.
+    socket_.set(zmq::sockopt::immediate, true);
+    is_connecting_ = false;
+  }
+
+  void connect_if_due() {
+    if (is_connecting_ || Clock::now() < next_attempt_) return;
+    is_connecting_ = true;
+    next_attempt_ = Clock::now() + settings_.reconnect_min;
+    try {
+      socket_.connect(endpoint_);
+    } catch (const zmq::error_t& error) {
+      throw ConfigError("server.connect = " + settings_.connect + ": " + error.what() + "; " +
+                        std::string(kZmqAddresses));
+    }
+  }
+
   void handshake_failed(const ZmqEvent& event) {
     if (event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
       throw ConfigError("refused by the server at " + endpoint_ + ": this process's public key, " +
                         curve_pair_of(settings_.keys->secret_key).public_key +
                         ", is not in its security.clients");
-    if (event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL &&
+    // A mismatch of mechanisms may be a changed bit, unless the next connection fails too.
+    if (!mismatched_ && event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL &&
         event.fd == ZMQ_PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH)
+      mismatched_ = sockets_;
+    if (mismatched_ && *mismatched_ != sockets_)
       throw ConfigError("server.connect = " + endpoint_ +
                         (settings_.keys
                              ? ": the server has no keys, and this process has; start it with "
@@ -120,14 +152,20 @@ class DealerWire final : public Wire {
                   " ended the connection in its handshake; is security.server_key its public key?");
   }
 
+  zmq::context_t& context_;
   ZmqClientSettings settings_;
+  ZmqAddress address_;
   zmq::socket_t socket_;
-  ZmqMonitor monitor_;
+  std::unique_ptr<ZmqMonitor> monitor_;
   TcpWatch watch_;
   std::string endpoint_;
+  std::uint64_t sockets_ = 0;                // made so far
+  std::optional<std::uint64_t> mismatched_;  // which of them met another mechanism
+  Clock::time_point next_attempt_{};
   int fd_ = -1;
-  bool connected_ = false;
-  bool lost_ = false;
+  bool is_connecting_ = false;
+  bool connected_ = false;  // the caller is to hear of a loss
+  bool broken_ = false;     // the socket is replaced once its messages have been read
   std::optional<std::chrono::steady_clock::time_point> first_failure_;  // of a handshake
   bool warned_ = false;
 };

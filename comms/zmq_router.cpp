@@ -2,16 +2,19 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <deque>
 #include <limits>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
-#include <vector>
 
 #include "comms/codec.h"
 #include "comms/zap_handler.h"
 #include "comms/zmq_frames.h"
+#include "comms/zmq_session.h"
 #include "comms/zmq_socket.h"
 #include "comms/zmq_wire.h"
 #include "core/error.h"
@@ -22,9 +25,7 @@ namespace {
 
 // Open files that are kept free for everything but connections.
 constexpr std::int64_t kSpareFiles = 32;
-
-constexpr int kFailedHandshakes = ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL |
-                                  ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
+constexpr std::size_t kMostRetired = 4096;
 
 std::int64_t most_files() {
   rlimit limit{};
@@ -41,8 +42,10 @@ class RouterWire final : public Wire {
       : settings_(settings),
         zap_(settings.keys ? std::make_unique<ZapHandler>(context, *settings.keys) : nullptr),
         socket_(context, zmq::socket_type::router),
+        // Not ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL: if libzmq 4.3.4 reports a message that it cannot decrypt,
+        // it may leave the connection standing and never read from it again. Unobserved, it closes it.
         monitor_(context, socket_,
-                 ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | (zap_ ? kFailedHandshakes : 0)),
+                 ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | (zap_ ? ZMQ_EVENT_HANDSHAKE_FAILED_AUTH : 0)),
         watch_(settings.limits.heartbeat_timeout, settings.limits.crawl_timeout) {
     const ZmqAddress address = parse_zmq_address("server.listen", settings.listen);
     if (!address.loopback && !zap_ && !settings.insecure) {
@@ -74,13 +77,25 @@ class RouterWire final : public Wire {
     const auto peer = peers_.find(outgoing.to);
     if (peer == peers_.end()) return Sent::gone;
     const Sent sent = write_to(peer->second.name, outgoing);
-    if (sent == Sent::gone) forget(outgoing.to);
+    if (sent == Sent::gone) lost_.insert(outgoing.to);
     return sent;
   }
 
   void end(Rank rank) override {
     if (const auto peer = peers_.find(rank); peer != peers_.end()) watch_.end(peer->second.fd);
   }
+
+  std::uint64_t bytes_read(Rank rank) const override {
+    const auto peer = peers_.find(rank);
+    return peer == peers_.end() ? 0 : watch_.bytes_read(peer->second.fd);
+  }
+
+  std::string loss_of(Rank rank) const override {
+    const auto peer = peers_.find(rank);
+    return "connection from " + (peer == peers_.end() ? "a peer" : peer->second.address) + " was lost";
+  }
+
+  bool has_timed_out(Rank rank) const override { return timed_out_.contains(rank); }
 
   bool read(const Sink& sink) override {
     zmq::message_t id;
@@ -93,15 +108,20 @@ class RouterWire final : public Wire {
     const char* const key = zap_ ? zmq_msg_gets(first.handle(), "User-Id") : nullptr;
     const std::string public_key = key != nullptr ? key : "";
     auto [frame, is_long] = receive_frame(socket_, std::move(first), settings_.limits.max_payload_bytes);
+    const std::string name = id.to_string();
+    if (retired_.contains(name)) return true;
     if (!frame && is_long) watch_.end(fd);
     if (fd < 0) frame = Fault{FaultKind::malformed, "not a ZMTP 3 peer"};
     // Before a new peer takes a descriptor over: who had it before is known to be lost by then.
     note_events();
     watch_.heard(fd);
 
-    const std::string name = id.to_string();
-    if (zap_ && frame && !may_say(frame.value().header, public_key, {name, from, fd})) return true;
     auto known = ranks_.find(name);
+    mute_.erase(fd);
+    if (zap_ && frame && !may_say(frame.value().header, public_key, {name, from, fd})) {
+      if (known != ranks_.end()) sink(Message{known->second, encode_session_word(SessionWord::skipped)});
+      return true;
+    }
     if (known != ranks_.end() && peers_.at(known->second).fd != fd) {
       // It has chosen its name itself, and is here anew.
       report_loss(known->second, sink);
@@ -132,14 +152,19 @@ class RouterWire final : public Wire {
         continue;
       }
       if (event->kind != ZMQ_EVENT_DISCONNECTED) {
-        if (event->kind != ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)  // whose reason zap_ has said
-          zap_->refusals().warn("a connection to " + endpoint_ +
-                                " ended in its handshake: without keys, or with another server's key");
+        ++refused_;
         continue;
       }
-      watch_.remove(event->fd);
       // One whose first frame has not been read yet holds nothing: it is found missing when it is written to.
-      if (const auto holder = holders_.extract(event->fd)) lost_.push_back(holder.mapped());
+      if (const auto holder = holders_.extract(event->fd)) {
+        lost_.insert(holder.mapped());
+        if (watch_.has_timed_out(event->fd)) timed_out_.insert(holder.mapped());
+      } else if (refused_ > 0) {
+        --refused_;  // zap_ has said why
+      } else if (zap_) {
+        mute_.insert(event->fd);
+      }
+      watch_.remove(event->fd);
     }
     if (zap_) {
       zap_->answer();
@@ -149,6 +174,9 @@ class RouterWire final : public Wire {
 
   void report_losses(const Sink& sink) override {
     for (const Rank rank : std::exchange(lost_, {})) report_loss(rank, sink);
+    if (!std::exchange(mute_, {}).empty())
+      zap_->refusals().warn("a connection to " + endpoint_ +
+                            " ended in its handshake: without keys, or with another server's key");
   }
 
  private:
@@ -206,10 +234,21 @@ class RouterWire final : public Wire {
                 std::to_string(most_files()) + " files; raise its limit (ulimit -n)");
   }
 
+  // After an error libzmq reports the end of a connection before it hands over the last messages, which must
+  // not pass for a new peer's. Its own names begin with a zero and are not used again.
+  void retire(const std::string& name) {
+    if (!name.starts_with('\0') || !retired_.insert(name).second) return;
+    retirement_order_.push_back(name);
+    if (retirement_order_.size() <= kMostRetired) return;
+    retired_.erase(retirement_order_.front());
+    retirement_order_.pop_front();
+  }
+
   std::optional<Peer> forget(Rank rank) {
     auto peer = peers_.extract(rank);
     if (!peer) return std::nullopt;
     ranks_.erase(peer.mapped().name);
+    retire(peer.mapped().name);
     if (const auto holder = holders_.find(peer.mapped().fd);
         holder != holders_.end() && holder->second == rank)
       holders_.erase(holder);
@@ -217,8 +256,9 @@ class RouterWire final : public Wire {
   }
 
   void report_loss(Rank rank, const Sink& sink) {
-    if (const auto peer = forget(rank))
-      sink(Fault{FaultKind::disconnected, "connection from " + peer->address + " was lost", rank});
+    const std::string reason = loss_of(rank);
+    if (forget(rank)) sink(Fault{FaultKind::disconnected, reason, rank});
+    timed_out_.erase(rank);
   }
 
   ZmqServerSettings settings_;
@@ -231,7 +271,12 @@ class RouterWire final : public Wire {
   std::unordered_map<Rank, Peer> peers_;
   std::unordered_map<std::string, Rank> ranks_;  // by name
   std::unordered_map<int, Rank> holders_;        // of descriptors
-  std::vector<Rank> lost_;                       // but what they had said may not have been read yet
+  std::set<Rank> lost_;                          // but what they had said may not have been read yet
+  std::unordered_set<Rank> timed_out_;           // of those
+  std::unordered_set<int> mute_;             // with keys: connections that ended before a message was read
+  std::size_t refused_ = 0;                  // connections without an admitted key that have yet to end
+  std::unordered_set<std::string> retired_;  // names of lost peers
+  std::deque<std::string> retirement_order_;
   bool has_said_so_ = false;
 };
 

@@ -55,8 +55,11 @@ void receive_zmq_part(zmq::socket_t& socket, zmq::message_t& part) {
 }
 
 ZmqMonitor::ZmqMonitor(zmq::context_t& context, zmq::socket_t& watched, int kinds)
+    : ZmqMonitor(context, watched, kinds, 0) {}
+
+ZmqMonitor::ZmqMonitor(zmq::context_t& context, zmq::socket_t& watched, int kinds, std::uint64_t number)
     : watched_(watched), socket_(context, zmq::socket_type::pair) {
-  const std::string address = "inproc://monitor";
+  const std::string address = "inproc://monitor-" + std::to_string(number);
   socket_.set(zmq::sockopt::rcvhwm,
               0);  // an event must never wait for us: libzmq's I/O thread would wait too
   socket_.set(zmq::sockopt::linger, 0);

@@ -50,6 +50,8 @@ struct ZmqEvent {
 class ZmqMonitor {
  public:
   ZmqMonitor(zmq::context_t& context, zmq::socket_t& watched, int kinds);
+  // For the next one of a context: the last one's address may still be in use.
+  ZmqMonitor(zmq::context_t& context, zmq::socket_t& watched, int kinds, std::uint64_t number);
   ~ZmqMonitor();
   ZmqMonitor(const ZmqMonitor&) = delete;
   ZmqMonitor& operator=(const ZmqMonitor&) = delete;

@@ -24,6 +24,7 @@
 #include "comms/codec.h"
 #include "comms/long_payloads.h"
 #include "comms/zmq_outbox.h"
+#include "comms/zmq_session.h"
 #include "comms/zmq_wire.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -174,6 +175,7 @@ class ZmqTransport final : public Transport {
     bool stopping = false;
     {
       const std::lock_guard lock(mutex_);
+      own_bytes_ += wire_->take_own_bytes();
       fresh.swap(outbox_);
       unwanted.swap(unwanted_);
       stopping = stopping_;
@@ -393,13 +395,15 @@ class ZmqTransport final : public Transport {
 
 std::unique_ptr<Transport> make_zmq_server(const ZmqServerSettings& settings) {
   return std::make_unique<ZmqTransport>(settings.limits, settings.arrivals, [&](zmq::context_t& context) {
-    return make_router_wire(context, settings);
+    return with_sessions(make_router_wire(context, settings), settings.limits, settings.keys.has_value());
   });
 }
 
 std::unique_ptr<Transport> make_zmq_client(const ZmqClientSettings& settings) {
   return std::make_unique<ZmqTransport>(settings.limits, settings.arrivals, [&](zmq::context_t& context) {
-    return make_dealer_wire(context, settings);
+    auto wire = make_dealer_wire(context, settings);
+    if (settings.limits.resume_timeout.count() == 0) return wire;
+    return with_sessions(std::move(wire), settings.limits, settings.keys.has_value());
   });
 }
 

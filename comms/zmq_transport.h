@@ -30,6 +30,9 @@ struct ZmqLimits {
   // requested chunk; 0: no limit.
   std::chrono::milliseconds crawl_timeout{0};
   std::chrono::milliseconds linger{1'000};  // how long the destructor waits for frames to leave
+  // Above 0, a client opens a session: if a message is damaged or the connection breaks, both ends go on over
+  // a new connection, and the caller notices nothing. The peer is lost if that takes longer than this.
+  std::chrono::milliseconds resume_timeout{0};
 };
 
 // With keys (comms/curve_keys.h) a connection is encrypted, and each end knows who the other one is. Both

@@ -83,6 +83,14 @@ class Wire {
   virtual zmq::socket_t* door() noexcept { return nullptr; }
   // Does the socket say when a blocked write may go on?
   virtual bool tells_writable() const noexcept = 0;
+  // Bytes that libzmq has read from this peer's connection; 0 if the kernel does not tell.
+  virtual std::uint64_t bytes_read(Rank /*peer*/) const { return 0; }
+  // The reason that a loss of this peer would have.
+  virtual std::string loss_of(Rank /*peer*/) const { return "a connection was lost"; }
+  // While a loss is reported: whether watch() has ended the connection for passing a limit.
+  virtual bool has_timed_out(Rank /*peer*/) const { return false; }
+  // Bytes that the wire has sent and received for itself since the last call.
+  virtual std::uint64_t take_own_bytes() noexcept { return 0; }
 };
 
 // Throw as make_zmq_server() and make_zmq_client() say.

@@ -14,8 +14,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kExchangeLook{
-    2};                                          // how often a trainer looks up: its neighbours may wait
-constexpr std::chrono::seconds kWordOfALoss{5};  // then a peer that misses another speaks for itself
+    2};  // how often a trainer looks up: its neighbours may wait
 constexpr std::chrono::microseconds kIdleCollective{100};  // between looks at a collective that does not move
 constexpr int kBusyTurns = 50;                             // before these
 constexpr int kTurnsBetweenLooks = 16;                     // in the middle of a step, at the network
@@ -160,8 +159,13 @@ ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
 }
 
 void PeerProcess::give_up(const Fault& fault) {
+  if (fault.kind == FaultKind::malformed) {  // which nobody else knows
+    return perform(PeerProtocol::Leave{
+        place_.clients.front(),
+        "invalid data from client " + std::to_string(fault.peer) + " (" + fault.reason + ")"});
+  }
   // Others may have heard before us who is lost, and left: the recorder knows.
-  const auto end = Clock::now() + kWordOfALoss;
+  const auto end = Clock::now() + place_.word_of_a_loss;
   while (!is_called_off() && Clock::now() < end) pump(Clock::now() + kExchangePoll);
   if (is_called_off()) return;
   throw RunError("client " + std::to_string(fault.peer) + " is lost (" + fault.reason +

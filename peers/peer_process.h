@@ -29,6 +29,8 @@ struct PeerPlace {
   std::function<void(const Frame&)> record;
   std::function<bool()> stop_requested;    // asked between frames; empty: never
   std::chrono::duration<double> patience;  // without a word from the recorder
+  // A peer that misses another waits so long for the recorder's reason, and then speaks for itself.
+  std::chrono::milliseconds word_of_a_loss{5'000};
 };
 
 // Sets all_reduce or messages, over this link.

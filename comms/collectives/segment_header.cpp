@@ -4,13 +4,15 @@
 #include <cstring>
 #include <string>
 
+#include "core/checksum.h"
+
 namespace gossamer {
 namespace {
 
 static_assert(std::endian::native == std::endian::little, "headers are little-endian on the wire");
 
 constexpr std::uint32_t kMagic = 0x47455347;  // "GSEG"
-constexpr std::uint8_t kVersion = 1;
+constexpr std::uint8_t kVersion = 2;
 
 // As it lies on the wire.
 struct WireSegmentHeader {
@@ -21,8 +23,14 @@ struct WireSegmentHeader {
   std::uint64_t group = 0;
   std::uint64_t sequence = 0;
   std::uint64_t consumed = 0;
+  std::uint64_t payload_checksum = 0;
+  std::uint64_t checksum = 0;  // of all before it
 };
 static_assert(sizeof(WireSegmentHeader) == kSegmentHeaderBytes);
+
+std::uint64_t segment_header_checksum(const WireSegmentHeader& wire) {
+  return checksum_of(std::as_bytes(std::span(&wire, 1)).first(sizeof wire - sizeof wire.checksum));
+}
 
 }  // namespace
 
@@ -33,6 +41,8 @@ SegmentHeaderBytes encode_segment_header(const SegmentHeader& header) {
   wire.group = header.group;
   wire.sequence = header.sequence;
   wire.consumed = header.consumed;
+  wire.payload_checksum = header.checksum;
+  wire.checksum = segment_header_checksum(wire);
   return std::bit_cast<SegmentHeaderBytes>(wire);
 }
 
@@ -50,8 +60,13 @@ Result<SegmentHeader> decode_segment_header(std::span<const std::byte> bytes, in
     return malformed("segment of unknown kind " + std::to_string(wire.kind));
   }
   if (wire.from >= world_size) return malformed("segment from unknown rank " + std::to_string(wire.from));
-  return SegmentHeader{static_cast<SegmentKind>(wire.kind), wire.from, wire.group, wire.sequence,
-                       wire.consumed};
+  if (wire.checksum != segment_header_checksum(wire)) return malformed("header checksum is wrong");
+  return SegmentHeader{static_cast<SegmentKind>(wire.kind),
+                       wire.from,
+                       wire.group,
+                       wire.sequence,
+                       wire.consumed,
+                       wire.payload_checksum};
 }
 
 }  // namespace gossamer

@@ -12,7 +12,7 @@ namespace gossamer {
 enum class SegmentKind : std::uint8_t {
   hello = 1,   // the first message to a peer
   data = 2,    // a segment; the payload follows
-  credit = 3,  // nothing but `consumed`
+  credit = 3,  // `consumed`; `sequence`, if not 0: so many segments, with the next message, have been sent
   failed = 4,  // the sender gives up; `sequence` is the rank that it has lost
   bye = 5,     // the sender is done with all its sums
 };
@@ -24,13 +24,14 @@ struct SegmentHeader {
   std::uint64_t group = 0;     // which group of peers
   std::uint64_t sequence = 0;  // of this segment among those to this peer, from 0
   std::uint64_t consumed = 0;  // how many segments of the receiver's the sender is done with
+  std::uint64_t checksum = 0;  // XXH3-64 of the payload; 0 with keys, since CURVE checks it
 };
 
-inline constexpr std::size_t kSegmentHeaderBytes = 32;
+inline constexpr std::size_t kSegmentHeaderBytes = 48;
 using SegmentHeaderBytes = std::array<std::byte, kSegmentHeaderBytes>;
 
 SegmentHeaderBytes encode_segment_header(const SegmentHeader& header);
-// Checks size, magic, version, kind and that the rank is one of `world_size`: `malformed`.
+// Checks size, magic, version, its own checksum, kind and that the rank is one of `world_size`: `malformed`.
 Result<SegmentHeader> decode_segment_header(std::span<const std::byte> bytes, int world_size);
 
 }  // namespace gossamer

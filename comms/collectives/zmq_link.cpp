@@ -15,8 +15,10 @@
 #include "comms/bell.h"
 #include "comms/collectives/segment_header.h"
 #include "comms/curve_keys.h"
+#include "comms/tcp_watch.h"
 #include "comms/zap_handler.h"
 #include "comms/zmq_socket.h"
+#include "core/checksum.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -26,6 +28,11 @@ namespace {
 constexpr std::chrono::milliseconds kLongestPoll{1'000};
 // What a peer sent before its connection was lost may still be on its way through libzmq.
 constexpr std::chrono::milliseconds kLastWords{200};
+
+// The longest heartbeat of libzmq, encrypted.
+constexpr std::uint64_t kPingBytes = 48;
+
+bool is_tcp(const ZmqAddress& address) { return address.text.starts_with("tcp://"); }
 
 // To send a segment from where it lies takes a call back from libzmq; to copy a small one is less work.
 constexpr std::size_t kWorthNotCopying = std::size_t{16} << 10U;
@@ -50,7 +57,8 @@ struct ZmqEndpoint::Socket {
       : settings(given),
         zap(given.keys ? std::make_unique<ZapHandler>(context, *given.keys) : nullptr),
         in(context, zmq::socket_type::pull),
-        monitor(context, in, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED) {
+        monitor(context, in, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED),
+        watch(given.heartbeat_timeout) {
     const ZmqAddress parsed = parse_zmq_address("listen", settings.listen);
     if (!parsed.loopback && !zap && !settings.insecure) {
       throw ConfigError("listen = " + settings.listen +
@@ -61,7 +69,9 @@ struct ZmqEndpoint::Socket {
     in.set(zmq::sockopt::maxmsgsize, message_limit(settings.link.segment_bytes, zap != nullptr));
     if (settings.keys) use_keys(in, *settings.keys);
     in.set(zmq::sockopt::ipv6, parsed.ipv6);
-    configure(in);
+    configure(in, parsed);
+    counts_bytes = is_tcp(parsed);
+    watch.allow_any_length();
     try {
       in.bind(parsed.text);
     } catch (const zmq::error_t& error) {
@@ -70,10 +80,14 @@ struct ZmqEndpoint::Socket {
     address = in.get(zmq::sockopt::last_endpoint);
   }
 
-  void configure(zmq::socket_t& socket) const {
+  // libzmq's own time-out sees whole messages only, and a segment may take longer on a slow line. So over TCP
+  // its heartbeats just keep bytes coming while the caller trains, and `watch` counts the bytes.
+  void configure(zmq::socket_t& socket, const ZmqAddress& at) const {
     socket.set(zmq::sockopt::linger, zmq_milliseconds(settings.linger));
+    if (&socket == &in && is_tcp(at)) return;
     socket.set(zmq::sockopt::heartbeat_ivl, zmq_milliseconds(settings.heartbeat_interval));
-    socket.set(zmq::sockopt::heartbeat_timeout, zmq_milliseconds(settings.heartbeat_timeout));
+    socket.set(zmq::sockopt::heartbeat_timeout,
+               is_tcp(at) ? 0 : zmq_milliseconds(settings.heartbeat_timeout));
   }
 
   ZmqLinkSettings settings;
@@ -81,6 +95,8 @@ struct ZmqEndpoint::Socket {
   std::unique_ptr<ZapHandler> zap;  // null without keys; outlives the socket
   zmq::socket_t in;
   ZmqMonitor monitor;
+  TcpWatch watch;
+  bool counts_bytes = false;
   std::string address;
 };
 
@@ -124,14 +140,15 @@ class ZmqLink final : public Link {
   Result<std::monostate> meet(Clock::time_point deadline) {
     for (Rank rank = 0; rank < world_size(); ++rank) {
       while (peer(rank) && !(peer(rank)->greeted || (peer(rank)->greeted = say(rank, SegmentKind::hello)))) {
-        const auto going = pause(rank, 0, std::min(deadline, Clock::now() + std::chrono::milliseconds(1)));
+        const auto going =
+            wait_to_meet(rank, std::min(deadline, Clock::now() + std::chrono::milliseconds(1)));
         if (!going) return going;
         if (Clock::now() >= deadline) return unreachable(rank);
       }
     }
     for (Rank rank = 0; rank < world_size(); ++rank) {
       while (peer(rank) && !peer(rank)->greets) {
-        const auto going = pause(rank, 0, deadline);
+        const auto going = wait_to_meet(rank, deadline);
         if (!going) return going;
         if (!peer(rank)->greets && Clock::now() >= deadline) return unreachable(rank);
       }
@@ -142,7 +159,11 @@ class ZmqLink final : public Link {
   bool send(Rank to, std::span<const std::byte> segment, bool stays) override {
     Peer& peer = *peers_[static_cast<std::size_t>(to)];
     if (peer.sent - peer.consumed >= settings().segments) return false;
-    zmq::message_t header = header_for(peer, SegmentKind::data, peer.sent);
+    if (peer.is_over_tcp) {
+      zmq::message_t notice = header_for(peer, SegmentKind::credit, peer.sent + 1);
+      if (!peer.out.send(notice, zmq::send_flags::dontwait)) return false;
+    }
+    zmq::message_t header = header_for(peer, SegmentKind::data, peer.sent, checksum(segment));
     if (!peer.out.send(header, zmq::send_flags::sndmore | zmq::send_flags::dontwait)) return false;
     // Room was found with the first part. libzmq takes a mutable pointer and does not write through it.
     const bool copies = !stays || segment.size() < kWorthNotCopying;
@@ -187,6 +208,7 @@ class ZmqLink final : public Link {
   Result<std::monostate> pause(Rank awaited, int, Clock::time_point deadline) override {
     read();
     note_losses();
+    check_progress();
     if (awaited >= 0 && !fault_ && peer(awaited)->left && peer(awaited)->arrived.empty()) {
       fault_ = Fault{FaultKind::disconnected, "rank " + std::to_string(awaited) + " has left", awaited};
     }
@@ -214,8 +236,16 @@ class ZmqLink final : public Link {
     std::uint64_t announced = 0;  // ... and have said of so many
     std::uint64_t settled = 0;    // of let_go, counted so far
     LetGo let_go;
+    // Since when an announced segment is awaited, and how many bytes its connection had brought by then.
+    std::optional<std::pair<Clock::time_point, std::uint64_t>> expected;
+    bool is_over_tcp = false;
     bool greeted = false, greets = false, left = false, lost = false;
   };
+
+  Result<std::monostate> wait_to_meet(Rank rank, Clock::time_point deadline) {
+    if (socket_->settings.while_meeting) socket_->settings.while_meeting();
+    return pause(rank, 0, deadline);
+  }
 
   void wait_for_event(std::chrono::milliseconds time) {
     std::array<zmq::pollitem_t, 4> items{{{socket_->in.handle(), 0, ZMQ_POLLIN, 0},
@@ -237,22 +267,29 @@ class ZmqLink final : public Link {
     auto entry = std::make_unique<Peer>(socket_->context);
     entry->let_go.awaited = &awaits_let_go_;
     entry->let_go.bell = &bell_;
-    socket_->configure(entry->out);
+    const ZmqAddress parsed = parse_zmq_address("rank " + std::to_string(rank), address);
+    entry->is_over_tcp = is_tcp(parsed);
+    socket_->configure(entry->out, parsed);
     if (const auto& keys = socket_->settings.keys)
       use_keys(entry->out,
                ZmqClientKeys{keys->secret_key, read_public_key(public_key_file(keys->clients, rank))});
     entry->out.set(zmq::sockopt::sndhwm, 0);
     entry->out.set(zmq::sockopt::immediate, true);  // nothing waits for a connection, or outlives one
     entry->out.set(zmq::sockopt::reconnect_ivl, 20);
-    const ZmqAddress parsed = parse_zmq_address("rank " + std::to_string(rank), address);
     entry->out.set(zmq::sockopt::ipv6, parsed.ipv6);
     entry->out.connect(parsed.text);
     peers_[static_cast<std::size_t>(rank)] = std::move(entry);
   }
 
-  zmq::message_t header_for(Peer& to, SegmentKind kind, std::uint64_t sequence) {
+  std::uint64_t checksum(std::span<const std::byte> segment) const {
+    return socket_->zap ? 0 : checksum_of(segment);
+  }
+
+  zmq::message_t header_for(Peer& to, SegmentKind kind, std::uint64_t sequence,
+                            std::uint64_t of_payload = 0) {
     to.announced = to.read;
-    const auto bytes = encode_segment_header({kind, self_, socket_->settings.group, sequence, to.announced});
+    const auto bytes =
+        encode_segment_header({kind, self_, socket_->settings.group, sequence, to.announced, of_payload});
     return {bytes.data(), bytes.size()};
   }
 
@@ -294,7 +331,13 @@ class ZmqLink final : public Link {
         if (parts == 1) payload = std::move(part);
       }
       const auto header = decode_segment_header({first.data<std::byte>(), first.size()}, world_size());
-      if (!header || header.value().group != socket_->settings.group || !peer(header.value().from)) continue;
+      if (!header) {
+        note_events();  // the descriptor may be a stranger's by now
+        if (const auto known = ranks_.find(fd); known != ranks_.end())
+          refuse(known->second, header.fault().reason);
+        continue;
+      }
+      if (header.value().group != socket_->settings.group || !peer(header.value().from)) continue;
       if (!speaks_for(key, header.value().from)) continue;
       take(header.value(), std::move(payload), parts, fd);
     }
@@ -316,6 +359,7 @@ class ZmqLink final : public Link {
         from.greets = true;
         break;
       case SegmentKind::credit:
+        if (header.sequence > from.received) from.expected.emplace(Clock::now(), 0);
         break;
       case SegmentKind::bye:
         from.left = true;
@@ -330,6 +374,9 @@ class ZmqLink final : public Link {
         if (from.received - from.announced >= settings().segments)
           return refuse(rank, "sends more than it may");
         if (payload.size() == 0) return refuse(rank, "empty segment");
+        if (header.checksum != checksum({payload.data<std::byte>(), payload.size()}))
+          return refuse(rank, "payload checksum is wrong");
+        from.expected.reset();
         ++from.received;
         from.arrived.push_back(std::move(payload));
         break;
@@ -340,8 +387,10 @@ class ZmqLink final : public Link {
     while (const auto event = socket_->monitor.next()) {
       if (event->kind == ZMQ_EVENT_ACCEPTED) {
         ended_.erase(event->fd);
+        socket_->watch.add(event->fd);
         continue;
       }
+      socket_->watch.remove(event->fd);
       ended_.insert(event->fd);
       if (const auto known = ranks_.extract(event->fd)) lose(known.mapped());
     }
@@ -358,6 +407,31 @@ class ZmqLink final : public Link {
 
   void lose(Rank rank) {
     if (!std::exchange(peer(rank)->lost, true)) lost_at_ = Clock::now();
+  }
+
+  // Ends silent connections. A changed bit in a length of ZMTP is no silence: libzmq then waits for more
+  // bytes than the segment has, and takes heartbeats for them.
+  void check_progress() {
+    const Clock::time_point now = Clock::now();
+    if (!socket_->counts_bytes || now < next_look_) return;
+    next_look_ = now + socket_->watch.interval();
+    // Not every kernel counts.
+    if (ranks_.empty() || socket_->watch.bytes_read(ranks_.begin()->first) == 0) return;
+    socket_->watch.look(true);
+    const ZmqLinkSettings& limits = socket_->settings;
+    for (const auto& [fd, rank] : ranks_) {
+      auto& expected = peer(rank)->expected;
+      if (!expected) continue;
+      const auto [since, before] = *expected;
+      const bool is_measured = before > 0;
+      if (is_measured && now - since <= limits.heartbeat_timeout) continue;
+      const std::uint64_t bytes = socket_->watch.bytes_read(fd);
+      const auto pings = static_cast<std::uint64_t>(
+          (now - since) / std::max(limits.heartbeat_interval, std::chrono::milliseconds(1)) + 1);
+      if (is_measured && bytes > before && bytes - before <= pings * kPingBytes)
+        refuse(rank, "a segment does not arrive, although heartbeats do");
+      expected.emplace(now, bytes);
+    }
   }
 
   // A connection that ends before its peer has taken its leave is a peer lost. The next reads still get what
@@ -382,6 +456,7 @@ class ZmqLink final : public Link {
   std::unordered_map<int, Rank> ranks_;  // connection in -> who speaks over it
   std::unordered_set<int> ended_;        // descriptors of connections in that are no more
   std::optional<Clock::time_point> lost_at_;
+  Clock::time_point next_look_{};
   bool any_arrived_ = false;
   std::atomic<bool> awaits_let_go_{false};
   Bell bell_;

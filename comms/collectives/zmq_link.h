@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -23,6 +24,7 @@ struct ZmqLinkSettings {
   std::chrono::milliseconds heartbeat_interval{5'000};
   std::chrono::milliseconds heartbeat_timeout{60'000};  // a peer that is silent for so long is gone
   std::chrono::milliseconds linger{1'000};              // how long the destructor waits for messages to leave
+  std::function<void()> while_meeting{};  // called at least once per second while connect() waits; may throw
 };
 
 // A rank's place among peers that exchange segments over ZeroMQ: first it listens, then, when everybody knows

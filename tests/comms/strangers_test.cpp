@@ -98,10 +98,7 @@ class Eavesdropper {
     const std::lock_guard lock(mutex_);
     return heard_;
   }
-  void forget() {
-    const std::lock_guard lock(mutex_);
-    heard_.clear();
-  }
+  int changes() const { return changes_; }
   // From the next client on: changes the byte at this place.
   void change(std::size_t place) { place_ = place; }
 
@@ -136,7 +133,10 @@ class Eavesdropper {
       if (got <= 0) return false;
       const std::lock_guard lock(mutex_);
       std::string part(bytes, static_cast<std::size_t>(got));
-      if (place_ >= heard_.size() && place_ < heard_.size() + part.size()) part[place_ - heard_.size()] ^= 1;
+      if (place_ >= heard_.size() && place_ < heard_.size() + part.size()) {
+        part[place_ - heard_.size()] ^= 1;
+        ++changes_;
+      }
       heard_ += part;
       send_all(server, part);
     }
@@ -147,6 +147,7 @@ class Eavesdropper {
   const Descriptor door_;
   int port_ = 0;
   std::atomic<bool> ends_ = false;
+  std::atomic<int> changes_ = 0;
   std::atomic<std::size_t> place_ = std::numeric_limits<std::size_t>::max();
   std::mutex mutex_;
   std::string heard_;
@@ -260,13 +261,13 @@ TEST_F(Strangers, WhoChangeAByteOfAClients) {
     line.change(hello + 40);
   }
   for (int i = 0; i < attempts(); ++i) {
-    line.forget();
+    const int before = line.changes();
     const auto honest = client(line.endpoint(), key(1));
     static_cast<void>(honest->send(0, hello_of(1)));
     // The changed byte has passed; what the server makes of it, it tells nobody.
     const auto deadline = soon();
-    while (line.heard().size() <= hello + 40 && Transport::Clock::now() < deadline) std::this_thread::yield();
-    ASSERT_GT(line.heard().size(), hello + 40);
+    while (line.changes() == before && Transport::Clock::now() < deadline) std::this_thread::yield();
+    ASSERT_GT(line.changes(), before);
   }
   expect_only_clients_are_heard();
 }

@@ -12,8 +12,11 @@
 #include "comms/collectives/segment_header.h"
 #include "comms/collectives/zmq_link.h"
 #include "comms/curve_keys.h"
+#include "core/checksum.h"
 #include "core/error.h"
 #include "tests/comms/all_reduce_conformance.h"
+#include "tests/comms/faulty_line.h"
+#include "tests/comms/slow_line.h"
 
 namespace gossamer {
 namespace {
@@ -318,11 +321,13 @@ class Rogue : public TwoPeers {
     say({SegmentKind::hello, 1, 5, 0, 0});
     first_ = join(*topology_, ZmqEndpoint(settings(0)), 0, addresses_);
   }
-  void say(const SegmentHeader& header, std::size_t payload_bytes = 0) {
+  void say(SegmentHeader header, std::size_t payload_bytes = 0) {
+    const std::string payload(payload_bytes, '\0');
+    header.checksum = checksum_of(payload);
     const bool more = payload_bytes > 0;
     theirs_.send(zmq::buffer(encode_segment_header(header)),
                  more ? zmq::send_flags::sndmore : zmq::send_flags::none);
-    if (more) theirs_.send(zmq::message_t(payload_bytes), zmq::send_flags::none);
+    if (more) theirs_.send(zmq::buffer(payload), zmq::send_flags::none);
   }
   void expect_malformed(const std::string& text, std::size_t count = 16) {
     FloatBuffer values(count);
@@ -395,6 +400,61 @@ TEST(ZmqLink, WithKeysNobodySpeaksForAnotherRank) {
   };
   EXPECT_TRUE(is_met(1, std::chrono::seconds(5)));
   EXPECT_FALSE(is_met(2, std::chrono::seconds(1)));
+}
+
+// Two ranks over TCP. Rank 1 reaches rank 0 through a line of the test's.
+class OverALine : public testing::Test {
+ protected:
+  static ZmqLinkSettings settings() {
+    ZmqLinkSettings settings;
+    settings.heartbeat_interval = 500ms;
+    settings.heartbeat_timeout = 3s;
+    return settings;
+  }
+  // Rank 0's fault, if it has one.
+  std::optional<Fault> sum(const std::string& line, std::size_t floats) {
+    const std::vector<std::string> addresses{line, second_.address()};
+    std::unique_ptr<AllReduce> other;  // stays until rank 0 is done
+    FloatBuffer mine(floats, 1.0F), theirs(floats, 2.0F);
+    const std::jthread thread([&] {
+      other = join(*topology_, std::move(second_), 1, addresses);
+      static_cast<void>(other->all_reduce(theirs, all_reduce_deadline()));
+    });
+    const auto own = join(*topology_, std::move(first_), 0, addresses);
+    const auto done = own->all_reduce(mine, all_reduce_deadline());
+    if (!done) return done.fault();
+    EXPECT_EQ(std::ranges::count(mine, 3.0F), std::ssize(mine));
+    return std::nullopt;
+  }
+  void expect_noticed(const Flip& flip, const std::string& reason) {
+    FaultyLine line(first_.address());
+    line.flip(flip);
+    const Fault fault = sum(line.endpoint(), 2000).value_or(Fault{FaultKind::failed, "no fault"});
+    EXPECT_EQ(fault.kind, FaultKind::malformed);
+    EXPECT_EQ(fault.peer, 1);
+    EXPECT_THAT(fault.reason, HasSubstr(reason));
+  }
+
+  const std::unique_ptr<Topology> topology_ = make_topology("ring");
+  ZmqEndpoint first_{settings()}, second_{settings()};
+};
+
+TEST_F(OverALine, AChangedBitInASegmentIsNoticed) {
+  expect_noticed({true, 1000, 0, 600, 4}, "payload checksum is wrong");
+}
+
+TEST_F(OverALine, AChangedBitInAHeaderIsNoticed) {
+  // After the greeting and the hello; the byte is one of the group's.
+  expect_noticed({true, kSegmentHeaderBytes, 2, 12, 1}, "header checksum is wrong");
+}
+
+TEST_F(OverALine, ALengthThatHasGrownIsNoticed) { expect_noticed({true, 1000, 0, 6, 2}, "does not arrive"); }
+
+// A segment of 4 KiB takes more than 4 s, which is longer than the time-out.
+TEST_F(OverALine, ASegmentTakesAsLongAsTheLineNeeds) {
+  const SlowLine line(first_.address(), 1000);
+  const auto fault = sum(line.endpoint(), 2048);
+  EXPECT_FALSE(fault.has_value()) << fault.value_or(Fault{FaultKind::failed, ""}).reason;
 }
 
 TEST(ZmqEndpoint, BeyondLoopbackItNeedsPermission) {

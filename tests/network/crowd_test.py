@@ -81,7 +81,7 @@ def flags(clients: int) -> list[str]:
 
 
 class Hello:
-    """The first frame of a client of this program."""
+    """The hello of a client of this program, without its session."""
 
     def __init__(self, clients: int) -> None:
         with socket.create_server(("127.0.0.1", 0)) as door:
@@ -91,7 +91,7 @@ class Hello:
             line, _ = door.accept()
             with line:
                 line.sendall(opening(b"ROUTER"))
-                frame = hear(line, b"GOSM", HEADER_BYTES - 4 + 2 + HELLO_BYTES)
+                frame = hear(line, b"GOSM\1\0\1", HEADER_BYTES - 7 + 2 + HELLO_BYTES)
             client.kill()
             client.wait()
         self.header = frame[:HEADER_BYTES]

@@ -1,0 +1,162 @@
+#include "comms/zmq_session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "comms/long_payloads.h"
+#include "core/checksum.h"
+
+namespace gossamer {
+namespace {
+
+// ZMTP (RFC 23, RFC 26): bytes that CURVE adds to a part, and upper bounds of one side's handshake.
+constexpr std::uint64_t kCurveBytesPerPart = 33;
+constexpr std::uint64_t kPlainHandshake = 192, kCurveHandshake = 704;
+
+}  // namespace
+
+SessionWord session_word(const FrameHeader& header) noexcept {
+  const bool is_word = header.type == FrameType::heartbeat &&
+                       header.samples <= static_cast<std::int64_t>(SessionWord::skipped);
+  return is_word ? static_cast<SessionWord>(header.samples) : SessionWord::none;
+}
+
+Frame encode_session_word(SessionWord word, std::uint64_t session) {
+  return make_frame({.run_id = session, .samples = static_cast<std::int64_t>(word)}, {});
+}
+
+void Session::attach(Rank connection) {
+  connection_ = connection;
+  // With nothing to repeat, the first messages need not wait for the answer.
+  may_send_ = written_ == 0;
+}
+
+void Session::detach() {
+  ++breaks_;
+  connection_.reset();
+  has_said_open_ = is_open_ = may_send_ = has_stamped_ = seems_stuck_ = false;
+  stamp_.reset();
+  position_ = 0;
+}
+
+bool Session::write(Wire& wire) {
+  if (!connection_) return true;
+  if (!has_said_open_) {
+    Frame open = encode_session_word(SessionWord::open, id_);
+    open.header.sequence = was_open_ ? 1 : 0;
+    has_said_open_ = say(wire, std::move(open));
+    if (!has_said_open_) return false;
+  }
+  if (!may_send_) return true;
+  while (next_ < first_ + kept_.size()) {
+    const Outgoing& message = kept_[next_ - first_];
+    if (!has_stamped_) {
+      Frame stamp = encode_session_word(SessionWord::stamp);
+      stamp.header.sequence = next_;
+      stamp.header.client = static_cast<ClientId>(length_on_wire(message.frame));
+      stamp.header.elements = checksum(message.frame);
+      has_stamped_ = say(wire, std::move(stamp));
+    }
+    if (!has_stamped_ || wire.write({*connection_, message.frame, message.departure}) != Sent::yes)
+      return false;
+    if (next_ < written_) own_bytes_ += message.frame.wire_bytes();
+    has_stamped_ = false;
+    written_ = std::max(written_, ++next_);
+  }
+  return told_ == received_ || say(wire, encode_session_word(SessionWord::receipt));
+}
+
+void Session::write_heartbeat(Wire& wire, const Frame& heartbeat) {
+  if (!write(wire) || !connection_ || !may_send_) return;
+  // The last receipt may have vanished: libzmq drops a part whose flags say that it is a command.
+  if (beaten_ != received_ && say(wire, encode_session_word(SessionWord::receipt))) beaten_ = received_;
+  static_cast<void>(wire.write({*connection_, heartbeat, nullptr}));
+}
+
+bool Session::say(Wire& wire, Frame word) {
+  word.header.round = static_cast<Round>(received_);
+  if (!connection_ || wire.write({*connection_, std::move(word), nullptr}) != Sent::yes) return false;
+  told_ = received_;
+  own_bytes_ += kFrameHeaderBytes;
+  return true;
+}
+
+Result<bool> Session::hear(const Frame& frame) {
+  seems_stuck_ = false;
+  if (stamp_) return hear_stamped(frame);
+  position_ += length_on_wire(frame);
+  const FrameHeader& header = frame.header;
+  // From the wire itself, or from a release without sessions.
+  if (header.type == FrameType::refuse) return true;
+  if (header.type != FrameType::heartbeat) return malformed("a message without its number");
+  const SessionWord word = session_word(header);
+  if (word != SessionWord::none) own_bytes_ += kFrameHeaderBytes;
+  if (word == SessionWord::open) return hear_open(header);
+  if (!is_open_) return malformed("the session was not opened");
+  if (word == SessionWord::none) {
+    breaks_ = 0;  // it follows all repeated messages
+    return true;
+  }
+  if (static_cast<std::uint64_t>(header.round) > next_ || !confirm(header.round))
+    return malformed("a receipt for messages that were not sent");
+  if (word != SessionWord::stamp) return false;
+  if (header.sequence != received_) return malformed("a message is missing");
+  stamp_ = header;
+  return false;
+}
+
+Result<bool> Session::hear_open(const FrameHeader& open) {
+  if (is_open_ || open.run_id != id_ || !confirm(open.round)) return malformed("another session was opened");
+  if (!may_send_) next_ = first_;
+  next_ = std::max(next_, first_);
+  is_open_ = was_open_ = may_send_ = true;
+  return false;
+}
+
+Result<bool> Session::hear_stamped(const Frame& frame) {
+  const FrameHeader stamp = stamp_.value_or(FrameHeader{});
+  const auto length = static_cast<std::uint64_t>(stamp.client);
+  const bool is_skipped = session_word(frame.header) == SessionWord::skipped;
+  if (!is_skipped && (frame.header.type == FrameType::heartbeat || length_on_wire(frame) != length))
+    return malformed("a message is missing");
+  if (!is_skipped && checksum(frame) != stamp.elements) return malformed("payload checksum is wrong");
+  stamp_.reset();
+  position_ += length;
+  ++received_;
+  breaks_ = 0;
+  return !is_skipped;
+}
+
+bool Session::confirm(Round received) {
+  const auto count = static_cast<std::uint64_t>(received);
+  if (count < first_ || count > written_) return false;
+  for (; first_ < count; ++first_) kept_.pop_front();
+  return true;
+}
+
+// A changed bit in a length of ZMTP makes libzmq wait for up to 256 KiB, which heartbeats fill in an hour.
+bool Session::is_stuck(std::uint64_t bytes_read) {
+  const std::uint64_t handshake = has_keys_ ? kCurveHandshake : kPlainHandshake;
+  const bool is_beyond =
+      stamp_ && bytes_read > handshake + position_ + static_cast<std::uint64_t>(stamp_->client);
+  return std::exchange(seems_stuck_, is_beyond) && is_beyond;
+}
+
+std::uint64_t Session::take_own_bytes() noexcept { return std::exchange(own_bytes_, 0); }
+
+std::uint64_t Session::length_on_wire(const Frame& frame) const noexcept {
+  const auto part = [this](std::uint64_t bytes) {
+    if (has_keys_) bytes += kCurveBytesPerPart;
+    return bytes + (bytes > 255 ? 9 : 2);
+  };
+  const std::size_t payload = frame.payload.size();
+  return part(frame.wire_bytes() - payload) + (payload > 0 ? part(payload) : 0);
+}
+
+// Frames have their own checksums, but for the parts of a long payload. CURVE checks those too.
+std::uint64_t Session::checksum(const Frame& frame) const noexcept {
+  const bool is_part = frame.header.type == FrameType::chunk || is_long(frame.header);
+  return is_part && !has_keys_ ? checksum_of(frame.payload.bytes) : 0;
+}
+
+}  // namespace gossamer

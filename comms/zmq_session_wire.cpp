@@ -1,0 +1,283 @@
+// Gives sessions their connections, and reports a peer as lost only when its session is over.
+#include <map>
+#include <random>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "comms/throttled_warning.h"
+#include "comms/zmq_session.h"
+
+namespace gossamer {
+namespace {
+
+// A session ends if so many connections in a row break before anything arrives.
+constexpr int kMostBreaks = 8;
+constexpr std::chrono::seconds kStuckInterval{1};
+
+std::uint64_t new_session_id() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32U | device();
+}
+
+class SessionWire final : public Wire {
+ public:
+  using Clock = Transport::Clock;
+
+  SessionWire(std::unique_ptr<Wire> wire, const ZmqLimits& limits, bool has_keys)
+      : wire_(std::move(wire)), limits_(limits), has_keys_(has_keys), is_server_(wire_->self() == 0) {
+    if (!is_server_) begin_client_session();
+  }
+
+  // Spares the other ends their wait for a new connection.
+  ~SessionWire() override {
+    try {
+      for (auto& [rank, peer] : peers_) {
+        peer.session.write(*wire_);
+        if (const auto connection = peer.session.connection()) say_close(*connection, peer.session.id());
+      }
+    } catch (const zmq::error_t& error) {
+      log_debug(std::string("a session was not closed: ") + error.what());
+    }
+  }
+  SessionWire(const SessionWire&) = delete;
+  SessionWire& operator=(const SessionWire&) = delete;
+
+  Rank self() const noexcept override { return wire_->self(); }
+  std::string endpoint() const override { return wire_->endpoint(); }
+  TcpWatch& watch() noexcept override { return wire_->watch(); }
+  zmq::socket_t& socket() noexcept override { return wire_->socket(); }
+  zmq::socket_t& monitor() noexcept override { return wire_->monitor(); }
+  zmq::socket_t* door() noexcept override { return wire_->door(); }
+  bool tells_writable() const noexcept override { return false; }
+  std::uint64_t take_own_bytes() noexcept override { return std::exchange(own_bytes_, 0); }
+
+  Sent write(const Outgoing& outgoing) override {
+    if (const auto plain = plain_.find(outgoing.to); plain != plain_.end())
+      return wire_->write({plain->second, outgoing.frame, outgoing.departure});
+    const auto found = peers_.find(outgoing.to);
+    // A client has a new session once the loss of the last is reported.
+    if (found == peers_.end()) return is_server_ ? Sent::gone : Sent::blocked;
+    Session& session = found->second.session;
+    if (outgoing.frame.header.type == FrameType::heartbeat) {
+      session.write_heartbeat(*wire_, outgoing.frame);
+    } else if (session.kept() >= limits_.queue_frames) {
+      return Sent::blocked;
+    } else {
+      session.add(outgoing);
+    }
+    if (!session.write(*wire_)) due_.insert(outgoing.to);
+    own_bytes_ += session.take_own_bytes();
+    return Sent::yes;
+  }
+
+  void end(Rank rank) override {
+    if (const auto plain = plain_.find(rank); plain != plain_.end()) return wire_->end(plain->second);
+    if (peers_.contains(rank)) finish(rank);
+  }
+
+  bool read(const Sink& sink) override {
+    return wire_->read([&](Result<Message> item) { sort(std::move(item), sink); });
+  }
+
+  void note_events() override {
+    wire_->note_events();
+    write_due();
+  }
+
+  void report_losses(const Sink& sink) override {
+    wire_->report_losses([&](Result<Message> item) { sort(std::move(item), sink); });
+    const Clock::time_point now = Clock::now();
+    if (now >= next_check_) check_progress(now, sink);
+    for (const auto& [rank, until] : std::map(broken_)) {
+      if (now >= until) finish(rank);
+    }
+    for (Fault& loss : std::exchange(losses_, {})) sink(std::move(loss));
+    if (!is_server_ && peers_.empty()) begin_client_session();
+    if (!is_server_ && !connections_.contains(0)) attach(0, 0);
+    write_due();
+  }
+
+ private:
+  struct Peer {
+    Session session;
+    std::string damage{};  // why its last connection was ended, if this end knows
+    std::string loss{};    // the wire's words for that
+  };
+  // In connections_: nothing counts any more that comes over this one.
+  static constexpr Rank kAbandoned = -1;
+
+  void begin_client_session() {
+    peers_.emplace(0, Peer{{new_session_id(), has_keys_}});
+    if (!connections_.contains(0)) attach(0, 0);
+  }
+
+  void attach(Rank rank, Rank connection) {
+    peers_.at(rank).session.attach(connection);
+    connections_[connection] = rank;
+    due_.insert(rank);
+  }
+
+  void abandon(Rank connection) {
+    connections_[connection] = kAbandoned;
+    wire_->end(connection);
+  }
+
+  void say_close(Rank connection, std::uint64_t id) {
+    static_cast<void>(wire_->write({connection, encode_session_word(SessionWord::close, id), nullptr}));
+  }
+
+  void write_due() {
+    std::erase_if(due_, [this](Rank rank) {
+      const auto peer = peers_.find(rank);
+      if (peer == peers_.end()) return true;
+      const bool is_written = peer->second.session.write(*wire_);
+      own_bytes_ += peer->second.session.take_own_bytes();
+      return is_written;
+    });
+  }
+
+  void sort(Result<Message> item, const Sink& sink) {
+    const Rank connection = item ? item.value().from : item.fault().peer;
+    const auto known = connections_.find(connection);
+    if (!item && item.fault().kind == FaultKind::disconnected) return lose(item.fault(), sink);
+    if (known == connections_.end()) return meet(std::move(item), sink);
+    const Rank rank = known->second;
+    if (rank == kAbandoned) return;
+    if (plain_.contains(rank)) return pass_plain(std::move(item), rank, sink);
+    if (!item) return repair(rank, item.fault().reason, sink);
+    if (session_word(item.value().frame.header) == SessionWord::close) return finish(rank);
+    hear(rank, std::move(item).value(), sink);
+  }
+
+  static void pass_plain(Result<Message> item, Rank rank, const Sink& sink) {
+    if (!item) return sink(Fault{item.fault().kind, item.fault().reason, rank});
+    if (session_word(item.value().frame.header) != SessionWord::none) return;
+    item.value().from = rank;
+    sink(std::move(item));
+  }
+
+  // The first frame of a connection to a server.
+  void meet(Result<Message> item, const Sink& sink) {
+    if (!item) return sink(Fault{item.fault().kind, item.fault().reason});
+    const Rank connection = item.value().from;
+    const FrameHeader& header = item.value().frame.header;
+    const SessionWord word = session_word(header);
+    if (word == SessionWord::none) {
+      connections_[connection] = ++last_rank_;
+      plain_[last_rank_] = connection;
+      return pass_plain(std::move(item), last_rank_, sink);
+    }
+    if (word != SessionWord::open) return abandon(connection);
+    auto session = ranks_.find(header.run_id);
+    if (session == ranks_.end() && header.sequence != 0) {
+      connections_[connection] = kAbandoned;  // the client ends it
+      return say_close(connection, header.run_id);
+    }
+    if (session == ranks_.end()) {
+      session = ranks_.emplace(header.run_id, ++last_rank_).first;
+      peers_.emplace(last_rank_, Peer{{header.run_id, has_keys_}});
+    }
+    const Rank rank = session->second;
+    // The client may know of a break before this end does.
+    if (const auto old = peers_.at(rank).session.connection()) {
+      abandon(*old);
+      if (!wait_for_return(rank, sink)) return abandon(connection);
+    }
+    attach(rank, connection);
+    hear(rank, std::move(item).value(), sink);
+  }
+
+  void hear(Rank rank, Message message, const Sink& sink) {
+    Peer& peer = peers_.at(rank);
+    const Result<bool> is_for_caller = peer.session.hear(message.frame);
+    if (!is_for_caller) return repair(rank, is_for_caller.fault().reason, sink);
+    due_.insert(rank);
+    if (peer.session.is_open() && broken_.erase(rank) > 0) {
+      const std::string& cause = peer.damage.empty() ? peer.loss : peer.damage;
+      repairs_.warn("a connection was made anew, and no message is lost" +
+                    (cause.empty() ? cause : " (" + cause + ")"));
+      peer.damage.clear();
+    }
+    message.from = rank;
+    if (is_for_caller.value()) sink(std::move(message));
+  }
+
+  // After a changed bit, ZMTP's own framing cannot be trusted either.
+  void repair(Rank rank, const std::string& damage, const Sink& sink) {
+    Peer& peer = peers_.at(rank);
+    peer.damage = damage;
+    if (const auto connection = peer.session.connection()) abandon(*connection);
+    wait_for_return(rank, sink);
+  }
+
+  void lose(const Fault& loss, const Sink& sink) {
+    const auto connection = connections_.extract(loss.peer);
+    if (!connection || connection.mapped() == kAbandoned) return;
+    const Rank rank = connection.mapped();
+    if (plain_.erase(rank) > 0) return sink(Fault{loss.kind, loss.reason, rank});
+    peers_.at(rank).loss = loss.reason;
+    if (wait_for_return(rank, sink) && wire_->has_timed_out(loss.peer)) finish(rank);
+  }
+
+  // Returns false if the session is over instead.
+  bool wait_for_return(Rank rank, const Sink& sink) {
+    Peer& peer = peers_.at(rank);
+    peer.session.detach();
+    broken_.try_emplace(rank, Clock::now() + limits_.resume_timeout);
+    if (peer.session.breaks() <= kMostBreaks) return true;
+    const std::string times = " " + std::to_string(peer.session.breaks()) + " times in a row";
+    if (!peer.damage.empty()) sink(Fault{FaultKind::malformed, peer.damage + "," + times, rank});
+    peer.loss = "the connection broke" + times + (peer.damage.empty() ? "" : ": " + peer.damage);
+    finish(rank);
+    return false;
+  }
+
+  void finish(Rank rank) {
+    const auto ended = peers_.extract(rank);
+    const Peer& peer = ended.mapped();
+    const auto connection = peer.session.connection();
+    const std::string loss = connection ? wire_->loss_of(*connection) : peer.loss;
+    losses_.push_back({FaultKind::disconnected, loss.empty() ? peer.damage : loss, rank});
+    if (connection) abandon(*connection);
+    ranks_.erase(peer.session.id());
+    broken_.erase(rank);
+  }
+
+  void check_progress(Clock::time_point now, const Sink& sink) {
+    next_check_ = now + kStuckInterval;
+    std::vector<Rank> stuck;
+    for (auto& [rank, peer] : peers_) {
+      const auto connection = peer.session.connection();
+      if (connection && peer.session.expects_message() &&
+          peer.session.is_stuck(wire_->bytes_read(*connection)))
+        stuck.push_back(rank);
+    }
+    for (const Rank rank : stuck) repair(rank, "a message is longer than it was announced", sink);
+  }
+
+  std::unique_ptr<Wire> wire_;
+  ZmqLimits limits_;
+  bool has_keys_, is_server_;
+  Rank last_rank_ = 0;
+  std::unordered_map<Rank, Peer> peers_;
+  std::unordered_map<Rank, Rank> plain_;           // peers without a session, and their connections
+  std::unordered_map<Rank, Rank> connections_;     // the wire's ranks, and whose they are
+  std::unordered_map<std::uint64_t, Rank> ranks_;  // of a server's sessions
+  std::map<Rank, Clock::time_point> broken_;       // until when each may come back
+  std::set<Rank> due_;                             // may have something to write
+  std::vector<Fault> losses_;
+  Clock::time_point next_check_{};
+  std::uint64_t own_bytes_ = 0;
+  ThrottledWarning repairs_;
+};
+
+}  // namespace
+
+std::unique_ptr<Wire> with_sessions(std::unique_ptr<Wire> wire, const ZmqLimits& limits, bool has_keys) {
+  return std::make_unique<SessionWire>(std::move(wire), limits, has_keys);
+}
+
+}  // namespace gossamer

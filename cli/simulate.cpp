@@ -3,6 +3,7 @@
 #include "cli/federation.h"
 #include "cli/peers.h"
 #include "cli/seeds.h"
+#include "client/saved_states.h"
 #include "core/error.h"
 #include "server/tree_coordinator.h"
 #include "simulation/shared_line.h"
@@ -38,9 +39,12 @@ Simulated simulate_once(const CommandLine& line) {
   place.clock = "virtual";
   place.services.evaluate = [&](const Parameters& model) { return simulation.evaluate(model); };
   place.services.spilled_bytes = [&] { return simulation.states().spilled_bytes(); };
-  if (saves_client_state(options, true)) {
+  if (saves_client_state(options, true))
     place.services.save_clients = [&](CheckpointWriter& writer) { simulation.states().save(writer); };
-    place.restore_clients = [&](const CheckpointReader& reader) { simulation.states().load(reader); };
+  if (clients_keep_state(options)) {
+    place.restore_clients = [&, checkpoints = folder.checkpoint_dir()](const CheckpointReader& reader) {
+      restore_simulated_states(options, reader, checkpoints, coordinator->version(), simulation.states());
+    };
   }
   place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
     try {

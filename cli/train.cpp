@@ -85,6 +85,11 @@ class Seats {
   std::vector<Rank> trainers_;
 };
 
+bool checkpoints_hold_states(const Options& options) {
+  return saves_client_state(options, false) && options.text("client.state_dir").empty() &&
+         (options.text("topology.name") != "tree" || can_resume_tree(options));
+}
+
 int coordinate(Federation& federation, Transport& transport, const Seats& seats) {
   const Options& options = federation.options;
   RunFolder folder = RunFolder::create(options);
@@ -96,9 +101,9 @@ int coordinate(Federation& federation, Transport& transport, const Seats& seats)
   if (options.text("sync.pull") == "on_request")
     local.go_on = [&](const FrameHeader& model) { participant.go_on(model); };
   const auto shards = make_remote_shards(options, federation.initial, transport, std::nullopt);
-  TransportDriver driver(
-      options, transport, std::move(local),
-      {std::nullopt, std::filesystem::absolute(folder.checkpoint_dir()).string(), shards.get()});
+  const std::string checkpoints =
+      checkpoints_hold_states(options) ? std::filesystem::absolute(folder.checkpoint_dir()).string() : "";
+  TransportDriver driver(options, transport, std::move(local), {std::nullopt, checkpoints, shards.get()});
   std::unique_ptr<Coordinator> coordinator;
   if (seats.plan() != nullptr) {
     coordinator = make_node_coordinator(options, *seats.plan(), seats.plan()->root(), federation.initial);
@@ -111,11 +116,13 @@ int coordinate(Federation& federation, Transport& transport, const Seats& seats)
   Place place;
   place.clock = "wall";
   place.services.evaluate = [&](const Parameters& model) { return evaluator.evaluate(model.values); };
-  if (saves_client_state(options, false)) {
-    place.services.save_clients = [&](CheckpointWriter& writer) { participant.states().save(writer); };
-    place.restore_clients = [&](const CheckpointReader& reader) { participant.states().load(reader); };
-  }
+  const std::vector<ClientId> own = seats.clients_on(0);
+  if (!checkpoints.empty())
+    place.services.save_clients = [&](CheckpointWriter&) {
+      participant.save_states(coordinator->version(), own);
+    };
   place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
+    participant.resume(coordinator->version(), own, checkpoints);
     return driver.run(*coordinator, keeper, stop_requested);
   };
   return run_federation(federation, *coordinator, std::move(folder), std::move(place));

@@ -5,9 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/trainers/trainer.h"
-#include "client/trainers/training_checks.h"
-#include "compression/compressor.h"
+#include "client/saved_states.h"
 
 namespace gossamer {
 namespace {
@@ -20,11 +18,8 @@ std::string residual_name(ClientId client) { return "client " + std::to_string(c
 
 }  // namespace
 
-bool saves_client_state(const Options& options, bool in_one_process) {
-  const bool keeps = trainer_keeps_state(options) || keeps_state(options);
-  const bool together = in_one_process || (options.text("sync.mode") == "bsp" &&
-                                           options.text("topology.name") == "parameter_server");
-  return keeps && together && options.text("sync.pull") == "with_work";
+bool saves_client_state(const Options& options, bool /*in_one_process*/) {
+  return clients_keep_state(options) && options.text("sync.pull") == "with_work";
 }
 
 std::uint64_t client_state_budget(const Options& options) {

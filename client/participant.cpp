@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <limits>
 
 #include "client/intervals.h"
 #include "client/trainers/federated_model.h"
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
+#include "comms/topologies/tree.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/memory.h"
@@ -22,6 +24,18 @@ using Clock = Transport::Clock;
 constexpr std::size_t kMostSettings = 16;
 constexpr std::chrono::milliseconds kLookInterval{10};  // how often a trainer looks up
 
+Round client_rounds_per_version(const Options& options) {
+  if (options.text("topology.name") != "tree") return 1;
+  const TreePlan plan(options.integer("data.clients"), tree_fanout(options));
+  Round rounds = 1;
+  for (std::int64_t level = 0; level < plan.levels(); ++level) {
+    // No run comes as far as a product that overflows.
+    if (__builtin_mul_overflow(rounds, options.integer("topology.tree.rounds"), &rounds))
+      return std::numeric_limits<Round>::max();
+  }
+  return rounds;
+}
+
 }  // namespace
 
 Participant::Participant(const Options& options, const FederatedData& data)
@@ -35,6 +49,7 @@ Participant::Participant(const Options& options, const FederatedData& data, std:
       on_request_(options.text("sync.pull") == "on_request"),
       lockstep_(options.text("sync.mode") == "bsp"),
       schedule_(options),
+      rounds_per_version_(client_rounds_per_version(options)),
       attempt_(first_attempt()),
       models_(client_.shards().shards()),
       processors_(usable_threads()),
@@ -49,7 +64,7 @@ Participant::Participant(const Options& options, const FederatedData& data, std:
         "client.state_dir = " + folder +
         ": with sync.pull = on_request clients are in the middle of their training at any time; "
         "leave it out");
-  if (client_.keeps_state()) folder_.emplace(options, folder);
+  if (client_.keeps_state()) folder_.emplace(options, folder, rounds_per_version_);
   saves_state_ = false;
 }
 
@@ -60,11 +75,7 @@ Result<Parcel> Participant::answer(const Parcel& models, std::function<bool()> c
     return client_.take_part(models, state_of(client), std::move(called_off));
   const auto last = answers_.find(client);
   if (has_answered(models.header())) return last->second;
-  if (saves_state_ && last != answers_.end() && last->second.header().round > round &&
-      !rewind_to(round - 1)) {
-    return Fault{FaultKind::malformed, "round " + std::to_string(round) + " is older than what client " +
-                                           std::to_string(client) + " still holds"};
-  }
+  const bool went_back = last != answers_.end() && last->second.header().round > round;
   if (lockstep_) {
     std::erase_if(answers_, [&](const auto& answer) { return answer.second.header().round != round; });
   }
@@ -74,8 +85,7 @@ Result<Parcel> Participant::answer(const Parcel& models, std::function<bool()> c
                                            " is asked for more than privacy.target_epsilon allows"};
   }
   if (lockstep_) client_.rewind(client, round);
-  if (keeps_for_return_) keep_before(round);
-  if (folder_) look_back(client, round);
+  prepare_state(client, round, went_back);
   ClientState* const state = state_of(client);
   auto update = client_.take_part(models, state, std::move(called_off));
   if (update && folder_) folder_->save(client, round, *state);
@@ -105,7 +115,9 @@ bool Participant::has_answered(const FrameHeader& model) const {
 std::string Participant::serve(Transport& transport, std::vector<ClientId> clients,
                                std::chrono::seconds patience, const std::function<bool()>& stop_requested,
                                const Reach& reach) {
-  keeps_for_return_ = saves_state_ && lockstep_;
+  // Under mpirun, where nothing has an address, no client outlives its coordinator.
+  keeps_for_return_ = saves_state_ && lockstep_ && !transport.endpoint().empty();
+  bool has_resumed = false;
   std::vector<std::set<ClientId>> welcome(client_.shards().shards());
   std::size_t reached = 1;  // shards; the others are known once shard 0 says where they are
   Clock::time_point last_heard = Clock::now();
@@ -164,7 +176,8 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
     switch (frame.header.type) {
       case FrameType::welcome:
         if (clients.size() == 1 && clients[0] == kUnassignedClient) clients[0] = frame.header.client;
-        if (shard == 0) welcomed(frame);
+        if (shard == 0 && frame.header.sequence != kPreliminaryWelcome && !std::exchange(has_resumed, true))
+          resume(frame.header.round, clients, decode_text(frame).value_or(""));
         // Under mpirun nobody waits for others, and nothing has an address.
         if (!std::exchange(greeted, true) && !transport.endpoint().empty())
           log_info("taking part as client " + std::to_string(frame.header.client) + " of the server at " +
@@ -189,7 +202,7 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
         if (!welcome[shard].contains(frame.header.client)) break;  // not from who has let it in
         if (const auto models = models_.add(shard, frame)) {
           const ClientId client = models->header().client;
-          const Served served = serve_model(transport, *models, clients.size());
+          const Served served = serve_model(transport, *models);
           if (served == Served::registers_again) register_again(client);
           if (served == Served::has_left) remove(client);
           last_heard = Clock::now();  // training took its time; the server was not asked to speak meanwhile
@@ -202,6 +215,10 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
         } else {
           register_again(frame.header.client);
         }
+        break;
+      case FrameType::show:
+        save_states(frame.header.round, clients);
+        static_cast<void>(transport.send(0, encode_saved(0, frame.header.client, frame.header.round)));
         break;
       case FrameType::rejected:
         log_error(
@@ -234,15 +251,13 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
   }
 }
 
-Participant::Served Participant::serve_model(Transport& transport, const Parcel& models,
-                                             std::size_t clients) {
+Participant::Served Participant::serve_model(Transport& transport, const Parcel& models) {
   const FrameHeader& work = models.header();
   const ClientId client = work.client;
   const bool again = has_answered(work);
   const auto called_off = [&] { return is_over(transport, work); };
   try {
     const Result<Parcel> update = answer(models, called_off);
-    if (update && saves_state_ && answers_.size() == clients) keep(work.round);
     if (!update) {
       log_error(update.fault().reason);
       static_cast<void>(transport.send(0, encode_text(FrameType::leave, 0, client, update.fault().reason)));
@@ -322,63 +337,6 @@ Hello Participant::hello_of(ClientId client) {
   const bool can_repeat = last != answers_.end() && !on_request_ && hello.shards == 1;
   hello.held = can_repeat ? last->second.header().round : 0;
   return hello;
-}
-
-// A coordinator that shares its folder says so; then states come from there and go there.
-void Participant::welcomed(const Frame& frame) {
-  const std::string folder = decode_text(frame).value_or("");
-  if (!saves_state_ || folder.empty() || checkpoint_dir_) return;
-  checkpoint_dir_ = folder;
-  keeps_for_return_ = false;
-  owner_ = "of-" + std::to_string(frame.header.client);
-  const Round version = frame.header.round;
-  if (version > 0) states_.load(CheckpointReader(client_checkpoint_path(*checkpoint_dir_, version, owner_)));
-}
-
-// The states may be those of a checkpoint, which some of this process's rounds lie behind.
-void Participant::keep_before(Round round) {
-  if (trained_ >= round || schedule_.last_before(round) < trained_) return;
-  CheckpointWriter writer;
-  states_.save(writer);
-  kept_[trained_] = writer.encode();
-  while (kept_.size() > kKeptCheckpoints) kept_.erase(kept_.begin());
-}
-
-// Called once every client of this process has trained the round, before the last of their updates leaves.
-void Participant::keep(Round round) {
-  if (!schedule_.due(round) || keeps_for_return_) return;
-  CheckpointWriter writer;
-  states_.save(writer);
-  if (checkpoint_dir_) {
-    writer.commit(client_checkpoint_path(*checkpoint_dir_, round, owner_));
-    return;
-  }
-  kept_[round] = writer.encode();
-  while (kept_.size() > kKeptCheckpoints) kept_.erase(kept_.begin());
-}
-
-// A client that has just begun goes on from its last run, and one whose coordinator went back goes back too.
-void Participant::look_back(ClientId client, Round round) {
-  const auto last = looked_back_.find(client);
-  const bool began = last == looked_back_.end();
-  const bool back = !began && last->second >= round;
-  looked_back_[client] = round;
-  if (!began && !back) return;
-  if (auto state = folder_->before(round, client)) {
-    states_.put(client, std::move(*state));
-  } else if (back) {
-    states_.put(client, {});
-  }
-}
-
-bool Participant::rewind_to(Round round) {
-  auto kept = lockstep_ ? kept_.upper_bound(round) : kept_.find(round);
-  if (lockstep_ && kept != kept_.begin()) --kept;
-  if (kept == kept_.end() || kept->first > round) return false;
-  states_.load(CheckpointReader(kept->second, "what clients keep of round " + std::to_string(kept->first)));
-  trained_ = kept->first;
-  kept_.erase(std::next(kept), kept_.end());
-  return true;
 }
 
 }  // namespace gossamer

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -68,6 +69,12 @@ class Participant {
   // sync.pull = on_request: the local training that follows the answer to this model.
   void go_on(const FrameHeader& model, std::function<bool()> called_off = {});
 
+  // For clients in the coordinator's own process; serve() does both by itself. resume(): the run goes on from
+  // `version`, and `checkpoints`, if not empty, is the coordinator's folder of them. Warns if states are
+  // lost. save_states(): writes this process's file of a checkpoint into that folder.
+  void resume(Round version, std::span<const ClientId> clients, const std::filesystem::path& checkpoints);
+  void save_states(Round version, std::span<const ClientId> clients);
+
   bool is_out() const noexcept { return is_out_; }
 
   ClientStates& states() noexcept { return states_; }
@@ -78,10 +85,9 @@ class Participant {
   ClientState* state_of(ClientId client) { return client_.keeps_state() ? &states_.borrow(client) : nullptr; }
   bool has_answered(const FrameHeader& model) const;
   enum class Served { well, registers_again, has_left };
-  Served serve_model(Transport& transport, const Parcel& models, std::size_t clients);
+  Served serve_model(Transport& transport, const Parcel& models);
   void register_clients(Transport& transport, Rank shard, const std::vector<ClientId>& clients);
-  void welcomed(const Frame& frame);
-  void keep(Round round);
+  void prepare_state(ClientId client, Round round, bool went_back);
   void keep_before(Round round);
   Result<Message> next(Transport& transport, Transport::Clock::time_point deadline);
   bool is_over(Transport& transport, const FrameHeader& work);
@@ -96,9 +102,10 @@ class Participant {
   bool on_request_;
   bool lockstep_;
   CheckpointSchedule schedule_;
+  Round rounds_per_version_;
   // Where this process's states are saved beside the coordinator's checkpoints, if it shares a file system.
   std::optional<std::filesystem::path> checkpoint_dir_;
-  std::string owner_;
+  Round saved_ = 0;                        // the last version that was saved there
   std::deque<Result<Message>> set_aside_;  // what came in while this process trained
   Transport::Clock::time_point last_look_{};
   bool is_out_ = false;
@@ -111,7 +118,11 @@ class Participant {
   std::uint64_t memory_bytes_;
   std::optional<PrivacyLedger> ledger_;  // of this process's clients, since it began
   // States to which a coordinator may go back, as checkpoints hold them: after which round they came about.
-  std::map<Round, ByteBuffer> kept_;
+  struct Kept {
+    Round until = 0;  // the round that changed them
+    ByteBuffer states;
+  };
+  std::map<Round, Kept> kept_;
   Round trained_ = 0;  // the round after which the present ones did; in lockstep
   // In place of all that, where clients have a folder of their own.
   std::optional<StateFolder> folder_;

@@ -12,44 +12,115 @@
 
 namespace gossamer {
 
+namespace {
+
+// The first round of each gap that deleted files have left among the earlier ones.
+constexpr const char* kGapsSection = "gaps";
+
+// According to the newest of the `stored` files.
+std::vector<Round> gaps_in(const std::filesystem::path& folder, const std::vector<Round>& stored,
+                           std::uint64_t run) {
+  if (stored.empty()) return {};
+  try {
+    const CheckpointReader reader(checkpoint_path(folder, stored.front()));
+    if (reader.pod<std::uint64_t>("run") != run || !reader.has(kGapsSection)) return {};
+    const auto gaps = reader.array<Round>(kGapsSection);
+    return {gaps.begin(), gaps.end()};
+  } catch (const FileError&) {
+    return {};
+  }
+}
+
+// The newest of `rounds`, which descend, that is not after `point`; 0 if there is none.
+Round holding_at(const std::vector<Round>& rounds, Round point) {
+  const auto found = std::ranges::find_if(rounds, [&](Round round) { return round <= point; });
+  return found == rounds.end() ? 0 : *found;
+}
+
+ClientState state_in(const CheckpointReader& reader, ClientId client) {
+  ClientStates one;
+  one.load(reader);
+  return one.copy(client);
+}
+
+}  // namespace
+
+std::vector<Round> return_points(const CheckpointSchedule& schedule, Round rounds_per_version, Round round) {
+  const Round version = (round - 1) / rounds_per_version;
+  std::vector<Round> points{version * rounds_per_version};
+  for (Round saved = version + 1; points.size() <= kKeptCheckpoints;) {
+    saved = schedule.last_before(std::max<Round>(saved, 1));
+    points.push_back(saved * rounds_per_version);
+  }
+  return points;
+}
+
 StateFolder::StateFolder(const Options& options, std::filesystem::path folder)
-    : folder_(std::move(folder)), run_(options.digest()), schedule_(options) {}
+    : StateFolder(options, std::move(folder), 1) {}
+
+StateFolder::StateFolder(const Options& options, std::filesystem::path folder, Round rounds_per_version)
+    : folder_(std::move(folder)),
+      run_(options.digest()),
+      schedule_(options),
+      rounds_per_version_(rounds_per_version) {}
+
+bool StateFolder::has(ClientId client) const { return !checkpoint_rounds(folder_of(client)).empty(); }
 
 void StateFolder::save(ClientId client, Round round, const ClientState& state) const {
   const std::filesystem::path folder = folder_of(client);
+  const std::vector<Round> stored = checkpoint_rounds(folder);
+  std::vector<Round> points = return_points(schedule_, rounds_per_version_, round);
+  const auto resumed = resumed_.find(client);
+  if (resumed != resumed_.end() && resumed->second > points.back()) points.push_back(resumed->second);
+  points.push_back(round - 1);  // the update of this round may not arrive
+
+  std::vector<Round> staying, going, gaps = gaps_in(folder, stored, run_);
+  for (const Round old : stored) {
+    const bool stays = std::ranges::any_of(points, [&](Round at) { return holding_at(stored, at) == old; });
+    if (old != round) (stays ? staying : going).push_back(old);
+  }
+  gaps.insert(gaps.end(), going.begin(), going.end());
+  std::erase_if(gaps, [&](Round gap) { return gap >= round; });
+  std::ranges::sort(gaps);
+  const auto repeated = std::ranges::unique(gaps, {}, [&](Round gap) { return holding_at(staying, gap); });
+  gaps.erase(repeated.begin(), repeated.end());
+
   ClientStates one;
   one.put(client, state);
   CheckpointWriter writer;
   writer.add_pod("run", run_);
+  writer.add_array<Round>(kGapsSection, gaps);
   one.save(writer);
   writer.commit(checkpoint_path(folder, round));
-
-  std::size_t earlier = 0, of_checkpoints = 0;
-  for (const Round old : checkpoint_rounds(folder)) {
-    if (old == round) continue;
-    const bool last = old < round && earlier++ == 0;
-    const bool of_checkpoint = old < round && schedule_.due(old) && of_checkpoints++ < kKeptCheckpoints;
-    if (!last && !of_checkpoint) remove_checkpoint(folder, old);
-  }
+  for (const Round old : going) remove_checkpoint(folder, old);
 }
 
 std::optional<ClientState> StateFolder::before(Round round, ClientId client) const {
   const std::filesystem::path folder = folder_of(client);
-  for (const Round saved : checkpoint_rounds(folder)) {
-    if (saved >= round) continue;
+  const std::vector<Round> stored = checkpoint_rounds(folder);
+  const Round earlier = holding_at(stored, round - 1);
+  const bool is_deleted = std::ranges::any_of(gaps_in(folder, stored, run_),
+                                              [&](Round gap) { return earlier < gap && gap < round; });
+  Round wanted = earlier;
+  for (const Round saved : stored) {
+    if (is_deleted && saved >= round) wanted = saved;
+  }
+  if (is_deleted) {
+    log_warning("client.state_dir = " + folder_.string() + ": the server went back to round " +
+                std::to_string(round) + "; client " + std::to_string(client) +
+                " goes on with its state of round " + std::to_string(wanted) + ", which changes the result");
+  }
+  for (const Round saved : stored) {
+    if (saved > wanted) continue;
     try {
       const CheckpointReader reader(checkpoint_path(folder, saved));
-      if (reader.pod<std::uint64_t>("run") != run_) {
-        log_warning(folder.string() +
-                    ": what is there is of a run with another configuration; it is left alone");
-        return std::nullopt;
-      }
-      ClientStates one;
-      one.load(reader);
-      return one.copy(client);
+      if (reader.pod<std::uint64_t>("run") == run_) return state_in(reader, client);
+      log_warning("client.state_dir: " + folder.string() +
+                  " belongs to a run with another configuration; its states are not used");
+      return std::nullopt;
     } catch (const FileError& error) {
-      log_warning("what client " + std::to_string(client) + " kept after round " + std::to_string(saved) +
-                  " is passed over: " + error.what());
+      log_warning("client.state_dir: the state of client " + std::to_string(client) + " after round " +
+                  std::to_string(saved) + " is passed over: " + error.what());
     }
   }
   return std::nullopt;

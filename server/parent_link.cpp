@@ -1,6 +1,7 @@
 #include "server/parent_link.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "comms/codec.h"
 #include "core/error.h"
@@ -55,11 +56,17 @@ Actions ParentLink::take(const Frame& frame, Seconds now) {
   switch (frame.header.type) {
     case FrameType::welcome:
       welcome_ = true;
+      if (!first_version_ && frame.header.sequence != kPreliminaryWelcome) {
+        first_version_ = frame.header.round;
+        checkpoint_dir_ = decode_text(frame).value_or("");
+      }
+      return {};
+    case FrameType::show:
+      if (!checkpoint_dir_.empty()) to_save_ = frame.header.round;
       return {};
     case FrameType::model: {
       const auto model = decode_model(frame);
-      auto actions = model ? aggregator_.asked(frame.header.round, model.value(), now, base_of(frame.header))
-                           : Result<Actions>(model.fault());
+      auto actions = model ? aggregator_.asked(frame.header, model.value(), now) : Result<Actions>(model.fault());
       if (actions) return std::move(actions).value();
       const std::string why = "round " + std::to_string(frame.header.round) + ": " + actions.fault().reason;
       if (base_of(frame.header) == 0) return {Finish{false, why}};
@@ -94,6 +101,13 @@ void ParentLink::start_anew(const std::string& why) {
   welcome_ = false;
   ++attempt_;
   last_hello_ = {};
+}
+
+void ParentLink::answer_show(const std::function<void(Round)>& save) {
+  const std::optional<Round> version = std::exchange(to_save_, std::nullopt);
+  if (!version) return;
+  save(*version);
+  static_cast<void>(transport_.send(0, encode_saved(0, self_, *version)));
 }
 
 void ParentLink::send(const CompressedUpdate& update) {

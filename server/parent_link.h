@@ -2,6 +2,8 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 
 #include "comms/transport.h"
@@ -29,6 +31,13 @@ class ParentLink {
   // The aggregator ends: tells the parent, unless it is it who said so.
   void say_goodbye(const std::string& reason);
 
+  // From the first welcome that is not preliminary: the version from which the run goes on, and the folder of
+  // checkpoints that the root shares, if any.
+  std::optional<Round> first_version() const noexcept { return first_version_; }
+  const std::string& checkpoint_dir() const noexcept { return checkpoint_dir_; }
+  // If the parent has asked for the clients' states: calls `save` with the version, and then answers.
+  void answer_show(const std::function<void(Round)>& save);
+
   // Whether the parent has said that the run is over, or is gone.
   bool is_over() const noexcept { return over_; }
 
@@ -44,6 +53,8 @@ class ParentLink {
   std::uint64_t attempt_;
   bool welcome_ = false;
   bool over_ = false;
+  std::optional<Round> first_version_, to_save_;
+  std::string checkpoint_dir_;
   Clock::time_point last_heard_ = Clock::now();
   Clock::time_point last_hello_{};
 };

@@ -40,6 +40,7 @@ std::string TransportDriver::run(Coordinator& coordinator, RunKeeper& keeper,
   coordinator_ = &coordinator;
   keeper_ = &keeper;
   time_offset_ = keeper.time_offset();
+  first_version_ = coordinator.version();
   if (journal != nullptr) take_up(*journal);
   start_ = Clock::now();
   for (const ClientId client : local_.clients) join(client);
@@ -90,7 +91,7 @@ std::string TransportDriver::drive_to_end(const std::function<bool()>& stop_requ
       if (finish_) break;
     }
     if (!begun_ && settings_.farewell) wait_in_the_lobby();  // mpirun starts all ranks at once
-    auto message = settings_.shards != nullptr ? settings_.shards->receive(wake) : transport_.receive(wake);
+    auto message = next(wake);
     count_control();
     if (message) {
       handle(message.value());
@@ -114,24 +115,30 @@ std::string TransportDriver::drive_to_end(const std::function<bool()>& stop_requ
 void TransportDriver::perform(const Actions& first) {
   Actions actions = first;
   while (!actions.empty()) {
-    Actions next;
+    Actions following;
     for (const Action& action : actions) {
       if (const auto* send = std::get_if<SendModel>(&action)) start(*send);
       if (const auto* abandon = std::get_if<Abandon>(&action)) call_off(*abandon);
       if (const auto* refusal = std::get_if<Refuse>(&action)) refuse(*refusal);
-      if (const auto* commit = std::get_if<Commit>(&action)) next = record(*commit);
+      if (const auto* commit = std::get_if<Commit>(&action)) following = record(*commit);
       if (const auto* report = std::get_if<Report>(&action)) parent_->send(report->update);
       if (const auto* scaled = std::get_if<Scaled>(&action)) keeper_->note(*scaled);
       if (const auto* finish = std::get_if<Finish>(&action)) finish_ = *finish;
     }
-    actions = std::move(next);
+    actions = std::move(following);
   }
 }
 // Who speaks next is known: the parent where the children rest, and otherwise a child.
 void TransportDriver::listen_to_parent(Clock::time_point& wake) {
   const bool rests = parent_->is_awaited();
+  const bool was_welcome = parent_->first_version().has_value();
   perform(parent_->listen(rests ? std::min(wake, Clock::now() + kLookInterval) : Clock::now(), now()));
   if (rests) wake = Clock::now();
+  if (!was_welcome && parent_->first_version()) {
+    for (const auto& [client, peer] : peers_)
+      static_cast<void>(transport_.send(peer.rank, welcome_for(client)));
+  }
+  parent_->answer_show([this](Round version) { save_remote_states(version); });
 }
 // The payload is hashed once; each client gets it with a header of its own.
 void TransportDriver::start(const SendModel& send) {

@@ -92,6 +92,11 @@ class TransportDriver {
   void hang_up(Rank rank);
   void drop(const std::string& warning);
   void admit(const Message& message);
+  Frame welcome_for(ClientId client) const;
+  void save_remote_states(Round version);
+  Result<Message> receive(Clock::time_point deadline);
+  // The same, after those that were set aside.
+  Result<Message> next(Clock::time_point deadline);
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
   void handle_update(const Frame& frame);
@@ -122,6 +127,8 @@ class TransportDriver {
   ParentLink* parent_ = nullptr;  // null for who has none
   Clock::time_point start_;
   Seconds time_offset_ = 0;
+  Round first_version_ = 0;
+  std::deque<Result<Message>> set_aside_;  // arrived while ranks saved their states
   std::map<ClientId, Peer> peers_;
   std::map<ClientId, Round> held_;  // updates that clients still have, by their hellos
   Claims claims_;
@@ -131,7 +138,6 @@ class TransportDriver {
   bool begun_ = false;
   Journal* journal_ = nullptr;  // null: none is kept
   Returning returning_;
-  bool was_over_ = false;  // the run, when an earlier process was killed
   bool counts_models_ = true;
   ParcelAssembly local_models_;
   std::vector<Parcel> local_work_;

@@ -53,9 +53,7 @@ void TransportDriver::admit(const Message& message) {
                      taken->second.attempt == attempt && coordinator_->is_present(client);
   peers_[client] = {message.from, attempt};
   held_[client] = hello.value().held;
-  Frame welcome = encode_text(FrameType::welcome, run_id_, client, settings_.shared_checkpoint_dir);
-  welcome.header.round = coordinator_->version();
-  static_cast<void>(transport_.send(message.from, welcome));
+  static_cast<void>(transport_.send(message.from, welcome_for(client)));
   if (again) return;
   if (on_request_) flood_.ask(client, 1);
   if (settings_.board != nullptr)
@@ -128,8 +126,9 @@ void TransportDriver::wait_for_departures(const Finish& end) {
   const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(*settings_.farewell);
   std::set<Rank> here;
   for (const auto& [client, peer] : peers_) here.insert(peer.rank);
-  const auto has_to_tell = [&] { return was_over_ && returning_.misses_anybody(); };
-  if (has_to_tell()) log_info("the run was over; waiting for its clients, to tell them");
+  // After a restart the run may end before all clients are back.
+  const auto has_to_tell = [&] { return finish_ && returning_.misses_anybody(); };
+  if (has_to_tell()) log_info("the run is over; waiting for its clients, to tell them");
   while (!here.empty() || has_to_tell()) {
     const auto message = transport_.receive(deadline);
     if (message) {

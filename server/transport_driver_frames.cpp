@@ -28,7 +28,7 @@ void TransportDriver::handle(const Message& message) {
     return drop("dropped a frame in the name of client " + std::to_string(header.client) +
                 " from somebody else");
   if (header.type == FrameType::update) handle_update(message.frame);
-  if (header.type == FrameType::ready) ready(header.client);
+  if (header.type == FrameType::ready && !is_saved(header)) ready(header.client);
   if (header.type == FrameType::leave) {
     const std::string reason = decode_text(message.frame).value_or("no reason given");
     log_warning(coordinator_->children().name_of(header.client) + " leaves: " + reason);

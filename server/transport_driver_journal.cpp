@@ -24,8 +24,7 @@ void TransportDriver::take_up(Journal& journal) {
     for (const ClientId client : clients) tell(Left{client, "the server was started again"});
   }
   perform(before.left);
-  was_over_ = finish_.has_value();  // the clients may not know
-  if (begun_ && !was_over_)
+  if (begun_ && !finish_)
     log_info("going on inside round " + std::to_string(coordinator_->progress().round) + " with " +
              std::to_string(present.size()) + " clients, once they are back");
 }
@@ -52,6 +51,11 @@ Actions TransportDriver::record(const Commit& commit) {
   encoder_ = ModelEncoder(run_id_);  // lets go of the model before
   // The accuracy of a noisy model is a release, so its key has to survive a power failure.
   if (journal_ != nullptr && journal_->ledger_origin()) journal_->sync();
+  if (!settings_.shared_checkpoint_dir.empty() && CheckpointSchedule(options_).due(commit.metrics.round)) {
+    // An earlier job may have left files of this round, with other ranks.
+    remove_checkpoint(settings_.shared_checkpoint_dir, commit.metrics.round);
+    save_remote_states(commit.metrics.round);
+  }
   const auto accuracy = keeper_->commit(commit, *coordinator_);
   // Without an entry, a replay repeats this commit and ends here too.
   if (keeper_->end() != nullptr) return {Finish{true, keeper_->end()}};

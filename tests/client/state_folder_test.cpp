@@ -56,6 +56,33 @@ TEST(StateFolder, KeepsTheNewestAndThoseThatACoordinatorMayGoBackTo) {
   EXPECT_THAT(checkpoint_rounds(folder / "states" / "client-7"), ElementsAre(31, 30));
 }
 
+TEST(StateFolder, KeepsTheStateOfAClientThatWasNotInTheRoundOfACheckpoint) {
+  const TemporaryFolder folder;
+  const StateFolder states(run_with(), folder / "states");
+  for (const Round round : {2, 7, 13, 18, 21, 22, 26}) states.save(0, round, kept(static_cast<float>(round)));
+  EXPECT_THAT(checkpoint_rounds(folder / "states" / "client-0"), ElementsAre(26, 22, 18, 7));
+  EXPECT_EQ(states.before(21, 0), kept(18));
+  EXPECT_EQ(states.before(13, 0), kept(7));
+  EXPECT_EQ(states.before(22, 0), kept(22)) << "the file of round 21 is gone, and a warning says so";
+}
+
+TEST(StateFolder, CountsTheRoundsOfATree) {
+  const TemporaryFolder folder;
+  const StateFolder states(run_with(), folder / "states", 3);
+  for (Round round = 1; round <= 69; ++round) states.save(0, round, kept(static_cast<float>(round)));
+  EXPECT_THAT(checkpoint_rounds(folder / "states" / "client-0"), ElementsAre(69, 68, 66, 60, 30));
+}
+
+TEST(StateFolder, KeepsTheStateOfACheckpointOutsideTheSchedule) {
+  const TemporaryFolder folder;
+  StateFolder states(run_with(), folder / "states");
+  for (Round round = 1; round <= 18; ++round) {
+    if (round == 14) states.resumes_after(0, 13);
+    states.save(0, round, kept(static_cast<float>(round)));
+  }
+  EXPECT_EQ(states.before(14, 0), kept(13));
+}
+
 TEST(StateFolder, PassesOverWhatItCannotUse) {
   const TemporaryFolder folder;
   const StateFolder states(run_with(), folder / "states");

@@ -1,0 +1,104 @@
+#include "client/saved_states.h"
+
+#include <algorithm>
+#include <numeric>
+#include <set>
+#include <system_error>
+
+#include "client/trainers/training_checks.h"
+#include "compression/compressor.h"
+#include "core/logging.h"
+
+namespace gossamer {
+namespace {
+
+// ClientStates::save() lists the clients that have worked. A rank's file also lists all that live there.
+constexpr const char* kWorkedSection = "clients";
+constexpr const char* kResidentSection = "resident clients";
+
+std::filesystem::path rank_file(const std::filesystem::path& folder, Round round, ClientId first) {
+  return client_checkpoint_path(folder, round, "of-" + std::to_string(first));
+}
+
+std::vector<std::filesystem::path> rank_files(const std::filesystem::path& folder, Round round) {
+  const std::filesystem::path pattern = client_checkpoint_path(folder, round, "");
+  std::vector<std::filesystem::path> files;
+  std::error_code ignored;  // the states are then reported as lost
+  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    const std::filesystem::path& file = entry.path();
+    if (file.extension() == pattern.extension() && file.stem().string().starts_with(pattern.stem().string()))
+      files.push_back(file);
+  }
+  std::ranges::sort(files);
+  return files;
+}
+
+void take_states(const CheckpointReader& file, std::set<ClientId>& missing, ClientStates& states) {
+  if (!file.has(kWorkedSection)) return;
+  const auto covered = file.array<ClientId>(file.has(kResidentSection) ? kResidentSection : kWorkedSection);
+  if (std::ranges::none_of(covered, [&](ClientId client) { return missing.contains(client); })) return;
+  ClientStates stored;
+  stored.load(file);
+  for (const ClientId client : covered) {
+    if (missing.erase(client) > 0) states.put(client, std::move(stored.borrow(client)));
+  }
+}
+
+}  // namespace
+
+bool clients_keep_state(const Options& options) {
+  return trainer_keeps_state(options) || keeps_state(options);
+}
+
+void save_rank_states(const std::filesystem::path& folder, Round round, std::span<const ClientId> clients,
+                      const ClientStates& states) {
+  CheckpointWriter writer;
+  writer.add_array(kResidentSection, clients);
+  states.save(writer);
+  writer.commit(rank_file(folder, round, clients.front()));
+}
+
+std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
+                                     std::span<const ClientId> clients, ClientStates& states) {
+  if (clients.empty()) return {};
+  std::vector<std::filesystem::path> files = rank_files(folder, round);
+  // With as many ranks as before, no other file is read.
+  const auto own = std::ranges::find(files, rank_file(folder, round, clients.front()));
+  if (own != files.end()) std::iter_swap(files.begin(), own);
+  files.push_back(checkpoint_path(folder, round));
+  std::set<ClientId> missing(clients.begin(), clients.end());
+  for (const std::filesystem::path& file : files) {
+    if (!missing.empty()) take_states(CheckpointReader(file), missing, states);
+  }
+  return {missing.begin(), missing.end()};
+}
+
+void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
+                              const std::filesystem::path& folder, Round round, ClientStates& states) {
+  const auto count = static_cast<std::size_t>(options.integer("data.clients"));
+  if (rank_files(folder, round).empty()) {
+    if (checkpoint.has(kWorkedSection)) return states.load(checkpoint);
+    return warn_of_lost_states(options, 0, count - 1);
+  }
+  std::vector<ClientId> clients(count);
+  std::iota(clients.begin(), clients.end(), ClientId{0});
+  const std::vector<ClientId> missing = restore_states(folder, round, clients, states);
+  if (!missing.empty()) warn_of_lost_states(options, missing.front(), missing.size() - 1);
+}
+
+void warn_of_lost_states(const Options& options, ClientId client, std::size_t others) {
+  const std::string who = "client " + std::to_string(client) +
+                          (others > 0 ? " and " + std::to_string(others) + " more start" : " starts");
+  if (options.text("sync.pull") == "on_request")
+    return log_warning(who +
+                       " at the server's model: with sync.pull = on_request, run.resume does not restore the "
+                       "clients' own models and states");
+  const std::string& folder = options.text("client.state_dir");
+  log_warning(who +
+              " with an empty state in a run that has begun; any earlier state (of the algorithm, the "
+              "optimizer, personal layers or compression) is lost, which changes the result; " +
+              (folder.empty() ? "client.state_dir keeps the states of processes that are started again"
+                              : "client.state_dir = " + folder + " has no file of it"));
+}
+
+}  // namespace gossamer

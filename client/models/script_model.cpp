@@ -170,9 +170,11 @@ class ScriptModel final : public Model {
     std::optional<SeededDraws> draws_;
   };
 
+  // The module may write to its input, which the caller uses again.
   at::Tensor run(torch::jit::Function& function, const at::Tensor& features) {
     const at::Tensor output =
-        state_.run(is_training_, [&] { return call_with_hooks(module_, function, features); }).toTensor();
+        state_.run(is_training_, [&] { return call_with_hooks(module_, function, features.clone()); })
+            .toTensor();
     return output.dim() == 2 ? output : output.reshape({-1, output.size(-1)});
   }
 
@@ -265,11 +267,11 @@ class ScriptModel final : public Model {
       for (const at::Tensor& parameter : parameters()) {
         if (!parameter.any().item<bool>()) parameter.uniform_(-0.1, 0.1, generator);
       }
-      results.others.emplace_back("the output in evaluation", run(function, features.clone()).clone());
+      results.others.emplace_back("the output in evaluation", run(function, features).clone());
     }
     set_training(true);
     const at::AutoGradMode with_gradients(true);
-    const at::Tensor output = run(function, features.clone());
+    const at::Tensor output = run(function, features);
     results.others.emplace_back("the output in training", output.detach().clone());
     const auto gradients =
         torch::autograd::grad({output}, parameters(), {at::randn(output.sizes(), generator)},

@@ -23,6 +23,7 @@ KNOWN = {
     "assigned_buffer": ("scripted", [SQUARE, "self.register_buffer('gain', torch.ones(4))"],
                         ["x = self.first(x) * self.gain", "if self.training:",
                          "    self.gain = self.gain + x.detach().abs().mean([0, 1, 2])"]),
+    "writes_to_input": ("scripted", ["self.shift = nn.Parameter(torch.rand(4))"], ["x += self.shift"]),
     "hooks": ("scripted", ["self.register_forward_pre_hook(doubled)", "self.register_forward_hook(softened)",
                            CONVOLUTION], ["x = self.conv(x)"]),
     "transposed_weight": ("scripted", [SQUARE, "self.first.weight = nn.Parameter(self.second.weight.t())"],

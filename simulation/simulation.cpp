@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <future>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -37,10 +38,11 @@ EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan)
 // Clients whose work is done on the pool's threads.
 class PooledClients final : public VirtualClients {
  public:
-  PooledClients(const FederatedData& data, TrainerPool& pool, ClientStates states)
+  PooledClients(const Options& options, const FederatedData& data, TrainerPool& pool, ClientStates states)
       : data_(data),
         pool_(pool),
         keeps_state_(pool.clients().front()->keeps_state()),
+        saves_under_way_(options.text("sync.mode") != "bsp"),
         states_(std::move(states)) {}
   // Work under way uses the states of this object.
   ~PooledClients() override {
@@ -80,8 +82,13 @@ class PooledClients final : public VirtualClients {
     Trained trained = training_[work].get();
     // Each thread has a heap, which keeps what is freed in it. All states are to be in this thread's.
     if (trained.grown) *trained.state = ClientState(*trained.state);
-    if (trained.state) states_.put(trained.client, std::move(*trained.state));
+    if (trained.state) under_way_[work] = {trained.client, std::move(trained.state)};
+    if (!saves_under_way_) arrived(work);
     return std::move(trained.update);
+  }
+  void arrived(Work work) override {
+    if (auto done = under_way_.extract(work))
+      states_.put(done.mapped().first, std::move(*done.mapped().second));
   }
   void forget(Work work) override { training_[work] = {}; }
 
@@ -124,6 +131,8 @@ class PooledClients final : public VirtualClients {
   const FederatedData& data_;
   TrainerPool& pool_;
   const bool keeps_state_;
+  const bool saves_under_way_;  // checkpoints are made while updates travel, whose work a resumed run repeats
+  std::map<Work, std::pair<ClientId, std::shared_ptr<ClientState>>> under_way_;  // states after that work
   ClientStates states_;
   std::vector<std::future<Trained>> training_;  // by work
   std::vector<std::future<void>> going_on_;
@@ -133,7 +142,7 @@ class PooledClients final : public VirtualClients {
 Simulation::Simulation(const Options& options, const FederatedData& data, TrainerPool& pool,
                        ClientStates states)
     : options_(options),
-      clients_(std::make_unique<PooledClients>(data, pool, std::move(states))),
+      clients_(std::make_unique<PooledClients>(options, data, pool, std::move(states))),
       evaluator_(pool, data.test()) {
   loop_ = std::make_unique<EventLoop>(options, *clients_,
                                       update_lengths(options, pool.clients().front()->shards()));

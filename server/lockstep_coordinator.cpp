@@ -269,6 +269,9 @@ std::optional<std::string> LockstepCoordinator::take_in(const CompressedUpdate& 
   for (const auto& chosen : chosen_) {
     if (auto reason = chosen->refuse(update)) return reason;
   }
+  // An aggregator that made no model reports zeros, which would count if weights are uniform.
+  if (members_.children().are_aggregators && update.info.weight <= 0)
+    return "an update that stands for nothing";
   if (guard_ && guard_->is_outlier(participant.norm))
     return "its norm is " + shortest(participant.norm) + ", the median of its round " + shortest(guard_->median()) +
            " (server.outlier_factor)";

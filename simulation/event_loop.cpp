@@ -325,6 +325,7 @@ Actions EventLoop::arrive(const Due& event, Coordinator& coordinator, RunKeeper&
   const bool length_known = !update_lengths_.empty();
   Result<Parcel> outcome = length_known ? outcome_of(work) : Result<Parcel>(std::move(slots_[work].update));
   if (!outcome) return lose(work, model.client, outcome.fault().reason, coordinator, keeper);
+  clients_.arrived(work);
   const std::size_t bytes = outcome.value().wire_bytes();
   if (length_known && bytes != update_bytes_)
     throw std::logic_error("simulation: an update is not as long as its compressor says");

@@ -24,6 +24,8 @@ class VirtualClients {
   virtual void begin(Work work, const Parcel& model) = 0;
   // Waits for the update.
   virtual Result<Parcel> outcome(Work work) = 0;
+  // The update has reached the server. If its length was not known, that is later than outcome().
+  virtual void arrived(Work work) { static_cast<void>(work); }
   virtual void forget(Work work) = 0;
   // sync.pull = on_request: the local training that follows the outcome; and waiting for it.
   virtual void go_on(Work work, const FrameHeader& model) = 0;

@@ -162,6 +162,13 @@ class AdaComp(Runs):
                 plain = self.simulate(f"{keys} --run.rounds 20 --compression.adacomp.staleness false")
                 self.assertNotEqual(plain.model, whole.model)
 
+    def test_resumes_while_sparse_updates_are_on_their_way(self):
+        keys = "--data.clients 5 --cohort.fraction 1 --compression.up top_k --sync.mode async"
+        whole, half = self.simulate(f"{keys} --run.rounds 14"), self.simulate(f"{keys} --run.rounds 7")
+        resumed = self.simulate(f"{keys} --run.rounds 14 --run.resume", half.folder)
+        self.assertEqual(resumed.column("time_s"), whole.column("time_s"))
+        self.assertEqual(resumed.model, whole.model)
+
     def test_divides_alike_on_every_shard(self):
         # With all values sent it does not matter where shards cut a tensor.
         keys = f"{self.WORKERS} --sync.mode async --compression.adacomp.density 1 --run.rounds 6"

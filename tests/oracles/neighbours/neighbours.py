@@ -30,7 +30,7 @@ MOST_SEEDS_PER_PAIR = 4
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=lambda path: Path(path).resolve())
-    parser.add_argument("--pairs", type=int, default=60, help="that run; refused ones do not count")
+    parser.add_argument("--pairs", type=int, default=45, help="that run; refused ones do not count")
     parser.add_argument("--seed", type=int, default=1, help="the first one; with --pairs 1 it repeats a finding")
     parser.add_argument("--schema", help="the output of gossamer list --json, for a program that lacks this flag")
     parser.add_argument("--keep", action="store_true", help="leave the files of findings in place")

@@ -31,6 +31,12 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     refuse("sync.local_steps = adaptive: algorithm.name = " + options.text("algorithm.name") +
            " does not report what the server would choose by; use algorithm.name = " +
            algorithms_with(&AlgorithmTraits::reports_on_tau));
+  if (options.text("sync.local_steps") == "adaptive" && !options.given("client.lr")) {
+    // The keys' own defaults suit linear models at low rates; with them a network makes a few steps per
+    // round.
+    options.set_default("sync.phi", "5e-5");
+    options.set_default("sync.budget_s", "30");
+  }
   if (policy->lockstep()) {
     for (const char* key : {"sync.staleness_weight", "sync.correction"}) {
       if (options.given(key) && options.text(key) != "constant" && options.text(key) != "none")
@@ -74,8 +80,9 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
   if (mode == "async") {
     const std::int64_t cohort = at_work(options, tree);
     // Whole updates of a cohort at work would add up to many times their mean; mixing has a rate of its own.
-    if (!set_adaptive_rate(options, cohort) && options.text("sync.correction") == "none" &&
-        !algorithm.adds_up)
+    // An algorithm that adds them up does so if the user has chosen a rate of the clients for it.
+    const bool adds_up = algorithm.adds_up && options.given("client.lr");
+    if (!set_adaptive_rate(options, cohort) && options.text("sync.correction") == "none" && !adds_up)
       options.set_default("server.lr", std::to_string(1.0 / static_cast<double>(cohort)));
     options.set_default("run.eval_every", std::to_string(cohort));
     options.set_default("run.rounds", std::to_string(options.integer("run.rounds") * cohort));

@@ -1,23 +1,57 @@
 #include "cli/method_notices.h"
 
+#include <algorithm>
 #include <cmath>
+#include <optional>
+#include <string>
+#include <vector>
 
+#include "cli/combinations.h"
+#include "cli/compression_notices.h"
+#include "compression/compressor.h"
 #include "core/cohort_size.h"
 #include "core/logging.h"
+#include "core/text.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {
 namespace {
 
-// Steps of adaptive optimizers are as long as their rate, however small gradients are. The default rate is
-// SGD's.
-void announce_rate(const Options& options) {
-  const std::string& optimizer = options.text("client.optimizer");
-  const double rate = options.real("client.lr");
-  if (optimizer == "sgd" || options.given("client.lr") || rate < 0.1) return;
-  log_warning("client.lr = " + options.raw("client.lr") +
-              ": the default suits sgd and ruins most models with client.optimizer = " + optimizer +
-              "; begin with " + (optimizer == "adagrad" ? "0.01" : "0.001"));
+// The share of an update's floats that arrive as other than zero, tried on a matrix of typical values.
+double share_that_arrives(Options options) {
+  constexpr std::int64_t kSide = 256;
+  constexpr double kTypical = 0.003;
+  options.set("compression.skip", "");
+  options.set("compression.min_size", "0");
+  const ParameterLayout layout({{"weight", {kSide, kSide}, 0, 0, TensorRole::parameter}});
+  const auto compressor = up_compressors().make(options, layout);
+  Rng rng(0, Purpose::compression);
+  FloatBuffer values(layout.size());
+  for (float& value : values) value = static_cast<float>(kTypical * rng.normal());
+  FloatBuffer state(compressor->state_floats(), 0.0F);
+  // The last of several choices leaves out most.
+  const MessageContext context{.round = std::max<Round>(1, options.integer("run.rounds")),
+                               .method = compressor->choices() - 1};
+  const Compressed sent = compressor->compress(SharedFloats::of(FloatBuffer(values)), state, context, rng);
+  if (!compressor->decompress(sent, values)) return 1;
+  return 1 - static_cast<double>(std::ranges::count(values, 0.0F)) / static_cast<double>(values.size());
+}
+
+// An aggregator that sorts each float's values cuts off those that only a few updates have. Returns the key
+// that makes updates so sparse, or nothing.
+std::optional<std::string> too_sparse_by(const Options& options) {
+  const AggregatorTraits traits = make_aggregator(options)->traits();
+  if (!traits.elementwise || !traits.whole_rounds) return std::nullopt;
+  const bool trims = options.text("server.aggregator") == "trimmed_mean";
+  const double cut = trims ? options.real("server.trimmed_mean.share") : 0.5;
+  if (cut == 0) return std::nullopt;
+  if (options.text("topology.tree.filter") != "none") return "topology.tree.filter";
+  if (options.text("compression.up") != "none" && share_that_arrives(options) <= cut) return "compression.up";
+  return std::nullopt;
+}
+
+std::string key_and_value(const Options& options, const std::string& key) {
+  return key + " = " + options.raw(key);
 }
 
 // Some aggregators are told how many updates of a round may be bad, and all need others to compare them with.
@@ -28,6 +62,11 @@ void announce_aggregator(const Options& options) {
   if (aggregators().make(options)->traits().whole_rounds && at_once < 3)
     log_warning("server.aggregator = " + name + ": withstands no bad client in rounds of " +
                 std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
+  if (const auto key = too_sparse_by(options))
+    log_warning("server.aggregator = " + name + ": with " + key_and_value(options, *key) +
+                " most floats of an update are 0, and the others are cut off as extremes, so that little is "
+                "learned; use server.aggregator = centered_clipping, or " +
+                *key + " = none");
   if (options.text("attack.name") == "none") return;
   const auto cohort = static_cast<double>(cohort_size(options));
   const double bad = cohort * static_cast<double>(options.integer("attack.clients")) /
@@ -42,10 +81,49 @@ void announce_aggregator(const Options& options) {
     const std::string key = "server." + name + ".bad_clients";
     check(key, static_cast<double>(options.integer(key)));
   }
-  if (name == "trimmed_mean")
-    check("server.trimmed_mean.share", cohort * options.real("server.trimmed_mean.share"));
+  if (name == "trimmed_mean") {
+    const double share = options.real("server.trimmed_mean.share");
+    check("server.trimmed_mean.share", share > 0 ? std::max(1.0, cohort * share) : 0);
+  }
   if (const std::int64_t mixing = options.integer("server.neighbour_mixing"); mixing > 0)
     check("server.neighbour_mixing", static_cast<double>(mixing));
+}
+
+// A cosine that was fixed for a shorter run has ended at a rate of 0.
+void announce_cosine(const Options& options) {
+  if (options.text("client.lr_schedule") != "cosine" || options.real("client.lr_schedule.cosine.final") > 0)
+    return;
+  const std::int64_t last =
+      options.integer("client.warmup_rounds") + options.integer("client.lr_schedule.cosine.rounds");
+  if (last >= options.integer("run.rounds")) return;
+  log_warning(key_and_value(options, "client.lr_schedule.cosine.rounds") +
+              ": the learning rate is 0 after round " + std::to_string(last) + " of " +
+              options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
+}
+
+// The keys that may keep a run from learning, the likeliest first.
+std::vector<std::string> suspects(const Options& options, Round rounds) {
+  constexpr Round kFewRounds = 10;
+  std::vector<std::string> keys;
+  const auto suspect = [&](const char* key, bool likely) {
+    if (likely && std::ranges::find(keys, key) == keys.end()) keys.emplace_back(key);
+  };
+  const bool is_private = options.text("privacy.mechanism") != "none";
+  suspect("server.aggregator", options.text("attack.name") != "none" || too_sparse_by(options));
+  suspect("privacy.target_epsilon", is_private && options.changed("privacy.target_epsilon"));
+  suspect("privacy.noise_multiplier", is_private && !options.changed("privacy.target_epsilon"));
+  suspect("privacy.clip_norm", is_private);
+  const bool adds_up = options.text("algorithm.name") == "downpour" && options.real("server.lr") >= 1;
+  suspect("server.lr", adds_up);
+  suspect("client.lr", options.changed("client.lr") || options.text("client.optimizer") != "sgd");
+  suspect("algorithm.eamsgd.momentum", options.text("algorithm.name") == "eamsgd");
+  suspect("client.momentum", options.real("client.momentum") > 0);
+  suspect("server.lr", options.changed("server.lr"));
+  suspect("compression.up", options.text("compression.up") != "none");
+  suspect("compression.down", options.text("compression.down") != "none");
+  suspect("run.rounds", rounds < kFewRounds);
+  suspect("client.lr", true);
+  return keys;
 }
 
 }  // namespace
@@ -55,8 +133,24 @@ void announce_choices(const Options& options) {
     log_warning("client.local_epochs = " + options.raw("client.local_epochs") +
                 ": not used, since client.local_steps = " + options.raw("client.local_steps") +
                 " decides how long a round is");
-  announce_rate(options);
   announce_aggregator(options);
+  announce_cosine(options);
+  announce_compression(options);
+}
+
+void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes) {
+  if (classes < 2 || summary.rounds == 0 || !summary.final_test_accuracy || summary.stopped_by == "signal")
+    return;
+  // Classes are seldom of one size: a model that always names MNIST's commonest digit has 11.35%.
+  const double chance = 1 / static_cast<double>(classes);
+  if (*summary.final_test_accuracy > chance + std::min(0.2 * chance, 0.03)) return;
+  constexpr std::size_t kMostKeys = 3;
+  std::vector<std::string> keys = suspects(options, summary.rounds);
+  keys.resize(std::min(keys.size(), kMostKeys));
+  for (std::string& key : keys) key = key_and_value(options, key);
+  log_warning("a test accuracy of " + shortest(std::round(*summary.final_test_accuracy * 1000) / 10) +
+              "% is at chance for " + std::to_string(classes) + " classes; the likely cause is " +
+              enumerated(keys));
 }
 
 }  // namespace gossamer

@@ -30,11 +30,12 @@ void add_server_options(OptionSchema& schema) {
           .newer());
 
   add_methods(schema, server_optimizers().describe());
-  schema.add(real_option("server.lr", 1,
-                         "learning rate of the server optimizer; if not set, 0.03 with adam and yogi and 0.1 "
-                         "with adagrad, and a "
-                         "cohort's share of it with sync.mode = async")
-                 .above(0));
+  schema.add(
+      real_option("server.lr", 1,
+                  "learning rate of the server optimizer; if not set, 0.03 with adam and yogi and 0.1 "
+                  "with adagrad, and a "
+                  "cohort's share of it with sync.mode = async (but 1 with downpour if client.lr is set)")
+          .above(0));
   add_methods(schema, aggregators().describe());
   schema.add(
       integer_option("server.neighbour_mixing", 0,
@@ -99,7 +100,9 @@ void add_server_options(OptionSchema& schema) {
                  .at_least(0)
                  .at_most(1));
   schema.add(integer_option("cohort.size", 0, "clients per round; 0: cohort.fraction decides").at_least(0));
-  schema.add(integer_option("cohort.min_size", 1, "fewest updates from which a new model version is made")
+  schema.add(integer_option("cohort.min_size", 1,
+                            "fewest clients with which a run goes on, and, up to the size of a cohort, "
+                            "fewest updates from which a new model version is made")
                  .at_least(1));
   schema.add(real_option("cohort.deadline_s", 0,
                          "seconds after which a round ends without the missing updates; 0: no deadline")
@@ -110,12 +113,13 @@ void add_server_options(OptionSchema& schema) {
   add_methods(schema, corrections().describe());
   schema.add(
       real_option("devices.straggler_fraction", 0,
-                  "share of a cohort that manages only 1 .. E of its epochs; dropped, but kept by fedprox")
+                  "share of a cohort that manages only 1 .. E of its epochs; dropped, but kept by fedprox "
+                  "and fednova")
           .at_least(0)
           .at_most(1));
   // It follows from the algorithm, so it adds nothing to the digest.
   schema.add(text_option("devices.partial_work", "drop",
-                         "what becomes of a straggler's partial work; fedprox, and only it, keeps it")
+                         "fate of a straggler's partial work; only fedprox and fednova keep it")
                  .one_of({"drop", "keep"})
                  .local());
   schema.add(

@@ -8,7 +8,11 @@ namespace gossamer {
 
 void add_client_options(OptionSchema& schema) {
   add_methods(schema, client_optimizers().describe());
-  schema.add(real_option("client.lr", 0.1, "learning rate").above(0));
+  schema.add(real_option("client.lr", 0.1,
+                         "learning rate; if not set, 0.001 with adam, adamw and rmsprop, 0.01 with adagrad, "
+                         "0.3 with fedsgd, 0.05 with dc_asgd, 0.0004 with diloco, and 0.1 times (1 - its "
+                         "momentum) with eamsgd")
+                 .above(0));
   add_learning_rate_options(schema);
   schema.add(
       real_option("client.weight_decay", 0, "L2 penalty: this times the weights is added to their gradient")

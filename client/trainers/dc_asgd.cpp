@@ -16,6 +16,7 @@ class DcAsgd final : public Algorithm {
     preset_constant_rate(options, "dc_asgd");  // by which the server takes the gradient from an update
     preset_plain_sum(options, "dc_asgd");
     options.preset("client.local_steps", "1", "dc_asgd");
+    options.set_default("client.lr", "0.05");  // stale gradients of small batches bear no more
   }
   AlgorithmTraits traits() const override {
     return {.needs = AlgorithmTraits::Needs::server,

@@ -64,6 +64,8 @@ class FedDyn final : public Algorithm {
           "algorithm.name = fedavg");
     options.preset("sync.mode", "bsp", "feddyn");
     options.preset("server.weighting", "uniform", "feddyn");
+    // The common sum has to stay the mean of the clients' own.
+    options.preset("server.aggregator", "mean", "feddyn");
     options.preset("client.optimizer_state", "reset", "feddyn");
     preset_plain_sum(options, "feddyn");
   }

@@ -10,6 +10,8 @@ class FedSgd final : public Algorithm {
     options.preset("client.local_epochs", "1", "fedsgd");
     options.preset("client.local_steps", "0", "fedsgd");
     options.preset("client.batch_size", "0", "fedsgd");
+    // A whole cohort's gradient has little noise, and there is only one step per round.
+    if (options.text("client.optimizer") == "sgd") options.set_default("client.lr", "0.3");
   }
   AlgorithmTraits traits() const override { return {.trains_on_device = true}; }
   std::unique_ptr<LocalTrainer> make_trainer(const Options& options,

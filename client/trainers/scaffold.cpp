@@ -70,6 +70,8 @@ class Scaffold final : public Algorithm {
                         "algorithm.name = fedavg");
     options.preset("sync.mode", "bsp", "scaffold");
     options.preset("server.weighting", "uniform", "scaffold");
+    // The common variate has to stay the mean of the clients' own.
+    options.preset("server.aggregator", "mean", "scaffold");
     preset_plain_steps(options, "scaffold");
   }
   AlgorithmTraits traits() const override {

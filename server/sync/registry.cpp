@@ -25,9 +25,14 @@ const Registry<SyncPolicy>& sync_policies() {
               "sync.local_steps", "configured",
               "local steps per round: as configured, or chosen by the server (adaptive_tau presets that)")
               .one_of({"configured", "adaptive"}),
-          real_option("sync.budget_s", 15, "adaptive local steps: seconds of training, on the run's clock")
+          real_option("sync.budget_s", 15,
+                      "adaptive local steps: seconds of training, on the run's clock; 30 if neither it nor "
+                      "client.lr is set")
               .above(0),
-          real_option("sync.phi", 0.025, "adaptive local steps: control parameter phi of the paper").above(0),
+          real_option("sync.phi", 0.025,
+                      "adaptive local steps: control parameter phi of the paper; 5e-5, its value for a "
+                      "network, if neither it nor client.lr is set")
+              .above(0),
           integer_option("sync.max_local_steps", 100, "adaptive local steps: largest number per round")
               .at_least(1)}},
         make_bsp},

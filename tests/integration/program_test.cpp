@@ -308,14 +308,6 @@ TEST(Program, AnIgnoredNumberOfEpochsIsWarnedOf) {
   EXPECT_THAT(say(epochs).text, ::testing::Not(HasSubstr("not used")));
 }
 
-TEST(Program, ADefaultRateThatRuinsModelsIsWarnedOf) {
-  const Words adam{"simulate", "--dry-run", "--client.optimizer", "adam"};
-  EXPECT_THAT(say(adam).text, HasSubstr("begin with 0.001"));
-  EXPECT_THAT(say(adam + Words{"--client.lr", "0.1"}).text, ::testing::Not(HasSubstr("begin with")));
-  EXPECT_THAT(say({"simulate", "--dry-run", "--algorithm.name", "diloco"}).text,
-              ::testing::Not(HasSubstr("begin with")));
-}
-
 TEST(Program, ADryRunCountsWhatClientsKeep) {
   // 199,210 floats a model; those of its matrices, 784 x 200 + 200 x 200 + 200 x 10, can be left out.
   const Words keys{"simulate",       "--dry-run", "--model.name",  "mlp",

@@ -107,7 +107,7 @@ TEST(FedSgd, IsOneFullBatchStep) {
 
 TEST(FedSgd, AddsUpTheGradientOfMoreExamplesThanFitIntoOnePart) {
   const auto examples = patterns(2300, 2);
-  const Given given{{"model.name", "logistic"}, {"algorithm.name", "fedsgd"}};
+  const Given given{{"model.name", "logistic"}, {"algorithm.name", "fedsgd"}, {"client.lr", "0.1"}};
   const Trained trained = train(given, examples);
   expect_near(trained.update.values, full_batch_step(given, *examples, 0.1F), 1e-6);
   EXPECT_EQ(trained.update.info.samples, 2300);

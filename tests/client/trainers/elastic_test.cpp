@@ -59,6 +59,7 @@ class ElasticMethods : public ::testing::TestWithParam<std::string> {
  protected:
   Given method(Given more = {}) const {
     more.emplace_back("algorithm.name", GetParam());
+    more.emplace_back("client.lr", "0.1");
     return more;
   }
   std::string key(const std::string& name) const { return "algorithm." + GetParam() + '.' + name; }

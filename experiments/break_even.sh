@@ -20,7 +20,8 @@ source experiments/resume.sh
 gossamer=$(realpath "${GOSSAMER:-build/release/gossamer}")
 clients=4 target=0.97
 source experiments/compression_methods.sh
-lr=${LR:-0.464} momentum_lr=${MOMENTUM_LR:-0.2} warmup=10 tau=0.01
+lr=${LR:-0.464} momentum_lr=${MOMENTUM_LR:-0.2} tau=0.01
+dgc_lr=$lr
 
 # What auto chooses from, by its names and by ours.
 declare -A choices=([none]=none [fp16]=fp16 [int8]=int8 [qsgd]=qsgd [one_bit]=one_bit [top_k_0.01]=top_k [top_k_0.001]=top_k-0.001)
@@ -75,6 +76,8 @@ if [[ ${1:-} == --inside ]]; then
   for wanted in "$@"; do
     IFS='=' read -r run name rounds seed <<<"$wanted"
     read -ra keys <<<"$(row_keys "$name")"
+    # Most rounds of a short run would be warm-up.
+    [[ $name != *dgc* ]] || ((rounds > 4 * ${ROUNDS:-6})) || keys+=(--compression.dgc.warmup_rounds 0)
     is_done "$run" ||
       on_hosts "$run" "${common[@]}" "${keys[@]}" --run.seed "$seed" --run.rounds "$rounds" --run.eval_every "$rounds"
   done

@@ -10,7 +10,8 @@
 # Ends with 77 where MNIST is missing, with 1 where a method's mean accuracy is further below that of 32-bit floats than
 # it may be: 0.3 points for fp16, bf16, int8, qsgd and one_bit, 0.5 for terngrad, top_k, powersgd and dgc (which is held
 # to 32-bit floats with momentum), with a server or around a ring; or esgd below 91.2, 86.7 and 81.5% at densities of a
-# half, a quarter and an eighth. Others are reported.
+# half, a quarter and an eighth; or if dgc's updates of the 2NN are less than 200 times shorter over 5 epochs or more.
+# Others are reported.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source experiments/resume.sh
@@ -20,7 +21,7 @@ read -ra models <<<"${MODELS:-mlp lenet}"
 read -ra seeds <<<"${SEEDS:-1 2 3}"
 rounds=$((${EPOCHS:-5} * 234))
 source experiments/compression_methods.sh
-lr=0.1 momentum_lr=0.05 warmup=$((4 * 234)) tau=0.003
+lr=0.1 momentum_lr=0.05 dgc_lr=0.05 tau=0.003
 mkdir -p "$out"
 "$gossamer" simulate --dry-run --data.dataset mnist >/dev/null || { (($? == 4)) && exit 77; exit 1; }
 
@@ -47,9 +48,9 @@ for model in "${models[@]}"; do
   done
 done
 
-python3 - "$out" "${models[*]}" "${seeds[*]}" "${names[@]}" <<'PY'
+python3 - "$out" "${models[*]}" "${seeds[*]}" "$rounds" "${names[@]}" <<'PY'
 import csv, json, sys
-out, models, seeds, names = sys.argv[1], sys.argv[2].split(), sys.argv[3].split(), sys.argv[4:]
+out, models, seeds, rounds, names = sys.argv[1], sys.argv[2].split(), sys.argv[3].split(), int(sys.argv[4]), sys.argv[5:]
 allowed = {"fp16": 0.3, "bf16": 0.3, "int8": 0.3, "qsgd": 0.3, "one_bit": 0.3, "terngrad": 0.5, "terngrad-shared": 0.5, "top_k": 0.5,
            "powersgd": 0.5, "dgc": 0.5}
 least = {"esgd-0.5": 91.2, "esgd-0.25": 86.7, "esgd-0.125": 81.5}
@@ -73,6 +74,8 @@ with open(f"{out}/compression.csv", "w", newline="") as file:
             print(f"{model:6} {name:16} {mean[name]:6.2f}%  {points:+.2f} points  {size[name]:9.0f} bytes an update, 1/{ratio:.1f}")
             if -points > allowed.get(method, 100):
                 faults.append(f"{model}: {name} is {-points:.2f} points below 32-bit floats; {allowed[method]} are allowed")
+            if (model, name) == ("mlp", "dgc") and rounds >= 5 * 234 and ratio < 200:
+                faults.append(f"{model}: dgc is {ratio:.0f} times shorter; 200 is expected")
             if mean[name] < least.get(method, 0):
                 faults.append(f"{model}: {name} comes to {mean[name]:.2f}%; {least[method]}% are expected")
 for fault in faults:

@@ -3,7 +3,8 @@
 #   wangni      logistic regression, 4 workers, a tenth of the values: training loss after 10 epochs within 5% of that of
 #               32-bit floats, and below that of as many values chosen with equal probabilities (Wangni et al. 2018)
 #   adacomp     LeNet, 20 asynchronous workers, 10 epochs, 0.5% of the values: a 50th of the bytes or fewer, at most a point
-#               of accuracy lost (Hardy et al. 2017). Values are not divided by their age, which costs far more than that
+#               of accuracy lost (Hardy et al. 2017). server.lr is 1 as in the paper, since each value is divided by its
+#               staleness; 32-bit floats have the default, 1 / 20
 #   sketched    2NN, FedAvg with a tenth of 100 clients: rotated, a quarter of the values, 2 bits each: a 40th of the bytes
 #               of an update or fewer, at most twice the rounds to 95% (Konecny et al. 2016)
 #   experiments/compression_papers.sh [OUT_DIR]     compression_papers.csv. Ends with 77 where MNIST is missing, with 1
@@ -33,7 +34,7 @@ train wangni-uniform "${steps[@]}" --compression.up random_k --compression.rando
 workers=(--data.clients 20 --cohort.fraction 1 --sync.mode async --client.local_steps 1 --client.batch_size 64
   --run.rounds 9360 --run.eval_every 936 --model.name lenet --client.lr 0.2)
 train adacomp-none "${workers[@]}"
-train adacomp "${workers[@]}" --compression.up adacomp --compression.adacomp.density 0.005 --compression.adacomp.staleness false
+train adacomp "${workers[@]}" --compression.up adacomp --compression.adacomp.density 0.005 --server.lr 1
 
 federated=(--data.clients 100 --cohort.fraction 0.1 --client.local_epochs 1 --client.batch_size 10 --client.lr 0.1
   --model.name mlp --run.rounds 120 --run.target_accuracy 0.95)

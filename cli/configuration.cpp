@@ -159,6 +159,17 @@ void check_min_size(const Options& options, const TreePlan* tree) {
          std::to_string(most) + (tree == nullptr ? " (data.clients)" : ", the clients of one aggregator"));
 }
 
+void check_optimizers(const Options& options) {
+  // It refuses its own keys: here also in a server, which would wait for clients that have given up.
+  static_cast<void>(client_optimizers().make(options, 1));
+  const std::string prefix = "server." + options.text("server.optimizer");
+  const std::string correction = prefix + ".bias_correction";
+  if (options.schema().find(correction) == nullptr || !options.flag(correction)) return;
+  const std::string beta = prefix + (options.real(prefix + ".beta1") == 1 ? ".beta1" : ".beta2");
+  if (options.real(beta) == 1)
+    refuse(beta + " = 1: " + correction + " = true divides by 1 - beta^round; expected less than 1");
+}
+
 // Steps of adaptive optimizers are as long as their rate, however small gradients are: SGD's rate ruins a
 // model.
 void set_client_rate(Options& options) {
@@ -222,6 +233,7 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
     options.set_default("topology.gossip.method", "pairwise");
   options.check_methods();
   check_training(options, *algorithm);
+  check_optimizers(options);
   if (const auto reason = refusal_of_combination(options.text("topology.name"), options.text("sync.mode"),
                                                  options.text("algorithm.name"), place)) {
     refuse(*reason);

@@ -66,8 +66,9 @@ class Draw:
 
     def __init__(self, schema, seed, inputs):
         self.schema, self.seed, self.inputs = schema, seed, inputs
-        # A third of the weight each: features that need files or several keys, registries, all other keys.
-        named = [self.table, self.module, self.partial_cohort, self.tree, self.client_state, self.private]
+        # A third of the weight each: features that meet many others, the registries, and all other keys.
+        named = [self.table, self.module, self.partial_cohort, self.tree, self.peers, self.shards, self.client_state,
+                 self.private]
         plain = [key for key in schema.keys if not NOT_DRAWN.match(key) and key not in schema.choosers
                  and key != "model.file"]
         features = [(self.rng(feature.__name__).expovariate(1 / len(named)), feature.__name__) for feature in named]
@@ -148,6 +149,15 @@ class Draw:
 
     def tree(self):
         self.set("topology.name", "tree")
+        if self.keys["topology.name"] == "tree" and self.rng("aggregator ranks").random() < 0.3:
+            self.set("train.aggregator_ranks", "true")
+
+    def peers(self):
+        names = [name for name in self.schema.values("topology.name") if name != "tree"]
+        self.set("topology.name", self.pick("peers", names))
+
+    def shards(self):
+        self.set("server.shards", self.pick("shards", [2, 3]))
 
     def client_state(self):
         states = [{"algorithm.name": "scaffold"}, {"algorithm.name": "feddyn"}, {"algorithm.name": "easgd"},

@@ -48,8 +48,9 @@ def goes_by_the_clock(plan):
 def resumes_exactly(plan, way):
     if way is not Simulation:
         return not goes_by_the_clock(plan)
-    # No checkpoint has the messages that are under way between peers, or the queue on a server's line.
-    return in_lockstep(plan) or not (plan.peers or plan.number("network.server_mbps"))
+    # No checkpoint has the messages between peers, the queue on a server's line, or a client in its training.
+    return in_lockstep(plan) or not (plan.peers or plan.number("network.server_mbps")
+                                     or plan.keys.get("sync.pull") == "on_request")
 
 
 def has_virtual_absences(plan):

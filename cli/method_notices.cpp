@@ -64,8 +64,8 @@ void announce_aggregator(const Options& options) {
                 std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
   if (const auto key = too_sparse_by(options))
     log_warning("server.aggregator = " + name + ": with " + key_and_value(options, *key) +
-                " most floats of an update are 0, and the others are cut off as extremes, so that little is "
-                "learned; use server.aggregator = centered_clipping, or " +
+                " most floats of an update are 0, and the others are cut off as extremes, which may stop "
+                "all learning; use server.aggregator = centered_clipping, or " +
                 *key + " = none");
   if (options.text("attack.name") == "none") return;
   const auto cohort = static_cast<double>(cohort_size(options));

@@ -234,6 +234,7 @@ int run_federation(Federation& federation, VersionedModel& subject, RunFolder fo
     if (!failure) throw;  // else the first one says more
   }
   if (failure) std::rethrow_exception(failure);
+  announce_outcome(federation.options, summary, federation.data->shape().classes);
   if (federation.verbosity >= 0) print_outcome(summary, keeper.folder());
   return 0;
 }

@@ -183,8 +183,11 @@ if $chaos; then
 else
   quick=(-LE slow) slow_checks=()
   $all && quick=() slow_checks=(--all)
+  # Many tests wait for sockets and processes: the next build takes the time that they leave. It shows its errors below.
+  (cmake --preset asan && exec chrt --idle 0 cmake --build --preset asan -j "$jobs") >/dev/null 2>&1 &
   suite release release all "${quick[@]}"
   script lint scripts/lint.sh "${slow_checks[@]}"
+  wait
   # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only.
   suite asan asan all -LE 'slow|mpi|statistics'
   suite tsan tsan thread_tests -L threads

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -14,8 +15,9 @@
 namespace gossamer {
 namespace {
 
-// Each connection has a socket of its own. After a protocol error libzmq does not connect again, and after a
-// message that it cannot decrypt it may not even close the connection.
+// Each attempt to connect has a socket of its own. After a protocol error libzmq does not connect again,
+// after a message that it cannot decrypt it may not even close the connection, and otherwise it would go on
+// over a new connection before the session knows.
 class DealerWire final : public Wire {
  public:
   using Clock = std::chrono::steady_clock;
@@ -74,6 +76,11 @@ class DealerWire final : public Wire {
       if (event->kind == ZMQ_EVENT_CONNECTED) {
         watch_.remove(std::exchange(fd_, event->fd));
         watch_.add(fd_);
+        back_off_ = settings_.reconnect_min;
+      } else if (event->kind == ZMQ_EVENT_CONNECT_RETRIED) {
+        if (std::exchange(broken_, true)) continue;
+        next_attempt_ = Clock::now() + back_off_;
+        back_off_ = std::max(settings_.reconnect_min, std::min(2 * back_off_, settings_.reconnect_max));
       } else if (event->kind == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
         connected_ = true;
         mismatched_.reset();
@@ -98,16 +105,16 @@ class DealerWire final : public Wire {
   void make_socket() {
     monitor_.reset();
     socket_ = zmq::socket_t(context_, zmq::socket_type::dealer);
-    monitor_ = std::make_unique<ZmqMonitor>(context_, socket_,
-                                            ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
-                                                ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL |
-                                                ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
-                                                ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL,
-                                            sockets_++);
+    monitor_ = std::make_unique<ZmqMonitor>(
+        context_, socket_,
+        ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED |
+            ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
+            ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_CONNECT_RETRIED,
+        sockets_++);
     apply_limits(socket_, settings_.limits, address_.ipv6, settings_.keys.has_value());
     if (settings_.keys) use_keys(socket_, *settings_.keys);
-    socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(settings_.reconnect_min));
-    socket_.set(zmq::sockopt::reconnect_ivl_max, zmq_milliseconds(settings_.reconnect_max));
+    // Long, but not off: the event of a retry is how libzmq reports every failed attempt.
+    socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(std::chrono::hours(24)));
     // Only a connection that stands has a queue, and the queue goes with it.
     socket_.set(zmq::sockopt::immediate, true);
     is_connecting_ = false;
@@ -162,6 +169,7 @@ class DealerWire final : public Wire {
   std::uint64_t sockets_ = 0;                // made so far
   std::optional<std::uint64_t> mismatched_;  // which of them met another mechanism
   Clock::time_point next_attempt_{};
+  std::chrono::milliseconds back_off_ = settings_.reconnect_min;
   int fd_ = -1;
   bool is_connecting_ = false;
   bool connected_ = false;  // the caller is to hear of a loss

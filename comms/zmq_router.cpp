@@ -82,7 +82,9 @@ class RouterWire final : public Wire {
   }
 
   void end(Rank rank) override {
-    if (const auto peer = peers_.find(rank); peer != peers_.end()) watch_.end(peer->second.fd);
+    // The descriptor of a lost peer may be another connection's already.
+    const auto peer = peers_.find(rank);
+    if (peer != peers_.end() && !lost_.contains(rank)) watch_.end(peer->second.fd);
   }
 
   std::uint64_t bytes_read(Rank rank) const override {
@@ -133,6 +135,11 @@ class RouterWire final : public Wire {
       holders_[fd] = last_rank_;
     }
     const Rank rank = known == ranks_.end() ? -1 : known->second;
+    if (!frame && rank < 0 && settings_.limits.resume_timeout.count() > 0) {
+      // It may have opened a session, and what follows must not pass for a peer without one.
+      watch_.end(fd);
+      retire(name);
+    }
     if (!frame) {
       sink(Fault{FaultKind::malformed, from + ": " + frame.fault().reason, rank});
     } else if (rank < 0) {

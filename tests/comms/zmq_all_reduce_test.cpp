@@ -420,7 +420,9 @@ class OverALine : public testing::Test {
       other = join(*topology_, std::move(second_), 1, addresses);
       static_cast<void>(other->all_reduce(theirs, all_reduce_deadline()));
     });
-    const auto own = join(*topology_, std::move(first_), 0, addresses);
+    auto link = first_.connect(*topology_, 0, addresses, all_reduce_deadline());
+    if (!link) return link.fault();  // the first segment may come with the hello
+    const auto own = make_all_reduce(*topology_, std::move(link).value());
     const auto done = own->all_reduce(mine, all_reduce_deadline());
     if (!done) return done.fault();
     EXPECT_EQ(std::ranges::count(mine, 3.0F), std::ssize(mine));

@@ -155,7 +155,8 @@ TEST_P(Sessions, BeginInSpiteOfADamagedHandshake) {
   for (const bool up : {true, false}) {
     for (int part = 0; part < 4; ++part) {
       for (std::size_t byte = 0; byte < 64; ++byte) {
-        if (!tries_all_bits() && byte != 13) continue;  // in the greeting: the name of the mechanism
+        // A letter of the mechanism's name in the greeting, and the flags of the session's first frames.
+        if (!tries_all_bits() && byte != 13 && (byte != 0 || part < 2)) continue;
         const Flip flip{up, 0, part, byte, 1U << (byte % 8)};
         SCOPED_TRACE(describe(flip));
         line_->flip(flip);
@@ -164,9 +165,9 @@ TEST_P(Sessions, BeginInSpiteOfADamagedHandshake) {
           ASSERT_NO_FATAL_FAILURE(exchange({10}));
         } while (!line_->has_flipped());
         ASSERT_NO_FATAL_FAILURE(exchange({10}));
+        client_.reset();
         server_->disconnect(rank_);
         ASSERT_EQ(next_fault(*server_).kind, FaultKind::disconnected);
-        client_.reset();
       }
     }
   }
@@ -211,6 +212,7 @@ TEST_P(Sessions, EndIfTheLineStaysDown) {
 }
 
 TEST_P(Sessions, EndAtOnceIfOneEndCloses) {
+  limits_.heartbeat_interval = 1h;  // a connection that is closed with bytes unread may lose its last ones
   listen();
   ASSERT_NO_FATAL_FAILURE(join());
   ASSERT_NO_FATAL_FAILURE(exchange({10}));
@@ -221,6 +223,7 @@ TEST_P(Sessions, EndAtOnceIfOneEndCloses) {
   ASSERT_NO_FATAL_FAILURE(greet());
   EXPECT_GT(rank_, first);
   ASSERT_NO_FATAL_FAILURE(exchange({10}));
+  ASSERT_TRUE(client_->flush(soon()).ok() && server_->flush(soon()).ok());
   client_.reset();
   EXPECT_EQ(next_fault(*server_).kind, FaultKind::disconnected);
 }

@@ -18,9 +18,9 @@ TWO = "--data.clients 2 --cohort.fraction 1 --run.rounds 4"
 class Relay:
     """Passes connections on to a port, and changes one bit per direction, after so many bytes."""
 
-    def __init__(self, port, place):
+    def __init__(self, port, up, down):
         self.port = port
-        self.left = {"up": place, "down": place}
+        self.left = {"up": up, "down": down}
         self.lock = threading.Lock()
         self.door = socket.create_server(("127.0.0.1", 0))
         self.address = address_of(self.door.getsockname()[1])
@@ -56,8 +56,8 @@ class ChangedBits(Runs):
         super().setUp()
         self.folder, self.port, self.relays = self.new_path(), self.free_port(), []
 
-    def through_relay(self, place):
-        self.relays.append(Relay(self.port, place))
+    def through_relay(self, up, down=None):
+        self.relays.append(Relay(self.port, up, down or up))
         self.addCleanup(self.relays[-1].door.close)
         return f"--server.connect {self.relays[-1].address}"
 
@@ -95,7 +95,8 @@ class ChangedBits(Runs):
         keys = f"{TWO} --server.shards 2 --run.eval_every 1"
         self.expect_undisturbed(
             keys, self.server(keys),
-            self.start("server", f"{keys} --server.id 1 --server.listen tcp://127.0.0.1:* {self.through_relay(2_000)}"),
+            self.start("server", f"{keys} --server.id 1 --server.listen tcp://127.0.0.1:* "
+                       f"{self.through_relay(20_000, 1_500)}"),
             self.start("clients", f"{keys} --ids 0-1 --server.connect {address_of(self.port)}"))
 
     def test_between_peers_and_their_server(self):

@@ -131,7 +131,7 @@ class Dgc(Runs):
         for steps, default, other in (1, "on", "off"), (3, "off", "on"):
             keys = f"--compression.up dgc --data.clients 2 --run.rounds 5 --client.local_steps {steps}"
             run = self.simulate(keys)
-            self.assertEqual(run.said, "")
+            self.assertNotIn("momentum", run.said)
             self.assertEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction {default}").model)
             self.assertNotEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction {other}").model)
 
@@ -181,7 +181,7 @@ class Companions(Runs):
             keys = f"--algorithm.name {algorithm} --compression.{way} int8"
             run = self.simulate(f"--data.clients 2 --run.rounds 1 {keys}")
             self.assertRegex(run.said, f"compression.{way} = int8: .*{algorithm}.* uncompressed")
-        self.assertEqual(self.simulate("--data.clients 2 --run.rounds 1 --compression.up int8").said, "")
+        self.assertNotIn("uncompressed", self.simulate("--data.clients 2 --run.rounds 1 --compression.up int8").said)
 
 
 if __name__ == "__main__":

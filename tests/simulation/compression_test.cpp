@@ -260,7 +260,7 @@ TEST(SimulatedCompression, WhatCannotWorkIsRefused) {
   EXPECT_THAT(said(differences + Keys{{"compression.down_form", "model"}}),
               HasSubstr("none, fp16, bf16, int8"));
   EXPECT_THAT(said({{"compression.down_form", "difference"}}), HasSubstr("choose a method"));
-  EXPECT_THAT(said({{"compression.down", "esgd"}}), HasSubstr("in its own way"));
+  EXPECT_THAT(said({{"compression.down", "esgd"}}), HasSubstr("expected one of none, fp16"));
   const Keys gossip{{"topology.name", "gossip"}};
   EXPECT_THAT(said(differences + gossip + Keys{{"topology.gossip.method", "pairwise"}}),
               HasSubstr("topology.gossip.method = d_psgd"));

@@ -227,6 +227,10 @@ class ScriptModel final : public Model {
              << shape_.classes << " classes; it has to give [labels, classes]";
         throw FileError(text.str());
       }
+      if (shape_.has_numbers() && output.size(1) != 1) {
+        throw FileError(path_ + ": forward() gives " + std::to_string(output.size(1)) +
+                        " numbers per example; data.target = number needs one");
+      }
     }
     draws_in_evaluation_ = trial.has_drawn();
     if (draws_in_evaluation_)

@@ -79,7 +79,7 @@ def main():
     other_end.close()
     reference = importlib.import_module("reference")  # imports torch, so after the fork
 
-    counts = collections.Counter()
+    counts = collections.Counter(wrong=0)  # an empty one would take the first flags as they are
     seeds = range(arguments.first, arguments.first + arguments.modules)
     names = [arguments.only] if arguments.only else [*reference.KNOWN, *map(str, seeds)]
     for name in names:

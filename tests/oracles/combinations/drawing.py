@@ -212,7 +212,7 @@ class Mended(Draw):
     """A line of mended.txt in place of random features."""
 
     def compose(self):
-        flags, _, self.refusal = mended_cases()[self.seed].partition(" => ")
+        flags, _, self.refusal = mended_cases()[self.seed].format(inputs=self.inputs).partition(" => ")
         self.small = dict(SMALL)
         self.has_state_dir = False
         self.keys = {"run.seed": 1, **dict(re.findall(r"--(\S+) (\S+)", flags))}

@@ -194,6 +194,7 @@ class Cluster(Run):
     def __exit__(self, *_):
         super().__exit__()
         self.listener.close()
+        os.unlink(f"{self.out}.socket")
 
     def launch(self, words):
         stand_in = [sys.executable, "-IS", str(Path(__file__).with_name("rank.py")), f"{self.out}.socket"]

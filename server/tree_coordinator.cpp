@@ -26,7 +26,21 @@ Actions TreeCoordinator::handle(Event event, Seconds now) {
     return found ? deliver(found.mapped(), now) : Actions{};
   }
   Actions out;
-  if (std::holds_alternative<Joined>(event) && !std::exchange(begun_, true)) out = begin_above(now);
+  if (!begun_) {
+    // Outside of lockstep the first aggregators could make all rounds before the last client has joined.
+    const auto* joined = std::get_if<Joined>(&event);
+    if (joined != nullptr) waiting_.push_back(joined->client);
+    if (std::ssize(waiting_) >= plan_.clients()) {
+      std::ranges::sort(waiting_);
+      waiting_.erase(std::unique(waiting_.begin(), waiting_.end()), waiting_.end());
+    }
+    if (joined != nullptr && std::ssize(waiting_) < plan_.clients()) return {};
+    begun_ = true;
+    out = begin_above(now);
+    for (const ClientId first : std::exchange(waiting_, {}))
+      std::ranges::move(pass_on(plan_.parent_of(first), Joined{first}, now), std::back_inserter(out));
+    if (joined != nullptr) return out;
+  }
   const auto client = client_of(event);
   const ClientId node = client ? plan_.parent_of(*client) : TreePlan::kRoot;
   std::ranges::move(pass_on(node, std::move(event), now), std::back_inserter(out));

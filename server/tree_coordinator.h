@@ -72,6 +72,7 @@ class TreeCoordinator final : public Coordinator {
   std::unique_ptr<ServerCoordinator> root_;
   std::vector<std::unique_ptr<EdgeAggregator>> aggregators_;
   bool begun_ = false;
+  std::vector<ClientId> waiting_;  // have joined before the run has begun
   std::int64_t token_ = 0;
   std::map<std::int64_t, Delivery> under_way_;
   std::uint64_t bytes_up_ = 0, bytes_down_ = 0;  // between aggregators and root, since the last commit

@@ -5,7 +5,7 @@ endif()
 # What a configuration may say; tests need it without the program.
 gossamer_library(gossamer_configuration
   SOURCES check_aggregator.cpp check_attack.cpp check_compression.cpp check_privacy.cpp check_sync.cpp check_topology.cpp
-          combinations.cpp combinations_page.cpp configuration.cpp
+          combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp
   LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_simulation)
 
@@ -19,11 +19,13 @@ set(sources
   federation.cpp
   list.cpp
   man_page.cpp
+  method_notices.cpp
   pca.cpp
   peers.cpp
   picture.cpp
   plot.cpp
   predict.cpp
+  privacy_notices.cpp
   program.cpp
   seeds.cpp
   simulate.cpp

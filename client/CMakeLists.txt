@@ -36,9 +36,13 @@ if(GOSSAMER_WITH_TORCH)
       models/pooled_kernels.cpp
       models/registry.cpp
       models/resnet18.cpp
+      models/script_comparison.cpp
+      models/script_graph.cpp
       models/script_model.cpp
+      models/script_modes.cpp
       models/script_operators.cpp
       models/script_rewrite.cpp
+      models/script_state.cpp
       models/separable_convolution.cpp
       models/state_dict.cpp
       models/torch_reason.cpp
@@ -50,8 +54,10 @@ if(GOSSAMER_WITH_TORCH)
       optimizers/selective_decay.cpp
       optimizers/sgd.cpp
       participant.cpp
+      participant_states.cpp
       principal_components.cpp
       received_models.cpp
+      saved_states.cpp
       state_folder.cpp
       state_spill.cpp
       trainers/adaptive_tau.cpp

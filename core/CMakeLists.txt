@@ -21,7 +21,9 @@ set(sources
   run_folder.cpp
   shard_plan.cpp
   text.cpp
-  tuning.cpp)
+  tuning.cpp
+  folder_lock.cpp
+  not_covered.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON)

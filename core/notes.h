@@ -21,6 +21,7 @@ enum class NoteKind : std::uint16_t {
   clip = 4,
   accuracy = 5,
   answer = 6,
+  steps = 7,
 };
 
 // A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.

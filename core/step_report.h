@@ -6,7 +6,7 @@ namespace gossamer {
 
 // The local work behind an update of FedNova, whose weight is its number of examples divided by `steps`.
 struct StepReport {
-  static constexpr NoteKind kKind{7};
+  static constexpr NoteKind kKind = NoteKind::steps;
   static constexpr double kMostSteps = 1e12;
 
   double steps = 1;  // with momentum: the sum of the coefficients of its gradients

@@ -20,5 +20,6 @@ gossamer_library(gossamer_server
     terms/adaptive_tau.cpp terms/clip_norm.cpp terms/compression_method.cpp terms/local_steps.cpp terms/method_choice.cpp
     terms/registry.cpp
     status_board.cpp transport_driver.cpp transport_driver_clients.cpp transport_driver_shards.cpp tree_coordinator.cpp
-    transport_driver_frames.cpp coordinator.cpp transport_driver_journal.cpp
+    transport_driver_frames.cpp coordinator.cpp transport_driver_journal.cpp transport_driver_states.cpp
+    privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

@@ -4,7 +4,7 @@ gossamer_library(gossamer_datasets
     digits.cpp example_sets.cpp feature_columns.cpp idx.cpp idx_folder.cpp labelled_data.cpp leaf.cpp leaf_folder.cpp missing.cpp normalised.cpp npy.cpp npy_folder.cpp one_client_data.cpp own_data.cpp
     partition.cpp pictures.cpp partition_dirichlet.cpp partition_iid.cpp partition_natural.cpp
     partition_quantity_skew.cpp partition_shards.cpp registry.cpp shakespeare.cpp shared_examples.cpp shared_scale.cpp standardized.cpp table_text.cpp
-    test_part.cpp tested_classes.cpp unlabelled.cpp zip_file.cpp pixel_kernels.cpp
+    test_part.cpp tested_classes.cpp unlabelled.cpp zip_file.cpp pixel_kernels.cpp content_split.cpp data_limits.cpp
   LINKS gossamer_core
   PACKAGES PkgConfig::STB PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
 set_source_files_properties(pixel_kernels.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON

@@ -18,6 +18,11 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     gossamer_test(${test}_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
       SOURCES ${test}_test.cpp LINKS integration_support gossamer_core)
   endforeach()
+  foreach(test damaged_lines methods private_files resumed_states schedules)
+    add_test(NAME integration.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${test}_test.py)
+    set_tests_properties(integration.${test} PROPERTIES LABELS "integration;mpi;zmq" TIMEOUT 900
+      ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1")
+  endforeach()
   # The commands of the README.
   add_test(NAME scripts.readme COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_docs.py --run $<TARGET_FILE:gossamer>)
   set_tests_properties(scripts.readme PROPERTIES LABELS "integration;mpi" TIMEOUT 300 PROCESSORS 2)
@@ -61,6 +66,7 @@ gossamer_reproduction(digits_cnn experiments/reproduce.sh experiments/digits.ini
 gossamer_reproduction(digits_logistic
   experiments/reproduce.sh experiments/digits.ini ${out}/digits_logistic 200:<0.93 -- --model.name logistic
   --run.rounds 200)
+gossamer_reproduction(every_method experiments/every_method.py --out ${out}/every_method)
 gossamer_reproduction(fedavg_vs_easgd experiments/fedavg_vs_easgd.sh ${out}/fedavg_vs_easgd)
 gossamer_reproduction(adaptive_tau experiments/adaptive_tau.sh ${out}/adaptive_tau)
 gossamer_reproduction(easgd_async experiments/easgd_async.sh ${out}/easgd_async)

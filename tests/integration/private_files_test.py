@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Private runs on a user's files: the limits that they name, the refusals, and the budget that they plan.
 
-    private_files_test.py PROGRAM [TEST...]
+    GOSSAMER=PROGRAM private_files_test.py [TEST...]
 """
 import json
 import os
@@ -14,7 +14,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-PROGRAM = str(Path(sys.argv.pop(1)).resolve())
+PROGRAM = str(Path(os.environ["GOSSAMER"]).resolve())
 SMALL = "--model.name logistic --run.rounds 2 --run.threads 1 --cohort.fraction 1 "
 NOISE = "--privacy.mechanism gaussian --privacy.clip_norm 0.5 --privacy.noise_multiplier 2 --privacy.placement "
 LOTS = " --privacy.sampling_rate 0.2 --privacy.lot_size 8 "

@@ -150,7 +150,8 @@ TEST(CompressedMean, TakesTheCheaperFormAndKnowsWhatItSends) {
 TEST(CompressedMean, WhatKeepsMomentumIsGathered) {
   EXPECT_EQ(Ring({{"compression.up", "top_k"}}, weights_of(4)).cost().form, MeanForm::reduce_scatter);
   EXPECT_EQ(Ring({{"compression.up", "dgc"}}, weights_of(4)).cost().form, MeanForm::gather);
-  EXPECT_EQ(Ring({{"compression.up", "adacomp"}}, weights_of(4)).cost().form, MeanForm::gather);
+  const Keys waiting{{"compression.up", "adacomp"}, {"compression.adacomp.divide_by_wait", "true"}};
+  EXPECT_EQ(Ring(waiting, weights_of(4)).cost().form, MeanForm::gather);
   EXPECT_THROW(Ring({{"compression.up", "dgc"}, {"compression.all_reduce", "reduce_scatter"}}, weights_of(4)),
                ConfigError);
 }

@@ -172,6 +172,7 @@ class KilledPrivateServer : public ::testing::TestWithParam<std::string> {
                         {"privacy.clip_norm", "1"},
                         {"privacy.noise_multiplier", "1"},
                         {"privacy.accountant", "rdp"},
+                        {"run.rounds", std::to_string(rounds_)},
                         {"cohort.sampler", GetParam()},
                         {"cohort.fraction", GetParam() == "poisson" ? "0.4" : "1"}});
   }
@@ -181,15 +182,18 @@ class KilledPrivateServer : public ::testing::TestWithParam<std::string> {
   }
   // Kills a run after its first release; returns its name.
   std::string killed_after_a_release() const {
-    for (int change = 1;; ++change) {
-      std::string name = std::to_string(change);
-      if (run(name, change) != testing::kEndedAtChange ||
-          std::filesystem::exists(folder_ / name / "published"))
-        return name;
+    for (int attempt = 0, change = 1;; ++attempt, ++change) {
+      std::string name = std::to_string(attempt);
+      const int status = run(name, change);
+      if (status != testing::kEndedAtChange && status != 0) return name;
+      if (!std::filesystem::exists(folder_ / name / "published")) continue;
+      if (published_in(folder_ / name).size() == 1) return name;
+      change = 0;  // with empty Poisson cohorts this run got further than the one before
     }
   }
 
   TemporaryFolder folder_;
+  Round rounds_ = kRounds;
 };
 
 TEST_P(KilledPrivateServer, ReleasesAndCountsEachRoundOnce) {
@@ -223,6 +227,7 @@ TEST_P(KilledPrivateServer, PaysAgainIfItsJournalIsDeleted) {
 
 // A backup, for example.
 TEST_P(KilledPrivateServer, RefusesAJournalThatIsBehindTheLedger) {
+  rounds_ = 20;  // a replay passes empty Poisson cohorts by itself, and must not reach the last round so
   const std::string name = killed_after_a_release();
   const RunFolder folder(folder_ / name);
   const std::string old = read_text(folder.journal());

@@ -270,7 +270,7 @@ TEST(PrivateWork, AnExampleThatIsNotFiniteCountsAsNothingAndIsLogged) {
   const std::string said = ::testing::internal::GetCapturedStderr();
   EXPECT_LE(norm_of(minus(update, expected)), 1e-6 * norm_of(expected));
   EXPECT_THAT(said,
-              ::testing::HasSubstr("client 4, round 0: 3 gradients of single examples were not finite"));
+              ::testing::HasSubstr("client 4, round 0: 3 gradients of single examples failed or were not"));
   EXPECT_EQ(std::ranges::count(said, '\n'), 1);
   EXPECT_EQ(site.info.samples, 0);
   EXPECT_EQ(site.info.weight, 1);

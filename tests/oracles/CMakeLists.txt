@@ -1,0 +1,19 @@
+# Seeded searches for faults where features meet (CONTRIBUTING.md): a few cases always, many with the slow tests.
+if(GOSSAMER_SANITIZE OR NOT GOSSAMER_HAVE_MPI OR NOT GOSSAMER_HAVE_ZMQ)
+  return()
+endif()
+
+# gossamer_oracle(NAME SCRIPT FEW arguments... MANY arguments...), with the Python that has Debian's torch.
+function(gossamer_oracle name script)
+  cmake_parse_arguments(ARG "" "" "FEW;MANY" ${ARGN})
+  set(command /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}/${script} $<TARGET_FILE:gossamer>)
+  add_test(NAME oracles.${name} COMMAND ${command} ${ARG_FEW})
+  add_test(NAME oracles.${name}_long COMMAND ${command} ${ARG_MANY})
+  set_tests_properties(oracles.${name} PROPERTIES LABELS "integration;mpi;zmq" TIMEOUT 900)
+  set_tests_properties(oracles.${name}_long PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 5400)
+endfunction()
+
+gossamer_oracle(combinations oracle.py FEW mended,1-90 MANY 91-900)
+gossamer_oracle(neighbours neighbours.py FEW --pairs 45 MANY --pairs 600 --seed 1000)
+gossamer_oracle(pytorch oracle.py FEW --modules 50 MANY --first 51 --modules 1000)
+set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)

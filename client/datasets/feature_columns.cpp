@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-std::string_view trimmed(std::string_view text) {
+std::string_view without_outer_spaces(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   while (text.ends_with(' ')) text.remove_suffix(1);
   return text;
@@ -85,10 +85,10 @@ class CategoricalExamples final : public ExampleSet {
 
 FeatureColumn parse_column(std::string_view text) {
   const std::size_t equals = std::min(text.find('='), text.size());
-  FeatureColumn column{plain_column_name(trimmed(text.substr(0, equals)))};
+  FeatureColumn column{plain_column_name(without_outer_spaces(text.substr(0, equals)))};
   for (std::string_view rest = text.substr(std::min(equals + 1, text.size())); !rest.empty();) {
     const std::size_t end = std::min(rest.find('|'), rest.size());
-    const std::string_view category = trimmed(rest.substr(0, end));
+    const std::string_view category = without_outer_spaces(rest.substr(0, end));
     if (!category.empty()) column.categories.push_back(plain_category(category, number_in(category)));
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
@@ -110,7 +110,7 @@ std::string plain_category(std::string_view text, std::optional<double> number) 
   constexpr double kMostWhole = 1e15;
   if (!number || !std::isfinite(*number)) {
     const std::string plain = without_marks(text, ",|");
-    const std::string_view name = trimmed(plain);
+    const std::string_view name = without_outer_spaces(plain);
     return name.empty() ? "_" : std::string(name);  // a text of nothing but marks
   }
   const bool whole = std::abs(*number) < kMostWhole && *number == std::floor(*number);

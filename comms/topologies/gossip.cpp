@@ -102,7 +102,7 @@ std::vector<OptionSpec> gossip_options() {
           .one_of({"metropolis", "uniform"}),
       flag_option("topology.gossip.overlap", false,
                   "d_psgd: exchange the models that a round begins with while it trains; needs short rounds, "
-                  "and more"),
+                  "and more rounds"),
       real_option("topology.gossip.consensus_step", 0.1,
                   "d_psgd where compression.down sends differences: how much of the way to its neighbours' "
                   "mean a peer goes in a round; the more a method leaves out, the less")

@@ -14,11 +14,13 @@ namespace gossamer {
 template <class SecondMoment>
 class AdaptiveOptimizer final : public ServerOptimizer {
  public:
-  // `beta2` is only used to correct bias; pass 0 where there is no correction.
-  AdaptiveOptimizer(const Options& options, const std::string& name, SecondMoment second_moment, double beta2)
+  // `beta2` is only used to correct bias; pass 0 where there is no correction. `corrects`: also with 0.
+  AdaptiveOptimizer(const Options& options, const std::string& name, SecondMoment second_moment, double beta2,
+                    bool corrects = false)
       : lr_(options.real("server.lr")),
         beta1_(options.real("server." + name + ".beta1")),
         beta2_(beta2),
+        corrects_(corrects || beta2 > 0),
         tau_(static_cast<float>(options.real("server." + name + ".tau"))),
         initial_(static_cast<float>(options.real("server." + name + ".initial"))),
         second_moment_(second_moment) {}
@@ -32,10 +34,9 @@ class AdaptiveOptimizer final : public ServerOptimizer {
     FloatBuffer& first = state_[0];
     FloatBuffer& second = state_[1];
     const double rounds = static_cast<double>(state_[2][0] += 1.0F);
-    const bool correct = beta2_ > 0;
     const auto decay = static_cast<float>(beta1_);
-    const auto lr = static_cast<float>(correct ? lr_ / (1 - std::pow(beta1_, rounds)) : lr_);
-    const auto unbias = static_cast<float>(correct ? 1 / (1 - std::pow(beta2_, rounds)) : 1);
+    const auto lr = static_cast<float>(corrects_ ? lr_ / (1 - std::pow(beta1_, rounds)) : lr_);
+    const auto unbias = static_cast<float>(corrects_ ? 1 / (1 - std::pow(beta2_, rounds)) : 1);
     for (std::size_t i = 0; i < model.size(); ++i) {
       const float u = pseudo_gradient[i];
       first[i] = decay * first[i] + (1 - decay) * u;
@@ -48,6 +49,7 @@ class AdaptiveOptimizer final : public ServerOptimizer {
 
  private:
   double lr_, beta1_, beta2_;
+  bool corrects_;
   float tau_, initial_;
   SecondMoment second_moment_;
   std::vector<FloatBuffer> state_;

@@ -10,8 +10,9 @@ std::unique_ptr<ServerOptimizer> make_server_yogi(const Options& options) {
     const float sign = v > squared ? 1.0F : (v < squared ? -1.0F : 0.0F);
     return v - gain * squared * sign;
   };
+  const bool corrects = options.flag("server.yogi.bias_correction");
   return std::make_unique<AdaptiveOptimizer<decltype(second_moment)>>(
-      options, "yogi", second_moment, options.flag("server.yogi.bias_correction") ? beta2 : 0);
+      options, "yogi", second_moment, corrects ? beta2 : 0, corrects);
 }
 
 }  // namespace gossamer

@@ -5,12 +5,15 @@ gossamer_test(comms_tests THREADS LABELS unit
   LINKS gossamer_comms)
 
 if(GOSSAMER_HAVE_ZMQ)
+  # transport_conformance.h defines tests, so the files that include it are all among the first eight: one group.
   gossamer_test(comms_zmq_tests THREADS LABELS zmq
     SOURCES admitted_keys_test.cpp curve_keys_test.cpp strangers_test.cpp zmq_all_reduce_test.cpp zmq_hub_test.cpp zmq_keys_test.cpp
-      zmq_long_payloads_test.cpp zmq_session_test.cpp
-      zmq_transport_test.cpp ../support/tcp_counters.cpp
+      zmq_long_payloads_test.cpp
+      zmq_transport_test.cpp ../support/tcp_counters.cpp zmq_session_test.cpp
     LINKS gossamer_comms
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp")
+  # It needs the kernel's tcp.h, which clashes with the C library's.
+  set_source_files_properties(../support/tcp_counters.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
 if(GOSSAMER_HAVE_MPI)

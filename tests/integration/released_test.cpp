@@ -19,7 +19,9 @@ struct StoredRun {
   bool corrected = false;  // its method, so that it goes on to another model (CHANGELOG.md)
 };
 
-void PrintTo(const StoredRun& run, std::ostream* out) { *out << run.commit << '/' << run.name; }
+std::ostream& operator<<(std::ostream& out, const StoredRun& run) {
+  return out << run.commit << '/' << run.name;
+}
 
 std::vector<StoredRun> stored_runs() {
   std::vector<StoredRun> runs;

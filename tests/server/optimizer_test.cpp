@@ -53,6 +53,16 @@ TEST(ServerOptimizer, AdamByHandWithAndWithoutBiasCorrection) {
   EXPECT_NEAR(step_once(corrected), 0.1 + 0.5 / 0.55, 1e-5);
 }
 
+TEST(ServerOptimizer, CorrectsTheFirstMomentAlsoIfTheSecondHasNoMemory) {
+  for (const std::string name : {"adam", "yogi"}) {
+    const Options options = server_options({{"server.optimizer", name},
+                                            {"server." + name + ".tau", "0.05"},
+                                            {"server." + name + ".beta2", "0"},
+                                            {"server." + name + ".bias_correction", "true"}});
+    EXPECT_NEAR(step_once(options), 0.1 + 0.5 / 0.55, 1e-5) << name;
+  }
+}
+
 TEST(ServerOptimizer, YogiGrowsAndShrinksTheSecondMoment) {
   // From v = 1 above u^2 = 0.25: v = 1 - 0.01 * 0.25; from v = 0 below it: v = 0.0025.
   const Options above = server_options(

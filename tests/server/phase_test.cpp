@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-using testing::ElementsAre;
+using ::testing::ElementsAre;
 using Clients = std::set<ClientId>;
 
 CompressedUpdate answer_of(ClientId client, Round round, std::int64_t task, std::vector<float> values = {0}) {
@@ -67,19 +67,19 @@ TEST(Phase, ADeadlineOfThePhaseBeforeDoesNotEndIt) {
 // clients that vanished come to. The masks are toys, the order of questions is that of Bonawitz et al.,
 // "Practical secure aggregation for privacy-preserving machine learning", CCS 2017.
 constexpr std::int64_t kKeys = 2, kMasks = 3, kInputs = 4, kUnmask = 5;
-constexpr std::size_t kClients = 8;
+constexpr std::size_t kAsked = 8;
 using Numbers = std::vector<float>;  // one a client
 
 class SecureSum {
  public:
-  Actions begin(const Clients& clients) { return next(kKeys, clients, Numbers(kClients), 0); }
+  Actions begin(const Clients& clients) { return next(kKeys, clients, Numbers(kAsked), 0); }
 
   Actions handle(const Event& event, Seconds now) {
     phase_.hear(event, now);
     if (!phase_.is_over()) return {};
     auto [answers, actions] = phase_.close();
     Clients left;
-    Numbers said(kClients), here(kClients);
+    Numbers said(kAsked), here(kAsked);
     for (const auto& [client, answer] : answers) {
       left.insert(client);
       const auto i = static_cast<std::size_t>(client);
@@ -125,9 +125,9 @@ class SecureClient {
       return static_cast<float>(1 << id_) + masks_of(id_, agreed_);
     }
     Numbers vanished = agreed_;
-    for (std::size_t i = 0; i < kClients; ++i) vanished[i] -= numbers[i];
+    for (std::size_t i = 0; i < kAsked; ++i) vanished[i] -= numbers[i];
     float left_over = 0;
-    for (std::size_t i = 0; i < kClients; ++i) left_over += numbers[i] * masks_of(i, vanished);
+    for (std::size_t i = 0; i < kAsked; ++i) left_over += numbers[i] * masks_of(i, vanished);
     return left_over;
   }
 
@@ -135,7 +135,7 @@ class SecureClient {
   // What one adds for these others, who add the opposite.
   float masks_of(std::size_t one, const Numbers& others) const {
     float sum = 0;
-    for (std::size_t i = 0; i < kClients; ++i)
+    for (std::size_t i = 0; i < kAsked; ++i)
       sum += others[i] * keys_[one] * keys_[i] * (i > one ? 64.0F : i < one ? -64.0F : 0.0F);
     return sum;
   }
@@ -150,7 +150,7 @@ TEST(Phase, FourInARowMakeASecureSumThoughClientsVanishInEach) {
   SecureSum server;
   std::vector<SecureClient> clients;
   Clients ids;
-  for (std::size_t id = 0; id < kClients; ++id) {
+  for (std::size_t id = 0; id < kAsked; ++id) {
     clients.emplace_back(id);
     ids.insert(static_cast<ClientId>(id));
   }
@@ -169,8 +169,8 @@ TEST(Phase, FourInARowMakeASecureSumThoughClientsVanishInEach) {
       if (client != vanishes) {
         const auto content = decode_model(model);
         ASSERT_TRUE(content);
-        Numbers numbers(kClients);
-        std::memcpy(numbers.data(), content.value().payload.bytes.data(), kClients * sizeof(float));
+        Numbers numbers(kAsked);
+        std::memcpy(numbers.data(), content.value().payload.bytes.data(), kAsked * sizeof(float));
         const float number = clients[static_cast<std::size_t>(client)].answer(terms->task, numbers);
         auto update = decode_update(encode_update(7, answer_of(client, kRound, terms->task, {number})));
         ASSERT_TRUE(update);

@@ -38,6 +38,9 @@ class DealerWire final : public Wire {
   zmq::socket_t& monitor() noexcept override { return monitor_->socket(); }
   TcpWatch& watch() noexcept override { return watch_; }
   bool tells_writable() const noexcept override { return true; }
+  Clock::time_point next_due() const noexcept override {
+    return is_connecting_ ? Clock::time_point::max() : next_attempt_;
+  }
 
   Sent write(const Outgoing& outgoing) override {
     if (broken_ || (socket_.get(zmq::sockopt::events) & ZMQ_POLLOUT) == 0) return Sent::blocked;

@@ -52,6 +52,7 @@ class SessionWire final : public Wire {
   zmq::socket_t& monitor() noexcept override { return wire_->monitor(); }
   zmq::socket_t* door() noexcept override { return wire_->door(); }
   bool tells_writable() const noexcept override { return false; }
+  Clock::time_point next_due() const noexcept override { return wire_->next_due(); }
   std::uint64_t take_own_bytes() noexcept override { return std::exchange(own_bytes_, 0); }
 
   Sent write(const Outgoing& outgoing) override {

@@ -337,7 +337,7 @@ class ZmqTransport final : public Transport {
 
   void wait(bool room, bool all_written) {
     short events = room ? ZMQ_POLLIN : 0;
-    const Clock::time_point next = std::min(next_keep_alive_, next_look_);
+    const Clock::time_point next = std::min({next_keep_alive_, next_look_, wire_->next_due()});
     auto patience = std::max(std::chrono::ceil<std::chrono::milliseconds>(next - Clock::now()),
                              std::chrono::milliseconds{0});
     if (!all_written) {

@@ -91,6 +91,10 @@ class Wire {
   virtual bool has_timed_out(Rank /*peer*/) const { return false; }
   // Bytes that the wire has sent and received for itself since the last call.
   virtual std::uint64_t take_own_bytes() noexcept { return 0; }
+  // The time at which note_events() has to be called even without an event.
+  virtual Transport::Clock::time_point next_due() const noexcept {
+    return Transport::Clock::time_point::max();
+  }
 };
 
 // Throw as make_zmq_server() and make_zmq_client() say.

@@ -12,6 +12,13 @@
 namespace gossamer {
 namespace {
 
+// spdlog makes its logger at the first use, behind a guard that the thread sanitizer cannot see.
+// It sees this one.
+spdlog::logger& logger() {
+  [[maybe_unused]] static const spdlog::logger* const first = spdlog::default_logger_raw();
+  return *spdlog::default_logger_raw();
+}
+
 constexpr const char* kTimePattern = "%Y-%m-%dT%H:%M:%S.%eZ ";
 
 }  // namespace
@@ -36,9 +43,9 @@ void set_up_logging(int verbosity, bool timestamps) {
   spdlog::set_default_logger(std::move(logger));
 }
 
-void log_error(const std::string& message) { spdlog::error("{}", message); }
-void log_warning(const std::string& message) { spdlog::warn("{}", message); }
-void log_debug(const std::string& message) { spdlog::debug("{}", message); }
-void log_info(const std::string& message) { spdlog::info("{}", message); }
+void log_error(const std::string& message) { logger().error("{}", message); }
+void log_warning(const std::string& message) { logger().warn("{}", message); }
+void log_debug(const std::string& message) { logger().debug("{}", message); }
+void log_info(const std::string& message) { logger().info("{}", message); }
 
 }  // namespace gossamer

@@ -279,7 +279,7 @@ class RouterWire final : public Wire {
   std::unordered_map<std::string, Rank> ranks_;  // by name
   std::unordered_map<int, Rank> holders_;        // of descriptors
   std::set<Rank> lost_;                          // but what they had said may not have been read yet
-  std::unordered_set<Rank> timed_out_;           // of those
+  std::unordered_set<Rank> timed_out_;           // a subset of those
   std::unordered_set<int> mute_;             // with keys: connections that ended before a message was read
   std::size_t refused_ = 0;                  // connections without an admitted key that have yet to end
   std::unordered_set<std::string> retired_;  // names of lost peers

@@ -81,7 +81,7 @@ class Session {
   std::optional<Rank> connection_;
   bool has_said_open_ = false, is_open_ = false, may_send_ = false;
   bool has_stamped_ = false;          // message next_
-  std::optional<FrameHeader> stamp_;  // of the message that comes in next
+  std::optional<FrameHeader> stamp_;  // announces the next incoming message
   std::uint64_t position_ = 0;        // bytes of all that has come in
   bool seems_stuck_ = false;
 };

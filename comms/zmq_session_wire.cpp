@@ -266,7 +266,7 @@ class SessionWire final : public Wire {
   std::unordered_map<Rank, Peer> peers_;
   std::unordered_map<Rank, Rank> plain_;           // peers without a session, and their connections
   std::unordered_map<Rank, Rank> connections_;     // the wire's ranks, and whose they are
-  std::unordered_map<std::uint64_t, Rank> ranks_;  // of a server's sessions
+  std::unordered_map<std::uint64_t, Rank> ranks_;  // a server's sessions, by id
   std::map<Rank, Clock::time_point> broken_;       // until when each may come back
   std::set<Rank> due_;                             // may have something to write
   std::vector<Fault> losses_;

@@ -132,7 +132,7 @@ class ScriptModel final : public Model {
   }
 
  private:
-  static constexpr std::uint64_t kFixedSeed = 1;  // of evaluations and trials
+  static constexpr std::uint64_t kFixedSeed = 1;  // for evaluations and trials
   static constexpr std::int64_t kTrialBatch = 3;
 
   // While it lasts, the module runs on a copy of the model's values, and draws the same numbers as in any

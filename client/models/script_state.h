@@ -67,7 +67,7 @@ class ScriptState {
   struct Copied {
     Slot slot;
     c10::IValue given;
-    bool is_value;                      // of the model
+    bool is_value;                      // among the model's values
     std::optional<c10::IValue> latest;  // in this task
   };
   using Copies = std::map<const at::TensorImpl*, at::Tensor>;

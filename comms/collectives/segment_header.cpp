@@ -24,7 +24,7 @@ struct WireSegmentHeader {
   std::uint64_t sequence = 0;
   std::uint64_t consumed = 0;
   std::uint64_t payload_checksum = 0;
-  std::uint64_t checksum = 0;  // of all before it
+  std::uint64_t checksum = 0;  // covers all fields before it
 };
 static_assert(sizeof(WireSegmentHeader) == kSegmentHeaderBytes);
 

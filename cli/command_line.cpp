@@ -202,127 +202,13 @@ std::string synopsis(const CommandSpec& spec) {
     const std::string dots = spec.max_positional > 1 ? "..." : "";
     line += spec.min_positional == 0 ? " [" + spec.positional + "]" + dots : " " + spec.positional + dots;
   }
-  if (spec.takes_config) line += spec.takes_configs ? " [CONFIG]..." : " [CONFIG]";
+  if (spec.takes_config && !spec.keys_only) line += spec.takes_configs ? " [CONFIG]..." : " [CONFIG]";
   for (const CommandFlag& flag : spec.flags) {
     const std::string words = "--" + flag.name + (flag.value.empty() ? "" : " " + flag.value);
     line += flag.required ? " " + words : " [" + words + "]";
   }
   if (spec.takes_config) line += " [--section.key VALUE ...]";
   return line;
-}
-
-const std::vector<CommandSpec>& commands() {
-  static const std::vector<CommandSpec> table{
-      {"simulate", "virtual clients in one process", true, "", 0, 0, {}},
-      {"train", "one MPI rank: mpirun -n N gossamer train", true, "", 0, 0, {}},
-      {"server",
-       "ZeroMQ server; with several configurations, one run after the other",
-       true,
-       "",
-       0,
-       0,
-       {},
-       true},
-      {"client", "ZeroMQ client; --client.id says which", true, "", 0, 0, {}, true},
-      {"clients",
-       "many ZeroMQ clients that share the memory of one loaded program",
-       true,
-       "",
-       0,
-       0,
-       {{"ids", "FIRST-LAST", "their numbers, such as 0-99", true}},
-       true},
-      {"keygen",
-       "key pairs for a ZeroMQ server and its clients",
-       false,
-       "DIR",
-       1,
-       1,
-       {{"clients", "N", "how many clients (default 100)"}}},
-      {"evaluate",
-       "accuracy and loss of a saved model",
-       true,
-       "",
-       0,
-       0,
-       {{"model", "FILE", "the model.pt of a run", true},
-        {"by_class", "", "recall and precision of each class, and a confusion matrix"}}},
-      {"predict",
-       "a saved model's classes for the examples of a file",
-       true,
-       "",
-       0,
-       0,
-       {{"model", "FILE", "the model.pt of a run", true},
-        {"input", "FILE", "examples without classes: a table, a .npy array or a folder of pictures", true},
-        {"out", "FILE", "a table with class and probability per example (default: to the terminal)"}}},
-      {"plot",
-       "curves of one or more runs",
-       false,
-       "RUN_DIR",
-       1,
-       1000,
-       {{"x", "FIELDS",
-         "round, bytes, bytes_up, epsilon, time or wall; several, with commas, make a panel each (default "
-         "round)"},
-        {"y", "FIELDS", "fields of metrics.jsonl; several make a row of panels each (default test_accuracy)"},
-        {"log", "", "logarithmic x axes"},
-        {"each", "",
-         "a curve for each run; otherwise runs that differ in their seed alone are one, with a band"},
-        {"out", "FILE", "FILE.svg, FILE.png or FILE.csv (default curve.svg)"}}},
-      {"list",
-       "every registered method",
-       false,
-       "KIND",
-       0,
-       1,
-       {{"json", "", "print all keys and methods as JSON instead"},
-        {"reference", "FILE", "write the tables of keys and methods into that page instead"},
-        {"combinations", "FILE", "write which topologies, sync modes and algorithms go together instead"},
-        {"man", "FILE", "write the manual page of the program instead"},
-        {"completion", "FILE", "write the completion of its command line for bash instead"}}},
-      {"pca",
-       "a data set of examples along their principal directions, found with noise",
-       true,
-       "",
-       0,
-       0,
-       {{"dimensions", "N", "how many", true},
-        {"noise", "S",
-         "standard deviation of the noise on the sum of x x^T over examples x of length 1; 0: no privacy",
-         true},
-        {"out", "DIR", "x_train.npy, y_train.npy, x_test.npy, y_test.npy and a configuration, data.ini",
-         true}}},
-      {"account",
-       "the privacy that noise buys: epsilon, or the noise or the steps for one",
-       false,
-       "",
-       0,
-       0,
-       {{"sampling_rate", "Q", "probability with which a record takes part in a step", true},
-        {"noise_multiplier", "S",
-         "standard deviation of the noise (laplace: its scale) over the sensitivity"},
-        {"steps", "T", "how many"},
-        {"delta", "D", "epsilon holds but for this probability", true},
-        {"target_epsilon", "E", "in place of the noise or of the steps, which are then the answer"},
-        {"mechanism", "gaussian|laplace|pure",
-         "the noise (default gaussian); pure: anything of epsilon 1 / noise_multiplier a step"},
-        {"accountant", "rdp|pld", "how epsilon is bounded (default rdp)"},
-        {"conversion", "improved|classic", "rdp: from Renyi divergence to epsilon (default improved)"}}},
-      {"bench",
-       "benchmarks: train, compression, allreduce, ddp, server, privacy",
-       true,
-       "WHAT",
-       1,
-       1,
-       {{"json", "FILE", "write the rows there too"},
-        {"bytes", "N,N,...", "allreduce: only these sizes, in bytes"},
-        {"kept_memory", "", "allreduce: with memory kept in the process, as runs have it"},
-        {"device", "cpu|cuda", "compression: where the methods run (default cpu)"},
-        {"privacy", "", "train: steps by single examples' clipped gradients"},
-        {"simulated", "", "server: only the queue of virtual time"}}},
-  };
-  return table;
 }
 
 std::vector<std::string> read_config_file(const std::string& path, Options& options) {
@@ -387,6 +273,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
       ++line.verbosity;
     } else if (grammar.command_flag(name) != nullptr) {
       line.extra[name] = value;
+      line.all_extra[name].push_back(value);
     } else {
       check_value(name, value);
       keys.emplace_back(name, value);
@@ -396,7 +283,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
   if (command == nullptr) throw ConfigError("a command is missing; expected one of " + joined_names(specs));
 
   std::vector<std::string> configs;
-  while (command->takes_config && line.positional.size() > command->min_positional &&
+  while (command->takes_config && !command->keys_only && line.positional.size() > command->min_positional &&
          (configs.empty() || command->takes_configs)) {
     configs.push_back(line.positional[command->min_positional]);
     line.positional.erase(line.positional.begin() + static_cast<std::ptrdiff_t>(command->min_positional));

@@ -28,6 +28,7 @@ struct CommandSpec {
   std::size_t max_positional = 0;
   std::vector<CommandFlag> flags;
   bool takes_configs = false;  // several, for one run after the other
+  bool keys_only = false;      // with takes_config: keys and --dry-run, but no CONFIG
 };
 
 // The commands that this program has.
@@ -47,6 +48,7 @@ struct CommandLine {
   std::vector<Options> next{};               // likewise for each further CONFIG, in order
   std::vector<std::string> warnings{};       // about the configuration files, for the log
   Standby* standby = nullptr;                // null in programs that link the library
+  std::map<std::string, std::vector<std::string>> all_extra{};  // every value of a repeated flag
 };
 
 // Reads the words after the program's name. Keys are type-checked here; Options::check_methods() is left to

@@ -5,6 +5,7 @@
 namespace gossamer {
 
 // One function a command, each in the file of its name. They return the exit code and throw gossamer::Error.
+int init_command(const CommandLine& line);  // in init/command.cpp
 int simulate_command(const CommandLine& line);
 int train_command(const CommandLine& line);
 int server_command(const CommandLine& line);
@@ -13,6 +14,7 @@ int clients_command(const CommandLine& line);  // in client.cpp
 int keygen_command(const CommandLine& line);
 int evaluate_command(const CommandLine& line);
 int predict_command(const CommandLine& line);
+int experiment_command(const CommandLine& line);  // in experiment/command.cpp
 int pca_command(const CommandLine& line);
 int account_command(const CommandLine& line);
 int bench_command(const CommandLine& line);

@@ -101,6 +101,17 @@ void announce_cosine(const Options& options) {
               options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
 }
 
+// The default share is meant for hundreds of devices. Among a few sites, each round forgets the others.
+void announce_cohort(const Options& options) {
+  const std::int64_t clients = options.integer("data.clients");
+  if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
+      options.changed("cohort.size") || options.text("sync.mode") != "bsp" ||
+      options.text("topology.name") != "parameter_server")
+    return;
+  log_warning(key_and_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
+              std::to_string(clients) + " clients; cohort.fraction = 1 takes all of them");
+}
+
 // The keys that may keep a run from learning, the likeliest first.
 std::vector<std::string> suspects(const Options& options, Round rounds) {
   constexpr Round kFewRounds = 10;
@@ -133,6 +144,7 @@ void announce_choices(const Options& options) {
     log_warning("client.local_epochs = " + options.raw("client.local_epochs") +
                 ": not used, since client.local_steps = " + options.raw("client.local_steps") +
                 " decides how long a round is");
+  announce_cohort(options);
   announce_aggregator(options);
   announce_cosine(options);
   announce_compression(options);

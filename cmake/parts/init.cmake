@@ -1,0 +1,6 @@
+if(TARGET gossamer_cli)
+  target_sources(gossamer_cli PRIVATE ${PROJECT_SOURCE_DIR}/cli/command_table.cpp)
+endif()
+if(TARGET cli_plain_tests)
+  target_sources(cli_plain_tests PRIVATE ${PROJECT_SOURCE_DIR}/cli/command_table.cpp)
+endif()

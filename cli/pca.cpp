@@ -46,7 +46,7 @@ int pca_command(const CommandLine& line) {
   check_settled(options);
   const auto noise = number_of<double>(line, "noise", 0, "a number of at least 0");
   const std::string& dataset = options.text("data.dataset");
-  if (noise > 0 && dataset != "digits" && dataset != "shakespeare" && options.text("data.split") == "auto")
+  if (noise > 0 && dataset != "digits" && dataset != "shakespeare" && options.text("data.split") != "position")
     options.set("data.split", "content");
   const auto data = make_dataset(options);
   const ExampleShape& shape = data->shape();

@@ -12,8 +12,12 @@ void FeatureSums::add(std::span<const float> example) {
   ++count_;
   for (std::size_t f = 0; f < means_.size(); ++f) {
     const double value = example[f];
+    if (std::isnan(value)) {
+      ++missing_[f];
+      continue;
+    }
     const double difference = value - means_[f];
-    means_[f] += difference / count_;
+    means_[f] += difference / (count_ - missing_[f]);
     squares_[f] += difference * (value - means_[f]);
   }
 }
@@ -21,13 +25,16 @@ void FeatureSums::add(std::span<const float> example) {
 // Chan, Golub, LeVeque, Updating formulae and a pairwise algorithm for computing sample variances, 1979.
 void FeatureSums::add(const FeatureSums& others) {
   if (others.count_ == 0) return;
-  const double all = count_ + others.count_;
   for (std::size_t f = 0; f < means_.size(); ++f) {
+    const double here = count_ - missing_[f], there = others.count_ - others.missing_[f];
+    missing_[f] += others.missing_[f];
+    if (there <= 0) continue;
+    const double all = here + there;
     const double difference = others.means_[f] - means_[f];
-    means_[f] += difference * (others.count_ / all);
-    squares_[f] += others.squares_[f] + difference * difference * (count_ / all) * others.count_;
+    means_[f] += difference * (there / all);
+    squares_[f] += others.squares_[f] + difference * difference * (here / all) * there;
   }
-  count_ = all;
+  count_ += others.count_;
 }
 
 double FeatureSums::deviation(std::size_t feature) const {
@@ -48,22 +55,28 @@ Compressed FeatureSums::encode() const {
   std::vector<double> all{count_};
   all.insert(all.end(), means_.begin(), means_.end());
   all.insert(all.end(), squares_.begin(), squares_.end());
-  ByteBuffer bytes(encoded_bytes(means_.size()));
+  if (std::ranges::any_of(missing_, [](double missing) { return missing > 0; }))
+    all.insert(all.end(), missing_.begin(), missing_.end());
+  ByteBuffer bytes(all.size() * sizeof(double));
   std::memcpy(bytes.data(), all.data(), bytes.size());
   return {all.size(), SharedBytes::of(std::move(bytes))};
 }
 
 Result<FeatureSums> FeatureSums::decode(const Compressed& content, std::size_t features) {
-  if (content.payload.size() != encoded_bytes(features))
+  if (content.payload.size() != encoded_bytes(features) && content.payload.size() != most_bytes(features))
     return malformed("sums of " + std::to_string(content.payload.size()) + " bytes; " +
                      std::to_string(features) + " features have " + std::to_string(encoded_bytes(features)));
-  std::vector<double> all(1 + 2 * features);
+  std::vector<double> all(content.payload.size() / sizeof(double));
   std::memcpy(all.data(), content.payload.bytes.data(), content.payload.size());
   // So that the scale of all has 32-bit floats, whatever one client says. Comparisons with NaN are false.
   constexpr double kMostExamples = 0x1p53, kMostValue = 1e37;
   const double count = all[0];
   const std::span<const double> means = std::span(all).subspan(1, features),
-                                squares = std::span(all).last(features);
+                                squares = std::span(all).subspan(1 + features, features),
+                                missing = std::span(all).subspan(1 + 2 * features);
+  const auto is_count = [&](double some) { return some >= 0 && some <= count && some == std::floor(some); };
+  if (!std::ranges::all_of(missing, is_count) || (!missing.empty() && std::ranges::max(missing) == 0))
+    return malformed("invalid counts of missing values");
   const bool valid = count >= 0 && count <= kMostExamples && count == std::floor(count) &&
                      std::ranges::all_of(means, [](double mean) { return std::abs(mean) <= kMostValue; }) &&
                      std::ranges::all_of(squares, [&](double sum) {
@@ -74,6 +87,7 @@ Result<FeatureSums> FeatureSums::decode(const Compressed& content, std::size_t f
   sums.count_ = all[0];
   std::ranges::copy(means, sums.means_.begin());
   std::ranges::copy(squares, sums.squares_.begin());
+  std::ranges::copy(missing, sums.missing_.begin());
   return sums;
 }
 

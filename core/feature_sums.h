@@ -10,10 +10,10 @@
 namespace gossamer {
 
 // What mean and standard deviation of each feature follow from: the number of examples, and sums over them.
-// Keeps its precision for features far from 0.
+// Keeps its precision for features far from 0. NaN is a missing value, and counts as the mean of the others.
 class FeatureSums {
  public:
-  explicit FeatureSums(std::size_t features) : means_(features), squares_(features) {}
+  explicit FeatureSums(std::size_t features) : means_(features), squares_(features), missing_(features) {}
 
   // Requires as many features, here and below.
   void add(std::span<const float> example);
@@ -33,11 +33,14 @@ class FeatureSums {
   static std::size_t encoded_bytes(std::size_t features) noexcept {
     return (1 + 2 * features) * sizeof(double);
   }
+  // With missing values, which are counted per feature.
+  static std::size_t most_bytes(std::size_t features) noexcept { return (1 + 3 * features) * sizeof(double); }
 
  private:
   double count_ = 0;
   std::vector<double> means_;
   std::vector<double> squares_;  // of the differences from the mean
+  std::vector<double> missing_;
 };
 
 }  // namespace gossamer

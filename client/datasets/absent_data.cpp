@@ -45,12 +45,17 @@ std::vector<std::int64_t> extents_of(const std::string& text) {
 }  // namespace
 
 bool needs_no_data(const Options& options) {
-  return options.flag("data.own") && options.text("server.evaluate") != "server";
+  // Personal layers change the default of server.evaluate, but only after the data is read.
+  const bool is_personal = options.schema().find("model.personal") != nullptr &&
+                           !options.text("model.personal").empty() && !options.given("server.evaluate");
+  return options.flag("data.own") && (is_personal || options.text("server.evaluate") != "server");
 }
 
 std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
-  const std::string why = "server.evaluate = " + options.text("server.evaluate") +
-                          ": the server reads no data, so it has to be told ";
+  const std::string why =
+      (options.text("server.evaluate") == "server" ? "model.personal = " + options.text("model.personal")
+                                                   : "server.evaluate = " + options.text("server.evaluate")) +
+      ": the server reads no data, so it has to be told ";
   ExampleShape shape;
   shape.kind = FeatureKind::reals;
   shape.classes = has_numbers(options) ? 1 : chosen_classes(options).count;

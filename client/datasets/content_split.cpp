@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "client/datasets/data_changes.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -43,17 +44,6 @@ std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
                                                       : checksums_as<float>(examples);
 }
 
-// The folder that RunFolder::create() is going to resume.
-std::filesystem::path resumed_folder(const Options& options) {
-  if (const std::string& out = options.text("run.out"); !out.empty()) return out;
-  const std::string first = "runs/" + options.text("run.name");
-  std::string last = first;
-  std::error_code ignored;
-  for (int next = 2; std::filesystem::exists(first + "-" + std::to_string(next), ignored); ++next)
-    last = first + "-" + std::to_string(next);
-  return last;
-}
-
 // A run keeps the split that it began with; one that is older than the key began by position.
 bool resumes_by_position(const Options& options) {
   if (options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return false;
@@ -69,23 +59,22 @@ bool resumes_by_position(const Options& options) {
 void add_split_option(OptionSchema& schema) {
   schema.add(text_option(kSplitKey, "auto",
                          "decides which examples are held out and which client gets them: position (exact "
-                         "sizes) or, in private runs, content (each example by itself); auto: content in a "
-                         "private run")
-                 .one_of({"auto", "position", "content"})
+                         "sizes); in private runs content (each example by itself); site (each example by "
+                         "itself, and a simulated site is split, filled and scaled as in a fleet); auto: "
+                         "content in a private run, else position")
+                 .one_of({"auto", "position", "content", "site"})
                  .newer());
 }
 
 void settle_split(Options& options) {
   const std::string& name = options.text("data.dataset");
   const bool has_rows = name != "digits" && name != "shakespeare";
-  if (splits_by_content(options)) {
+  if (splits_by_content(options) || splits_by_site(options)) {
     if (has_rows) return;
-    throw ConfigError("data.split = content: data.dataset = " + name +
+    throw ConfigError("data.split = " + options.text(kSplitKey) + ": data.dataset = " + name +
                       " has no file of single examples; leave it out");
   }
-  const bool is_private =
-      options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none";
-  if (!is_private || name == "digits") return;
+  if (!is_private_run(options) || name == "digits") return;
   if (options.text(kSplitKey) == "auto" && has_rows && !resumes_by_position(options)) {
     options.set(kSplitKey, "content");
   } else {
@@ -95,7 +84,16 @@ void settle_split(Options& options) {
 }
 
 bool splits_by_content(const Options& options) {
-  return options.schema().find(kSplitKey) != nullptr && options.text(kSplitKey) == "content";
+  return (options.schema().find(kSplitKey) != nullptr && options.text(kSplitKey) == "content") ||
+         (splits_by_site(options) && is_private_run(options));
+}
+
+bool splits_by_site(const Options& options) {
+  return options.schema().find(kSplitKey) != nullptr && options.text(kSplitKey) == "site";
+}
+
+bool is_private_run(const Options& options) {
+  return options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none";
 }
 
 std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_owner, std::uint64_t seed,
@@ -108,7 +106,7 @@ std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_o
   for (std::size_t i = 0; i < sums.size(); ++i) {
     const std::int32_t owner = by_owner ? examples.owners[i] : 0;
     std::uint64_t key = sums[i];
-    if (by_owner && !examples.owner_names.empty())
+    if (by_owner && examples.names_decide && !examples.owner_names.empty())
       key = checksum_of_pair(key, checksum_of(examples.owner_names[static_cast<std::size_t>(owner)]));
     const std::uint64_t copy = copies[{owner, key}]++;
     draws.push_back(Rng(seed, Purpose::partition, key, stream << 32U | copy).uniform());
@@ -117,7 +115,7 @@ std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_o
 }
 
 void number_owners_by_name(LabelledExamples& examples) {
-  if (examples.owner_names.empty()) return;
+  if (examples.owner_names.empty() || !examples.names_decide) return;
   std::vector<std::string> sorted = examples.owner_names;
   std::ranges::sort(sorted);
   for (std::int32_t& owner : examples.owners) {

@@ -14,9 +14,12 @@
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/feature_columns.h"
+#include "client/datasets/merged_classes.h"
 #include "client/datasets/missing.h"
+#include "client/datasets/table_header.h"
 #include "client/datasets/table_text.h"
 #include "core/error.h"
+#include "core/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -29,67 +32,10 @@ constexpr const char* kMissingHint =
 constexpr std::int64_t kFewestCounted = 20;    // rows; fewer may have such a feature by chance
 constexpr std::size_t kRowsBeforeRoom = 1000;  // after so many, the number of all can be told
 
-bool counts_from_zero(const Fields& fields) {
-  constexpr std::size_t kFewest = 4;  // 0,1,2 may be an example
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    if (fields[i] != std::to_string(i)) return false;
-  }
-  return fields.size() >= kFewest;
-}
-
-// In ascending order.
-std::vector<double> numbers_in(const TableText& text, const Fields& fields) {
-  std::vector<double> numbers;
-  for (const std::string_view field : fields) {
-    if (const auto number = text.number(field); number && std::isfinite(*number)) numbers.push_back(*number);
-  }
-  std::ranges::sort(numbers);
-  return numbers;
-}
-
-// Such as years, or pixels.
-bool count_on(const std::vector<double>& numbers) {
-  for (std::size_t i = 1; i < numbers.size(); ++i) {
-    if (numbers[i] != numbers[i - 1] + 1) return false;
-  }
-  return numbers.size() != 1;
-}
-
-// Whether the first line has names: words above numbers, or above other words than those of the rows. A word
-// for a missing value is no name.
-bool is_header(const TableText& text, const Fields& first, const Fields& second) {
-  const auto is_word = [&](std::string_view field) {
-    return !text.number(field) && !is_missing_number(field);
-  };
-  if (std::ranges::all_of(first, [&](std::string_view field) { return field.empty() || is_word(field); }))
-    return !is_example(text, first);
-  if (counts_from_zero(first)) return true;
-  // Numbers may be names too, if they are different ones and none is below 0.
-  const std::vector<double> numbers = numbers_in(text, first);
-  const bool may_be_names =
-      numbers.empty() || (numbers.front() >= 0 && std::ranges::adjacent_find(numbers) == numbers.end());
-  for (std::size_t i = 0; i < std::min(first.size(), second.size()); ++i) {
-    if (is_word(first[i]) && text.number(second[i])) return may_be_names;
-  }
-  return false;
-}
-
-// Columns without anything in any row, as separators at the ends of lines make them.
-std::vector<bool> blank_columns(TableText rows) {
-  TableText::Row row;
-  if (!rows.next(row)) return {};
-  std::vector<bool> blank;
-  for (const std::string_view field : row.fields) blank.push_back(field.empty());
-  while (std::ranges::find(blank, true) != blank.end() && rows.next(row)) {
-    for (std::size_t i = 0; i < std::min(blank.size(), row.fields.size()); ++i)
-      blank[i] = blank[i] && row.fields[i].empty();
-  }
-  return blank;
-}
-
 class Parser {
  public:
-  Parser(std::string_view file, const CsvColumns& wanted) : file_(file), wanted_(wanted) {}
+  Parser(std::string_view file, const CsvColumns& wanted)
+      : file_(file), wanted_(wanted), merged_(wanted.merges) {}
 
   CsvTable parse(std::string_view text) {
     TableText rows(text);
@@ -103,21 +49,29 @@ class Parser {
     if (any) {
       const bool more = ahead.next(second);
       Fields top(kept.begin(), kept.end());
-      named_ = is_header(rows, top, more ? second.fields : Fields{});
+      named_ = begins_with_names(rows);
       if (top.size() < 2 && wanted_.unlabelled_features == 0)
         refuse_file(file_, first.offset,
                     "line " + std::to_string(first.line) + ": one field; expected features and a label");
-      plan_ = plan_columns(file_, kept, more ? blank_columns(rows) : std::vector<bool>(kept.size()), named_,
-                           wanted_);
+      const std::vector<bool> blank =
+          more || wanted_.form.fields > 0 ? blank_columns(rows) : std::vector<bool>(kept.size());
+      plan_ = plan_columns(file_, kept, blank, named_, wanted_);
+      table_.form = form_of_plan(plan_, blank, named_);
       fields_ = kept.size();
       table_.columns = std::ssize(plan_.features);
-      table_.left_out = std::ssize(kept) - table_.columns - (plan_.label ? 1 : 0) - (plan_.client ? 1 : 0);
       if (plan_.label) table_.label_column = named_ ? kept[*plan_.label] : std::to_string(*plan_.label + 1);
       table_.label_found_by_name = plan_.label_found_by_name;
       columns_ = kept;
+      for (std::size_t i = 0; i < plan_.features.size(); ++i) {
+        if (plan_.features[i] == kAbsentColumn) table_.absent.push_back(name_of(i));
+      }
+      table_.left_out = std::ssize(kept) + std::ssize(table_.absent) - table_.columns -
+                        (plan_.label ? 1 : 0) - (plan_.client ? 1 : 0);
       if (named_) rows.next(row);
       choose_categorical(rows);
-      table_.has_mixed_names = named_ && !count_on(numbers_in(rows, top));
+      table_.has_mixed_names = named_ && has_odd_numbers(rows, top);
+      // Each row needs a line of predictions, so that both can be joined.
+      if (wanted_.unlabelled_features > 0) rows.keep_empty_rows(fields_ == 1);
     }
     while (rows.next(row)) {
       add_row(rows, row);
@@ -131,12 +85,15 @@ class Parser {
   void make_room(std::size_t size, std::size_t read) {
     const double rows = 1.02 * static_cast<double>(kRowsBeforeRoom) * static_cast<double>(size) /
                         static_cast<double>(read + 1);
+    require_memory(file_, static_cast<std::uint64_t>(rows * static_cast<double>(table_.columns + 1)) *
+                              sizeof(float));
     table_.labels.reserve(static_cast<std::size_t>(rows));
     table_.values.reserve(static_cast<std::size_t>(rows * static_cast<double>(table_.columns)));
   }
 
   std::string name_of(std::size_t feature) const {
     const std::size_t column = plan_.features[feature];
+    if (column == kAbsentColumn) return named_ ? plan_.names[feature] : std::to_string(feature + 1);
     return named_ ? columns_[column] : std::to_string(column + 1);
   }
 
@@ -166,6 +123,10 @@ class Parser {
       const std::vector<ColumnKind> kinds = find_kinds(rows, plan_.features);
       refuse_signs(kinds);
       for (std::size_t i = 0; i < found.size(); ++i) found[i] = found[i] || kinds[i].is_categorical;
+    } else if (wanted_.undecided.size() == found.size() && std::ranges::count(wanted_.undecided, true) > 0) {
+      const std::vector<ColumnKind> kinds = find_kinds(rows, plan_.features);
+      for (std::size_t i = 0; i < found.size(); ++i)
+        found[i] = found[i] || (wanted_.undecided[i] && kinds[i].is_categorical);
     }
     for (std::size_t i = 0; i < found.size(); ++i) {
       const bool is_listed = !plan_.categories[i].empty() && !wanted_.more_categories;
@@ -188,6 +149,11 @@ class Parser {
     const auto refuse = [&](const std::string& reason) {
       refuse_file(file_, row.offset, "line " + std::to_string(row.line) + ": " + reason);
     };
+    if (std::ranges::all_of(row.fields, [](std::string_view field) { return field.empty(); })) {
+      table_.values.insert(table_.values.end(), plan_.features.size(), NAN);
+      table_.labels.push_back(0);
+      return;
+    }
     if (row.fields.size() != fields_)
       refuse(std::to_string(row.fields.size()) + " fields; expected " + std::to_string(fields_) +
              " as above");
@@ -197,7 +163,7 @@ class Parser {
       refuse("label " + shown(row.fields[*plan_.label]) +
              "; a missing one, whose row data.missing = drop leaves out" +
              (wanted_.numbers ? "" : " (data.classes = NAME,... can name it as a class)"));
-    const bool has_owner = !labelled || !plan_.client || !row.fields[*plan_.client].empty();
+    const bool has_owner = !labelled || !plan_.client || wanted_.is_test || !row.fields[*plan_.client].empty();
     if (!has_owner && !wanted_.may_miss)
       refuse("no client in column " + wanted_.client + "; data.missing = drop leaves such rows out");
     if (!label || !has_owner) {
@@ -205,7 +171,8 @@ class Parser {
       return;
     }
     for (std::size_t i = 0; i < plan_.features.size(); ++i) {
-      const std::string_view field = row.fields[plan_.features[i]];
+      const std::string_view field =
+          plan_.features[i] == kAbsentColumn ? std::string_view() : row.fields[plan_.features[i]];
       const float value =
           categories_[i] ? category_of(text, field, i, refuse) : feature_of(text, field, i, refuse);
       table_.values.push_back(value);
@@ -261,6 +228,13 @@ class Parser {
       const auto value = static_cast<float>(text.number(field).value_or(NAN));
       if (!std::isfinite(value)) refuse("label " + shown(field) + "; expected a finite number");
       return std::bit_cast<std::int32_t>(value);
+    }
+    if (!merged_.names().empty()) {
+      const auto merged = merged_.class_of(field, text.number(field));
+      if (!merged && !is_missing(field))
+        refuse("label " + shown(field) + "; expected one that data.merge_classes = " + wanted_.merges +
+               " lists");
+      return merged;
     }
     const std::vector<std::string>& classes = wanted_.classes;
     if (classes.size() > 1) {
@@ -331,7 +305,7 @@ class Parser {
       FeatureColumn feature{named_                     ? plan_.names[i]
                             : wanted_.features.empty() ? name_of(i)
                                                        : parse_column(wanted_.features[i]).name};
-      if (categories_[i]) {
+      if (categories_[i] && !(wanted_.is_part && categories_[i]->names().empty())) {
         if (categories_[i]->names().empty())
           refuse_file(file_, 0,
                       "column " + name_of(i) + " has no value; data.drop = " + name_of(i) + " leaves it out");
@@ -398,10 +372,8 @@ class Parser {
       number = static_cast<std::int32_t>(table_.class_names.size());
       table_.class_names.push_back(name);
     }
-    if (wanted_.classes.size() == 1 || numbers.size() == 1)
-      refuse_file(file_, 0,
-                  "the classes of " + column + " have names; give all of them: data.classes = " +
-                      joined(table_.class_names, ",") + (numbers.size() == 1 ? ",..." : ""));
+    if (wanted_.classes.size() == 1 || (numbers.size() == 1 && !wanted_.is_part))
+      refuse_class_names(file_, table_, wanted_);
     std::vector<std::int32_t> of_name(names_.size());
     for (const auto& [name, index] : names_) of_name[static_cast<std::size_t>(index)] = numbers.at(name);
     for (std::int32_t& label : table_.labels)
@@ -410,6 +382,7 @@ class Parser {
 
   std::string_view file_;
   const CsvColumns& wanted_;
+  MergedClasses merged_;
   bool named_ = false;
   DecimalMarks marks_;
   CsvPlan plan_;
@@ -424,6 +397,14 @@ class Parser {
 };
 
 }  // namespace
+
+void refuse_class_names(std::string_view file, const CsvTable& table, const CsvColumns& columns) {
+  const std::string reason = std::string(file) + ": the classes of column " + table.label_column +
+                             " have names; give all of them: data.classes = " +
+                             joined(table.class_names, ",") + (table.class_names.size() == 1 ? ",..." : "");
+  if (columns.classes.empty()) throw FileError(reason);
+  throw FileError(reason);
+}
 
 CsvTable parse_csv(std::string_view file, std::string_view text, const CsvColumns& columns) {
   return Parser(file, columns).parse(text);

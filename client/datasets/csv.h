@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/datasets/csv_columns.h"
+#include "client/datasets/table_text.h"
 
 namespace gossamer {
 
@@ -31,12 +32,20 @@ struct CsvTable {
   std::string unknown_example;        // COLUMN=TEXT
   std::vector<std::string> counting;  // columns that count the rows
   std::string doubtful_number;        // such as 1,234: read as 1.234, and perhaps meant as 1234; or empty
+  TableForm form{};
+  std::vector<std::string> absent{};  // listed columns that the file lacks
 };
+
+// Whether the first of these rows, after skip_title(), has the names of the columns.
+bool begins_with_names(TableText rows);
 
 // Reads rows of finite numbers and categories (or nothing, with CsvColumns.may_miss), and an integer label of
 // at least 0 or the name of a class, in any form that TableText reads. A first line with words in columns of
 // numbers has their names; so has one that numbers them from 0, as pandas writes it. A first column without a
 // name, beside others that have one, has row numbers. `file` is for messages. Throws FileError.
 CsvTable parse_csv(std::string_view file, std::string_view text, const CsvColumns& columns = {});
+
+// For a table whose classes have names that `columns` does not list. Throws FileError.
+[[noreturn]] void refuse_class_names(std::string_view file, const CsvTable& table, const CsvColumns& columns);
 
 }  // namespace gossamer

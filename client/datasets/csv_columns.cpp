@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <set>
 #include <utility>
 
 #include "client/datasets/data_file.h"
@@ -45,12 +46,18 @@ class Planner {
       : file_(file), first_(first), named_(named), wanted_(wanted), free_(blank) {
     free_.flip();
     for (const std::string& name : first) names_.push_back(plain_column_name(name));
+    keep_empty_features();
     while (last_ > 0 && !free_[last_]) --last_;
   }
 
   CsvPlan plan() {
-    for (const std::string& column : wanted_.drop) free_[position(column, "data.drop")] = false;
-    if (!wanted_.client.empty()) {
+    if (wanted_.form.fields > 0 && !goes_by_names()) return plan_by_form();
+    for (const std::string& column : wanted_.drop) {
+      // A site need not have a column that is not wanted anyway.
+      if (!find(column) && named_ && wanted_.may_lack_features && !wanted_.features.empty()) continue;
+      free_[position(column, "data.drop")] = false;
+    }
+    if (has_client()) {
       plan_.client = position(wanted_.client, "data.client_column");
       free_[*plan_.client] = false;
     }
@@ -62,28 +69,112 @@ class Planner {
     }
     choose_features();
     note_categorical();
-    if (plan_.features.empty()) refuse_file(file_, 0, "no column is left for features");
+    if (std::ranges::all_of(plan_.features, [](std::size_t i) { return i == kAbsentColumn; }))
+      refuse_file(file_, 0,
+                  plan_.features.empty() ? "no column is left for features"
+                                         : "has none of data.columns = " + joined(wanted_.features, ","));
+    auto absent = absent_.begin();
     for (const std::size_t i : plan_.features) {
-      if (named_) plan_.names.push_back(names_[i]);
+      if (named_) plan_.names.push_back(i == kAbsentColumn ? *absent++ : names_[i]);
     }
     return std::move(plan_);
   }
 
  private:
-  std::size_t position(const std::string& wanted, const char* key) const {
+  // Without a header, a column of empty fields is a feature if the row would be too short otherwise.
+  void keep_empty_features() {
+    const std::size_t features = wanted_.features.empty() ? wanted_.known_features : wanted_.features.size();
+    if (named_ || features == 0 || wanted_.unlabelled_features > 0) return;
+    std::set<std::string> others(wanted_.drop.begin(), wanted_.drop.end());
+    if (!wanted_.client.empty()) others.insert(wanted_.client);
+    const std::size_t fields = features + others.size() + 1;
+    if (std::cmp_less(std::ranges::count(free_, true), fields))
+      std::fill_n(free_.begin(), std::min(fields, free_.size()), true);
+  }
+
+  // A test file may lack that column, whose number then means another one.
+  bool has_client() const {
+    if (wanted_.client.empty() || !wanted_.is_test) return !wanted_.client.empty();
+    return find(wanted_.client) &&
+           (std::ssize(first_) >= wanted_.form.fields || !std::ranges::all_of(wanted_.client, is_digit));
+  }
+
+  bool goes_by_names() const {
+    if (!named_ || wanted_.features.empty()) return false;
+    return wanted_.form.has_header || std::ranges::any_of(wanted_.features, [](const std::string& feature) {
+             return !std::ranges::all_of(parse_column(feature).name, is_digit);
+           });
+  }
+
+  // Without names, a file has the columns of the earlier one in their order: all or, if it needs no label,
+  // all others or only the features. Returns which of them it has.
+  std::vector<bool> present_columns() const {
+    const TableForm& form = wanted_.form;
+    std::int64_t width = std::ssize(first_);
+    for (std::int64_t cut = 0; width > 1 && !free_[static_cast<std::size_t>(width - 1)]; ++cut, --width) {
+      if (cut >= form.blank_fields && width <= form.fields) break;
+    }
+    std::vector<bool> all(static_cast<std::size_t>(form.fields), true), needed(all.size());
+    for (const std::int64_t at : form.features) {
+      if (at >= 0) needed[static_cast<std::size_t>(at)] = true;
+    }
+    const auto features = std::ranges::count(needed, true);
+    if (width == form.fields) return all;
+    const bool needs_label = wanted_.unlabelled_features == 0;
+    const std::string found = std::to_string(width) + " columns";
+    if (needs_label || (width != form.fields - 1 && width != features))
+      refuse_file(file_, 0,
+                  found + "; expected " + std::to_string(form.fields) + " as in the training data" +
+                      (!needs_label          ? ", or its " + std::to_string(features) + " features"
+                       : width < form.fields ? wanted_.label_hint
+                                             : ""));
+    // A file with a header has its features found by name, and they may be meant in that order.
+    if (form.has_header && (width != features || !std::ranges::is_sorted(form.features)))
+      refuse_file(file_, 0,
+                  found + " without names; expected a first line with them, as in the training data");
+    all[static_cast<std::size_t>(form.label)] = false;
+    return width == features ? needed : all;
+  }
+
+  CsvPlan plan_by_form() {
+    const std::vector<bool> present = present_columns();
+    const auto here = [&](std::int64_t at) {
+      if (at < 0 || !present[static_cast<std::size_t>(at)]) return kAbsentColumn;
+      return static_cast<std::size_t>(std::count(present.begin(), present.begin() + at, true));
+    };
+    if (const std::size_t label = here(wanted_.form.label); label != kAbsentColumn) plan_.label = label;
+    if (!wanted_.client.empty() && std::ranges::count(present, false) == 0)
+      plan_.client = find(wanted_.client);
+    for (std::size_t i = 0; i < wanted_.form.features.size(); ++i) {
+      const std::size_t at = here(wanted_.form.features[i]);
+      const FeatureColumn column = i < wanted_.features.size() ? parse_column(wanted_.features[i])
+                                                               : FeatureColumn{std::to_string(at + 1)};
+      plan_.features.push_back(at);
+      plan_.categories.push_back(column.categories);
+      if (named_) plan_.names.push_back(column.name);
+    }
+    note_categorical();
+    return std::move(plan_);
+  }
+
+  std::optional<std::size_t> find(const std::string& wanted) const {
     const std::string name = plain_column_name(wanted);
     for (std::size_t i = 0; named_ && i < names_.size(); ++i) {
       if (names_[i] == name) return i;
     }
     std::size_t number = 0;
-    const auto [end, status] = std::from_chars(wanted.data(), wanted.data() + wanted.size(), number);
-    if (status == std::errc{} && end == wanted.data() + wanted.size() && number >= 1 &&
-        number <= first_.size())
+    const auto [end, status] = std::from_chars(name.data(), name.data() + name.size(), number);
+    if (status == std::errc{} && end == name.data() + name.size() && number >= 1 && number <= first_.size())
       return number - 1;
+    return std::nullopt;
+  }
+
+  std::size_t position(const std::string& wanted, const char* key, const std::string& hint = {}) const {
+    if (const auto found = find(wanted)) return *found;
     throw ConfigError(std::string(key) + " = " + wanted + ": " + std::string(file_) +
                       " has no such column; expected " +
                       (named_ ? "one of " + joined(first_) + ", or " : "") + "a number from 1 to " +
-                      std::to_string(first_.size()));
+                      std::to_string(first_.size()) + hint);
   }
 
   bool has_label() const {
@@ -93,20 +184,22 @@ class Planner {
   }
 
   void choose_label() {
-    plan_.label = last_;
     if (!wanted_.label.empty()) {
+      if (!wanted_.label_hint.empty() && !find(wanted_.label))
+        refuse_file(file_, 0, "no column " + wanted_.label + wanted_.label_hint);
       plan_.label = position(wanted_.label, "data.label");
       return;
     }
-    if (!named_) return;
+    std::size_t label = last_;
+    while (label > 0 && !free_[label]) --label;
     std::vector<std::size_t> found;
-    for (std::size_t i = 0; i < names_.size(); ++i) {
+    for (std::size_t i = 0; named_ && i < names_.size(); ++i) {
       constexpr std::array<std::string_view, 3> kNames{"label", "class", "target"};
-      if (std::ranges::find(kNames, names_[i]) != kNames.end()) found.push_back(i);
+      if (free_[i] && std::ranges::find(kNames, names_[i]) != kNames.end()) found.push_back(i);
     }
-    if (found.size() != 1) found = columns_beside_features();
-    if (found.size() == 1) plan_.label = found[0];
-    plan_.label_found_by_name = *plan_.label != last_;
+    if (named_ && found.size() != 1) found = columns_beside_features();
+    plan_.label = found.size() == 1 ? found[0] : label;
+    plan_.label_found_by_name = plan_.label != last_;
   }
 
   std::vector<std::size_t> columns_beside_features() const {
@@ -139,6 +232,11 @@ class Planner {
     plan_.categories.resize(plan_.features.size());
   }
 
+  bool may_lack(std::size_t feature) const {
+    const std::vector<std::int64_t>& earlier = wanted_.form.features;
+    return wanted_.may_lack_features || (feature < earlier.size() && earlier[feature] < 0);
+  }
+
   // Two columns with one name keep their order.
   void take_feature(const std::string& text) {
     const FeatureColumn feature = parse_column(text);
@@ -150,16 +248,28 @@ class Planner {
     for (std::size_t i = 0; i < names_.size(); ++i) {
       if (free_[i] && names_[i] == feature.name) return take(i);
     }
-    const std::size_t at = position(feature.name, "data.columns");
+    if (!find(feature.name) && may_lack(plan_.features.size())) {
+      plan_.features.push_back(kAbsentColumn);
+      plan_.categories.push_back(feature.categories);
+      absent_.push_back(feature.name);
+      return;
+    }
+    const std::size_t at = position(feature.name, "data.columns",
+                                    "; with data.missing = mean an empty column of that name will do");
     if (free_[at]) take(at);
   }
 
   void note_categorical() {
     std::vector<bool> categorical(first_.size());
-    for (const std::string& column : wanted_.categorical)
-      categorical[position(column, "data.categorical")] = true;
-    for (std::size_t i = 0; i < plan_.features.size(); ++i)
-      plan_.categorical.push_back(categorical[plan_.features[i]] || !plan_.categories[i].empty());
+    for (const std::string& column : wanted_.categorical) {
+      const bool is_absent = std::ranges::find(absent_, plain_column_name(column)) != absent_.end();
+      if (!is_absent && (!wanted_.kinds_known || find(column)))
+        categorical[position(column, "data.categorical")] = true;
+    }
+    for (std::size_t i = 0; i < plan_.features.size(); ++i) {
+      const std::size_t at = plan_.features[i];
+      plan_.categorical.push_back((at != kAbsentColumn && categorical[at]) || !plan_.categories[i].empty());
+    }
   }
 
   std::string_view file_;
@@ -167,6 +277,7 @@ class Planner {
   bool named_;
   const CsvColumns& wanted_;
   std::vector<std::string> names_;
+  std::vector<std::string> absent_;       // features that the file lacks
   std::vector<bool> free_;                // columns that may be features
   std::size_t last_ = first_.size() - 1;  // that is not blank
   CsvPlan plan_;
@@ -177,6 +288,21 @@ class Planner {
 CsvPlan plan_columns(std::string_view file, const std::vector<std::string>& first,
                      const std::vector<bool>& blank, bool named, const CsvColumns& wanted) {
   return Planner(file, first, blank, named, wanted).plan();
+}
+
+TableForm form_of_plan(const CsvPlan& plan, const std::vector<bool>& blank, bool named) {
+  TableForm form;
+  form.has_header = named;
+  form.label = static_cast<std::int64_t>(plan.label.value_or(0));
+  std::int64_t last = form.label;
+  for (const std::size_t at : plan.features) {
+    form.features.push_back(at == kAbsentColumn ? -1 : static_cast<std::int64_t>(at));
+    last = std::max(last, form.features.back());
+  }
+  form.fields = std::ssize(blank);
+  while (form.fields > last + 1 && blank[static_cast<std::size_t>(form.fields - 1)]) --form.fields;
+  form.blank_fields = std::ssize(blank) - form.fields;
+  return form;
 }
 
 }  // namespace gossamer

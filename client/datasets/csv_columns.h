@@ -1,12 +1,22 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace gossamer {
+
+// The layout of a training file, by which a later file without a header is read. Positions count from 0.
+struct TableForm {
+  bool has_header = false;
+  std::int64_t fields = 0;               // per row, without blank ones at its end; 0: the layout is unknown
+  std::int64_t blank_fields = 0;         // at the end of each row
+  std::int64_t label = 0;                // position of the class or number
+  std::vector<std::int64_t> features{};  // position of each column of features; -1: the file lacks it
+};
 
 // What the configuration says of a file's columns: their names, or their numbers from 1.
 struct CsvColumns {
@@ -25,7 +35,18 @@ struct CsvColumns {
   std::vector<std::string> categorical{};  // have categories, though these may look like numbers
   bool kinds_known = false;                // features without categories have numbers
   bool more_categories = false;            // than `features` lists may occur, and become features
+  std::string merges{};                    // data.merge_classes, in place of `classes`
+  std::size_t known_features = 0;          // columns of features in an earlier file; 0: unknown
+  TableForm form{};                        // of an earlier file, if this one has no names to go by
+  bool may_lack_features = false;          // a listed column that a header lacks has missing values
+  bool is_test = false;                    // the file may lack the column of clients, or values in it
+  bool is_part = false;           // other files may have further classes, and values of empty columns
+  std::vector<bool> undecided{};  // features without a value so far, despite `kinds_known`
+  std::string label_hint{};       // ends the refusal of a file without the label
 };
+
+// The position of a feature whose column the file lacks.
+inline constexpr std::size_t kAbsentColumn = static_cast<std::size_t>(-1);
 
 // Where a row has what.
 struct CsvPlan {
@@ -43,5 +64,7 @@ struct CsvPlan {
 // the file lacks, and FileError if none is left for features.
 CsvPlan plan_columns(std::string_view file, const std::vector<std::string>& first,
                      const std::vector<bool>& blank, bool named, const CsvColumns& wanted);
+
+TableForm form_of_plan(const CsvPlan& plan, const std::vector<bool>& blank, bool named);
 
 }  // namespace gossamer

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -12,14 +11,17 @@
 #include <utility>
 #include <vector>
 
+#include "client/datasets/content_split.h"
 #include "client/datasets/csv.h"
+#include "client/datasets/data_description.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
-#include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
 #include "client/datasets/labelled_data.h"
 #include "client/datasets/methods.h"
 #include "client/datasets/missing.h"
+#include "client/datasets/table_reading.h"
+#include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/plain_text.h"
@@ -27,8 +29,6 @@
 
 namespace gossamer {
 namespace {
-
-constexpr std::uint64_t kMostCsvBytes = std::uint64_t{1} << 32U;
 
 // Separated by commas; none for an empty text.
 std::vector<std::string> names_in(const std::string& text) {
@@ -47,6 +47,7 @@ CsvColumns columns_of(const Options& options) {
   columns.by_name = options.flag("data.own");
   columns.may_miss = missing_rule(options) != MissingRule::refuse;
   columns.categorical = names_in(options.text("data.categorical"));
+  columns.merges = options.text("data.merge_classes");
   return columns;
 }
 
@@ -61,27 +62,6 @@ void warn_of_first_class(const std::string& file, const CsvTable& table) {
   log_warning(file + ": the labels begin at " + std::to_string(least) + ", and classes at 0, so there are " +
               std::to_string(table.classes) + "; data.classes = " + joined(names, ",") +
               (least + kMostNamed < table.classes ? ",..." : "") + " has only those that occur");
-}
-
-CsvTable read_csv(const std::filesystem::path& file, const CsvColumns& columns) {
-  const auto bytes = read_data_file(file, kMostCsvBytes);
-  std::string converted;
-  const std::string_view text =
-      plain_view({reinterpret_cast<const char*>(bytes.data()), bytes.size()}, converted);
-  if (text.starts_with("PK\x03\x04") || text.starts_with("\xD0\xCF\x11\xE0"))
-    refuse_file(file.string(), 0, "the workbook of a spreadsheet; save its sheet as CSV");
-  CsvTable table = parse_csv(file.string(), text, columns);
-  if (!table.doubtful_number.empty())
-    log_warning(file.string() + ": the comma in numbers like " + shown(table.doubtful_number) +
-                " is taken for the decimal point; if it stands between thousands, leave it out");
-  if (table.unlabelled > 0)
-    log_info(file.string() + ": " + std::to_string(table.unlabelled) + " rows without a label" +
-             (columns.client.empty() ? "" : " or client") + " are left out");
-  if (table.unknown > 0)
-    log_warning(file.string() + ": fields whose text is none of the categories in data.columns: " +
-                std::to_string(table.unknown) + ", such as " + shown(table.unknown_example) +
-                "; their features are 0");
-  return table;
 }
 
 // Setosa beside setosa is mostly a slip. `what`: classes, or the categories of a column.
@@ -158,186 +138,133 @@ void describe(const std::string& file, const CsvTable& table, const CsvColumns& 
     warn_of_first_class(file, table);
 }
 
-// The same columns in a further file, wherever they stand there.
-CsvColumns as_in(const CsvTable& first, CsvColumns columns) {
-  if (!first.names.empty()) columns.features = first.names;
-  if (columns.label.empty() && !first.names.empty()) columns.label = first.label_column;
-  columns.kinds_known = true;
-  columns.categorical.clear();
-  return columns;
+void warn_of_other_files(const std::filesystem::path& place, const CsvFiles& files) {
+  const auto names_of = [](const std::vector<std::filesystem::path>& paths) {
+    std::vector<std::string> names;
+    names.reserve(paths.size());
+    for (const std::filesystem::path& path : paths) names.push_back(path.filename().string());
+    return joined(names);
+  };
+  if (!files.beside_csv.empty())
+    log_warning(place.string() + ": tables beside the .csv files are left out: " +
+                names_of(files.beside_csv) + "; data.split = site reads all endings");
+  if (!files.no_tables.empty())
+    log_warning(place.string() +
+                ": files that do not look like tables are left out: " + names_of(files.no_tables));
 }
 
-template <class T>
-void append(std::vector<T>& all, const std::vector<T>& more) {
-  all.insert(all.end(), more.begin(), more.end());
+// Empty if there are none.
+std::vector<std::filesystem::path> test_files(const Options& options, const CsvFiles& files) {
+  const std::string& path = options.text("data.test_path");
+  if (path.empty())
+    return files.test.empty() ? std::vector<std::filesystem::path>{} : std::vector{files.test};
+  const CsvFiles found = find_tables(path);
+  if (found.train.empty() && found.test.empty())
+    throw FileError("data.test_path = " + path + ": no such file, and no folder with tables");
+  warn_of_other_files(path, found);
+  return found.test.empty() ? found.train : std::vector{found.test};
 }
 
-// A further file may have classes of other names: then both tables are numbered anew.
-void join_classes(CsvTable& all, CsvTable& table, const std::filesystem::path& file) {
-  if (all.class_names.empty() != table.class_names.empty())
-    refuse_file(file.string(), 0,
-                "some files have names of classes and some numbers; data.classes = NAME,... names all");
-  if (all.class_names == table.class_names) return;
-  std::vector<std::string> joint;
-  std::ranges::set_union(all.class_names, table.class_names, std::back_inserter(joint));
-  for (CsvTable* part : {&all, &table}) {
-    for (std::int32_t& label : part->labels)
-      label = static_cast<std::int32_t>(
-          std::ranges::lower_bound(joint, part->class_names[static_cast<std::size_t>(label)]) -
-          joint.begin());
-    part->class_names = joint;
-    part->classes = std::ssize(joint);
+CsvTable read_test_tables(const Options& options, const std::vector<std::filesystem::path>& files,
+                          const CsvTable& train, const CsvColumns& columns) {
+  CsvColumns in_test = columns_as_in(train, columns);
+  in_test.is_test = true;
+  in_test.categorical.clear();
+  in_test.drop.clear();  // the features are known, by their names or positions
+  if (!train.class_names.empty()) in_test.classes = train.class_names;
+  in_test.label_hint = options.text("data.test_path").empty()
+                           ? "; a file named test has the test rows, which need their labels: move it away"
+                           : "; the rows of data.test_path need their labels";
+  return read_tables(files, in_test);
+}
+
+// data.own with nothing but data.test_path: a server's data.
+class TestRowsOnly final : public WrappedData {
+ public:
+  using WrappedData::WrappedData;
+  std::shared_ptr<const ExampleSet> client(ClientId) const override {
+    throw ConfigError("data.path: no table to train on; data.test_path has only test rows");
   }
-}
-
-// A further file may have more categories, by which those of the files before it are numbered anew.
-void join_categories(CsvTable& all, const CsvTable& table) {
-  if (!have_categories(all.names) || table.names.empty()) return;
-  for (std::size_t f = 0; f < all.names.size(); ++f) {
-    FeatureColumn column = parse_column(all.names[f]);
-    const std::vector<std::string> before =
-        std::exchange(column.categories, parse_column(table.names[f]).categories);
-    if (before == column.categories) continue;
-    for (std::size_t at = f; at < all.values.size(); at += all.names.size()) {
-      float& value = all.values[at];
-      if (!(value >= 0)) continue;
-      const auto found = std::ranges::find(column.categories, before[static_cast<std::size_t>(value)]);
-      value = static_cast<float>(found - column.categories.begin());
-    }
-    all.names[f] = column_text(column);
-  }
-}
-
-// Tables of several files as one. A file without a column of owners is one client, named after it.
-CsvTable read_csvs(const std::vector<std::filesystem::path>& files, const CsvColumns& columns) {
-  CsvTable all;
-  std::map<std::string, std::int32_t> numbers;
-  for (const std::filesystem::path& file : files) {
-    CsvColumns here = all.labels.empty() ? columns : as_in(all, columns);
-    here.more_categories = !have_categories(columns.features);
-    CsvTable table = read_csv(file, here);
-    if (!all.labels.empty() && table.columns != all.columns)
-      refuse_file(file.string(), 0,
-                  std::to_string(table.columns) + " features; expected " + std::to_string(all.columns) +
-                      " as in " + files.front().string());
-    if (table.clients.empty() && files.size() > 1) {
-      table.clients = {file.stem().string()};
-      table.owners.assign(table.labels.size(), 0);
-    }
-    for (std::int32_t& owner : table.owners) {
-      const std::string& name = table.clients[static_cast<std::size_t>(owner)];
-      const auto [found, is_new] = numbers.emplace(name, static_cast<std::int32_t>(numbers.size()));
-      if (is_new && !all.labels.empty()) all.clients.push_back(name);
-      owner = found->second;
-    }
-    if (all.labels.empty()) {
-      all = std::move(table);
-      continue;
-    }
-    join_classes(all, table, file);
-    join_categories(all, table);
-    append(all.values, table.values);
-    append(all.labels, table.labels);
-    append(all.owners, table.owners);
-    all.classes = std::max(all.classes, table.classes);
-  }
-  return all;
-}
-
-LabelledExamples examples_of(CsvTable table, std::int64_t classes) {
-  ExampleShape shape;
-  shape.kind = FeatureKind::reals;
-  shape.features = {table.columns};
-  shape.classes = classes;
-  shape.class_names = std::move(table.class_names);
-  LabelledExamples examples;
-  examples.labels = table.labels;
-  examples.owners = std::move(table.owners);
-  examples.owner_names = std::move(table.clients);
-  const bool categorical = have_categories(table.names);
-  if (!categorical) shape.names = table.names;
-  examples.set = std::make_shared<const RealExamples>(std::move(shape), std::move(table.values),
-                                                      std::move(table.labels));
-  if (categorical) examples.set = with_categories(std::move(examples.set), std::move(table.names));
-  return examples;
-}
+};
 
 }  // namespace
 
-CsvFiles find_csv_files(const std::filesystem::path& place) {
+CsvFiles chosen_tables(const Options& options) {
+  const std::filesystem::path place = data_path(options, "csv");
+  CsvFiles files = splits_by_site(options) ? find_tables(place) : find_csv_files(place);
   std::error_code ignored;
-  if (std::filesystem::is_regular_file(place, ignored)) return {{place}, {}};
-  CsvFiles found;
-  for (const std::string name : {"data.csv", "data.csv.gz"}) {
-    if (std::filesystem::exists(place / name, ignored)) return {{place / name}, {}};
+  const std::filesystem::path test = options.text("data.test_path");
+  const bool is_test_folder = std::filesystem::equivalent(place, test, ignored);
+  for (auto* list : {&files.train, &files.beside_csv}) {
+    std::erase_if(*list, [&](const std::filesystem::path& file) {
+      return is_test_folder || std::filesystem::equivalent(file, test, ignored);
+    });
   }
-  for (const auto& entry : std::filesystem::directory_iterator(place, ignored)) {
-    const std::string name = in_lower_case(entry.path().filename().string());
-    if (ending_of(name) != ".csv" || name.starts_with('.')) continue;
-    if (name == "test.csv" || name == "test.csv.gz") {
-      found.test = entry.path();
-    } else {
-      found.train.push_back(entry.path());
-    }
-  }
-  std::ranges::sort(found.train);
-  return found;
+  return files;
+}
+
+void check_own_tables(const Options& options) {
+  const std::size_t files = chosen_tables(options).train.size();
+  const std::string chosen = "data.path = " + data_path(options, "csv").string();
+  if (files == 0 && !options.text("data.test_path").empty())
+    throw FileError(chosen + ": no table to train on; data.test_path has only test rows");
+  if (files > 1 && splits_by_site(options))
+    log_warning(chosen + ": this client trains on all " + std::to_string(files) +
+                " tables; if each is a site's, give the file of this one");
 }
 
 std::shared_ptr<const ExampleSet> read_unlabelled_csv(const Options& options, const ExampleShape& shape,
                                                       const std::filesystem::path& file) {
-  CsvColumns columns = columns_of(options);
-  columns.features = shape.names;
-  columns.kinds_known = true;
-  columns.categorical.clear();
-  const std::int64_t expected = shape.names.empty() ? shape.feature_count() : std::ssize(shape.names);
-  columns.unlabelled_features = static_cast<std::size_t>(expected);
-  if (!shape.names.empty()) {  // the file may lack the other columns
-    columns.client.clear();
-    columns.drop.clear();
-  }
-  CsvTable table = read_csv(file, columns);
-  if (table.columns != expected)
-    refuse_file(file.string(), 0,
-                std::to_string(table.columns) + " columns of features; expected " + std::to_string(expected) +
-                    " as in the training data");
-  return examples_of(std::move(table), shape.classes).set;
+  return read_new_rows(describe_table(options, shape, {}), file);
 }
 
 std::unique_ptr<FederatedData> make_csv(const Options& options) {
   const std::filesystem::path place = data_path(options, "csv");
-  const CsvFiles files = find_csv_files(place);
+  CsvFiles files = chosen_tables(options);
+  warn_of_other_files(place, files);
+  const std::vector<std::filesystem::path> tests = test_files(options, files);
+  const bool own = options.flag("data.own");
+  const bool only_tests = files.train.empty() && !options.text("data.test_path").empty();
+  if (only_tests && !own)
+    throw FileError("data.path = " + place.string() +
+                    ": no table to train on besides data.test_path = " + options.text("data.test_path"));
+  if (only_tests) files.train = tests;
   if (files.train.empty())
     throw FileError((place / "data.csv").string() +
-                    ": no such file (nor with .gz), and no other .csv beside it; data.path = FILE names "
+                    ": no such file (nor with .gz), and no other table beside it; data.path = FILE names "
                     "another file, data.path = DIR a folder with one for each client");
-  const CsvColumns columns = columns_of(options);
+  CsvColumns columns = columns_of(options);
+  columns.may_lack_features = missing_rule(options) == MissingRule::mean && (own || files.train.size() > 1);
   const std::string what = (files.train.size() > 1 ? place : files.train.front()).string();
   if (options.text("data.partition") == "natural" && columns.client.empty() && files.train.size() == 1)
     throw ConfigError("data.partition = natural: data.client_column is not set; expected the column of " +
                       what + " that says whose a row is");
-  CsvTable table = read_csvs(files.train, columns);
+  CsvTable table = read_tables(files.train, columns);
+  if (!table.absent.empty() && !own)
+    throw ConfigError("data.columns = " + options.text("data.columns") + ": no file in " + what +
+                      " has the column " + table.absent.front());
   describe(what, table, columns);
-  if (table.labels.size() < 2 && files.test.empty())
+  if (table.labels.size() < 2 && tests.empty())
     refuse_file(what, 0, "one row; expected at least one to train and one to test on");
-  if (files.test.empty()) {
-    const std::int64_t classes = table.classes;
-    return divide_labelled(options, "csv", examples_of(std::move(table), classes));
+  DataSource source;
+  source.form = table.form;
+  if (table.form.has_header) source.label = table.label_column;
+  std::int64_t classes = table.classes;
+  LabelledExamples test;
+  if (!tests.empty()) {
+    columns.may_lack_features = columns.may_lack_features && tests.size() > 1;
+    CsvTable rows = only_tests ? table : read_test_tables(options, tests, table, columns);
+    if (rows.columns != table.columns)
+      refuse_file(tests.front().string(), 0,
+                  std::to_string(rows.columns) + " features; expected " + std::to_string(table.columns) +
+                      " as in " + what);
+    classes = std::max(classes, rows.classes);
+    test = examples_of_table(std::move(rows), classes);
   }
-  CsvColumns in_test = as_in(table, columns);
-  if (!table.names.empty()) {  // so the features are known, and test examples need no owners
-    in_test.client.clear();
-    in_test.drop.clear();
-  }
-  if (!table.class_names.empty()) in_test.classes = table.class_names;
-  CsvTable test = read_csv(files.test, in_test);
-  if (test.columns != table.columns)
-    refuse_file(files.test.string(), 0,
-                std::to_string(test.columns) + " features; expected " + std::to_string(table.columns) +
-                    " as in " + what);
-  const std::int64_t classes = std::max(table.classes, test.classes);
-  return divide_labelled(options, "csv", examples_of(std::move(table), classes),
-                         examples_of(std::move(test), classes).set);
+  auto data = divide_among_owners(options, "csv", examples_of_table(std::move(table), classes),
+                                  std::move(test), std::move(source));
+  if (only_tests) return std::make_unique<TestRowsOnly>(std::move(data));
+  return data;
 }
 
 }  // namespace gossamer

@@ -63,7 +63,7 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   list_if(finds_categories(options, shape), "categories");
   list_if(finds_classes(options, shape), "classes");
   list_if(shape.kind == FeatureKind::tokens, "vocabulary");
-  list_if(name == "pictures", "channels");
+  list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
   const bool one_site = options.flag("data.own") && user != DataUser::all_clients;
   if (one_site && user == DataUser::server) return;  // its examples are no client's
   const std::string& placement = options.text("privacy.placement");

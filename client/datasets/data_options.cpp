@@ -7,20 +7,24 @@
 #include "client/datasets/absent_data.h"
 #include "client/datasets/content_split.h"
 #include "client/datasets/csv_files.h"
+#include "client/datasets/data_changes.h"
 #include "client/datasets/data_file.h"
+#include "client/datasets/data_kind.h"
 #include "client/datasets/data_limits.h"
-#include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
+#include "client/datasets/merged_classes.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/normalised.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/one_client_data.h"
 #include "client/datasets/own_data.h"
 #include "client/datasets/partition.h"
+#include "client/datasets/preparation.h"
 #include "client/datasets/shared_examples.h"
 #include "client/datasets/shared_scale.h"
 #include "client/datasets/tested_classes.h"
 #include "core/error.h"
+#include "core/input_memory.h"
 #include "core/logging.h"
 #include "core/text.h"
 
@@ -33,8 +37,7 @@ constexpr double kTestFraction = 0.2;
 bool has_natural_clients(const Options& options) {
   const std::string& name = options.text("data.dataset");
   if (name == "csv")
-    return !options.text("data.client_column").empty() ||
-           find_csv_files(data_path(options, name)).train.size() > 1;
+    return !options.text("data.client_column").empty() || chosen_tables(options).train.size() > 1;
   if (name == "npy") return npy_has_owners(data_path(options, name));
   return name == "digits" || name == "shakespeare" || name == "leaf";
 }
@@ -53,9 +56,26 @@ void name_columns(Options& options, const ExampleShape& shape) {
   if (!shape.names.empty()) options.set("data.columns", joined(shape.names, ","));
 }
 
-bool holds_out_test(const Options& options, const FederatedData& data) {
-  const auto* const divided = dynamic_cast<const DividedData*>(&data);
-  return options.text("data.dataset") == "shakespeare" || (divided != nullptr && divided->is_held_out());
+// A server without data writes them so, and sites whose files have no header must agree with it.
+void spell_columns(Options& options) {
+  if (!splits_by_site(options) || options.text("data.columns").empty()) return;
+  std::vector<std::string> columns = split(options.text("data.columns"));
+  for (std::string& column : columns) column = column_text(parse_column(column));
+  options.set("data.columns", joined(columns, ","));
+}
+
+void check_test_examples(const Options& options) {
+  const std::string& name = options.text("data.dataset");
+  if (const std::string& path = options.text("data.test_path");
+      !path.empty() && name != "csv" && name != "pictures")
+    throw ConfigError("data.test_path = " + path + ": only used with data.dataset = csv or pictures; " +
+                      (name == "npy" ? "npy has the arrays x_test and y_test" : "leave it out"));
+  if (options.real("data.validation_fraction") == 0) return;
+  const std::string chosen = "data.validation_fraction = " + options.raw("data.validation_fraction");
+  if (name == "shakespeare")
+    throw ConfigError(chosen + ": not possible with data.dataset = shakespeare; leave it out");
+  if (is_private_run(options))
+    throw ConfigError(chosen + ": would evaluate on protected examples without noise; leave it out");
 }
 
 // A split by content may hold out none of a few examples.
@@ -80,6 +100,8 @@ void name_classes(Options& options, const ExampleShape& shape) {
 void check_target(Options& options) {
   const std::string chosen = "data.target = " + options.text("data.target");
   const std::string& name = options.text("data.dataset");
+  if (!has_numbers(options) && options.flag("data.standardize_target"))
+    throw ConfigError("data.standardize_target = true: only used with data.target = number, but " + chosen);
   if (!has_numbers(options)) return;
   if (name != "csv" && name != "npy")
     throw ConfigError(chosen + ": data.dataset = " + name + " has classes; use csv or npy");
@@ -96,6 +118,10 @@ void add_data_options(OptionSchema& schema) {
       text_option("data.path", "",
                   "folder (csv, npy, shakespeare: or file) of the data; empty: $GOSSAMER_DATA/<dataset>, "
                   "else ./data/<dataset>"));
+  schema.add(text_option("data.test_path", "",
+                         "csv, pictures: the test examples, in place of a held-out part; a folder of tables "
+                         "has one per site, named like its training file")
+                 .local());
   schema.add(integer_option("data.clients", 100,
                             "number of clients (left alone with shakespeare under natural: all its roles)")
                  .at_least(1)
@@ -110,6 +136,12 @@ void add_data_options(OptionSchema& schema) {
                  .above(0)
                  .at_most(0.9)
                  .newer());
+  schema.add(real_option("data.validation_fraction", 0,
+                         "part of the training examples that is held out and evaluated in place of the test "
+                         "examples, to choose settings by; digits: those of further writers")
+                 .at_least(0)
+                 .at_most(0.9)
+                 .newer());
   schema.add(
       flag_option(
           "data.standardize", false,
@@ -118,12 +150,17 @@ void add_data_options(OptionSchema& schema) {
           "adds up from sums before the first round")
           .one_of({"shared"})
           .newer());
+  schema.add(flag_option("data.standardize_target", false,
+                         "with data.target = number: scales the number likewise for training, by all sites "
+                         "together if data.standardize = shared; measures and predictions keep the "
+                         "file's unit")
+                 .newer());
   add_shared_scale_options(schema);
+  add_checksum_option(schema);
   add_split_option(schema);
   add_missing_options(schema);
   schema.add(text_option("data.target", "class",
-                         "what is learnt from csv and npy data: the class of an example, or a number (then "
-                         "accuracy is R^2, the coefficient of determination)")
+                         "what is learnt from csv and npy data: the class of an example, or a number")
                  .one_of({"class", "number"})
                  .newer());
   schema.add(
@@ -153,15 +190,20 @@ void add_data_options(OptionSchema& schema) {
 bool has_numbers(const Options& options) { return options.text("data.target") == "number"; }
 
 std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
+  settle_dataset(options);
   const std::string& name = options.text("data.dataset");
   check_target(options);
+  check_test_examples(options);
+  settle_merged_classes(options);
+  spell_columns(options);
   check_missing(options);
   settle_split(options);
   const bool own = options.flag("data.own");
   if (user == DataUser::server && needs_no_data(options)) {
     auto absent = make_absent_data(options);
     name_columns(options, absent->shape());
-    return with_shared_scale(options, std::move(absent));
+    options.set("data.checksum", "");
+    return with_shared_scale(options, normalised(options, std::move(absent)));
   }
   if (own && name == "digits")
     throw ConfigError(
@@ -172,15 +214,19 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
                       " has no features to scale; leave it out");
   const bool one_site = own && user != DataUser::all_clients;
   if (has_natural_clients(options) && !one_site) options.set_default("data.partition", "natural");
-  std::unique_ptr<FederatedData> data = datasets().make(one_site ? for_one_client(options) : options);
-  const bool held_out = holds_out_test(options, *data);
+  if (own && user == DataUser::client && name == "csv") check_own_tables(options);
+  std::unique_ptr<FederatedData> data = within_memory(data_path(options, name).string(), [&] {
+    return datasets().make(one_site ? for_one_client(options) : options);
+  });
+  const bool held_out = data->source().held_out;
+  if (user != DataUser::client) settle_checksum(options, *data);
   if (held_out && user != DataUser::client) check_tested(options, *data);
   if (one_site) {
     data = make_own_data(std::move(data), options.integer("data.clients"));
   } else {
     data = with_shared_examples(options, std::move(data));
     options.set_default("data.clients", std::to_string(data->clients()));
-    if (own)
+    if (own && !splits_by_site(options))
       log_info("data.own = true: in one process the clients share the data; data.partition divides it");
   }
   list_data_limits(options, data->shape(), held_out, user);

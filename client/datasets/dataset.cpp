@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 
+#include "client/datasets/preparation.h"
 #include "client/datasets/test_part.h"
 
 namespace gossamer {
@@ -19,5 +20,9 @@ std::shared_ptr<const ExampleSet> ExampleSet::copy(std::span<const std::uint32_t
 std::shared_ptr<const ExampleSet> FederatedData::test_of(ClientId client) const {
   return test_part(test(), client, clients());
 }
+
+Preparation FederatedData::preparation(std::optional<ClientId>) const { return {shape().fill}; }
+
+DataSource FederatedData::source() const { return {}; }
 
 }  // namespace gossamer

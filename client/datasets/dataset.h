@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -54,6 +55,8 @@ class ExampleSet {
 };
 
 class SharedScale;
+struct DataSource;
+struct Preparation;
 
 // A data set divided among clients, and its held-out test examples. Immutable and thread-safe; what a
 // client's data costs in memory is paid while its ExampleSet is held.
@@ -73,6 +76,13 @@ class FederatedData {
   virtual const SharedScale* shared_scale() const { return nullptr; }
   // The test examples of one client. Unless overridden, all clients together have those of test().
   virtual std::shared_ptr<const ExampleSet> test_of(ClientId client) const;
+  // The steps from the values in the files to those of client() and test_of(); without a client, to those of
+  // test() and scaled_alike(). With data.standardize = shared it is complete once the scale is settled.
+  virtual Preparation preparation(std::optional<ClientId> client) const;
+  // The name of a natural client: its file without the ending, its value in data.client_column, its user.
+  // Empty if the data has none.
+  virtual std::string name_of(ClientId) const { return {}; }
+  virtual DataSource source() const;
 };
 
 // `data.dataset`. Factories throw FileError for a file that is missing, truncated, corrupt or refused, and

@@ -48,6 +48,7 @@ class Digits final : public FederatedData {
         clients_(options.integer("data.clients")),
         samples_per_client_(options.integer("data.digits.samples_per_client")),
         test_samples_(options.integer("data.digits.test_samples")),
+        validates_(options.real("data.validation_fraction") > 0),
         partition_(partitions().make(options)) {}
 
   const ExampleShape& shape() const override { return shape_; }
@@ -80,7 +81,7 @@ class Digits final : public FederatedData {
   std::shared_ptr<const ExampleSet> draw_test() const {
     Sheet sheet(test_samples_);
     for (std::int64_t i = 0; i < test_samples_; i += kDigitClasses) {
-      Rng rng(seed_, Purpose::digits_test, static_cast<std::uint64_t>(i / kDigitClasses));
+      Rng rng(seed_, Purpose::digits_test, static_cast<std::uint64_t>(i / kDigitClasses), validates_ ? 1 : 0);
       const WriterStyle style = draw_style(rng);
       for (int digit = 0; digit < kDigitClasses && i + digit < test_samples_; ++digit)
         sheet.draw(digit, style, rng);
@@ -93,6 +94,7 @@ class Digits final : public FederatedData {
   std::int64_t clients_;
   std::int64_t samples_per_client_;
   std::int64_t test_samples_;
+  bool validates_;  // on the digits of yet other writers
   std::unique_ptr<Partition> partition_;
   mutable std::once_flag test_drawn_;
   mutable std::shared_ptr<const ExampleSet> test_;

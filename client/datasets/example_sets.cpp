@@ -5,6 +5,7 @@
 #include <numeric>
 
 #include "client/datasets/missing.h"
+#include "client/datasets/preparation.h"
 
 namespace gossamer {
 namespace {
@@ -182,6 +183,12 @@ DividedData::DividedData(std::shared_ptr<const ExampleSet> train, std::shared_pt
 std::shared_ptr<const ExampleSet> DividedData::scaled_alike(std::shared_ptr<const ExampleSet> others) const {
   if (const auto& fill = shape().fill; !fill.empty()) others = filled(std::move(others), fill);
   return scale_ ? standardized(std::move(others), scale_) : others;
+}
+
+Preparation DividedData::preparation(std::optional<ClientId>) const {
+  Preparation steps{shape().fill};
+  if (scale_) steps.scales.push_back(*scale_);
+  return steps;
 }
 
 std::shared_ptr<const ExampleSet> DividedData::client(ClientId client) const {

@@ -85,7 +85,7 @@ class CategoricalExamples final : public ExampleSet {
 
 FeatureColumn parse_column(std::string_view text) {
   const std::size_t equals = std::min(text.find('='), text.size());
-  FeatureColumn column{plain_column_name(without_outer_spaces(text.substr(0, equals)))};
+  FeatureColumn column{plain_column_name(text.substr(0, equals))};
   for (std::string_view rest = text.substr(std::min(equals + 1, text.size())); !rest.empty();) {
     const std::size_t end = std::min(rest.find('|'), rest.size());
     const std::string_view category = without_outer_spaces(rest.substr(0, end));
@@ -100,7 +100,7 @@ std::string column_text(const FeatureColumn& column) {
 }
 
 std::string plain_column_name(std::string_view name) {
-  std::string plain = without_marks(name, ",=|");
+  std::string plain(without_outer_spaces(without_marks(name, ",=|")));
   std::ranges::transform(plain, plain.begin(),
                          [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   return plain;

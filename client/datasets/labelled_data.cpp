@@ -1,109 +1,46 @@
 #include "client/datasets/labelled_data.h"
 
 #include <algorithm>
-#include <cmath>
 #include <functional>
-#include <iterator>
-#include <numeric>
-#include <span>
+#include <map>
 #include <utility>
 
 #include "client/datasets/content_split.h"
+#include "client/datasets/data_changes.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
+#include "client/datasets/held_out.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/partition.h"
-#include "client/datasets/standardized.h"
+#include "client/datasets/shared_scale.h"
+#include "client/datasets/sites_data.h"
+#include "client/datasets/table_reading.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
 
-// The stream of random numbers that holds examples out for testing; divide() uses number 0.
-constexpr std::uint64_t kHeldOut = 1;
-constexpr std::uint64_t kDealt = 2;  // by content
+constexpr std::uint64_t kDealt = 2;  // the stream of random numbers that deals examples by content
 
-std::vector<std::int64_t> count_owners(std::span<const std::int32_t> owners) {
-  std::vector<std::int64_t> counts(owners.empty() ? 0
-                                                  : static_cast<std::size_t>(std::ranges::max(owners)) + 1);
-  for (const std::int32_t owner : owners) ++counts[static_cast<std::size_t>(owner)];
-  return counts;
-}
-
-std::int64_t share_of(std::int64_t examples, double fraction) {
-  return std::llround(fraction * static_cast<double>(examples));
-}
-
-// Anew from 0, in their order, if some have no examples any more.
-void number_owners(std::vector<std::int32_t>& owners) {
-  std::int32_t next = 0;
-  std::vector<std::int32_t> numbers;
-  for (const std::int64_t count : count_owners(owners)) numbers.push_back(count > 0 ? next++ : -1);
-  for (std::int32_t& owner : owners) owner = numbers[static_cast<std::size_t>(owner)];
-}
-
-void keep(LabelledExamples& examples, std::vector<std::uint32_t> chosen) {
-  const auto pick_from = [&](std::vector<std::int32_t>& all) {
-    if (all.empty()) return;
-    std::vector<std::int32_t> some;
-    some.reserve(chosen.size());
-    for (const std::uint32_t i : chosen) some.push_back(all[i]);
-    all = std::move(some);
-  };
-  pick_from(examples.labels);
-  pick_from(examples.owners);
-  examples.set = pick(std::move(examples.set), std::move(chosen));
-}
-
-// How many examples of each owner are held out; each keeps one to train on.
-std::vector<std::int64_t> held_out_of(const std::vector<std::int64_t>& counts, double fraction) {
-  std::vector<std::int64_t> held_out;
-  held_out.reserve(counts.size());
-  for (const std::int64_t count : counts)
-    held_out.push_back(count == 0 ? 0 : std::min(share_of(count, fraction), count - 1));
-  if (std::ranges::all_of(held_out, [](std::int64_t count) { return count == 0; })) {
-    const auto most = std::ranges::max_element(counts);
-    held_out[static_cast<std::size_t>(most - counts.begin())] = std::min<std::int64_t>(1, *most - 1);
+// Numbers the owners that stay anew from 0, in their order, and leaves only their examples.
+void keep_owners(LabelledExamples& examples, const std::vector<bool>& stays) {
+  std::vector<std::int32_t> numbers(stays.size(), -1);
+  std::vector<std::string> names;
+  for (std::size_t owner = 0; owner < stays.size(); ++owner) {
+    if (!stays[owner]) continue;
+    numbers[owner] = static_cast<std::int32_t>(names.size());
+    names.push_back(examples.owner_names[owner]);
   }
-  return held_out;
-}
-
-std::shared_ptr<const ExampleSet> hold_out(const Options& options, const std::string& dataset,
-                                           LabelledExamples& examples) {
-  PartitionTask all;
-  all.examples = examples.set->size();
-  const double fraction = test_fraction(options);
-  const auto counts =
-      examples.owners.empty() ? std::vector<std::int64_t>{all.examples} : count_owners(examples.owners);
-  std::vector<std::int64_t> wanted = held_out_of(counts, fraction);
-  if (std::ranges::all_of(wanted, [](std::int64_t count) { return count == 0; }))
-    throw FileError(dataset + ": one example" + (counts.size() > 1 ? " of each client" : "") +
-                    "; expected at least one to train and one to test on");
-  Rng rng(static_cast<std::uint64_t>(options.integer("run.seed")), Purpose::partition, kHeldOut);
-  std::vector<std::uint32_t> test;
-  std::vector<std::uint32_t> train;
-  for (const std::uint32_t i : shuffled_examples(all, rng)) {
-    std::int64_t& left = wanted[examples.owners.empty() ? 0 : static_cast<std::size_t>(examples.owners[i])];
-    (left > 0 ? test : train).push_back(i);
-    if (left > 0) --left;
+  examples.owner_names = std::move(names);
+  std::vector<std::uint32_t> chosen;
+  for (std::uint32_t i = 0; i < examples.owners.size(); ++i) {
+    std::int32_t& owner = examples.owners[i];
+    owner = numbers[static_cast<std::size_t>(owner)];
+    if (owner >= 0) chosen.push_back(i);
   }
-  auto held_out = pick(examples.set, std::move(test));
-  keep(examples, std::move(train));
-  return held_out;
-}
-
-std::shared_ptr<const ExampleSet> hold_out_by_content(const Options& options, bool by_owner,
-                                                      LabelledExamples& examples) {
-  const double fraction = test_fraction(options);
-  const std::vector<double> draws =
-      draws_by_content(examples, by_owner, static_cast<std::uint64_t>(options.integer("run.seed")), kHeldOut);
-  std::vector<std::uint32_t> test;
-  std::vector<std::uint32_t> train;
-  for (std::uint32_t i = 0; i < draws.size(); ++i) (draws[i] < fraction ? test : train).push_back(i);
-  auto held_out = pick(examples.set, std::move(test));
-  keep(examples, std::move(train));
-  return held_out;
+  if (chosen.size() < examples.owners.size()) keep_examples(examples, std::move(chosen));
 }
 
 Division divide_by_content(const Partition& partition, const PartitionTask& task,
@@ -118,62 +55,24 @@ Division divide_by_content(const Partition& partition, const PartitionTask& task
   return Division(lists);
 }
 
-// data.missing = drop. An owner without a complete example is none, unless `keeps_owners`.
-void drop_incomplete(const std::string& dataset, LabelledExamples& train,
-                     std::shared_ptr<const ExampleSet>& test, bool keeps_owners) {
-  const auto complete = [&](const ExampleSet& examples, const std::string& which) {
-    const std::vector<std::uint32_t> incomplete = count_missing(examples).examples;
-    std::vector<std::uint32_t> all(static_cast<std::size_t>(examples.size())), rest;
-    std::iota(all.begin(), all.end(), 0U);
-    std::ranges::set_difference(all, incomplete, std::back_inserter(rest));
-    if (!incomplete.empty())
-      log_info("data.missing = drop: " + std::to_string(incomplete.size()) + " of " +
-               std::to_string(all.size()) + " " + which + "examples are left out");
-    if (rest.empty()) throw FileError(dataset + ": no " + which + "example has all its values");
-    return rest;
-  };
-  std::vector<std::uint32_t> rest = complete(*train.set, "");
-  if (std::ssize(rest) < train.set->size()) {
-    keep(train, std::move(rest));
-    if (!keeps_owners) number_owners(train.owners);
-  }
-  if (test == nullptr) return;
-  rest = complete(*test, "test ");
-  if (std::ssize(rest) < test->size()) test = pick(std::move(test), std::move(rest));
+void drop_empty_owners(LabelledExamples& examples) {
+  std::vector<bool> stays;
+  for (const std::int64_t count : count_owners(examples.owners)) stays.push_back(count > 0);
+  keep_owners(examples, stays);
 }
 
-void fill_missing(const Options& options, const std::string& dataset, LabelledExamples& train,
-                  std::shared_ptr<const ExampleSet>& test) {
-  const std::vector<float> fill = fill_of(options, dataset, *train.set);
-  const std::int64_t missing = count_missing(*train.set).values + count_missing(*test).values;
-  const std::int64_t values = (train.set->size() + test->size()) * std::ssize(fill);
+void log_missing(const Options& options, const ExampleSet& train, const ExampleSet& test) {
+  const std::int64_t missing = count_missing(train).values + count_missing(test).values;
+  const std::int64_t values = (train.size() + test.size()) * train.shape().feature_count();
   log_info("data.missing = mean: " + std::to_string(missing) + " of " + std::to_string(values) +
            " values are missing and replaced by " +
-           (options.text("data.fill").empty() ? "the means of their features" : "data.fill"));
-  train.set = filled(std::move(train.set), fill);
-  test = filled(std::move(test), fill);
+           (!options.text("data.fill").empty() ? "data.fill"
+            : fills_together(options)          ? "the means of their features over all clients"
+                                               : "the means of their features"));
 }
 
-// Leaves the `most` owners with the most examples, numbered anew in their order.
-void keep_largest_owners(LabelledExamples& examples, std::vector<std::int64_t> counts, std::size_t most) {
-  std::vector<std::size_t> order(counts.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::ranges::stable_sort(order, std::greater{}, [&](std::size_t owner) { return counts[owner]; });
-  order.resize(most);
-  std::ranges::sort(order);
-  std::vector<std::int32_t> number(counts.size(), -1);
-  for (std::size_t i = 0; i < order.size(); ++i) number[order[i]] = static_cast<std::int32_t>(i);
-  std::vector<std::uint32_t> chosen;
-  for (std::size_t i = 0; i < examples.owners.size(); ++i) {
-    std::int32_t& owner = examples.owners[i];
-    owner = number[static_cast<std::size_t>(owner)];
-    if (owner >= 0) chosen.push_back(static_cast<std::uint32_t>(i));
-  }
-  keep(examples, std::move(chosen));
-}
-
-// The number of clients under the natural partition: all owners, or as many as data.clients says.
-// `counts` ranks the owners.
+// The number of clients under the natural partition: all owners, or as many as data.clients says, of which
+// `counts` has the largest.
 std::int64_t choose_owners(const Options& options, const std::string& dataset, LabelledExamples& examples,
                            const std::vector<std::int64_t>& counts) {
   const auto owners = static_cast<std::int64_t>(counts.size());
@@ -182,38 +81,37 @@ std::int64_t choose_owners(const Options& options, const std::string& dataset, L
   if (wanted > owners)
     throw ConfigError("data.clients = " + std::to_string(wanted) + ": " + dataset + " has examples of " +
                       std::to_string(owners) + " clients, so at most that many; leave it out for all");
-  if (wanted < owners) keep_largest_owners(examples, counts, static_cast<std::size_t>(wanted));
+  if (wanted == owners) return wanted;
+  std::vector<std::uint32_t> order = all_indices(owners);
+  std::ranges::stable_sort(order, std::greater{}, [&](std::uint32_t owner) { return counts[owner]; });
+  std::vector<bool> stays(counts.size());
+  for (std::size_t i = 0; std::cmp_less(i, wanted); ++i) stays[order[i]] = true;
+  const std::int64_t before = examples.set->size();
+  keep_owners(examples, stays);
+  const std::string rows = ", with " + std::to_string(before - examples.set->size()) + " of " +
+                           std::to_string(before) + " training examples";
+  log_warning("data.clients = " + std::to_string(wanted) + ": " + std::to_string(owners - wanted) + " of " +
+              std::to_string(owners) + " clients of the data are left out" +
+              (is_private_run(options) ? "" : rows) + "; without that key all take part");
   return wanted;
 }
 
-}  // namespace
-
-std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std::string& dataset,
-                                               LabelledExamples train,
-                                               std::shared_ptr<const ExampleSet> test) {
-  const MissingRule missing = missing_rule(options);
-  const std::unique_ptr<Partition> partition = partitions().make(options);
-  const bool natural = partition->one_source() && !train.owners.empty();
-  const bool by_content = splits_by_content(options);
-  if (by_content) number_owners_by_name(train);
-  // By content all owners rank alike and stay clients, so that no example decides who is one.
-  const std::vector<std::int64_t> alike(count_owners(train.owners).size(), 1);
-  if (missing == MissingRule::drop) drop_incomplete(dataset, train, test, by_content);
-  const bool holds_out = test == nullptr;
-  if (holds_out)
-    test = by_content ? hold_out_by_content(options, natural, train) : hold_out(options, dataset, train);
-  const std::int64_t clients =
-      natural ? choose_owners(options, dataset, train, by_content ? alike : count_owners(train.owners))
-              : options.integer("data.clients");
-  if (missing == MissingRule::mean) fill_missing(options, dataset, train, test);
-  std::shared_ptr<const FeatureScale> scale;
-  if (options.flag("data.standardize")) {
-    if (train.set->shape().kind == FeatureKind::tokens)
-      throw ConfigError("data.standardize = true: " + dataset + " has texts, not numbers; leave it out");
-    scale = std::make_shared<const FeatureScale>(measure_scale(*train.set));
-    train.set = standardized(std::move(train.set), scale);
-    test = standardized(std::move(test), scale);
+// Empty if no test example is a client's.
+std::vector<std::int32_t> clients_of_tests(const LabelledExamples& train, const LabelledExamples& test) {
+  std::map<std::string_view, std::int32_t> numbers;
+  for (const std::string& name : train.owner_names)
+    numbers.emplace(name, static_cast<std::int32_t>(numbers.size()));
+  std::vector<std::int32_t> clients;
+  for (const std::int32_t owner : test.owners) {
+    const auto found = numbers.find(test.owner_names[static_cast<std::size_t>(owner)]);
+    clients.push_back(found == numbers.end() ? -1 : found->second);
   }
+  if (std::ranges::all_of(clients, [](std::int32_t client) { return client < 0; })) clients.clear();
+  return clients;
+}
+
+Division divide_training(const Options& options, const std::string& dataset, const Partition& partition,
+                         const LabelledExamples& train, std::int64_t clients) {
   PartitionTask task;
   task.clients = clients;
   task.dataset = dataset;
@@ -222,11 +120,107 @@ std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std
   if (!train.set->shape().has_numbers()) task.labels = train.labels;
   task.owners = train.owners;
   task.seed = static_cast<std::uint64_t>(options.integer("run.seed"));
-  Division division = by_content ? divide_by_content(*partition, task, train) : partition->divide(task);
-  auto data = std::make_unique<DividedData>(std::move(train.set), std::move(test), std::move(division),
-                                            std::move(scale));
-  if (holds_out) data->note_held_out();
-  return data;
+  // A site alone keeps the order of its file, as a natural client does.
+  if (splits_by_site(options) && clients == 1 && !partition.one_source())
+    return Division(std::vector<std::vector<std::uint32_t>>{all_indices(task.examples)});
+  const bool by_content = splits_by_content(options) || splits_by_site(options);
+  return by_content ? divide_by_content(partition, task, train) : partition.divide(task);
+}
+
+// Whether a site alone would fill or scale by its own examples.
+bool measures_alone(const Options& options) {
+  if (scales_together(options)) return false;
+  return options.flag("data.standardize") || options.flag("data.standardize_target") ||
+         (missing_rule(options) == MissingRule::mean && options.text("data.fill").empty());
+}
+
+std::vector<Preparation> measure_each(const Options& options, const LabelledExamples& train,
+                                      const Division& division, const Preparation& of_all) {
+  std::vector<Preparation> own;
+  for (ClientId client = 0; client < division.clients(); ++client) {
+    const auto rows = division.of(client);
+    own.push_back(rows.empty()
+                      ? of_all
+                      : measure_preparation(options, train.owner_names[static_cast<std::size_t>(client)],
+                                            pick(train.set, {rows.begin(), rows.end()})));
+  }
+  return own;
+}
+
+void log_sites(const std::vector<std::string>& names) {
+  constexpr std::size_t kMostListed = 20;
+  if (names.size() < 2 || names.size() > kMostListed) return;
+  std::vector<std::string> entries;
+  entries.reserve(names.size());
+  for (const std::string& name : names) entries.push_back(std::to_string(entries.size()) + " " + name);
+  log_info("client.id of each site: " + joined(entries));
+}
+
+}  // namespace
+
+std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std::string& dataset,
+                                               LabelledExamples train,
+                                               std::shared_ptr<const ExampleSet> test) {
+  return divide_among_owners(options, dataset, std::move(train), {std::move(test), {}});
+}
+
+std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const std::string& dataset,
+                                                   LabelledExamples train, LabelledExamples test,
+                                                   DataSource source) {
+  const std::unique_ptr<Partition> partition = partitions().make(options);
+  const bool natural = partition->one_source() && !train.owners.empty();
+  const bool by_site = splits_by_site(options);
+  const bool by_content = by_site || splits_by_content(options);
+  const bool validates = options.real("data.validation_fraction") > 0;
+  SiteFacts facts{std::move(source)};
+  facts.source.checksum = checksum_of_examples(train, test.set.get());
+  facts.source.held_out = test.set == nullptr || validates;
+  facts.source.kind = train.set->shape().kind;
+
+  if (by_content) number_owners_by_name(train);
+  if (by_site) train.names_decide = false;  // a site's file may have any name
+  // By content all owners rank alike and stay clients, so that no example decides who is one.
+  const std::vector<std::int64_t> alike(count_owners(train.owners).size(), 1);
+  const bool has_names = !train.owner_names.empty();
+  if (!has_names) {
+    train.names_decide = false;
+    for (std::size_t i = 0; i < alike.size(); ++i) train.owner_names.push_back(std::to_string(i));
+  }
+  if (missing_rule(options) == MissingRule::drop) {
+    drop_incomplete(dataset, "", train);
+    if (!by_content) drop_empty_owners(train);
+    if (test.set) drop_incomplete(dataset, "test ", test);
+  }
+  if (!test.set) test = hold_out(options, dataset, HeldFor::testing, natural, train);
+  if (validates) test = hold_out(options, dataset, HeldFor::validation, natural, train);
+  const std::int64_t clients =
+      natural ? choose_owners(options, dataset, train, by_content ? alike : count_owners(train.owners))
+              : options.integer("data.clients");
+
+  if (natural) {
+    train.owner_names.resize(static_cast<std::size_t>(clients));
+    facts.test_clients = clients_of_tests(train, test);
+    if (has_names) facts.names = train.owner_names;
+    if (facts.test_clients.empty() && !facts.source.held_out)
+      log_info("the test examples are not those of the clients; if clients evaluate, each takes a slice");
+    if (by_site && !is_private_run(options)) log_sites(facts.names);
+  } else if (options.flag("data.own") && clients == 1) {
+    facts.names = {has_names && train.owner_names.size() == 1 ? train.owner_names.front()
+                                                              : site_name(data_path(options, dataset))};
+  }
+  facts.preparation = measure_preparation(options, dataset, train.set);
+  if (missing_rule(options) == MissingRule::mean) log_missing(options, *train.set, *test.set);
+  warn_of_scale(options, train.set);
+  Division division = divide_training(options, dataset, *partition, train, clients);
+  if (by_site && natural && measures_alone(options)) {
+    facts.own = measure_each(options, train, division, facts.preparation);
+    facts.plain_test = test.set;
+  } else {
+    train.set = prepared(std::move(train.set), facts.preparation);
+  }
+  auto data = std::make_unique<DividedData>(std::move(train.set), prepared(test.set, facts.preparation),
+                                            std::move(division));
+  return with_site_facts(std::move(data), std::move(facts));
 }
 
 }  // namespace gossamer

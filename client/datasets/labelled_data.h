@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/datasets/dataset.h"
+#include "client/datasets/preparation.h"
 #include "core/options.h"
 
 namespace gossamer {
@@ -17,6 +18,7 @@ struct LabelledExamples {
   std::vector<std::int32_t> labels;
   std::vector<std::int32_t> owners{};      // the natural client of each, numbered from 0; empty: not known
   std::vector<std::string> owner_names{};  // by their numbers; empty: not known
+  bool names_decide = true;  // in a split by content: the owners' order, and their examples' draws
 };
 
 template <class Examples>
@@ -32,5 +34,11 @@ LabelledExamples with_labels(std::shared_ptr<const Examples> set) {
 std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std::string& dataset,
                                                LabelledExamples train,
                                                std::shared_ptr<const ExampleSet> test = nullptr);
+
+// The same with test examples that may have owners: a natural client is tested on those that have its name.
+// `test.set` may be null. `source` has the facts about a table.
+std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const std::string& dataset,
+                                                   LabelledExamples train, LabelledExamples test,
+                                                   DataSource source = {});
 
 }  // namespace gossamer

@@ -53,6 +53,16 @@ std::vector<std::int32_t> number_users(const LeafUsers& all) {
   return owners;
 }
 
+// No examples yet. The users keep the order of the files, also in a split by content.
+LabelledExamples with_user_names(const LeafUsers& all, const std::vector<std::int32_t>& owners) {
+  LabelledExamples examples;
+  examples.names_decide = false;
+  for (std::size_t i = 0; i < owners.size(); ++i) {
+    if (owners[i] == std::ssize(examples.owner_names)) examples.owner_names.push_back(all.users[i].name);
+  }
+  return examples;
+}
+
 std::int32_t highest_label(const LeafUsers& all) {
   std::int32_t highest = 0;
   for (const LeafUser& user : all.users) highest = std::max(highest, std::ranges::max(user.labels));
@@ -65,7 +75,7 @@ bool are_pixels(const LeafUsers& all) {
 
 LabelledExamples numbers_of(LeafUsers all, const ExampleShape& shape) {
   const std::vector<std::int32_t> owners = number_users(all);
-  LabelledExamples examples;
+  LabelledExamples examples = with_user_names(all, owners);
   std::vector<std::shared_ptr<const ExampleSet>> sets;
   for (std::size_t i = 0; i < owners.size(); ++i) {
     LeafUser& user = all.users[i];
@@ -103,7 +113,7 @@ LabelledExamples texts_of(LeafUsers all, const ExampleShape& shape, const Vocabu
   for (const LeafUser& user : all.users) characters += user.text.size();
   if (characters > std::numeric_limits<std::uint32_t>::max())
     throw FileError("leaf: " + std::to_string(characters) + " characters; expected less than 2^32");
-  LabelledExamples examples;
+  LabelledExamples examples = with_user_names(all, owners);
   std::vector<std::uint8_t> tokens;
   tokens.reserve(characters);
   std::vector<std::uint32_t> starts;
@@ -152,8 +162,8 @@ std::unique_ptr<FederatedData> make_leaf(const Options& options) {
     shape.features = {train.width};
     shape.labels = train.width;
     shape.classes = std::ranges::count(occurs, true);
-    const auto held_out = has_test ? texts_of(std::move(test), shape, occurs).set : nullptr;
-    return divide_labelled(options, "leaf", texts_of(std::move(train), shape, occurs), held_out);
+    LabelledExamples tested = has_test ? texts_of(std::move(test), shape, occurs) : LabelledExamples{};
+    return divide_among_owners(options, "leaf", texts_of(std::move(train), shape, occurs), std::move(tested));
   }
   shape.kind = are_pixels(train) && are_pixels(test) ? FeatureKind::pixels : FeatureKind::reals;
   shape.features = extents_of(train.width);
@@ -162,8 +172,8 @@ std::unique_ptr<FederatedData> make_leaf(const Options& options) {
   log_info(folder.string() + ": " + std::to_string(train.users.size()) + " users, " +
            std::to_string(shape.feature_count()) + " features, " + std::to_string(shape.classes) +
            " classes");
-  const auto held_out = has_test ? numbers_of(std::move(test), shape).set : nullptr;
-  return divide_labelled(options, "leaf", numbers_of(std::move(train), shape), held_out);
+  LabelledExamples tested = has_test ? numbers_of(std::move(test), shape) : LabelledExamples{};
+  return divide_among_owners(options, "leaf", numbers_of(std::move(train), shape), std::move(tested));
 }
 
 }  // namespace gossamer

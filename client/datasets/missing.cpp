@@ -142,7 +142,7 @@ std::vector<float> fill_of(const Options& options, std::string_view dataset, con
       throw FileError(
           std::string(dataset) + ": feature " + column +
           " has no value in any training example; data.fill = NUMBER gives one, data.drop leaves the "
-          "column out");
+          "column out, data.standardize = shared with data.split = site takes the other sites' mean");
     }
     fill[f] = static_cast<float>(sums[f] / counts[f]);
   }

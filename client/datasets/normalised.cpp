@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 #include "core/text.h"
 
@@ -60,14 +61,11 @@ class NormalisedExamples final : public ExampleSet {
   std::shared_ptr<const Normalisation> by_;
 };
 
-class NormalisedData final : public FederatedData {
+class NormalisedData final : public WrappedData {
  public:
   NormalisedData(std::unique_ptr<FederatedData> data, Normalisation by)
-      : data_(std::move(data)), by_(std::make_shared<Normalisation>(std::move(by))) {}
+      : WrappedData(std::move(data)), by_(std::make_shared<Normalisation>(std::move(by))) {}
 
-  const ExampleShape& shape() const override { return data_->shape(); }
-  std::int64_t clients() const override { return data_->clients(); }
-  std::int64_t examples(ClientId client) const override { return data_->examples(client); }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
     return std::make_shared<NormalisedExamples>(data_->client(client), by_);
   }
@@ -80,9 +78,17 @@ class NormalisedData final : public FederatedData {
   std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
     return std::make_shared<NormalisedExamples>(data_->scaled_alike(std::move(others)), by_);
   }
+  Preparation preparation(std::optional<ClientId> client) const override {
+    Preparation steps = data_->preparation(client);
+    FeatureScale& scale = steps.scales.emplace_back();
+    for (std::size_t channel = 0; channel < channels_of(shape()); ++channel) {
+      scale.mean.push_back(static_cast<float>(of_channel(by_->mean, channel)));
+      scale.inverse_deviation.push_back(static_cast<float>(1 / of_channel(by_->deviation, channel)));
+    }
+    return steps;
+  }
 
  private:
-  std::unique_ptr<FederatedData> data_;
   std::shared_ptr<const Normalisation> by_;
 };
 

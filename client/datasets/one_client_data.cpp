@@ -7,13 +7,19 @@
 #include <utility>
 #include <vector>
 
+#include "client/datasets/preparation.h"
+
 namespace gossamer {
 namespace {
 
 class OneClientData final : public FederatedData {
  public:
   OneClientData(std::unique_ptr<FederatedData> all, std::function<std::unique_ptr<FederatedData>()> load)
-      : shape_(all->shape()), all_(std::move(all)), load_(std::move(load)) {
+      : shape_(all->shape()),
+        source_(all->source()),
+        preparation_(all->preparation(std::nullopt)),
+        all_(std::move(all)),
+        load_(std::move(load)) {
     for (ClientId client = 0; client < all_->clients(); ++client) sizes_.push_back(all_->examples(client));
   }
 
@@ -31,6 +37,8 @@ class OneClientData final : public FederatedData {
     if (!copy) return examples;
     own_ = std::move(copy);
     id_ = client;
+    own_preparation_ = all_->preparation(client);
+    own_name_ = all_->name_of(client);
     examples.reset();
     all_.reset();
     malloc_trim(0);  // the allocator would keep what it has been given back
@@ -45,6 +53,20 @@ class OneClientData final : public FederatedData {
     const std::lock_guard lock(mutex_);
     return all().scaled_alike(std::move(others));
   }
+  std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
+    const std::lock_guard lock(mutex_);
+    return all().test_of(client);
+  }
+  Preparation preparation(std::optional<ClientId> client) const override {
+    if (!client) return preparation_;
+    const std::lock_guard lock(mutex_);
+    return own_ && *client == id_ ? own_preparation_ : all().preparation(client);
+  }
+  std::string name_of(ClientId client) const override {
+    const std::lock_guard lock(mutex_);
+    return own_ && client == id_ ? own_name_ : all().name_of(client);
+  }
+  DataSource source() const override { return source_; }
 
  private:
   FederatedData& all() const {
@@ -53,11 +75,15 @@ class OneClientData final : public FederatedData {
   }
 
   ExampleShape shape_;
+  DataSource source_;
+  Preparation preparation_;
   std::vector<std::int64_t> sizes_;
   mutable std::mutex mutex_;  // over what follows
   mutable std::unique_ptr<FederatedData> all_;
   mutable std::shared_ptr<const ExampleSet> own_;
   mutable ClientId id_ = 0;
+  mutable Preparation own_preparation_;
+  mutable std::string own_name_;
   std::function<std::unique_ptr<FederatedData>()> load_;
 };
 

@@ -2,26 +2,24 @@
 
 #include <utility>
 
+#include "client/datasets/wrapped_data.h"
+
 namespace gossamer {
 namespace {
 
-class OwnData final : public FederatedData {
+class OwnData final : public WrappedData {
  public:
   OwnData(std::unique_ptr<FederatedData> site, std::int64_t clients)
-      : site_(std::move(site)), clients_(clients) {}
+      : WrappedData(std::move(site)), clients_(clients) {}
 
-  const ExampleShape& shape() const override { return site_->shape(); }
   std::int64_t clients() const override { return clients_; }
-  std::int64_t examples(ClientId) const override { return site_->examples(0); }
-  std::shared_ptr<const ExampleSet> client(ClientId) const override { return site_->client(0); }
-  std::shared_ptr<const ExampleSet> test() const override { return site_->test(); }
-  std::shared_ptr<const ExampleSet> test_of(ClientId) const override { return site_->test(); }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return site_->scaled_alike(std::move(others));
-  }
+  std::int64_t examples(ClientId) const override { return data_->examples(0); }
+  std::shared_ptr<const ExampleSet> client(ClientId) const override { return data_->client(0); }
+  std::shared_ptr<const ExampleSet> test_of(ClientId) const override { return data_->test(); }
+  Preparation preparation(std::optional<ClientId>) const override { return data_->preparation(std::nullopt); }
+  std::string name_of(ClientId) const override { return data_->name_of(0); }
 
  private:
-  std::unique_ptr<FederatedData> site_;
   std::int64_t clients_;
 };
 

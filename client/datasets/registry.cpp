@@ -59,8 +59,12 @@ const Registry<FederatedData>& datasets() {
              text_option(
                  "data.label", "",
                  "column of the class: its name, or its number from 1; empty: the one named label, class "
-                 "or target, else the last one")
+                 "or target, else the last one that data.drop and data.client_column leave")
                  .local(),
+             text_option("data.merge_classes", "",
+                         "classes that are made of the labels in the files, in place of data.classes: "
+                         "healthy=0,disease=1+2+3+4")
+                 .newer(),
              text_option(
                  "data.columns", "",
                  "columns with features in their order, separated by commas: NAME, or "
@@ -95,7 +99,11 @@ const Registry<FederatedData>& datasets() {
                             "all are scaled to so many pixels each way; 0: they have one size")
                  .at_least(0)
                  .at_most(4096)
-                 .newer()}},
+                 .newer(),
+             text_option("data.pictures.channels", "auto",
+                         "1: grey; 3: colour; auto: colour if any training picture has it")
+                 .one_of({"auto", "1", "3"})
+                 .local()}},
            make_pictures},
       }};
   return table;

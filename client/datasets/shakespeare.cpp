@@ -12,6 +12,8 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/methods.h"
+#include "client/datasets/sites_data.h"
+#include "core/checksum.h"
 #include "core/logging.h"
 #include "core/plain_text.h"
 
@@ -188,7 +190,11 @@ std::unique_ptr<FederatedData> make_shakespeare(const Options& options) {
   for (std::size_t i = 0; i < roles.size(); ++i) {
     train.add(roles[i]->train, token_of, window, static_cast<std::int32_t>(i));
   }
-  for (const Role& role : play.roles) test.add(role.test, token_of, window, 0);
+  for (const Role& role : play.roles) {
+    const auto found = std::ranges::lower_bound(roles, &role);
+    const bool is_client = found != roles.end() && *found == &role;
+    test.add(role.test, token_of, window, is_client ? static_cast<std::int32_t>(found - roles.begin()) : -1);
+  }
   if (train.starts.empty() || test.starts.empty()) {
     refuse_file(file.string(), bytes.size(),
                 "no role has more than " + std::to_string(window) +
@@ -214,7 +220,15 @@ std::unique_ptr<FederatedData> make_shakespeare(const Options& options) {
         shape, std::make_shared<const std::vector<std::uint8_t>>(std::move(windows.tokens)),
         std::move(windows.starts));
   };
-  return std::make_unique<DividedData>(examples(train), examples(test), std::move(division));
+  SiteFacts facts;
+  facts.source.checksum = checksum_of(text);
+  facts.source.held_out = true;
+  if (by_role) {
+    facts.test_clients = test.owners;
+    for (const Role* role : roles) facts.names.push_back(role->name);
+  }
+  return with_site_facts(std::make_unique<DividedData>(examples(train), examples(test), std::move(division)),
+                         std::move(facts));
 }
 
 }  // namespace gossamer

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/datasets/example_sets.h"
+#include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 #include "core/rng.h"
 
@@ -17,10 +18,10 @@ namespace {
 
 const char* const kFraction = "data.shared_fraction";
 
-class SharedData final : public FederatedData {
+class SharedData final : public WrappedData {
  public:
   SharedData(std::unique_ptr<FederatedData> data, double fraction, std::uint64_t seed)
-      : data_(std::move(data)) {
+      : WrappedData(std::move(data)) {
     std::vector<std::shared_ptr<const ExampleSet>> parts;
     for (ClientId client = 0; client < data_->clients(); ++client) {
       const std::int64_t size = data_->examples(client);
@@ -31,8 +32,6 @@ class SharedData final : public FederatedData {
     if (!parts.empty()) shared_ = std::make_shared<JoinedExamples>(data_->shape(), std::move(parts));
   }
 
-  const ExampleShape& shape() const override { return data_->shape(); }
-  std::int64_t clients() const override { return data_->clients(); }
   std::int64_t examples(ClientId client) const override {
     return data_->examples(client) + ends_.back() - own_size(client);
   }
@@ -48,11 +47,6 @@ class SharedData final : public FederatedData {
     if (own->size() > 0) sets.push_back(std::move(own));
     sets.push_back(pick(shared_, std::move(others)));
     return std::make_shared<JoinedExamples>(shape(), std::move(sets));
-  }
-  std::shared_ptr<const ExampleSet> test() const override { return data_->test(); }
-  std::shared_ptr<const ExampleSet> test_of(ClientId client) const override { return data_->test_of(client); }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return data_->scaled_alike(std::move(others));
   }
 
  private:
@@ -71,7 +65,6 @@ class SharedData final : public FederatedData {
     return ends_[at] - (at == 0 ? 0 : ends_[at - 1]);
   }
 
-  std::unique_ptr<FederatedData> data_;
   std::shared_ptr<const ExampleSet> shared_;  // null if there are none
   std::vector<std::int64_t> ends_;            // of each client's part of the shared ones
 };

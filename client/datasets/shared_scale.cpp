@@ -1,14 +1,18 @@
 #include "client/datasets/shared_scale.h"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <mutex>
 #include <utility>
 #include <vector>
 
+#include "client/datasets/content_split.h"
 #include "client/datasets/example_sets.h"
+#include "client/datasets/missing.h"
 #include "client/datasets/standardized.h"
+#include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 #include "core/text.h"
 
@@ -17,28 +21,36 @@ namespace {
 
 const char* const kScale = "data.shared_scale";
 
+struct AgreedScale {
+  FeatureScale features;
+  TargetScale target;
+};
+
 // The scale that is settled by now, if any.
 class ScaleHolder {
  public:
-  std::shared_ptr<const FeatureScale> get() const {
+  std::shared_ptr<const AgreedScale> get() const {
     const std::lock_guard lock(mutex_);
     return scale_;
   }
-  void set(std::shared_ptr<const FeatureScale> scale) {
+  void set(std::shared_ptr<const AgreedScale> scale) {
     const std::lock_guard lock(mutex_);
     scale_ = std::move(scale);
   }
 
  private:
   mutable std::mutex mutex_;
-  std::shared_ptr<const FeatureScale> scale_;
+  std::shared_ptr<const AgreedScale> scale_;
 };
 
 class SharedlyScaledExamples final : public ExampleSet {
  public:
   SharedlyScaledExamples(std::shared_ptr<const ExampleSet> examples,
-                         std::shared_ptr<const ScaleHolder> holder)
-      : examples_(std::move(examples)), holder_(std::move(holder)), shape_(examples_->shape()) {
+                         std::shared_ptr<const ScaleHolder> holder, bool fills)
+      : examples_(std::move(examples)),
+        holder_(std::move(holder)),
+        shape_(examples_->shape()),
+        fills_(fills) {
     shape_.kind = FeatureKind::reals;
   }
 
@@ -46,7 +58,15 @@ class SharedlyScaledExamples final : public ExampleSet {
   const ExampleShape& shape() const override { return shape_; }
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
     examples_->gather(indices, features, labels);
-    if (const auto scale = holder_->get()) standardize(*scale, indices.size(), features);
+    if (const auto scale = holder_->get()) {
+      standardize(scale->features, indices.size(), features);
+      scale_targets(scale->target, indices.size(), labels);
+    }
+    if (!fills_) return;
+    // The mean is 0 by now.
+    const std::span all(features, indices.size() * static_cast<std::size_t>(shape_.feature_count()));
+    std::ranges::replace_if(
+        all, [](float value) { return std::isnan(value); }, 0.0F);
   }
   using ExampleSet::gather;
 
@@ -54,18 +74,22 @@ class SharedlyScaledExamples final : public ExampleSet {
   std::shared_ptr<const ExampleSet> examples_;
   std::shared_ptr<const ScaleHolder> holder_;
   ExampleShape shape_;
+  bool fills_;
 };
 
-class SharedlyScaledData final : public FederatedData, public SharedScale {
+class SharedlyScaledData final : public WrappedData, public SharedScale {
  public:
-  explicit SharedlyScaledData(std::unique_ptr<FederatedData> data)
-      : data_(std::move(data)), shape_(data_->shape()), holder_(std::make_shared<ScaleHolder>()) {
+  SharedlyScaledData(std::unique_ptr<FederatedData> data, const Options& options)
+      : WrappedData(std::move(data)),
+        shape_(data_->shape()),
+        features_(static_cast<std::size_t>(shape_.feature_count())),
+        width_(shared_width(options, shape_)),
+        fills_(fills_together(options)),
+        holder_(std::make_shared<ScaleHolder>()) {
     shape_.kind = FeatureKind::reals;
   }
 
   const ExampleShape& shape() const override { return shape_; }
-  std::int64_t clients() const override { return data_->clients(); }
-  std::int64_t examples(ClientId client) const override { return data_->examples(client); }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
     return scaled(data_->client(client));
   }
@@ -78,30 +102,57 @@ class SharedlyScaledData final : public FederatedData, public SharedScale {
   }
   const SharedScale* shared_scale() const override { return this; }
 
+  Preparation preparation(std::optional<ClientId> client) const override {
+    Preparation steps = data_->preparation(client);
+    const auto agreed = holder_->get();
+    if (!agreed) return steps;
+    if (fills_) {
+      // The means were measured after data.mean and data.deviation, the only possible step before.
+      steps.fill = agreed->features.mean;
+      for (const FeatureScale& before : steps.scales) {
+        for (std::size_t f = 0; f < features_; ++f) {
+          const std::size_t channel = f / (features_ / before.mean.size());
+          steps.fill[f] = steps.fill[f] / before.inverse_deviation[channel] + before.mean[channel];
+        }
+      }
+    }
+    steps.scales.push_back(agreed->features);
+    steps.target = agreed->target;
+    return steps;
+  }
+
   FeatureSums measure(ClientId client) const override {
-    FeatureSums sums(width());
-    for_each_example(*data_->client(client), [&](std::span<const float> features) { sums.add(features); });
+    const auto examples = data_->client(client);
+    FeatureSums sums(width_);
+    std::vector<float> values(width_);
+    for (std::int64_t i = 0, label = 0; i < examples->size(); ++i) {
+      examples->gather(std::span<const std::int64_t>(&i, 1), values.data(), &label);
+      if (width_ > features_) values.back() = std::bit_cast<float>(static_cast<std::int32_t>(label));
+      sums.add(values);
+    }
     return sums;
   }
   bool settle(std::span<const float> scale) const override {
-    if (scale.size() != 2 * width() || !std::ranges::all_of(scale, [](float x) { return std::isfinite(x); }))
+    if (scale.size() != 2 * width_ || !std::ranges::all_of(scale, [](float x) { return std::isfinite(x); }))
       return false;
-    auto settled = std::make_shared<FeatureScale>();
-    settled->mean.assign(scale.begin(), scale.begin() + static_cast<std::ptrdiff_t>(width()));
-    for (const float deviation : scale.last(width()))
-      settled->inverse_deviation.push_back(deviation > 0 ? 1 / deviation : 0.0F);
+    auto settled = std::make_shared<AgreedScale>();
+    settled->features.mean.assign(scale.begin(), scale.begin() + static_cast<std::ptrdiff_t>(features_));
+    for (const float deviation : scale.subspan(width_, features_))
+      settled->features.inverse_deviation.push_back(deviation > 0 ? 1 / deviation : 0.0F);
+    if (width_ > features_) settled->target = {scale[features_], scale.back() > 0 ? scale.back() : 1.0F};
     holder_->set(std::move(settled));
     return true;
   }
 
  private:
-  std::size_t width() const { return static_cast<std::size_t>(shape_.feature_count()); }
   std::shared_ptr<const ExampleSet> scaled(std::shared_ptr<const ExampleSet> examples) const {
-    return std::make_shared<SharedlyScaledExamples>(std::move(examples), holder_);
+    return std::make_shared<SharedlyScaledExamples>(std::move(examples), holder_, fills_);
   }
 
-  std::unique_ptr<FederatedData> data_;
   ExampleShape shape_;
+  std::size_t features_;
+  std::size_t width_;  // with the number to learn, if that is scaled too
+  bool fills_;
   std::shared_ptr<ScaleHolder> holder_;
 };
 
@@ -110,12 +161,22 @@ class SharedlyScaledData final : public FederatedData, public SharedScale {
 void add_shared_scale_options(OptionSchema& schema) {
   schema.add(
       text_option(kScale, "",
-                  "with data.standardize = shared: mean/deviation of each feature, separated by commas, in "
-                  "place of what the clients measure; the run's config.ini has them")
+                  "with data.standardize = shared: mean/deviation of each feature and, with "
+                  "data.standardize_target, of the number, separated by commas, in place of what the clients "
+                  "measure; the run's config.ini has them")
           .local());
 }
 
 bool scales_together(const Options& options) { return options.raw("data.standardize") == "shared"; }
+
+bool fills_together(const Options& options) {
+  return scales_together(options) && splits_by_site(options) && missing_rule(options) == MissingRule::mean &&
+         options.text("data.fill").empty();
+}
+
+std::size_t shared_width(const Options& options, const ExampleShape& shape) {
+  return static_cast<std::size_t>(shape.feature_count()) + (options.flag("data.standardize_target") ? 1 : 0);
+}
 
 void check_settled(const Options& options) {
   if (scales_together(options) && options.text(kScale).empty())
@@ -165,11 +226,12 @@ std::unique_ptr<FederatedData> with_shared_scale(const Options& options,
   if (data->shape().kind == FeatureKind::tokens)
     throw ConfigError("data.standardize = shared: data.dataset = " + options.text("data.dataset") +
                       " has texts, not numbers; leave it out");
-  auto together = std::make_unique<SharedlyScaledData>(std::move(data));
+  auto together = std::make_unique<SharedlyScaledData>(std::move(data), options);
   if (!scale.empty() && !together->settle(scale))
     throw ConfigError(std::string(kScale) + " = " + options.text(kScale) +
                       ": expected one MEAN/DEVIATION for each of " +
-                      std::to_string(together->shape().feature_count()) + " features");
+                      std::to_string(together->shape().feature_count()) + " features" +
+                      (options.flag("data.standardize_target") ? ", and one for the number" : ""));
   return together;
 }
 

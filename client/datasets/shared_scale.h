@@ -23,6 +23,10 @@ class SharedScale {
 
 void add_shared_scale_options(OptionSchema& schema);
 bool scales_together(const Options& options);
+// Whether missing values stay NaN until the means of all clients replace them.
+bool fills_together(const Options& options);
+// The number of means that clients agree on: one per feature, and a last one with data.standardize_target.
+std::size_t shared_width(const Options& options, const ExampleShape& shape);
 
 // Throws ConfigError if examples are to be scaled together, and nobody has said how: outside of a run.
 void check_settled(const Options& options);

@@ -85,6 +85,11 @@ bool TableText::next(Row& row) {
     row.offset = at_;
     for (bool ends = false; !ends;) row.fields.push_back(take_field(ends));
     if (std::ranges::any_of(row.fields, [](std::string_view field) { return !field.empty(); })) return true;
+    if (!keeps_empty_rows_) continue;
+    const bool has_fields = row.fields.size() > 1 || text_.substr(row.offset).starts_with('"');
+    if (has_fields ||
+        (keeps_empty_lines_ && text_.find_first_not_of(" \t\r\n", at_) != std::string_view::npos))
+      return true;
   }
   return false;
 }

@@ -25,6 +25,11 @@ class TableText {
   };
   // False at the end.
   bool next(Row& row);
+  // From now on a row of empty fields counts too. So does an empty line, if `one_column` and rows follow.
+  void keep_empty_rows(bool one_column) noexcept {
+    keeps_empty_rows_ = true;
+    keeps_empty_lines_ = one_column;
+  }
   // Passes over a title and notes above the table, and over a first line of names for several columns. Says
   // how many lines that were.
   std::int64_t skip_title();
@@ -42,6 +47,7 @@ class TableText {
   std::size_t at_ = 0;
   std::int64_t line_ = 1;
   std::deque<std::string> unquoted_;  // fields with doubled quotes
+  bool keeps_empty_rows_ = false, keeps_empty_lines_ = false;
 };
 
 // Where commas do not separate fields, a table has decimal points or decimal commas, and the other mark

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/datasets/example_sets.h"
+#include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -29,18 +30,10 @@ std::vector<std::int64_t> labels_of(const ExampleSet& examples) {
   return labels;
 }
 
-class TestedClasses final : public FederatedData {
+class TestedClasses final : public WrappedData {
  public:
-  explicit TestedClasses(std::unique_ptr<FederatedData> data) : data_(std::move(data)) {}
+  using WrappedData::WrappedData;
 
-  const ExampleShape& shape() const override { return data_->shape(); }
-  std::int64_t clients() const override { return data_->clients(); }
-  std::int64_t examples(ClientId client) const override { return data_->examples(client); }
-  std::shared_ptr<const ExampleSet> client(ClientId client) const override { return data_->client(client); }
-  std::shared_ptr<const ExampleSet> test() const override { return data_->test(); }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return data_->scaled_alike(std::move(others));
-  }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     std::vector<bool> trains(static_cast<std::size_t>(shape().classes), false);
     for (const std::int64_t label : labels_of(*data_->client(client)))
@@ -53,9 +46,6 @@ class TestedClasses final : public FederatedData {
     }
     return pick(std::move(part), std::move(kept));
   }
-
- private:
-  std::unique_ptr<FederatedData> data_;
 };
 
 }  // namespace

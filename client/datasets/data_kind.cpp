@@ -1,0 +1,80 @@
+#include "client/datasets/data_kind.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <string_view>
+#include <vector>
+
+#include "client/datasets/csv_files.h"
+#include "client/datasets/data_file.h"
+#include "core/error.h"
+#include "core/logging.h"
+
+namespace gossamer {
+namespace {
+
+bool has_file_ending(const std::filesystem::path& folder, std::initializer_list<std::string_view> endings) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    if (std::ranges::find(endings, ending_of(entry.path())) != endings.end()) return true;
+  }
+  return false;
+}
+
+bool has_picture_folders(const std::filesystem::path& folder) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    if (has_file_ending(entry.path(), {".png", ".jpg", ".jpeg", ".bmp", ".gif", ".pgm", ".ppm", ".pnm",
+                                       ".tif", ".tiff", ".webp"}))
+      return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+std::optional<std::string> dataset_at(const std::filesystem::path& place) {
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(place, ignored)) {
+    if (ending_of(place) == ".npz") return "npy";
+    if (ending_of(place) == ".csv" || looks_like_table(place)) return "csv";
+    return std::nullopt;
+  }
+  std::vector<std::string> kinds;
+  if (has_file_ending(place, {".npy", ".npz"})) kinds.emplace_back("npy");
+  if (has_file_ending(place / "train", {".json"}) || has_file_ending(place / "data" / "train", {".json"}))
+    kinds.emplace_back("leaf");
+  if (has_picture_folders(place) || has_picture_folders(place / "train")) kinds.emplace_back("pictures");
+  if (!find_tables(place).train.empty()) kinds.emplace_back("csv");
+  return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
+}
+
+void settle_dataset(Options& options) {
+  if (options.text("data.dataset") != "digits") return;
+  const bool has_path = !options.text("data.path").empty();
+  const std::string key = has_path ? "data.path" : "data.test_path";
+  const std::string& path = options.text(key);
+  if (options.given("data.dataset")) {
+    // As the config.ini of an earlier run may have it.
+    if (has_path)
+      log_warning("data.path = " + path + ": not read, since data.dataset = digits draws its examples; " +
+                  "data.dataset = " + dataset_at(path).value_or("KIND") + " trains on it");
+    return;
+  }
+  if (path.empty()) {
+    // A server without data, whose sites find the kind by their paths.
+    if (options.flag("data.own") && !options.text("data.columns").empty()) options.set("data.dataset", "csv");
+    return;
+  }
+  const std::optional<std::string> kind = dataset_at(path);
+  if (!kind) {
+    if (std::error_code ignored; !std::filesystem::exists(path, ignored))
+      throw FileError(key + " = " + path + ": no such file or folder");
+    throw ConfigError(key + " = " + path + ": the kind of its data is not clear; give data.dataset = csv, " +
+                      "npy, pictures, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
+  }
+  log_info("data.dataset = " + *kind + ", judging by " + key + " = " + path);
+  options.set("data.dataset", *kind);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,18 @@
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <string>
+
+#include "core/options.h"
+
+namespace gossamer {
+
+// The value of data.dataset for a file or folder, if its names and first bytes make that clear: csv, npy,
+// leaf or pictures.
+std::optional<std::string> dataset_at(const std::filesystem::path& place);
+
+// Sets data.dataset by data.path if only the latter is given. Throws ConfigError if the kind is not clear.
+void settle_dataset(Options& options);
+
+}  // namespace gossamer

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "client/datasets/labelled_data.h"
+
+namespace gossamer {
+
+// The number of examples of each owner.
+std::vector<std::int64_t> count_owners(std::span<const std::int32_t> owners);
+
+// Leaves these examples, in this order, with their labels and owners.
+void keep_examples(LabelledExamples& examples, std::vector<std::uint32_t> chosen);
+
+// 0, 1, 2, ...
+std::vector<std::uint32_t> all_indices(std::int64_t examples);
+
+// data.missing = drop. Throws FileError, with `dataset` and `which` ("test " or nothing), if none is left.
+void drop_incomplete(const std::string& dataset, const std::string& which, LabelledExamples& examples);
+
+enum class HeldFor { testing, validation };
+
+// Moves data.test_fraction or data.validation_fraction of the examples into the result, as data.split says.
+// `natural`: the owners are the clients. Throws FileError, with `dataset`, if there are too few.
+LabelledExamples hold_out(const Options& options, const std::string& dataset, HeldFor use, bool natural,
+                          LabelledExamples& examples);
+
+}  // namespace gossamer

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/datasets/csv_columns.h"
+#include "client/datasets/dataset.h"
+#include "client/datasets/standardized.h"
+
+namespace gossamer {
+
+// data.standardize_target: a model learns (number - mean) / deviation.
+struct TargetScale {
+  float mean = 0;
+  float deviation = 1;  // above 0
+
+  bool is_identity() const noexcept { return mean == 0 && deviation == 1; }
+  // A label or an output in the unit of the user's file.
+  double in_units(double scaled) const noexcept { return scaled * deviation + mean; }
+};
+
+// The steps from the values of a file to a model's input, in the order of the members.
+struct Preparation {
+  std::vector<float> fill{};  // replaces NaN, one per feature; empty: NaN stays
+  // Each is (x - mean) * inverse_deviation, with one entry per feature, per channel, or one for all.
+  std::vector<FeatureScale> scales{};
+  TargetScale target{};
+};
+
+// The facts about a data set's files.
+struct DataSource {
+  std::optional<std::uint64_t>
+      checksum{};                     // of the examples, without noise; not set for drawn or absent ones
+  bool held_out = false;              // the test examples were taken from the clients' own
+  std::optional<FeatureKind> kind{};  // before scaling
+  TableForm form{};
+  std::string label{};  // the name of a table's column of labels; empty without a header
+};
+
+// The examples after these steps. Requires numbers, and sizes that fit the examples' shape.
+std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> examples,
+                                           const Preparation& preparation);
+
+// Scales the labels of examples with numbers, as gather() writes them.
+void scale_targets(const TargetScale& scale, std::size_t examples, std::int64_t* labels);
+
+// Measures data.missing = mean, data.standardize = true and data.standardize_target on training examples,
+// but for the parts that all clients agree on later. `dataset` is for messages. Throws like fill_of().
+Preparation measure_preparation(const Options& options, const std::string& dataset,
+                                std::shared_ptr<const ExampleSet> training);
+
+// Warns if features or numbers are far from unit scale and the configuration leaves them so.
+void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSet>& training);
+
+}  // namespace gossamer

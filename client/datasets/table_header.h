@@ -1,0 +1,15 @@
+#pragma once
+
+#include <vector>
+
+#include "client/datasets/table_text.h"
+
+namespace gossamer {
+
+// Whether a header has numbers among its names that do not count on, as years or pixels do.
+bool has_odd_numbers(const TableText& text, const std::vector<std::string_view>& names);
+
+// Columns without anything in any row, as separators at the ends of lines make them.
+std::vector<bool> blank_columns(TableText rows);
+
+}  // namespace gossamer

@@ -20,6 +20,7 @@
 #include <thread>
 
 #include "cli/stop_signal.h"
+#include "cli/failure.h"
 #include "core/end_process.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -154,9 +155,10 @@ int run_clients(const CommandLine& line, std::int64_t count,
     // The parent starts new processes for the next configuration.
     try {
       end_process(run_one(own));
-    } catch (const Error& error) {
-      if (!reasons.tell(error.what())) throw;
-      end_process(error.exit_code());
+    } catch (const std::exception& error) {
+      const Failure failure = failure_of(error);
+      if (!reasons.tell(failure.line)) throw;
+      end_process(failure.exit_code);
     }
   }
   return wait_for(std::move(running), first, reasons);

@@ -1,16 +1,20 @@
 #include "core/files.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <system_error>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "core/error.h"
+#include "core/input_memory.h"
 
 namespace gossamer {
 namespace {
@@ -75,6 +79,25 @@ Descriptor open_to_read(const std::filesystem::path& path, struct stat& status) 
   return file;
 }
 
+// The links in /proc stand for files that are open, not for names.
+bool is_open_descriptor(const std::filesystem::path& link) {
+  struct statfs system {};
+  return ::statfs((link.has_parent_path() ? link.parent_path() : ".").c_str(), &system) == 0 &&
+         system.f_type == PROC_SUPER_MAGIC;
+}
+
+// The end of a chain of links, which need not exist. A loop ends at one of its links.
+std::filesystem::path link_target(std::filesystem::path path) {
+  constexpr int kMostLinks = 40;
+  for (int links = 0; links < kMostLinks; ++links) {
+    std::error_code no_link;
+    const std::filesystem::path next = std::filesystem::read_symlink(path, no_link);
+    if (no_link || is_open_descriptor(path)) break;
+    path = path.parent_path() / next;
+  }
+  return path;
+}
+
 }  // namespace
 
 bool Descriptor::close() noexcept {
@@ -88,6 +111,7 @@ std::string read_text(const std::filesystem::path& path, std::size_t limit) {
   // A regular file is read in one piece, with a byte to spare that shows its end; a pipe or a device says no
   // size and is read piece by piece.
   const auto expected = static_cast<std::size_t>(status.st_size);
+  if (expected <= limit) require_memory(path.string(), expected);
   std::string content;
   std::size_t size = 0;
   while (true) {
@@ -120,11 +144,25 @@ void InputFile::read(std::uint64_t offset, std::span<std::byte> bytes) const {
 
 std::filesystem::path temporary_path(const std::filesystem::path& path) { return path.string() + ".tmp"; }
 
-AtomicFile::AtomicFile(std::filesystem::path path)
-    : path_(std::move(path)),
-      file_(::open(temporary_path(path_).c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666)),
-      is_temporary_(file_.get() >= 0) {
-  if (!is_temporary_) cannot_write(path_, errno);
+AtomicFile::AtomicFile(std::filesystem::path path) : path_(std::move(path)) {
+  struct stat old {};
+  const std::filesystem::path target = link_target(path_);
+  const bool exists = ::lstat(target.c_str(), &old) == 0;
+  if (exists && !S_ISREG(old.st_mode)) {
+    file_ = Descriptor(::open(path_.c_str(), O_WRONLY | O_APPEND | O_NOCTTY | O_CLOEXEC));
+    if (file_.get() < 0) cannot_write(path_, errno);
+    return;
+  }
+  path_ = target;
+  const mode_t mode = exists ? old.st_mode & 0777U : 0666U;
+  file_ = Descriptor(::open(temporary_path(path_).c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
+  if (file_.get() < 0) cannot_write(path_, errno);
+  is_temporary_ = true;
+  if (!exists) return;
+  // Only root may give a file away, and some file systems have no modes.
+  std::ignore = ::fchown(file_.get(), old.st_uid, old.st_gid) == 0 ||
+                ::fchown(file_.get(), static_cast<uid_t>(-1), old.st_gid) == 0;
+  ::fchmod(file_.get(), mode);
 }
 
 AtomicFile::~AtomicFile() {
@@ -140,6 +178,10 @@ void AtomicFile::overwrite(std::uint64_t offset, std::span<const std::byte> byte
 }
 
 void AtomicFile::commit() {
+  if (!is_temporary_) {
+    if (!file_.close()) cannot_write(path_, errno);
+    return;
+  }
   if (::fsync(file_.get()) != 0 || !file_.close() ||
       ::rename(temporary_path(path_).c_str(), path_.c_str()) != 0)
     cannot_write(path_, errno);

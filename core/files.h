@@ -53,6 +53,8 @@ class InputFile {
 // before, at whatever moment the process or the machine stops. It is written under a temporary name beside it
 // (temporary_path()); commit() is fsync, rename, fsync of the folder. One writer a path. All throw RunError
 // with path and reason (a full disk, a folder without permission); no temporary file is left behind.
+// Links are followed, and a file that is replaced keeps its mode. A pipe, a device or an open descriptor
+// (/dev/stdout) is written to directly.
 class AtomicFile {
  public:
   explicit AtomicFile(std::filesystem::path path);

@@ -14,12 +14,16 @@ struct IniEntry {
 
 // Reads an INI text: [section] lines, key = value lines, empty lines, and comments from # or ; (at a line's
 // start, or after a space). A value may stand in double quotes, which keep spaces, # and ;, and in which two
-// quotes stand for one. A key before the first section is taken as the full name. `name` stands for the file
-// in errors. Throws ConfigError, with file and line, on a line that is none of these and on a key that comes
-// twice.
+// quotes stand for one. Between two quoted parts \xNN stands for a byte: "two"\x0a"lines". A key before the
+// first section is taken as the full name. `name` stands for the file in errors. Throws ConfigError, with
+// file and line, on a line that is none of these and on a key that comes twice.
 std::vector<IniEntry> parse_ini(std::string_view text, const std::string& name);
 
-// `value` (without line ends) as it must stand after "key = ": in quotes where parse_ini() would change it.
+// The entries of a file as people save it (plain_text.h). The name of a file that exists keeps its spelling.
+// Also throws FileError.
+std::vector<IniEntry> read_ini(const std::string& path);
+
+// Any `value` as it must stand after "key = ", so that both functions return it unchanged.
 std::string ini_value(std::string_view value);
 
 }  // namespace gossamer

@@ -9,6 +9,8 @@
 #include <array>
 #include <memory>
 
+#include "core/printable.h"
+
 namespace gossamer {
 namespace {
 
@@ -43,9 +45,9 @@ void set_up_logging(int verbosity, bool timestamps) {
   spdlog::set_default_logger(std::move(logger));
 }
 
-void log_error(const std::string& message) { logger().error("{}", message); }
-void log_warning(const std::string& message) { logger().warn("{}", message); }
-void log_debug(const std::string& message) { logger().debug("{}", message); }
-void log_info(const std::string& message) { logger().info("{}", message); }
+void log_error(const std::string& message) { logger().error("{}", printable(message)); }
+void log_warning(const std::string& message) { logger().warn("{}", printable(message)); }
+void log_debug(const std::string& message) { logger().debug("{}", printable(message)); }
+void log_info(const std::string& message) { logger().info("{}", printable(message)); }
 
 }  // namespace gossamer

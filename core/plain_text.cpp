@@ -157,9 +157,12 @@ std::string_view with_narrow_letters(std::string_view text, std::string& convert
   return converted;
 }
 
-std::string_view tidied(std::string_view text, std::string& converted) {
-  text = with_whole_letters(with_newlines(text, converted), converted);
-  return with_narrow_letters(with_plain_blanks(text, converted), converted);
+std::string_view decoded_view(std::string_view bytes, std::string& converted) {
+  constexpr std::string_view kMark = "\xEF\xBB\xBF", kLittle = "\xFF\xFE", kBig = "\xFE\xFF";
+  if (bytes.starts_with(kMark)) return with_newlines(bytes.substr(kMark.size()), converted);
+  if (!bytes.starts_with(kLittle) && !bytes.starts_with(kBig)) return with_newlines(bytes, converted);
+  converted = from_utf16(bytes.substr(2), bytes.starts_with(kBig));
+  return with_newlines(converted, converted);
 }
 
 }  // namespace
@@ -177,17 +180,24 @@ bool is_utf8(std::string_view text) noexcept {
     for (std::size_t i = 1; i < length; ++i) {
       if ((static_cast<unsigned char>(text[at + i]) & 0xC0U) != 0x80) return false;
     }
+    // Too long a form, half a pair of UTF-16, or beyond the last character.
+    const int second = length > 2 ? static_cast<unsigned char>(text[at + 1]) : 0;
+    if ((first == 0xE0 && second < 0xA0) || (first == 0xED && second > 0x9F) ||
+        (first == 0xF0 && second < 0x90) || (first == 0xF4 && second > 0x8F))
+      return false;
     at += length;
   }
   return true;
 }
 
+std::string decoded_text(std::string_view bytes) {
+  std::string converted;
+  return std::string(decoded_view(bytes, converted));
+}
+
 std::string_view plain_view(std::string_view bytes, std::string& converted) {
-  constexpr std::string_view kMark = "\xEF\xBB\xBF", kLittle = "\xFF\xFE", kBig = "\xFE\xFF";
-  if (bytes.starts_with(kMark)) return tidied(bytes.substr(kMark.size()), converted);
-  if (!bytes.starts_with(kLittle) && !bytes.starts_with(kBig)) return tidied(bytes, converted);
-  converted = from_utf16(bytes.substr(2), bytes.starts_with(kBig));
-  return tidied(converted, converted);
+  const std::string_view text = with_whole_letters(decoded_view(bytes, converted), converted);
+  return with_narrow_letters(with_plain_blanks(text, converted), converted);
 }
 
 std::string plain_text(std::string bytes) {

@@ -13,6 +13,9 @@ std::string plain_text(std::string bytes);
 // The same without a copy of what is UTF-8 already: a view of `bytes`, or else of `converted`.
 std::string_view plain_view(std::string_view bytes, std::string& converted);
 
+// Only the encoding and the ends of lines are changed: all letters stay as they were typed.
+std::string decoded_text(std::string_view bytes);
+
 // False for a text in an older code page, in which letters beyond those of English are other bytes.
 bool is_utf8(std::string_view text) noexcept;
 

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/.."
 archive=build/gpu_packages.tar.gz
 
 packages=(libsodium-dev libxxhash-dev zlib1g-dev libstb-dev libhwy-dev libspdlog-dev libfmt-dev nlohmann-json3-dev
-  libcereal-dev libgtest-dev libgmock-dev pkgconf-bin)
+  libcereal-dev libgtest-dev libgmock-dev pkgconf-bin libpng-dev libjpeg62-turbo-dev libwebp-dev
+  libtiff-dev libdeflate-dev libjbig-dev liblerc-dev liblzma-dev libzstd-dev)
 # These have a version in their names.
 mapfile -t -O ${#packages[@]} packages < <(dpkg-query -W -f='${db:Status-Status} ${Package}\n' \
   'libboost[0-9]*-dev' 'libboost-program-options[0-9]*-dev' 'libpkgconf[0-9]*' | sed -n 's/^installed //p')

@@ -15,13 +15,15 @@ packages=(
   g++ cmake ninja-build ccache pkg-config ca-certificates dpkg-dev file
   libtorch-dev libopenblas0-pthread libopenmpi-dev openmpi-bin libzmq3-dev cppzmq-dev libcereal-dev
   libboost-program-options-dev libgtest-dev libgmock-dev libbenchmark-dev libspdlog-dev nlohmann-json3-dev
-  libxxhash-dev libhwy-dev libsodium-dev zlib1g-dev libstb-dev gnuplot-nox
+  libxxhash-dev libhwy-dev libsodium-dev zlib1g-dev gnuplot-nox libjs-chart.js
+  libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev
 )
 # Clang brings libFuzzer; torch for Python loads the models that the program saves; Gloo is what all-reduce is
-# compared with. The second line is for scripts/lint.sh.
+# compared with. The second line is for scripts/lint.sh; scikit-learn is what first models are compared with.
 test_packages=(
-  clang libclang-rt-dev python3-torch python3-numpy libgloo-dev git curl
+  clang libclang-rt-dev python3-torch python3-numpy python3-pil libgloo-dev git curl
   clang-format clang-tidy shellcheck flake8 mypy
+  python3-sklearn python3-pandas
 )
 slow_packages=(debootstrap iproute2 hostname python3 slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium)
 
@@ -58,6 +60,7 @@ for package in "${packages[@]}"; do
   grep -qxF -- "$package" <<<"$installed" && continue
   case $package in
     libtorch-dev) [[ -n ${Torch_DIR:-}${CMAKE_PREFIX_PATH:-} || -d $unpacked ]] && continue ;;
+    clang-tidy) grep -qxF clang-tidy-22 <<<"$installed" && continue ;;
     python3-torch) [[ -d $unpacked ]] && continue ;;
   esac
   missing+=("$package")
@@ -87,6 +90,9 @@ apt() {
   fail "apt-get $1 failed: $(grep -m1 -E '^(E|W|Err)' "$log" || tail -n 1 "$log")"
 }
 apt update
+
+# The faster linter, if the distribution has it.
+[[ -z $(apt-cache search --names-only '^clang-tidy-22$') ]] || missing=("${missing[@]/%clang-tidy/clang-tidy-22}")
 
 # Where apt has no libtorch there is none for Python either; the tests that need it are skipped.
 fetch_libtorch=false

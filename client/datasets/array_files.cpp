@@ -56,6 +56,7 @@ std::optional<ArrayFile> ArrayFiles::find(const std::vector<std::string>& names)
 ArrayFile ArrayFiles::get(const std::vector<std::string>& names) {
   if (auto array = find(names)) return std::move(*array);
   std::vector<std::string> there;
+  there.reserve(members_.size());
   for (const ZipMember& member : members_) there.push_back(member.name);
   throw FileError((place_ / (names.front() + ".npy")).string() + ": no such " +
                   (there.empty() ? "file (nor with .gz)" : "array; the archive has " + joined(there)) +

@@ -8,8 +8,11 @@
 #include <fstream>
 #include <limits>
 #include <memory>
+#include <span>
 
 #include "core/error.h"
+#include "core/input_memory.h"
+#include "core/progress.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -28,6 +31,7 @@ std::vector<std::uint8_t> read_whole(const std::filesystem::path& file, std::uin
   const std::uint64_t size = std::filesystem::file_size(file, failed);
   if (failed) throw FileError(file.string() + ": " + failed.message());
   if (size > most_bytes) refuse_file(file.string(), most_bytes, limit_reason(most_bytes));
+  require_memory(file.string(), size);
   std::ifstream in(file, std::ios::binary);
   if (!in) throw FileError(file.string() + ": cannot be opened: " + std::strerror(errno));
   std::vector<std::uint8_t> bytes(size);
@@ -50,37 +54,32 @@ struct Inflater {
   z_stream stream{};
 };
 
-// The last four bytes of a gzip file say how much comes out. They are only a hint, and deflate cannot do
-// better than 1032 to 1.
-std::size_t size_hint(const std::vector<std::uint8_t>& packed, std::uint64_t most_bytes) {
+// The last four bytes of a gzip file say how much its last member holds, modulo 4 GiB. They are only a hint,
+// and deflate cannot do better than 1032 to 1.
+std::uint64_t size_hint(const std::vector<std::uint8_t>& packed) {
   std::uint64_t hint = 0;
   if (packed.size() >= 18) {
     for (std::size_t i = 0; i < 4; ++i) hint |= std::uint64_t{packed[packed.size() - 4 + i]} << (8 * i);
   }
-  return static_cast<std::size_t>(std::clamp<std::uint64_t>(
-      hint, 1024, std::min<std::uint64_t>(most_bytes, 1032 * packed.size() + 1024)));
+  return hint / 1032 <= packed.size() ? hint : 0;
 }
 
-// One gzip member or several, one after another.
-std::vector<std::uint8_t> decompress(const std::string& file, std::vector<std::uint8_t> packed,
-                                     std::uint64_t most_bytes) {
+// Fills `bytes` from one gzip member or several, and only counts the rest. Returns the whole size, or a size
+// above `most_bytes` as soon as it is passed.
+std::uint64_t inflate_into(std::span<std::uint8_t> bytes, const std::string& file,
+                           std::vector<std::uint8_t>& packed, std::uint64_t most_bytes) {
   Inflater inflater;
   z_stream& stream = inflater.stream;
-  std::vector<std::uint8_t> bytes(size_hint(packed, most_bytes));
-  std::size_t made = 0;
+  std::vector<std::uint8_t> scratch(std::size_t{1} << 17U);
+  std::uint64_t made = 0;
   std::size_t taken = 0;
-  for (;;) {
-    if (made == bytes.size()) {
-      if (made > most_bytes)
-        refuse_file(file, taken, "decompresses to something " + limit_reason(most_bytes));
-      // One byte past the limit tells "exactly full" from "too long".
-      bytes.resize(std::min<std::uint64_t>(2 * std::uint64_t{made} + 1, most_bytes + 1));
-    }
+  while (made <= most_bytes) {
+    const std::span<std::uint8_t> out = made < bytes.size() ? bytes.subspan(made) : std::span(scratch);
     constexpr std::size_t kMost = std::numeric_limits<uInt>::max();
     stream.next_in = packed.data() + taken;
     stream.avail_in = static_cast<uInt>(std::min(packed.size() - taken, kMost));
-    stream.next_out = bytes.data() + made;
-    stream.avail_out = static_cast<uInt>(std::min(bytes.size() - made, kMost));
+    stream.next_out = out.data();
+    stream.avail_out = static_cast<uInt>(std::min(out.size(), kMost));
     const auto in_before = stream.avail_in;
     const auto out_before = stream.avail_out;
     const int status = inflate(&stream, Z_NO_FLUSH);
@@ -97,8 +96,28 @@ std::vector<std::uint8_t> decompress(const std::string& file, std::vector<std::u
           std::string("not a whole gzip file: ") + (stream.msg != nullptr ? stream.msg : "invalid data"));
     }
   }
-  if (made > most_bytes) refuse_file(file, taken, "decompresses to something " + limit_reason(most_bytes));
-  bytes.resize(made);
+  return made;
+}
+
+// The buffer never grows: if the hint is too small, the file is read a second time.
+std::vector<std::uint8_t> decompress(const std::string& file, std::vector<std::uint8_t> packed,
+                                     std::uint64_t most_bytes) {
+  const MemoryRoom room = memory_room();
+  const std::uint64_t most = std::min(most_bytes, room.free), hint = size_hint(packed);
+  std::vector<std::uint8_t> bytes(hint <= most ? hint : 0);
+  const std::uint64_t size = inflate_into(bytes, file, packed, most);
+  if (size > most_bytes) refuse_file(file, 0, "decompresses to something " + limit_reason(most_bytes));
+  if (size > most) {
+    throw FileError(file + ": decompresses to at least " +
+                    readable_bytes(static_cast<double>(std::max(size, hint))) +
+                    ", too much for the memory; " + room.text());
+  }
+  if (size > bytes.size()) {
+    bytes = std::vector<std::uint8_t>();
+    bytes.resize(size);
+    inflate_into(bytes, file, packed, most);
+  }
+  bytes.resize(size);
   return bytes;
 }
 
@@ -120,10 +139,12 @@ std::string ending_of(const std::filesystem::path& file) {
 }
 
 std::vector<std::uint8_t> read_data_file(const std::filesystem::path& file, std::uint64_t most_bytes) {
-  std::vector<std::uint8_t> bytes = read_whole(file, most_bytes);
-  const bool packed = bytes.size() >= 2 && bytes[0] == 0x1F && bytes[1] == 0x8B;
-  if (file.extension() != ".gz" && !packed) return bytes;
-  return decompress(file.string(), std::move(bytes), most_bytes);
+  return within_memory(file.string(), [&] {
+    std::vector<std::uint8_t> bytes = read_whole(file, most_bytes);
+    const bool packed = bytes.size() >= 2 && bytes[0] == 0x1F && bytes[1] == 0x8B;
+    if (file.extension() != ".gz" && !packed) return bytes;
+    return decompress(file.string(), std::move(bytes), most_bytes);
+  });
 }
 
 std::filesystem::path find_data_file(const std::filesystem::path& folder, const std::string& name,

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "client/datasets/data_file.h"
+#include "core/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -282,7 +283,9 @@ std::vector<std::int64_t> npy_strides(const NpyArray& array) {
 std::vector<float> npy_floats(std::string_view file, const NpyArray& array, std::span<const std::byte> bytes,
                               bool may_miss) {
   return with_type(array.type, [&]<class T>(T) {
-    std::vector<float> values((bytes.size() - array.offset) / sizeof(T));
+    const std::size_t count = (bytes.size() - array.offset) / sizeof(T);
+    require_memory(std::string(file) + " as floats", count * sizeof(float));
+    std::vector<float> values(count);
     for (std::size_t i = 0; i < values.size(); ++i) {
       values[i] = static_cast<float>(value_at<T>(array, bytes, i));
       const bool missing = std::isnan(values[i]);

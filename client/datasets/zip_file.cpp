@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "client/datasets/data_file.h"
+#include "core/input_memory.h"
 
 namespace gossamer {
 namespace {
@@ -177,6 +178,8 @@ std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& i
     archive.refuse(member.offset, shown(member.name) + " claims " + std::to_string(member.size) +
                                       " bytes; expected at most " + std::to_string(most_bytes) +
                                       ", and as many as are packed");
+  require_memory(std::string(file) + "/" + member.name,
+                 member.size + (member.is_deflated ? std::min(member.packed, archive.size()) : 0));
   const std::uint64_t begin = member.offset + kHeader + number(header, 26, 2) + number(header, 28, 2);
   auto bytes = member.is_deflated ? inflate_all(archive, member, archive.read(begin, member.packed))
                                   : archive.read<std::vector<std::uint8_t>>(begin, member.packed);

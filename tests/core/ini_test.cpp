@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/error.h"
+#include "core/plain_text.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {
@@ -42,6 +43,21 @@ TEST(Ini, WhatIsWrittenReadsBack) {
     EXPECT_EQ(read("[s]\na = " + ini_value(value) + "\n"), "2:s.a=" + value + "|") << ini_value(value);
   }
   EXPECT_EQ(ini_value("tcp://h:1/#2"), "tcp://h:1/#2");  // quotes only where they are needed
+}
+
+TEST(Ini, AnyBytesReadBackFromAFileThatIsTidied) {
+  const std::vector<std::string> pieces{"\n",    "\r",   "\"",       " #",       "a",
+                                        "\\x0a", "\x1b", "\xCC\x81", "\xC2\xA0", "\xEF\xBC\x91"};
+  for (const std::string& first : pieces) {
+    for (const std::string& second : pieces) {
+      for (const std::string& third : pieces) {
+        const std::string value = first + second + third;
+        EXPECT_EQ(read(plain_text("a = " + ini_value(value) + "\n")).substr(4), value + "|");
+      }
+    }
+  }
+  EXPECT_EQ(ini_value("two\nlines"), R"("two"\x0a"lines")");
+  EXPECT_EQ(read(R"(a = "C:\x0a\new")"), R"(1:a=C:\x0a\new|)");
 }
 
 TEST(Ini, TakesForeignLineEndsAndAByteOrderMark) {

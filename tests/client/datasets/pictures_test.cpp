@@ -2,9 +2,12 @@
 
 #include <gmock/gmock.h>
 
+#include <cmath>
 #include <filesystem>
+#include <set>
 #include <string>
 
+#include "client/datasets/example_sets.h"
 #include "support.h"
 
 namespace gossamer {
@@ -79,7 +82,7 @@ TEST_F(Pictures, HaveTheClassesOfTheirFolders) {
 TEST_F(Pictures, OfOtherSizesAreScaledOnRequest) {
   write("a/1.pgm", picture(4, 4, "\x80"));
   write("b/1.pgm", picture(9, 5, "\x80"));
-  EXPECT_THAT(refusal(options()), HasSubstr("b/1.pgm: offset 0: 9 x 5 pixels; expected 4 x 4 as in "));
+  EXPECT_THAT(refusal(options()), HasSubstr("b/1.pgm: 9 x 5 pixels; expected 4 x 4 as the first"));
   Options keys = options({{"data.pictures.size", "3"}});
   const auto data = make_dataset(keys);
   EXPECT_THAT(data->shape().features, ElementsAre(1, 3, 3));
@@ -87,8 +90,36 @@ TEST_F(Pictures, OfOtherSizesAreScaledOnRequest) {
 
 TEST_F(Pictures, ThatCannotBeReadAreNamed) {
   write("a/1.png", "text");
-  EXPECT_THAT(refusal(options()), HasSubstr("a/1.png: offset 0: no picture that can be read"));
+  write("b/1.pgm", picture(2, 2, "\x80"));
+  EXPECT_THAT(refusal(options()), HasSubstr("a/1.png: no picture that can be read"));
   EXPECT_THAT(refusal(options({{"data.path", "/nowhere"}})), HasSubstr("/nowhere: no such folder"));
+}
+
+TEST_F(Pictures, HaveColourIfAnyHasOrAsTheKeySays) {
+  write("train/a/1.pgm", picture(2, 1, "\x11"));
+  write("train/a/2.pgm", picture(2, 1, "\x22"));
+  write("train/b/1.ppm", picture(2, 1, "\x33\x66\xFF"));
+  write("test/a/1.pgm", picture(2, 1, "\x11"));
+  const auto levels = [&](const char* channels) {
+    Options keys = options({{"data.pictures.channels", channels}});
+    std::set<std::vector<long>> found;
+    for_each_example(*make_dataset(keys)->client(0), [&](std::span<const float> pixels) {
+      std::vector<long> one;
+      for (const float pixel : pixels) one.push_back(std::lround(pixel * 255));
+      found.insert(one);
+    });
+    return found;
+  };
+  EXPECT_THAT(levels("auto"), ElementsAre(std::vector<long>(6, 0x11), std::vector<long>(6, 0x22),
+                                          ElementsAre(0x33, 0x33, 0x66, 0x66, 0xFF, 0xFF)));
+  EXPECT_THAT(levels("1"),
+              ElementsAre(ElementsAre(0x11, 0x11), ElementsAre(0x22, 0x22), ElementsAre(103, 103)));
+}
+
+TEST_F(Pictures, FindTheirClassUnderEitherSpellingOfAnAccent) {
+  write("the\xCC\x81/1.pgm", picture(2, 2, "\x80"));
+  write("the\xCC\x81/2.pgm", picture(2, 2, "\x80"));
+  EXPECT_EQ(refusal(options({{"data.classes", "lait,th\xC3\xA9"}})), "");
 }
 
 TEST_F(Pictures, ASiteMayLackAClass) {

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <exception>
+#include <functional>
+#include <string>
+
+#include "cli/command_line.h"
+
+namespace gossamer {
+
+// The last line of a program that fails, without control characters or a stack trace, and its exit code.
+struct Failure {
+  std::string line;
+  int exit_code = 0;
+};
+Failure failure_of(const std::exception& error);
+
+// Prints that line and returns the exit code.
+int report_failure(const std::exception& error);
+
+// Returns command(line). If memory runs out, throws RunError with the limit and the keys that need less.
+int run_within_memory(const std::function<int(const CommandLine&)>& command, const CommandLine& line);
+
+}  // namespace gossamer

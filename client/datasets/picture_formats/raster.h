@@ -1,0 +1,73 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <filesystem>
+#include <span>
+#include <string_view>
+#include <vector>
+
+namespace gossamer {
+
+// Pixels row by row from the top, with their channels side by side.
+struct Raster {
+  int width = 0, height = 0;
+  int channels = 0;      // 1: grey; 3: red, green, blue; 2 and 4: the same and alpha
+  bool is_deep = false;  // samples have 16 bits, in the byte order of the machine
+  std::vector<std::uint8_t> bytes{};
+
+  // Set by decoders, and applied by as_shown().
+  int orientation = 1;  // as in EXIF and TIFF
+  bool is_premultiplied = false;
+
+  // For the log.
+  bool has_more_frames = false;
+  bool was_turned = false;
+  bool was_transparent = false;
+  bool vanished_on_white = false;  // all of its drawing was in the alpha channel
+
+  std::size_t pixels() const { return static_cast<std::size_t>(width) * static_cast<std::size_t>(height); }
+  std::size_t samples() const { return pixels() * static_cast<std::size_t>(channels); }
+  std::size_t sample_bytes() const { return is_deep ? 2 : 1; }
+  std::size_t pixel_bytes() const { return static_cast<std::size_t>(channels) * sample_bytes(); }
+  std::size_t row_bytes() const { return static_cast<std::size_t>(width) * pixel_bytes(); }
+  std::uint32_t white() const { return is_deep ? 65'535 : 255; }
+
+  std::uint32_t at(std::size_t sample) const {
+    if (!is_deep) return bytes[sample];
+    std::uint16_t value = 0;
+    std::memcpy(&value, &bytes[2 * sample], 2);
+    return value;
+  }
+  void set(std::size_t sample, std::uint32_t value) {
+    const auto word = static_cast<std::uint16_t>(value);
+    if (is_deep) {
+      std::memcpy(&bytes[2 * sample], &word, 2);
+    } else {
+      bytes[sample] = static_cast<std::uint8_t>(value);
+    }
+  }
+};
+
+// All samples are 0.
+Raster blank_raster(int width, int height, int channels, bool is_deep);
+
+// Upright, on a white ground (1 or 3 channels), and with 8 bits if these lose nothing.
+Raster as_shown(Raster raster);
+// These two require 1 or 3 channels.
+Raster in_grey(const Raster& raster);
+Raster scaled_to(const Raster& raster, int width, int height);
+
+inline constexpr int kMostPictureExtent = 1 << 14;
+
+// A picture as a viewer shows it; the content decides the format. Both throw FileError, with the file's name,
+// if the format is not read, or the picture is damaged, cut short or too large.
+Raster read_picture(const std::filesystem::path& file);
+Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes,
+                      int most_extent = kMostPictureExtent);
+
+// Whether the ending or the first bytes are those of a picture, even of a format that is refused.
+bool is_picture_file(const std::filesystem::path& file);
+
+}  // namespace gossamer

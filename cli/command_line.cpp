@@ -8,7 +8,6 @@
 
 #include "cli/help.h"
 #include "core/error.h"
-#include "core/files.h"
 #include "core/ini.h"
 #include "core/key_hint.h"
 #include "core/plain_text.h"
@@ -20,7 +19,6 @@ namespace {
 namespace po = boost::program_options;
 
 constexpr std::array<std::string_view, 5> kSwitches{"help", "version", "dry-run", "quiet", "verbose"};
-constexpr std::size_t kLargestConfig = std::size_t{1} << 20U;
 
 std::string joined_names(const std::vector<CommandSpec>& specs) {
   std::string names;
@@ -212,14 +210,14 @@ std::string synopsis(const CommandSpec& spec) {
 }
 
 std::vector<std::string> read_config_file(const std::string& path, Options& options) {
-  std::string text;
+  std::vector<IniEntry> entries;
   try {
-    text = plain_text(read_text(path, kLargestConfig));
+    entries = read_ini(path);
   } catch (const FileError& e) {
     throw ConfigError(std::string("configuration file: ") + e.what());
   }
   std::vector<std::string> warnings;
-  for (const IniEntry& entry : parse_ini(text, path)) {
+  for (const IniEntry& entry : entries) {
     const std::string place = path + ":" + std::to_string(entry.line) + ": ";
     // The value stays: names of files may be in any encoding.
     if (!is_utf8(entry.value))

@@ -71,13 +71,14 @@ const std::vector<CommandSpec>& commands() {
        1,
        1000,
        {{"x", "FIELDS",
-         "round, bytes, bytes_up, epsilon, time or wall; several, with commas, make a panel each (default "
-         "round)"},
-        {"y", "FIELDS", "fields of metrics.jsonl; several make a row of panels each (default test_accuracy)"},
+         "round, steps, samples, bytes, bytes_up, epsilon, time, wall or energy; several, with commas, make "
+         "a panel each (default round)"},
+        {"y", "FIELDS",
+         "fields of metrics.jsonl; several make a row of panels each (default: the runs' run.metric)"},
         {"log", "", "logarithmic x axes"},
         {"each", "",
          "a curve for each run; otherwise runs that differ in their seed alone are one, with a band"},
-        {"out", "FILE", "FILE.svg, FILE.png or FILE.csv (default curve.svg)"}}},
+        {"out", "FILE", "FILE.html, FILE.svg, FILE.png or FILE.csv (default curve.svg)"}}},
       {"experiment",
        "runs with verdicts on their claims: list, run NAME|FILE, report [NAME|FILE]",
        false,

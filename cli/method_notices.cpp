@@ -11,6 +11,7 @@
 #include "compression/compressor.h"
 #include "core/cohort_size.h"
 #include "core/logging.h"
+#include "core/measures.h"
 #include "core/text.h"
 #include "server/aggregators/aggregator.h"
 
@@ -137,6 +138,15 @@ std::vector<std::string> suspects(const Options& options, Round rounds) {
   return keys;
 }
 
+// Classes are seldom of one size: a model that always names MNIST's commonest digit has 11.35%.
+bool is_at_chance(double accuracy, std::int64_t classes) {
+  if (classes < 2) return false;
+  const double chance = 1 / static_cast<double>(classes);
+  return accuracy <= chance + std::min(0.2 * chance, 0.03);
+}
+
+std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
+
 }  // namespace
 
 void announce_choices(const Options& options) {
@@ -151,18 +161,28 @@ void announce_choices(const Options& options) {
 }
 
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes) {
-  if (classes < 2 || summary.rounds == 0 || !summary.final_test_accuracy || summary.stopped_by == "signal")
-    return;
-  // Classes are seldom of one size: a model that always names MNIST's commonest digit has 11.35%.
-  const double chance = 1 / static_cast<double>(classes);
-  if (*summary.final_test_accuracy > chance + std::min(0.2 * chance, 0.03)) return;
-  constexpr std::size_t kMostKeys = 3;
+  if (summary.rounds == 0 || !summary.final_test_accuracy || summary.stopped_by == "signal") return;
+  const Measures measures = measures_of(summary);
   std::vector<std::string> keys = suspects(options, summary.rounds);
+  std::string finding;
+  if (is_at_chance(*summary.final_test_accuracy, classes)) {
+    finding = "a test accuracy of " + percent_text(*summary.final_test_accuracy) + " is at chance for " +
+              std::to_string(classes) + " classes";
+  } else if (measures.balanced_accuracy && is_at_chance(*measures.balanced_accuracy, measures.classes)) {
+    finding = "a balanced accuracy of " + percent_text(*measures.balanced_accuracy) + " is at chance for " +
+              std::to_string(measures.classes) + " classes: the accuracy of " +
+              percent_text(*summary.final_test_accuracy) + " comes from predicting the commonest class";
+    if (!options.changed("client.class_weights"))
+      finding += ", against which client.class_weights = balanced helps";
+  } else if (measures.r2 && *measures.r2 <= 0) {
+    finding = "an R^2 of 0 or less is no better than predicting the mean";
+  } else {
+    return;
+  }
+  constexpr std::size_t kMostKeys = 3;
   keys.resize(std::min(keys.size(), kMostKeys));
   for (std::string& key : keys) key = key_and_value(options, key);
-  log_warning("a test accuracy of " + shortest(std::round(*summary.final_test_accuracy * 1000) / 10) +
-              "% is at chance for " + std::to_string(classes) + " classes; the likely cause is " +
-              enumerated(keys));
+  log_warning(finding + "; the likely cause is " + enumerated(keys));
 }
 
 }  // namespace gossamer

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <csignal>
-#include <cstdio>
 #include <functional>
 #include <iostream>
 #include <map>
@@ -13,10 +12,12 @@
 #include "cli/commands.h"
 #include "cli/completion.h"
 #include "cli/configuration.h"
+#include "cli/failure.h"
 #include "cli/list.h"
 #include "cli/man_page.h"
 #include "cli/plot.h"
 #include "cli/stop_signal.h"
+#include "core/end_process.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
@@ -46,6 +47,8 @@ int list_or_write(const CommandLine& line) {
 
 std::map<std::string, Command> command_table() {
   return {
+      {"init", init_command},
+      {"experiment", experiment_command},
       {"simulate", simulate_command},
 #ifdef GOSSAMER_HAVE_MPI
       {"train", train_command},
@@ -98,12 +101,12 @@ int run(int argc, char** argv, Standby* standby) {
                       (line.command == "train" ? "MPI" : "ZMQ") + "=ON");
   }
   check_folders(line);
-  int code = command->second(line);
+  int code = run_within_memory(command->second, line);
   for (const Options& options : line.next) {
     if (code != 0 || was_stopped()) break;
     CommandLine next = line;
     next.options = options;
-    code = command->second(next);
+    code = run_within_memory(command->second, next);
   }
   return code;
 }
@@ -115,13 +118,9 @@ extern "C" int gossamer_main_with(int argc, char** argv, gossamer::Standby* stan
   // A file that grows beyond ulimit -f fails like one on a full disk: with an error, not with a signal.
   std::signal(SIGXFSZ, SIG_IGN);
   try {
-    return gossamer::run(argc, argv, standby);
-  } catch (const gossamer::Error& error) {
-    std::fprintf(stderr, "gossamer: %s\n", error.what());
-    return error.exit_code();
+    return gossamer::with_output_written(gossamer::run(argc, argv, standby));
   } catch (const std::exception& error) {
-    std::fprintf(stderr, "gossamer: internal error: %s\n", error.what());
-    return 3;
+    return gossamer::report_failure(error);
   }
 }
 

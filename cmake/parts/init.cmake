@@ -1,6 +1,17 @@
 if(TARGET gossamer_cli)
-  target_sources(gossamer_cli PRIVATE ${PROJECT_SOURCE_DIR}/cli/command_table.cpp)
+  foreach(source command_table init/column_roles init/command init/data_settings init/draft init/table_profile
+                 init/table_settings init/training_settings)
+    target_sources(gossamer_cli PRIVATE ${PROJECT_SOURCE_DIR}/cli/${source}.cpp)
+  endforeach()
 endif()
 if(TARGET cli_plain_tests)
   target_sources(cli_plain_tests PRIVATE ${PROJECT_SOURCE_DIR}/cli/command_table.cpp)
+endif()
+if(TARGET gossamer AND GOSSAMER_BUILD_TESTS AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
+  foreach(test init hospitals first_model)
+    add_test(NAME integration.${test} COMMAND ${PROJECT_SOURCE_DIR}/tests/integration/${test}_test.py)
+    set_tests_properties(integration.${test} PROPERTIES LABELS "integration;zmq" TIMEOUT 900
+      ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1")
+  endforeach()
+  set_tests_properties(integration.first_model PROPERTIES LABELS "integration;zmq;slow")
 endif()

@@ -1,0 +1,294 @@
+#include "cli/init/column_roles.h"
+
+#include <algorithm>
+#include <cctype>
+#include <initializer_list>
+#include <string_view>
+#include <utility>
+
+#include "cli/init/draft.h"
+#include "client/datasets/categories.h"
+#include "client/datasets/data_file.h"
+#include "client/datasets/feature_columns.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer::init {
+namespace {
+
+using Names = std::initializer_list<std::string_view>;
+
+constexpr std::size_t kFewValues = 20;
+constexpr double kNearlyUnique = 1.1;  // rows per value
+constexpr double kWellRepeated = 5;
+
+// In lower case: PassengerId and passenger_id have the same two.
+std::vector<std::string> words_of(const ColumnProfile& column) {
+  std::vector<std::string> words;
+  unsigned char before = ' ';
+  const auto in_word = [](unsigned char c) { return std::isalnum(c) != 0 || c >= 0x80; };
+  for (const unsigned char c : column.heading) {
+    if (in_word(c)) {
+      if (!in_word(before) || (std::islower(before) != 0 && std::isupper(c) != 0)) words.emplace_back();
+      words.back() += static_cast<char>(std::tolower(c));
+    }
+    before = c;
+  }
+  return words;
+}
+
+bool is_among(std::string_view word, Names names) { return std::ranges::find(names, word) != names.end(); }
+
+bool is_called(const ColumnProfile& column, Names names) {
+  return is_among(joined(words_of(column), "_"), names);
+}
+
+bool has_word(const ColumnProfile& column, Names names) {
+  return std::ranges::any_of(words_of(column),
+                             [&](const std::string& word) { return is_among(word, names); });
+}
+
+bool ends_with_word(const ColumnProfile& column, Names names) {
+  const std::vector<std::string> words = words_of(column);
+  return !words.empty() && is_among(words.back(), names);
+}
+
+bool has_repeated_values(const ColumnProfile& column) {
+  return column.values.size() <= kMostFoundCategories && column.rows_per_value() >= kWellRepeated;
+}
+
+bool is_site_name(const ColumnProfile& column) {
+  std::vector<std::string> words = words_of(column);
+  if (words.size() == 2 && is_among(words[1], {"id", "name", "code", "no", "number"})) words.pop_back();
+  return words.size() == 1 && is_among(words[0], {"site", "hospital", "clinic", "center", "centre", "client",
+                                                  "institution", "facility", "silo"});
+}
+
+// Numbers that stand for things, and have no order.
+bool is_code(const ColumnProfile& column) {
+  return column.are_whole && ends_with_word(column, {"id", "zip", "zipcode", "postcode", "code"});
+}
+
+bool counts_rows(const ColumnProfile& column) {
+  constexpr std::int64_t kFewestRows = 20;
+  if (column.words > 0 || !column.are_whole || column.numbers < kFewestRows) return false;
+  // Each site's file may count from its own beginning, and a shuffled table keeps its numbers.
+  const bool counts_on =
+      column.steps_of_one * 10 >= column.numbers * 9 && column.values.size() >= kFewestRows;
+  return counts_on || (column.rows_per_value() == 1 &&
+                       column.most - column.least + 1 == static_cast<double>(column.numbers));
+}
+
+bool is_identifier(const ColumnProfile& column, bool first_without_header) {
+  if (column.are_whole && ends_with_word(column, {"id", "uuid", "guid", "mrn"}))
+    return !has_repeated_values(column);
+  if (!column.are_whole || column.rows_per_value() > kNearlyUnique) return false;
+  constexpr double kLongNumber = 100'000;
+  return ends_with_word(column, {"index", "idx", "no", "nr", "number", "key"}) ||
+         (first_without_header && column.most >= kLongNumber);
+}
+
+// Empty if the column can be a feature.
+std::string why_unusable(const TableProfile& table, std::size_t i) {
+  const ColumnProfile& column = table.columns[i];
+  if (column.present() == 0) return "empty";
+  const bool unnamed = column.heading.empty() ? i == 0 : column.name.starts_with("unnamed: ");
+  if ((table.has_header && unnamed) || counts_rows(column)) return "row numbers";
+  if (is_identifier(column, i == 0 && !table.has_header)) return "an identifier";
+  if (ends_with_word(column, {"date", "datetime", "timestamp", "dob"}) || has_word(column, {"date"}))
+    return "dates";
+  if (!column.with_signs.empty()) return "dates or numbers with signs, such as " + shown(column.with_signs);
+  if (column.words == 0) return is_code(column) && !has_repeated_values(column) ? "too many codes" : "";
+  if (!column.is_text() && column.values.size() > kFewValues)
+    return "numbers mixed with text, such as " + shown(column.first_word);
+  const bool few = column.values.size() <= kFewValues && column.rows_per_value() > kNearlyUnique;
+  return few || has_repeated_values(column) ? "" : "names or free text";
+}
+
+class RoleFinder {
+ public:
+  RoleFinder(const TableProfile& table, const Options& given, std::string file)
+      : table_(table), given_(given), file_(std::move(file)) {
+    found_.roles.resize(table.columns.size(), Role::number);
+    found_.reasons.resize(table.columns.size());
+  }
+
+  ColumnRoles find(bool files_are_sites) {
+    for (std::size_t i = 0; i < table_.columns.size(); ++i) {
+      if (column(i).words > 0 || is_code(column(i))) found_.roles[i] = Role::categories;
+      if (std::string reason = why_unusable(table_, i); !reason.empty()) leave_out(i, std::move(reason));
+    }
+    for (const std::size_t i : listed("data.categorical")) found_.roles[i] = Role::categories;
+    for (const std::size_t i : listed("data.drop")) leave_out(i, "data.drop");
+    const std::vector<std::size_t> label = listed("data.label");
+    if (!label.empty()) found_.roles[label[0]] = Role::label;
+    choose_site(files_are_sites);
+    found_.label = label.empty() ? guess_label() : label[0];
+    found_.roles[found_.label] = Role::label;
+    if (table_.has_header && !given_.text("data.columns").empty()) keep_listed();
+    if (features().empty())
+      throw FileError(file_ + ": no column beside the label " + column(found_.label).name +
+                      " can be a feature; expected numbers or categories");
+    return std::move(found_);
+  }
+
+ private:
+  const ColumnProfile& column(std::size_t i) const { return table_.columns[i]; }
+  bool is_feature(std::size_t i) const {
+    return found_.roles[i] == Role::number || found_.roles[i] == Role::categories;
+  }
+
+  std::vector<std::size_t> features() const {
+    std::vector<std::size_t> all;
+    for (std::size_t i = 0; i < table_.columns.size(); ++i) {
+      if (is_feature(i)) all.push_back(i);
+    }
+    return all;
+  }
+
+  void leave_out(std::size_t i, std::string reason) {
+    found_.roles[i] = Role::left_out;
+    found_.reasons[i] = std::move(reason);
+  }
+
+  std::size_t position(const std::string& key, const std::string& name) const {
+    const auto found = std::ranges::find(table_.columns, plain_column_name(name), &ColumnProfile::name);
+    if (found != table_.columns.end()) return static_cast<std::size_t>(found - table_.columns.begin());
+    std::vector<std::string> names;
+    for (std::size_t i = 0; i < table_.columns.size(); ++i) {
+      if (name == std::to_string(i + 1)) return i;
+      names.push_back(column(i).name);
+    }
+    throw ConfigError(key + " = " + name + ": " + file_ + " has no such column; expected " +
+                      (table_.has_header ? "one of " + first_few(names) + ", or " : "") +
+                      "a number from 1 to " + std::to_string(names.size()));
+  }
+
+  // The columns that the user has named in this key.
+  std::vector<std::size_t> listed(const std::string& key) const {
+    const std::string& text = given_.text(key);
+    if (text.empty()) return {};
+    if (key == "data.label" || key == "data.client_column") return {position(key, text)};
+    std::vector<std::size_t> columns;
+    for (const std::string& entry : split(text)) columns.push_back(position(key, parse_column(entry).name));
+    return columns;
+  }
+
+  void keep_listed() {
+    const std::vector<std::size_t> kept = listed("data.columns");
+    for (const std::size_t i : features()) leave_out(i, "not in data.columns");
+    for (const std::size_t i : kept) {
+      if (found_.roles[i] == Role::left_out)
+        found_.roles[i] = column(i).is_text() ? Role::categories : Role::number;
+    }
+  }
+
+  void choose_site(bool files_are_sites) {
+    if (given_.given("data.client_column")) {
+      for (const std::size_t i : listed("data.client_column")) found_.site = i;
+    } else {
+      const std::vector<std::size_t> wanted = listed("data.categorical");
+      for (const std::size_t i : features()) {
+        if (!is_site_name(column(i)) || !column(i).are_whole || std::ranges::count(wanted, i) > 0) continue;
+        if (files_are_sites || column(i).distinct().size() == 1) {
+          leave_out(i, "the site's name");
+        } else if (!found_.site && has_repeated_values(column(i))) {
+          found_.site = i;
+        }
+      }
+    }
+    if (found_.site) found_.roles[*found_.site] = Role::site;
+  }
+
+  std::size_t chosen(std::size_t i, const char* reason) {
+    found_.label_reason = reason;
+    return i;
+  }
+
+  // Of several columns with a fitting name the last one counts.
+  std::optional<std::size_t> label_by_name(const std::vector<std::size_t>& candidates) const {
+    const auto last_with = [&](const auto& fits) {
+      std::optional<std::size_t> last;
+      for (const std::size_t i : candidates) {
+        if (fits(column(i))) last = i;
+      }
+      return last;
+    };
+    const Names plain{"label", "labels", "target", "outcome"};
+    const Names usual{"diagnosis", "survived", "churn",     "churned", "exited", "attrition",
+                      "fraud",     "response", "mortality", "died",    "death",  "readmitted"};
+    // Beside an x, y is a coordinate, unless it ends the table.
+    const bool y_is_label = is_called(column(candidates.back()), {"y"}) ||
+                            !last_with([](const auto& c) { return is_called(c, {"x"}); });
+    if (const auto i = last_with([&](const auto& c) { return is_called(c, plain); })) return i;
+    if (const auto i = last_with([&](const auto& c) { return y_is_label && is_called(c, {"y"}); })) return i;
+    if (const auto i = last_with([&](const auto& c) { return has_word(c, plain) && has_classes(c); }))
+      return i;
+    if (is_called(column(candidates.back()), {"class"})) return candidates.back();
+    if (const auto i = last_with([&](const auto& c) { return has_word(c, usual) && has_classes(c); }))
+      return i;
+    return last_with([](const auto& c) { return is_called(c, {"class", "species"}); });
+  }
+
+  // Tables of measurements often begin with their class.
+  bool begins_with_label(const std::vector<std::size_t>& candidates) const {
+    const ColumnProfile &first = column(candidates.front()), &last = column(candidates.back());
+    if (!has_classes(first) || is_called(first, {"sex", "gender"}) || candidates.size() < 3) return false;
+    const auto others = [&](const auto& fits) {
+      return std::count_if(candidates.begin() + 1, candidates.end(),
+                           [&](std::size_t i) { return fits(column(i)); });
+    };
+    // A count at the end of fractions is rather the target.
+    if (last.are_whole && others([](const auto& c) { return c.are_whole; }) == 1) return false;
+    return others(has_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
+                                        others([](const auto& c) { return c.is_text(); }) == 0);
+  }
+
+  std::size_t guess_label() {
+    // A column that is called label is the label, even with a single value or very many.
+    std::vector<std::size_t> named, varying;
+    for (std::size_t i = 0; i < table_.columns.size(); ++i) {
+      const bool is_label = is_called(column(i), {"label", "target", "class"}) && column(i).present() > 0 &&
+                            found_.roles[i] != Role::site && found_.reasons[i] != "data.drop";
+      if (is_feature(i) || is_label) named.push_back(i);
+      if (is_feature(i) && column(i).distinct().size() > 1) varying.push_back(i);
+    }
+    if (varying.empty())
+      throw FileError(file_ + ": " + counted(table_.rows, "row") +
+                      " without a column of numbers or categories that vary; expected features and a label");
+    if (const auto i = label_by_name(named)) return chosen(*i, "by its name");
+    // One site may have seen a single class.
+    const std::size_t last = table_.has_header ? varying.back() : named.back();
+    for (std::size_t at = varying.size(); at-- > 0;) {
+      const ColumnProfile& candidate = column(varying[at]);
+      if (ends_with_word(candidate, {"price", "saleprice", "charges", "sales", "mpg"}) &&
+          !has_classes(column(last)))
+        return chosen(varying[at], "by its name");
+    }
+    if (begins_with_label(varying)) return chosen(varying.front(), "the only column that looks like classes");
+    return chosen(last, "the last usable column");
+  }
+
+  const TableProfile& table_;
+  const Options& given_;
+  std::string file_;
+  ColumnRoles found_;
+};
+
+}  // namespace
+
+bool has_classes(const ColumnProfile& column) {
+  if (column.is_text()) return true;
+  const std::size_t values = column.distinct().size();
+  if (values <= 2) return true;
+  constexpr double kRowsPerClass = 3;
+  if (!column.are_whole || column.rows_per_value() < kRowsPerClass) return false;
+  return values <= kFewValues || (is_called(column, {"label", "class"}) && column.has_all_values());
+}
+
+ColumnRoles assign_roles(const TableProfile& table, const Options& given, bool files_are_sites,
+                         const std::string& file) {
+  return RoleFinder(table, given, file).find(files_are_sites);
+}
+
+}  // namespace gossamer::init

@@ -1,0 +1,191 @@
+#include "cli/init/data_settings.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/datasets/array_files.h"
+#include "client/datasets/data_file.h"
+#include "client/datasets/data_kind.h"
+#include "client/datasets/methods.h"
+#include "client/datasets/npy.h"
+#include "client/datasets/picture_folders.h"
+#include "client/datasets/picture_formats/raster.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer::init {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Plain, or packed with gzip.
+bool has_file(const fs::path& folder, const std::string& name) {
+  std::error_code ignored;
+  return fs::exists(folder / name, ignored) || fs::exists(folder / (name + ".gz"), ignored);
+}
+
+bool has_idx_images(const fs::path& place, const std::string& begin, const std::string& torchvision) {
+  const std::vector<fs::path> folders{place, place / "raw", place / "gzip", place / torchvision / "raw"};
+  return std::ranges::any_of(folders, [&](const fs::path& folder) {
+    return has_file(folder, begin + "-images-idx3-ubyte") || has_file(folder, begin + "-images.idx3-ubyte");
+  });
+}
+
+std::optional<std::string> emnist_split_at(const fs::path& place) {
+  for (const std::string& name : emnist_splits()) {
+    if (has_idx_images(place, "emnist-" + name + "-train", "EMNIST")) return name;
+  }
+  return std::nullopt;
+}
+
+// Data sets that are known by the names of their files.
+std::optional<std::string> published_at(const fs::path& place) {
+  const bool is_fashion = in_lower_case(place.string()).find("fashion") != std::string::npos;
+  if (!is_fashion && has_idx_images(place, "train", "MNIST")) return "mnist";
+  if (has_idx_images(place, "train", "FashionMNIST")) return "fashion_mnist";
+  if (has_idx_images(place, "train", "MNIST")) return "mnist";
+  if (emnist_split_at(place)) return "emnist";
+  // The reader explains that it needs the binary version.
+  for (const char* name :
+       {"data_batch_1.bin", "cifar-10-batches-bin", "data_batch_1", "cifar-10-batches-py"}) {
+    if (has_file(place, name)) return "cifar10";
+  }
+  if (has_file(place, "input.txt")) return "shakespeare";
+  return std::nullopt;
+}
+
+std::string kind_at(const fs::path& place) {
+  if (std::optional<std::string> kind = published_at(place)) return std::move(*kind);
+  if (std::optional<std::string> kind = dataset_at(place)) return std::move(*kind);
+  throw FileError(
+      place.string() +
+      ": no data of a known kind; expected a table saved as CSV, or a folder with tables, NumPy arrays, a "
+      "folder "
+      "of pictures per class, IDX files, CIFAR-10 or LEAF (--data.dataset NAME settles the kind)");
+}
+
+// One of several files that belong together stands for its folder.
+fs::path whole_of(const fs::path& place) {
+  const std::string name = in_lower_case(place.filename().string());
+  const bool is_part = ending_of(place) == ".npy" || name.find("-ubyte") != std::string::npos ||
+                       name.starts_with("data_batch_") || name.starts_with("test_batch");
+  if (!is_part) return place;
+  return place.has_parent_path() ? place.parent_path() : fs::path(".");
+}
+
+bool has_quantities(const ArrayFile& labels) {
+  const auto bytes = std::as_bytes(std::span(labels.bytes));
+  const NpyArray array = parse_npy(labels.file, bytes);
+  if (array.shape.size() > 1 && array.shape[1] > 1) return false;  // one-hot rows
+  std::set<float> values;
+  const std::vector<std::int32_t> all = npy_numbers(labels.file, array, bytes);
+  for (const std::int32_t bits : all) {
+    const auto value = std::bit_cast<float>(bits);
+    if (value != std::floor(value)) return true;
+    values.insert(value);
+  }
+  // Many classes are numbered without gaps.
+  constexpr std::size_t kFewClasses = 20;
+  return values.size() > kFewClasses &&
+         (*values.rbegin() > static_cast<float>(values.size()) || values.size() * 3 > all.size());
+}
+
+void choose_for_arrays(Draft& draft, const fs::path& place) {
+  ArrayFiles arrays(place);
+  if (!draft.given().given("data.target") && !draft.given().given("data.classes") &&
+      has_quantities(arrays.get({"y_train", "y"})))
+    draft.guess("data.target", "number");
+  if (draft.options().text("data.target") == "number") {
+    draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
+    draft.note("target", "a number");
+  }
+  const ArrayFile features = arrays.get({"x_train", "x"});
+  const NpyArray array = parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
+  if (array.type == NpyType::float32 || array.type == NpyType::float64)
+    draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
+  if (array.type != NpyType::uint8 || array.shape.size() <= 2) choose_shared_scale(draft);
+  draft.note("data", "NumPy arrays");
+  choose_for_sites(draft, npy_has_owners(place));
+}
+
+void choose_for_pictures(Draft& draft, const fs::path& place) {
+  constexpr int kLargest = 64;
+  // Pictures of another size would be refused, so every one counts; large ones end the search early.
+  const PictureFolders folders = find_picture_folders(place);
+  std::set<std::pair<int, int>> sizes;
+  int longest = 0;
+  bool is_deep = false;
+  for (const auto* part : {&folders.train, &folders.test}) {
+    for (const ClassFolder& folder : *part) {
+      for (std::size_t i = 0; i < folder.pictures.size() && longest <= kLargest; ++i) {
+        const Raster picture = read_picture(folder.pictures[i]);
+        sizes.emplace(picture.width, picture.height);
+        is_deep = is_deep || picture.is_deep;
+        longest = std::max({longest, picture.width, picture.height});
+      }
+    }
+  }
+  // Oblong pictures of one size keep their shape.
+  if (sizes.size() > 1 || longest > kLargest || sizes.contains({longest, longest}))
+    draft.guess("data.pictures.size", std::to_string(std::min(longest, kLargest)),
+                "All pictures are scaled to so many pixels each way.");
+  // Scans of 16 bits use a small part of their range.
+  if (is_deep) choose_shared_scale(draft);
+  draft.note("data", "pictures in a folder per class");
+  choose_for_sites(draft, false);
+}
+
+}  // namespace
+
+void choose_shared_scale(Draft& draft) {
+  draft.prefer("data.standardize", "shared",
+               "All sites scale each feature by its mean and deviation over all their rows.", "true");
+}
+
+void choose_for_sites(Draft& draft, bool has_sites) {
+  draft.guess("data.own", "true", "In a fleet each site gives its own data.path, and the server needs none.");
+  draft.guess("data.split", "site",
+              "A site holds out the same test examples in a simulation and in a fleet.");
+  if (!has_sites)
+    draft.guess("data.clients", "4", "The number of sites. A simulation divides the data among them.");
+  draft.prefer("server.evaluate", "clients", "Each site tests every model on its own held-out examples.",
+               "server");
+}
+
+void choose_data(Draft& draft, const fs::path& place) {
+  std::error_code failed;
+  if (!fs::exists(place, failed))
+    throw FileError(place.string() + ": " + (failed ? failed.message() : "no such file or folder"));
+  if (!fs::is_regular_file(place, failed) && !fs::is_directory(place, failed))
+    throw FileError(place.string() +
+                    ": a pipe or a device; expected a file or folder that a run can read again");
+  const fs::path whole = whole_of(place);
+  const Options& given = draft.given();
+  const std::string kind = given.given("data.dataset") ? given.text("data.dataset") : kind_at(whole);
+  if (kind == "digits")
+    throw ConfigError("data.dataset = digits: these are drawn, and have no files; leave the key out");
+  draft.guess("data.dataset", kind);
+  draft.settle("data.path", whole.string());
+  if (kind == "csv") {
+    choose_for_tables(draft, whole);
+  } else if (kind == "npy") {
+    choose_for_arrays(draft, whole);
+  } else if (kind == "pictures") {
+    choose_for_pictures(draft, whole);
+  } else {
+    draft.note("data", kind);
+    if (const auto name = emnist_split_at(whole); name && kind == "emnist")
+      draft.guess("data.emnist.split", *name);
+    if (kind != "leaf" && kind != "shakespeare")
+      draft.guess("data.clients", "10", "The examples are divided among them; data.partition chooses how.");
+  }
+}
+
+}  // namespace gossamer::init

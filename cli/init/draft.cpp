@@ -1,0 +1,139 @@
+#include "cli/init/draft.h"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "core/ini.h"
+#include "core/printable.h"
+#include "core/text.h"
+
+namespace gossamer::init {
+namespace {
+
+std::string section_of(const std::string& key) { return key.substr(0, key.find('.')); }
+
+// The position of the whole key: client.lr is not in client.lr_schedule.
+std::size_t mention_of(const std::string& key, std::string_view text) {
+  for (std::size_t at = text.find(key); at != std::string_view::npos; at = text.find(key, at + 1)) {
+    const std::size_t end = at + key.size();
+    if (end == text.size() || (text[end] != '_' && std::isalpha(static_cast<unsigned char>(text[end])) == 0))
+      return at;
+  }
+  return std::string_view::npos;
+}
+
+}  // namespace
+
+Draft::Draft(Options given) : given_(std::move(given)) {}
+
+void Draft::put(Setting setting) {
+  const auto found = std::ranges::find(settings_, setting.key, &Setting::key);
+  if (found == settings_.end()) {
+    settings_.push_back(std::move(setting));
+  } else {
+    *found = std::move(setting);
+  }
+}
+
+void Draft::guess(const std::string& key, std::string value, std::string comment) {
+  if (given_.given(key)) {
+    put({key, given_.raw(key), ""});
+  } else {
+    put({key, std::move(value), std::move(comment)});
+  }
+}
+
+void Draft::settle(const std::string& key, std::string value, std::string comment) {
+  put({key, std::move(value), std::move(comment)});
+}
+
+void Draft::suggest(const std::string& key, std::string value, std::string comment) {
+  if (given_.given(key)) {
+    put({key, given_.raw(key), ""});
+  } else {
+    put({key, std::move(value), std::move(comment), State::suggested});
+  }
+}
+
+void Draft::prefer(const std::string& key, std::string value, std::string comment, std::string fallback) {
+  if (given_.given(key)) {
+    put({key, given_.raw(key), ""});
+  } else {
+    put({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
+  }
+}
+
+std::optional<std::string> Draft::yield_to(std::string_view error) {
+  const auto mention = [&](const Setting& setting) {
+    return setting.state == State::preferred ? mention_of(setting.key, error) : std::string_view::npos;
+  };
+  const auto first = std::ranges::min_element(settings_, {}, mention);
+  if (first == settings_.end() || mention(*first) == std::string_view::npos) return std::nullopt;
+  std::string key = first->key;
+  if (first->fallback.empty()) {
+    settings_.erase(first);
+  } else {
+    *first = {key, first->fallback, "", State::fallen_back};
+  }
+  return key;
+}
+
+Options Draft::options() const {
+  Options options = given_;
+  for (const Setting& setting : settings_) {
+    if (setting.state != State::suggested) options.set(setting.key, setting.value);
+  }
+  return options;
+}
+
+void Draft::apply_preferred(Options& options) const {
+  for (const Setting& setting : settings_) {
+    if (setting.state == State::preferred || setting.state == State::fallen_back)
+      options.set(setting.key, setting.value);
+  }
+}
+
+std::string Draft::text(const std::string& heading) const {
+  std::vector<Setting> all = settings_;
+  for (const OptionSpec& spec : given_.schema().specs()) {
+    if (given_.given(spec.key) && std::ranges::find(all, spec.key, &Setting::key) == all.end())
+      all.push_back({spec.key, given_.raw(spec.key), ""});
+  }
+  std::vector<std::string> sections{"run", "data", "model", "client"};
+  for (const Setting& setting : all) {
+    if (std::ranges::find(sections, section_of(setting.key)) == sections.end())
+      sections.push_back(section_of(setting.key));
+  }
+  std::string text = "# " + printable(heading) + '\n';
+  for (const std::string& section : sections) {
+    std::string lines;
+    for (const Setting& setting : all) {
+      if (section_of(setting.key) != section) continue;
+      if (!setting.comment.empty()) lines.append("# ").append(printable(setting.comment)).append("\n");
+      lines.append(setting.state == State::suggested ? "# " : "").append(setting.key, section.size() + 1);
+      lines.append(" = ").append(ini_value(setting.value)).append("\n");
+    }
+    if (!lines.empty()) text.append("\n[").append(section).append("]\n").append(lines);
+  }
+  return text;
+}
+
+void Draft::note(const std::string& topic, const std::string& finding) {
+  constexpr std::size_t kTopicWidth = 12;
+  findings_ += padded(topic, kTopicWidth) + printable(finding) + '\n';
+}
+
+std::string first_few(std::vector<std::string> words) {
+  constexpr std::size_t kMostListed = 12;
+  if (words.size() <= kMostListed) return joined(words);
+  const std::size_t more = words.size() - kMostListed;
+  words.resize(kMostListed);
+  return joined(words) + " and " + std::to_string(more) + " more";
+}
+
+std::string counted(std::int64_t count, const std::string& noun) {
+  return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
+}
+
+}  // namespace gossamer::init

@@ -1,0 +1,190 @@
+#include "cli/init/training_settings.h"
+
+#include <algorithm>
+#include <bit>
+#include <numeric>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer::init {
+namespace {
+
+constexpr std::int64_t kLargestFullCohort = 20;
+
+struct Sizes {
+  std::int64_t examples = 0;  // for training
+  std::int64_t clients = 0;
+  std::int64_t cohort = 0;
+
+  std::int64_t per_client() const { return std::max<std::int64_t>(1, examples / clients); }
+  std::int64_t per_round() const { return per_client() * cohort; }
+};
+
+// Over training and test examples.
+std::vector<std::int64_t> count_classes_in(const FederatedData& data) {
+  std::vector<std::int64_t> counts(static_cast<std::size_t>(data.shape().classes));
+  std::vector<float> features(static_cast<std::size_t>(data.shape().feature_count()));
+  const auto add = [&](const ExampleSet& examples) {
+    for (std::int64_t i = 0, label = 0; i < examples.size(); ++i) {
+      examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), &label);
+      ++counts.at(static_cast<std::size_t>(label));
+    }
+  };
+  for (ClientId client = 0; client < data.clients(); ++client) add(*data.client(client));
+  add(*data.test());
+  return counts;
+}
+
+void describe_shape(Draft& draft, const Options& loaded, const FederatedData& data, const Sizes& sizes) {
+  const ExampleShape& shape = data.shape();
+  std::vector<std::string> extents, sites;
+  extents.reserve(shape.features.size());
+  for (const std::int64_t extent : shape.features) extents.push_back(std::to_string(extent));
+  for (ClientId client = 0; client < sizes.clients; ++client) {
+    if (const std::string name = data.name_of(client); !name.empty())
+      sites.push_back(std::to_string(client) + " = " + name);
+  }
+  draft.note("examples", std::to_string(sizes.examples) + " to train on and " +
+                             std::to_string(data.test()->size()) + " to test on, of " +
+                             joined(extents, " x ") + " values");
+  const bool natural = loaded.text("data.partition") == "natural";
+  draft.note("clients", !sites.empty() ? first_few(sites)
+                        : natural
+                            ? std::to_string(sizes.clients) + ", as the data has them"
+                            : std::to_string(sizes.clients) + " (--data.clients N gives another number)");
+  if (!loaded.flag("data.own")) return;
+  const Options drafted = draft.options();
+  if (!drafted.given("data.clients"))
+    draft.guess("data.clients", std::to_string(sizes.clients), "The number of sites.");
+  if (!shape.has_numbers() && !drafted.given("data.classes") && !loaded.text("data.classes").empty())
+    draft.guess("data.classes", loaded.text("data.classes"));
+  if (loaded.text("data.dataset") == "pictures") draft.guess("data.pictures.channels", extents.at(0));
+  if (!drafted.given("data.columns"))
+    draft.guess("data.features", joined(extents, ","), "The shape of an example, for a server without data.");
+}
+
+void choose_metric(Draft& draft, const FederatedData& data) {
+  const ExampleShape& shape = data.shape();
+  const char* const comment = "Chooses the best model, and is drawn in the curve.";
+  if (shape.has_numbers()) draft.prefer("run.metric", "r2", comment);
+  if (shape.has_numbers() || shape.kind == FeatureKind::tokens) return;
+  std::vector<std::int64_t> counts = count_classes_in(data);
+  std::vector<std::string> classes;
+  classes.reserve(counts.size());
+  for (std::size_t i = 0; i < counts.size(); ++i)
+    classes.push_back((i < shape.class_names.size() ? shape.class_names[i] : std::to_string(i)) + " (" +
+                      std::to_string(counts[i]) + ')');
+  draft.note("classes", first_few(classes));
+
+  std::erase(counts, 0);
+  const std::int64_t all = std::accumulate(counts.begin(), counts.end(), std::int64_t{0});
+  const auto [rarest, commonest] = std::ranges::minmax(counts);
+  constexpr std::int64_t kMostAucClasses = 10;
+  const bool uneven = commonest > 3 * rarest;
+  const bool by_auc = shape.classes == 2 || (uneven && shape.classes <= kMostAucClasses);
+  draft.prefer("run.metric", by_auc ? "auc" : uneven ? "balanced_accuracy" : "accuracy", comment);
+  // Weights cost accuracy, so only if always naming the commonest class would look like success.
+  if (counts.size() > 1 && commonest * 100 >= all * 85)
+    draft.prefer("client.class_weights", "balanced", "Rare classes count as much as common ones.");
+}
+
+// A power of two that gives a client about so many steps per epoch.
+std::string batch_for(const Sizes& sizes, std::int64_t steps, std::int64_t least, std::int64_t most) {
+  return std::to_string(
+      std::bit_floor(static_cast<std::uint64_t>(std::clamp(sizes.per_client() / steps, least, most))));
+}
+
+// As many as process about `budget` examples.
+std::string rounds_for(const Sizes& sizes, std::int64_t budget, std::int64_t most) {
+  constexpr std::int64_t kFewest = 10;
+  return std::to_string(std::clamp(budget / sizes.per_round() / kFewest * kFewest, kFewest, most));
+}
+
+// The rate of one optimizer ruins another, and those that the user names have defaults of their own.
+bool may_choose_optimizer(const Options& given) {
+  return given.text("client.optimizer") == "sgd" && !given.changed("client.momentum") &&
+         !given.changed("algorithm.name");
+}
+
+void choose_model(Draft& draft, const std::string& name) {
+  if (draft.given().text("model.file").empty()) draft.prefer("model.name", name);
+}
+
+// With weight decay a small network is as good as a linear model on small tables, and better on others.
+void train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
+  constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
+  choose_model(draft, "mlp");
+  if (draft.given().text("model.file").empty())
+    draft.prefer("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64",
+                 "Units of each hidden layer.");
+  draft.prefer("run.rounds", rounds_for(sizes, 1'500'000, 100));
+  const bool weighs = draft.options().given("client.class_weights");
+  draft.prefer("client.batch_size",
+               batch_for(sizes, 10, weighs ? 32 : 4, sizes.examples < kLarge ? 32 : 128));
+  if (!may_choose_optimizer(draft.given())) return;
+  draft.prefer("client.lr", shape.has_numbers() ? "0.03" : "0.2");
+  draft.prefer("client.lr_schedule", "cosine");
+  const char* const of_small = shape.has_numbers() ? "0.05" : "0.005";
+  draft.prefer("client.weight_decay", sizes.examples < kSmall   ? of_small
+                                      : sizes.examples < kLarge ? "0.002"
+                                                                : "0.0001");
+  draft.prefer("client.clip_gradients", "5", "Keeps outliers from derailing the training.");
+}
+
+void train_on_pictures(Draft& draft, const Sizes& sizes) {
+  choose_model(draft, "lenet");
+  draft.prefer("run.rounds", rounds_for(sizes, 600'000, 50));
+  draft.prefer("client.batch_size", batch_for(sizes, 20, 4, 32));
+  if (!may_choose_optimizer(draft.given())) return;
+  draft.prefer("client.lr", "0.02");
+  draft.prefer("client.momentum", "0.9");
+  draft.prefer("client.lr_schedule", "cosine");
+  draft.prefer("client.clip_gradients", "5", "Keeps outliers from derailing the training.");
+}
+
+void train_on_text(Draft& draft) {
+  choose_model(draft, "char_lstm");
+  draft.prefer("run.rounds", "100");
+  draft.prefer("run.eval_every", "10");
+  if (!may_choose_optimizer(draft.given())) return;
+  draft.prefer("client.lr", "1");
+  draft.prefer("client.clip_gradients", "5");
+}
+
+}  // namespace
+
+void choose_training(Draft& draft, const Options& loaded, const FederatedData& data) {
+  Sizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};
+  for (ClientId client = 0; client < sizes.clients; ++client) sizes.examples += data.examples(client);
+  describe_shape(draft, loaded, data, sizes);
+  constexpr std::int64_t kFewTests = 20;
+  if (data.test()->size() < kFewTests)
+    log_warning("only " + counted(data.test()->size(), "example") +
+                " to test on, so the measures depend on chance; run.seeds = 5 shows how much");
+  choose_metric(draft, data);
+
+  if (!draft.given().given("cohort.size") && !draft.given().given("cohort.fraction")) {
+    if (sizes.cohort == sizes.clients) {
+      draft.prefer("cohort.fraction", "1", "Every client trains in every round.");
+    } else {
+      draft.prefer("cohort.size", std::to_string(sizes.cohort), "Clients per round.");
+    }
+  }
+  const ExampleShape& shape = data.shape();
+  const std::vector<std::int64_t>& extents = shape.features;
+  constexpr std::int64_t kSmallestPicture = 16;  // lenet's
+  if (shape.kind == FeatureKind::tokens) {
+    train_on_text(draft);
+  } else if (extents.size() > 1 &&
+             std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture) {
+    train_on_pictures(draft, sizes);
+  } else {
+    train_on_vectors(draft, shape, sizes);
+  }
+}
+
+}  // namespace gossamer::init

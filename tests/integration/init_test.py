@@ -1,0 +1,165 @@
+#!/usr/bin/python3
+"""gossamer init on data as people have it, and the warnings of a plain run."""
+
+import configparser
+import contextlib
+import json
+import pathlib
+import random
+import struct
+import subprocess
+import unittest
+
+import numpy
+from PIL import Image
+
+from fleets import LIMIT_S, PROGRAM, Runs
+
+
+def write_table(name, rows):
+    path = pathlib.Path(name)
+    path.parent.mkdir(exist_ok=True)
+    path.write_text("".join(",".join(map(str, row)) + "\n" for row in rows))
+
+
+class Init(Runs):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(contextlib.chdir(self.top))
+        self.draw = random.Random(3)
+
+    def gossamer(self, *words, code=0):
+        done = subprocess.run([PROGRAM, *words], capture_output=True, text=True, timeout=LIMIT_S)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def init(self, path, *words):
+        """Returns the keys that it writes to it.ini."""
+        self.said = self.gossamer("init", path, "--out", "it.ini", "--overwrite", *words)
+        parser = configparser.ConfigParser(interpolation=None)
+        parser.read("it.ini")
+        return {f"{section}.{key}": value for section in parser.sections() for key, value in parser[section].items()}
+
+    def trained(self):
+        self.gossamer("simulate", "it.ini", "--run.out", "out", "--run.overwrite", "--run.threads", "1")
+        return json.loads(pathlib.Path("out/summary.json").read_text())
+
+    def assert_has(self, keys, wanted):
+        self.assertEqual({key: keys.get(key) for key in wanted}, wanted)
+
+    def measurements(self, rows, classes):
+        """Rows of a class and three numbers, of which the first tells the class."""
+        labels = [self.draw.randrange(len(classes)) for _ in range(rows)]
+        return [[classes[c], *(round(self.draw.gauss(mean, 10), 2) for mean in (500 + 60 * c, 70, 3))] for c in labels]
+
+
+class Tables(Init):
+    def test_an_export_with_identifiers_dates_notes_and_gaps(self):
+        rows = [["", "PatientId", "Outcome", "Admitted", "Hospital", "Ward", "Uric acid", "Notes", "Age"]]
+        for i in range(300):
+            ill = self.draw.random() < .4
+            rows.append([i, self.draw.randrange(10**6), "ill" if ill else "well", f"2024-0{i % 9 + 1}-1{i % 7}",
+                         self.draw.choice(["North", "South", "West"]), self.draw.choice(["b", "a", ""]),
+                         round(self.draw.gauss(300 + 150 * ill, 40)), f'"seen by {i}, twice"',
+                         self.draw.choice(["NA", self.draw.randrange(20, 90)])])
+        write_table("visits.csv", rows)
+        self.assert_has(self.init("visits.csv"), {
+            "data.label": "outcome", "data.classes": "ill,well", "data.columns": "ward=a|b,uric acid,age",
+            "data.client_column": "hospital", "data.clients": "3", "run.metric": "auc", "run.name": "visits",
+            "client.class_weights": None})
+        for finding in ("patientid (an identifier)", "admitted (dates", "notes (names or free text)"):
+            self.assertIn(finding, self.said)
+        self.assertGreater(self.trained()["final_test_auc"], .95)
+
+    def test_no_header_with_an_identifier_and_the_class_in_front(self):
+        write_table("cells.data", [[self.draw.randrange(10**7), *row] for row in self.measurements(90, [1, 2, 3])])
+        self.assert_has(self.init("cells.data"), {"data.label": "2", "data.drop": "1", "data.classes": "1,2,3"})
+        self.assertGreater(self.trained()["final_test_accuracy"], .9)
+
+    def test_a_large_number_as_target(self):
+        sizes = [self.draw.randrange(40, 200) for _ in range(200)]
+        write_table("houses.csv", [["SalePrice", "size", "age"]] + [
+            [round(3000 * size + self.draw.gauss(0, 20000)), size, self.draw.randrange(90)] for size in sizes])
+        self.assert_has(self.init("houses.csv"), {"data.label": "saleprice", "data.target": "number"})
+        self.assertGreater(self.trained()["final_test_r2"], .9)
+
+    def test_a_rare_class_is_found(self):
+        rare = [self.draw.random() < .05 for _ in range(1500)]
+        write_table("rare.csv", [[round(self.draw.gauss(1.3 * r, 1), 3), self.draw.random(), int(r)] for r in rare])
+        self.assert_has(self.init("rare.csv"), {"client.class_weights": "balanced", "run.metric": "auc"})
+        self.assertGreater(self.trained()["final_test_balanced_accuracy"], .65)
+
+    def test_given_keys_win_and_guesses_yield_to_them(self):
+        write_table("t.csv", [["kind", "a", "b", "label"]] + self.measurements(80, ["x", "y"]))
+        keys = self.init("t.csv", "--data.label", "kind", "--data.drop", "b", "--model.name", "logistic",
+                         "--client.optimizer", "adam", "--sync.mode", "async", "--run.rounds", "7")
+        self.assert_has(keys, {"data.label": "kind", "data.columns": "a,label", "model.mlp.hidden": None,
+                               "client.lr": None, "server.evaluate": "server", "data.standardize": "true"})
+        self.assertEqual(self.trained()["rounds"], 7)
+
+    def test_train_and_test_files_are_no_sites(self):
+        for name in ("train", "valid", "test"):
+            write_table(f"parts/{name}.csv", [["class", "a", "b", "c"]] + self.measurements(40, ["x", "y"]))
+        self.assert_has(self.init("parts"), {"data.path": "parts/train.csv", "data.test_path": "parts/test.csv",
+                                             "run.name": "parts"})
+
+    def test_an_edited_file_is_kept(self):
+        write_table("my rows.csv", self.measurements(50, ["x", "y"]))
+        self.assertIn("gossamer simulate my_rows.ini", self.gossamer("init", "my rows.csv"))
+        config = pathlib.Path("my_rows.ini")
+        config.write_text(edited := config.read_text() + "# mine\n")
+        self.assertIn("--overwrite", self.gossamer("init", "my rows.csv", code=2))
+        self.assertEqual(config.read_text(), edited)
+
+    def test_refusals_name_the_remedy_and_write_nothing(self):
+        write_table("one.csv", [["label", "a", "b", "c"]] + self.measurements(30, ["ill"]))
+        self.assertIn("--data.classes", self.gossamer("init", "one.csv", code=2))
+        self.assertIn("without noise", self.gossamer("init", "one.csv", "--privacy.mechanism", "gaussian", code=2))
+        self.assertEqual(list(self.top.glob("*.ini")), [])
+
+
+class OtherKinds(Init):
+    def test_arrays_with_a_number_as_target(self):
+        x = numpy.random.default_rng(1).normal(50, 9, (200, 3))
+        numpy.savez("arrays.npz", x_train=x, y_train=100 * x[:, 0])
+        self.assert_has(self.init("arrays.npz"), {"data.dataset": "npy", "data.target": "number", "data.features": "3"})
+        self.assertGreater(self.trained()["final_test_r2"], .9)
+
+    def test_pictures_of_several_sizes(self):
+        for name, colour in (("red", (200, 30, 30)), ("blue", (30, 30, 200))):
+            pathlib.Path("paints", name).mkdir(parents=True)
+            for i in range(20):
+                Image.new("RGB", (16 + i % 5, 18), tuple(c + i for c in colour)).save(f"paints/{name}/{i}.png")
+        self.assert_has(self.init("paints"), {"data.pictures.size": "20", "data.classes": "blue,red"})
+        self.assertEqual(self.trained()["final_test_accuracy"], 1)
+
+    def test_published_layouts(self):
+        files = {"cifar/test_batch.bin": bytes(3073)}
+        files |= {f"cifar/data_batch_{i}.bin": (bytes([i]) + bytes(3072)) * 4 for i in range(1, 6)}
+        for part in ("train", "t10k"):
+            files[f"idx/{part}-images-idx3-ubyte"] = struct.pack(">IIII", 2051, 20, 28, 28) + bytes(20 * 784)
+            files[f"idx/{part}-labels-idx1-ubyte"] = struct.pack(">II", 2049, 20) + bytes(range(10)) * 2
+        users = {name: {"x": [[.1, .2], [.3, .4]], "y": [0, 1]} for name in "ab"}
+        for part in ("train", "test"):
+            files[f"leaf/{part}/all.json"] = json.dumps(
+                {"users": list(users), "num_samples": [2, 2], "user_data": users}).encode()
+        for name, content in files.items():
+            pathlib.Path(name).parent.mkdir(parents=True, exist_ok=True)
+            pathlib.Path(name).write_bytes(content)
+        for path, dataset, model in (("cifar", "cifar10", "lenet"), ("idx/train-labels-idx1-ubyte", "mnist", "lenet"),
+                                     ("leaf", "leaf", "mlp")):
+            self.assert_has(self.init(path), {"data.dataset": dataset, "model.name": model})
+
+
+class PlainRuns(Init):
+    def test_one_site_per_round_and_the_commonest_class(self):
+        write_table("noise.csv", [[self.draw.gauss(0, 1), int(i % 10 == 0)] for i in range(400)])
+        plain = "simulate --data.dataset csv --data.path noise.csv --data.clients 4 --model.name logistic".split()
+        said = self.gossamer(*plain, "--run.rounds", "12")
+        self.assertIn("only 1 of the 4 clients; cohort.fraction = 1", said)
+        self.assertRegex(said, "warning: a balanced accuracy of 50% .*commonest class.*client.class_weights")
+        self.assertNotIn("only 1 of", self.gossamer(*plain, "--cohort.size", "1", "--dry-run"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -61,7 +61,13 @@ void check_countable(const Options& options, const Topology& topology) {
 // Test examples that are protected too must not decide which model is the last.
 void check_held_out(Options& options) {
   if (options.text("server.evaluate") == "never") set_not_covered(options, "test_rows", false);
-  if (!is_not_covered(options, "test_rows") || !splits_by_content(options)) return;
+  if (!is_not_covered(options, "test_rows")) return;
+  if (const std::string& metric = options.text("run.metric");
+      metric != "accuracy" && metric != "loss" && metric != "r2")
+    refuse("run.metric = " + metric +
+           ": the test examples are held out of the protected data, so the run tells only their accuracy (or "
+           "r2) and loss; give test examples of their own (data.test_path), or leave it out");
+  if (!splits_by_content(options)) return;
   for (const char* key : {"run.patience", "run.target_accuracy"}) {
     if (options.changed(key))
       refuse(std::string(key) + " = " + options.raw(key) +

@@ -42,12 +42,6 @@ std::string escaped(const std::string& text) {
   return html;
 }
 
-std::string percent(double share) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.2f%%", 100 * share);
-  return text;
-}
-
 std::string figure(const std::string& name, const std::string& value) {
   return "<div><b>" + value + "</b>" + name + "</div>\n";
 }
@@ -66,7 +60,8 @@ std::string curve(const StatusBoard::Status& status) {
   }
   return "<svg viewBox=\"0 0 1000 200\" preserveAspectRatio=\"none\"><polyline fill=\"none\" "
          "stroke=\"#1f77b4\" stroke-width=\"2\" vector-effect=\"non-scaling-stroke\" points=\"" +
-         points + "\"/></svg>\n<p>Test accuracy, 0 to 100%, over rounds 0 to " +
+         points + "\"/></svg>\n<p>Test " +
+         (status.measures.are_of_numbers() ? "R^2, 0 to 1" : "accuracy, 0 to 100%") + ", over rounds 0 to " +
          std::to_string(static_cast<Round>(last)) + "</p>\n";
 }
 
@@ -99,7 +94,11 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
                      "</style></head><body>\n<h1>" + escaped(run) + "</h1>\n<div class=\"figures\">\n";
   const Round round = status.last ? status.last->round : 0;
   page += figure("round", std::to_string(round) + " / " + std::to_string(status.rounds));
-  if (!status.accuracy.empty()) page += figure("test accuracy", percent(status.accuracy.back().second));
+  for (const Metric& metric : all_metrics()) {
+    const std::string text = to_text(metric, status.measures);
+    if (!text.empty())
+      page += figure("test " + std::string(metric.label), text.substr(metric.label.size() + 1));
+  }
   if (status.last && status.last->epsilon) {
     char epsilon[32];
     std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.last->epsilon);
@@ -165,6 +164,10 @@ std::string status_metrics(const StatusBoard::Status& status) {
   add("refused_updates_total", "counter", static_cast<double>(refused));
   add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
   if (!status.accuracy.empty()) add("test_accuracy", "gauge", status.accuracy.back().second);
+  for (const Metric& metric : all_metrics().subspan(1)) {
+    if (const auto value = status.measures.*metric.value)
+      add("test_" + std::string(metric.name), "gauge", *value);
+  }
   if (status.last) add("train_loss", "gauge", status.last->train_loss);
   if (status.last && status.last->epsilon) add("epsilon", "gauge", *status.last->epsilon);
   return text;

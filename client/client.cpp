@@ -11,7 +11,7 @@
 #include "client/trainers/training_checks.h"
 #include "comms/codec.h"
 #include "comms/topologies/topology.h"
-#include "core/accuracy_report.h"
+#include "core/site_report.h"
 #include "core/work_terms.h"
 #include "privacy/privacy_plan.h"
 
@@ -54,10 +54,9 @@ Client::Client(const Options& options, const FederatedData& data, std::unique_pt
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       model_(*model),
       personal_(model_),
-      training_(options,
-                with_personal_layers(
-                    personal_, with_attack(options, data,
-                                           algorithms().make(options)->make_trainer(options, std::move(model))))),
+      training_(options, with_personal_layers(personal_, with_attack(options, data,
+                                                                     algorithms().make(options)->make_trainer(
+                                                                         options, std::move(model))))),
       clipper_(make_clipper(options, *model_.layout())),
       mechanism_(make_mechanism(options, *model_.layout())),
       plan_(*model_.layout(), options.integer("server.shards")),
@@ -65,7 +64,8 @@ Client::Client(const Options& options, const FederatedData& data, std::unique_pt
       up_(on_this_journey(up_compressors(), options, plan_)),
       down_(on_this_journey(down_compressors(), options, plan_)),
       encoder_(has_server(options) ? make_device_encoder(options, model_.layout()->size()) : nullptr),
-      received_(std::move(received)) {
+      received_(std::move(received)),
+      class_weights_(options, data.shape()) {
   if (!received_ && has_server(options) && sends_differences(options))
     received_ = std::make_shared<ReceivedModels>(options, plan_);
   for (const auto& compressor : up_) compressor_floats_ += compressor->state_floats();
@@ -99,6 +99,7 @@ Result<Parcel> Client::take_part(const Parcel& models, ClientState* state, std::
 
 Result<PrivateUpdate> Client::train(std::span<const float> model, TrainTask task, double clip_norm) {
   task.examples = data_.client(task.client);
+  model_.set_class_weights(class_weights_.of(task.client, *task.examples));
   auto trained = training_.train(model, task);
   if (!trained) return trained.fault();
   Update update = std::move(trained).value();
@@ -120,7 +121,9 @@ Result<Parcel> Client::evaluate(const FrameHeader& work, std::span<const float> 
   answer.info.client = work.client;
   answer.info.round = work.round;
   answer.info.notes.set(AnswerNote{WorkTerms::kEvaluate});
-  answer.info.notes.set(AccuracyReport::of(evaluator.evaluate()));
+  const SiteReport report{data_.name_of(work.client), in_units(evaluator.evaluate(), data_, work.client)};
+  answer.info.notes.set(AccuracyReport::of(report.evaluation));
+  answer.content.payload = SharedBytes::of(report.encode());
   return encode_update_parcel(work.run_id, answer);
 }
 
@@ -169,6 +172,7 @@ void Client::rewind(ClientId client, Round round) {
 void Client::go_on(const FrameHeader& model, ClientState* state, std::function<bool()> called_off) {
   TrainTask task = task_of(model, state, std::move(called_off));
   task.examples = data_.client(model.client);
+  model_.set_class_weights(class_weights_.of(task.client, *task.examples));
   const auto failure = training_.go_on(task);
   if (failure && state != nullptr) state->failure = failure->reason;
 }

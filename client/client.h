@@ -4,6 +4,7 @@
 
 #include "client/client_states.h"
 #include "client/received_models.h"
+#include "client/trainers/class_weights.h"
 #include "client/trainers/client_training.h"
 #include "client/trainers/personal_layers.h"
 #include "comms/parcel.h"
@@ -80,6 +81,7 @@ class Client {
   std::unique_ptr<DeviceEncoder> encoder_;    // of up_, where updates are compressed on another device
   std::shared_ptr<ReceivedModels> received_;  // where differences are sent, in place of down_ and global_
   FloatBuffer global_;
+  ClassWeights class_weights_;
 };
 
 }  // namespace gossamer

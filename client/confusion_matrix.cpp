@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "core/printable.h"
+
 namespace gossamer {
 namespace {
 
@@ -76,7 +78,7 @@ std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string
   std::int64_t with_examples = 0;
   for (std::int64_t label = 0; label < matrix.classes(); ++label) {
     const auto at = static_cast<std::size_t>(label);
-    const std::string name = at < names.size() ? names[at] : std::to_string(label);
+    const std::string name = at < names.size() ? printable(names[at]) : std::to_string(label);
     table.push_back({name, std::to_string(matrix.examples(label)), four_digits(matrix.recall(label)),
                      four_digits(matrix.precision(label))});
     counts[0].push_back(name);

@@ -7,7 +7,11 @@
 #include <numeric>
 #include <stdexcept>
 
+#include "client/datasets/preparation.h"
 #include "client/models/losses.h"
+#include "core/class_scores.h"
+#include "core/error.h"
+#include "core/measures.h"
 
 namespace gossamer {
 namespace {
@@ -38,6 +42,17 @@ double explained(const at::Tensor& outputs, const at::Tensor& labels, double var
     if (std::isfinite(share)) sum += 1 - share;
   }
   return sum;
+}
+
+NumberSums sum_errors(const at::Tensor& outputs, const at::Tensor& labels) {
+  const at::Tensor predicted = outputs.contiguous(), numbers = numbers_in(labels).contiguous();
+  const float* output = predicted.data_ptr<float>();
+  NumberSums sums;
+  for (const float number : std::span(numbers.data_ptr<float>(), static_cast<std::size_t>(numbers.numel()))) {
+    const double error = static_cast<double>(*output++) - static_cast<double>(number);
+    sums += NumberSums{1, static_cast<double>(number), 0, error * error, std::abs(error)};
+  }
+  return sums;
 }
 
 // Back to the model's own values, too.
@@ -73,7 +88,6 @@ Evaluator::Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples)
   extents.insert(extents.end(), shape.features.begin(), shape.features.end());
   features_ = at::empty(extents, shape.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
   labels_ = at::empty({kBatch * shape.labels}, at::kLong);
-  if (shape.has_numbers()) measure_variance();
 }
 
 void Evaluator::measure_variance() {
@@ -112,16 +126,27 @@ at::Tensor Evaluator::gather(std::int64_t batch) {
 
 Evaluation Evaluator::evaluate_batch(std::int64_t batch) {
   const c10::InferenceMode inference;
+  const ExampleShape& shape = examples_->shape();
+  if (shape.has_numbers() && !variance_) measure_variance();
   const at::Tensor labels = gather(batch);
   const EvaluationMode evaluation_mode(model_);
-  const at::Tensor logits =
-      model_.forward(features_.narrow(0, 0, labels.numel() / examples_->shape().labels));
+  const at::Tensor outputs = model_.forward(features_.narrow(0, 0, labels.numel() / shape.labels));
+  const at::Tensor logits = class_logits(outputs, shape.classes).contiguous();
   if (watcher_) watcher_(logits, labels);
-  const double loss = model_.loss(logits, labels).item<double>();
-  const double correct = examples_->shape().has_numbers()
-                             ? explained(logits, labels, variance_)
-                             : static_cast<double>(count_correct(logits, labels));
-  return {loss * static_cast<double>(labels.numel()), correct, labels.numel()};
+  Evaluation evaluation;
+  evaluation.count = labels.numel();
+  evaluation.loss_sum = model_.loss(outputs, labels).item<double>() * static_cast<double>(evaluation.count);
+  if (shape.has_numbers()) {
+    evaluation.correct = explained(outputs, labels, variance_.value_or(0));
+    evaluation.numbers = sum_errors(outputs, labels);
+  } else if (shape.kind == FeatureKind::tokens || shape.classes > Evaluation::kMostCountedClasses) {
+    evaluation.correct = static_cast<double>(count_correct(logits, labels));
+  } else {
+    tally_classes({logits.data_ptr<float>(), static_cast<std::size_t>(logits.numel())},
+                  {labels.data_ptr<std::int64_t>(), static_cast<std::size_t>(labels.numel())}, shape.classes,
+                  evaluation);
+  }
+  return evaluation;
 }
 
 Evaluation Evaluator::evaluate(std::span<const float> values) {
@@ -135,6 +160,38 @@ Evaluation Evaluator::evaluate() {
   Evaluation sum;
   for (std::int64_t batch = 0; batch < batches(); ++batch) sum += evaluate_batch(batch);
   return sum;
+}
+
+Evaluation in_units(Evaluation evaluation, const FederatedData& data, std::optional<ClientId> client) {
+  if (evaluation.numbers.count == 0) return evaluation;
+  return in_units(std::move(evaluation), data.preparation(client).target);
+}
+
+Evaluation in_units(Evaluation evaluation, const TargetScale& scale) {
+  NumberSums& sums = evaluation.numbers;
+  const double factor = scale.deviation;
+  sums = {sums.count, scale.in_units(sums.mean), sums.squares * factor * factor,
+          sums.squared_errors * factor * factor, sums.absolute_errors * factor};
+  return evaluation;
+}
+
+void check_metric(const Options& options, const ExampleShape& shape) {
+  const Metric& metric = *find_metric(options.text("run.metric"));
+  const auto refuse = [&](const std::string& reason) {
+    throw ConfigError("run.metric = " + options.text("run.metric") + ": " + reason);
+  };
+  if (metric.target == Metric::Target::numbers && !shape.has_numbers())
+    refuse(
+        "is for data.target = number; use accuracy, loss, auc, average_precision, balanced_accuracy or f1");
+  if (metric.target != Metric::Target::classes) return;
+  if (shape.has_numbers())
+    refuse("with data.target = number there are no classes; use r2, rmse, mae or loss");
+  if (shape.kind == FeatureKind::tokens) refuse("is not computed for text; use accuracy or loss");
+  const bool by_scores = metric.value == &Measures::auc || metric.value == &Measures::average_precision;
+  const std::int64_t most = by_scores ? Evaluation::kMostScoredClasses : Evaluation::kMostCountedClasses;
+  if (shape.classes > most)
+    refuse("is computed for up to " + std::to_string(most) + " classes, and the data has " +
+           std::to_string(shape.classes) + "; use accuracy or loss");
 }
 
 }  // namespace gossamer

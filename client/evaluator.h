@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -12,10 +13,12 @@
 
 namespace gossamer {
 
-// Accuracy and loss of a model on labelled examples, in batches of fixed bounds: batch i is the examples
-// [i * kBatch, (i + 1) * kBatch), so parts that are evaluated on different threads and added up in the order
-// of their batches give the same sums as one pass. Uses the replica it was given, which it leaves in training
-// mode; one thread at a time.
+struct TargetScale;
+
+// The sums behind all measures of a model on labelled examples, in batches of fixed bounds: batch i is the
+// examples [i * kBatch, (i + 1) * kBatch), so parts that are evaluated on different threads and added up in
+// the order of their batches give the same sums as one pass. Uses the replica it was given, which it leaves
+// in training mode; one thread at a time.
 class Evaluator {
  public:
   // 100 images of 28x28 as floats are 314 kB, which a core's second-level cache holds.
@@ -45,7 +48,15 @@ class Evaluator {
   std::vector<std::int64_t> indices_;
   at::Tensor features_, labels_;
   Watcher watcher_;
-  double variance_ = 0;  // of numbers in place of classes
+  std::optional<double> variance_;  // of numbers in place of classes, whose scale may be settled late
 };
+
+// An evaluation on data.test_of(client), or without a client on data.test(), with its errors in the units of
+// the user's files (data.standardize_target). The loss stays in those of the model.
+Evaluation in_units(Evaluation evaluation, const FederatedData& data, std::optional<ClientId> client);
+Evaluation in_units(Evaluation evaluation, const TargetScale& scale);
+
+// Throws ConfigError if run.metric does not apply to such examples.
+void check_metric(const Options& options, const ExampleShape& shape);
 
 }  // namespace gossamer

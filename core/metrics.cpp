@@ -12,6 +12,9 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/evaluator.h"
+#include "core/json_depth.h"
+#include "core/recorder_state.h"
 
 namespace gossamer {
 namespace {
@@ -119,8 +122,64 @@ std::string dumped(const Json& object, int indent = -1) {
   return object.dump(indent, ' ', false, Json::error_handler_t::replace);
 }
 
+// `metrics`: those that the object does not have under an older name.
+void write_measures(Json& object, const std::string& prefix, const Measures& measures,
+                    std::span<const Metric> metrics) {
+  for (const Metric& metric : metrics)
+    object[prefix + std::string(metric.name)] = number(measures.*metric.value);
+  object[prefix + "examples"] = measures.examples > 0 ? Json(measures.examples) : Json(nullptr);
+  object[prefix + "classes"] = measures.classes > 0 ? Json(measures.classes) : Json(nullptr);
+}
+
+Measures read_measures(const Json& object, const std::string& prefix, std::span<const Metric> metrics) {
+  Measures measures;
+  for (const Metric& metric : metrics)
+    measures.*metric.value = optional_number(object, (prefix + std::string(metric.name)).c_str());
+  measures.examples = integer_or_zero<std::int64_t>(object, (prefix + "examples").c_str());
+  measures.classes = integer_or_zero<std::int64_t>(object, (prefix + "classes").c_str());
+  return measures;
+}
+
+std::span<const Metric> beyond_accuracy() { return all_metrics().subspan(1); }
+std::span<const Metric> beyond_loss() { return all_metrics().subspan(2); }
+
+Json object_of(const std::vector<SiteMeasures>& sites) {
+  if (sites.empty()) return nullptr;
+  Json::object_t by_name;
+  by_name.reserve(sites.size());
+  for (const SiteMeasures& site : sites) {
+    Json object{{"client", site.client}};
+    write_measures(object, "", site.measures, all_metrics());
+    by_name.emplace_back(site.name, std::move(object));  // without a search: names are unique
+  }
+  return by_name;
+}
+
+std::vector<SiteMeasures> read_sites(const Json& object) {
+  std::vector<SiteMeasures> sites;
+  const auto found = object.find("sites");
+  if (found == object.end() || found->is_null()) return sites;
+  for (const auto& [name, site] : found->get_ref<const Json::object_t&>())
+    sites.push_back({name, integer<ClientId>(site, "client"), read_measures(site, "", all_metrics())});
+  return sites;
+}
+
+void write_energy(Json& object, const std::optional<Energy>& energy) {
+  if (!energy) return;
+  object["energy_j"] = number(energy->computing_j + energy->radio_j + energy->waiting_j);
+  object["energy_computing_j"] = number(energy->computing_j);
+  object["energy_radio_j"] = number(energy->radio_j);
+  object["energy_waiting_j"] = number(energy->waiting_j);
+}
+
+std::optional<Energy> read_energy(const Json& object) {
+  if (!object.contains("energy_j")) return std::nullopt;
+  return Energy{number_or_nan(object, "energy_computing_j"), number_or_nan(object, "energy_radio_j"),
+                number_or_nan(object, "energy_waiting_j")};
+}
+
 Json object_of(const RunSummary& summary) {
-  return Json{{"rounds", summary.rounds},
+  Json object{{"rounds", summary.rounds},
               {"final_test_accuracy", number(summary.final_test_accuracy)},
               {"best_test_accuracy", number(summary.best_test_accuracy)},
               {"rounds_to_target", number(summary.rounds_to_target)},
@@ -141,6 +200,13 @@ Json object_of(const RunSummary& summary) {
               {"faults", array_of(summary.faults)},
               {"model_sha256", summary.model_sha256},
               {"stopped_by", summary.stopped_by}};
+  write_measures(object, "final_test_", summary.final_measures, beyond_accuracy());
+  object["metric"] = summary.metric;
+  object["best_round"] = whole(summary.best_round);
+  object["best_metric"] = number(summary.best_metric);
+  write_energy(object, summary.energy);
+  object["sites"] = object_of(summary.sites);
+  return object;
 }
 
 RunSummary summary_of(const Json& object) {
@@ -166,6 +232,12 @@ RunSummary summary_of(const Json& object) {
   summary.faults = faults_of(object);
   summary.model_sha256 = text_or_empty(object, "model_sha256");
   summary.stopped_by = text_or_empty(object, "stopped_by");
+  summary.final_measures = read_measures(object, "final_test_", beyond_accuracy());
+  if (object.contains("metric")) summary.metric = text_or_empty(object, "metric");
+  summary.best_round = optional_integer(object, "best_round");
+  summary.best_metric = optional_number(object, "best_metric");
+  summary.energy = read_energy(object);
+  summary.sites = read_sites(object);
   return summary;
 }
 
@@ -173,6 +245,7 @@ RunSummary summary_of(const Json& object) {
 template <class Read>
 auto read_object(std::string_view json, const char* what, const Read& read) {
   try {
+    if (is_nested_too_deeply(json)) throw FileError("values are nested too deeply");
     const Json object = Json::parse(json);
     if (!object.is_object()) throw FileError("expected a JSON object");
     return read(object);
@@ -205,31 +278,56 @@ RoundMetrics round_at(const std::filesystem::path& path, std::size_t line, std::
 
 }  // namespace
 
+Measures measures_of(const RoundMetrics& metrics) {
+  Measures measures = metrics.measures;
+  if (!measures.are_of_numbers()) measures.accuracy = metrics.test_accuracy;
+  measures.loss = metrics.test_loss;
+  return measures;
+}
+
+Measures measures_of(const RunSummary& summary) {
+  Measures measures = summary.final_measures;
+  if (!measures.are_of_numbers()) measures.accuracy = summary.final_test_accuracy;
+  return measures;
+}
+
+void set_measures(RoundMetrics& metrics, const Evaluation& evaluation) {
+  metrics.test_accuracy = evaluation.accuracy();
+  metrics.test_loss = evaluation.loss();
+  metrics.measures = measures_of(evaluation);
+  metrics.measures.accuracy = metrics.measures.loss = std::nullopt;
+}
+
 std::string to_json(const RoundMetrics& m) {
-  return dumped({{"round", m.round},
-                 {"time_s", number(m.time_s)},
-                 {"wall_s", number(m.wall_s)},
-                 {"test_accuracy", number(m.test_accuracy)},
-                 {"test_loss", number(m.test_loss)},
-                 {"train_loss", number(m.train_loss)},
-                 {"clients", m.clients},
-                 {"dropped", m.dropped},
-                 {"rejected", m.rejected},
-                 {"bytes_up", m.bytes_up},
-                 {"bytes_down", m.bytes_down},
-                 {"bytes_control", m.bytes_control},
-                 {"staleness_mean", number(m.staleness_mean)},
-                 {"staleness_max", m.staleness_max},
-                 {"epsilon", number(m.epsilon)},
-                 {"reclipped", whole(m.reclipped)},
-                 {"clip_norm", number(m.clip_norm)},
-                 {"samples", m.samples},
-                 {"consensus_distance", number(m.consensus_distance)},
-                 {"clock", m.clock},
-                 {"rss_mb", number(m.rss_mb)},
-                 {"compression", text_or_null(m.compression)},
-                 {"client_accuracy", of_clients(m.client_accuracy)},
-                 {"client_accuracy_spread", spread_of(m.client_accuracy)}});
+  Json object{{"round", m.round},
+              {"time_s", number(m.time_s)},
+              {"wall_s", number(m.wall_s)},
+              {"test_accuracy", number(m.test_accuracy)},
+              {"test_loss", number(m.test_loss)},
+              {"train_loss", number(m.train_loss)},
+              {"clients", m.clients},
+              {"dropped", m.dropped},
+              {"rejected", m.rejected},
+              {"bytes_up", m.bytes_up},
+              {"bytes_down", m.bytes_down},
+              {"bytes_control", m.bytes_control},
+              {"staleness_mean", number(m.staleness_mean)},
+              {"staleness_max", m.staleness_max},
+              {"epsilon", number(m.epsilon)},
+              {"reclipped", whole(m.reclipped)},
+              {"clip_norm", number(m.clip_norm)},
+              {"samples", m.samples},
+              {"consensus_distance", number(m.consensus_distance)},
+              {"clock", m.clock},
+              {"rss_mb", number(m.rss_mb)},
+              {"compression", text_or_null(m.compression)},
+              {"client_accuracy", of_clients(m.client_accuracy)},
+              {"client_accuracy_spread", spread_of(m.client_accuracy)}};
+  write_measures(object, "test_", m.measures, beyond_loss());
+  object["absent_clients"] = m.absent_clients;
+  write_energy(object, m.energy);
+  object["sites"] = m.sites.size() <= RoundMetrics::kMostWrittenSites ? object_of(m.sites) : Json(nullptr);
+  return dumped(object);
 }
 
 std::string to_json(const RunSummary& summary) { return dumped(object_of(summary), 2) + '\n'; }
@@ -260,6 +358,10 @@ RoundMetrics round_from_json(std::string_view json) {
     m.rss_mb = optional_number(object, "rss_mb");
     m.compression = text_or_empty(object, "compression");
     m.client_accuracy = of_clients(object, "client_accuracy");
+    m.measures = read_measures(object, "test_", beyond_loss());
+    m.absent_clients = integer_or_zero<std::int64_t>(object, "absent_clients");
+    m.energy = read_energy(object);
+    m.sites = read_sites(object);
     return m;
   });
 }
@@ -274,6 +376,36 @@ std::vector<RoundMetrics> read_metrics(const std::filesystem::path& path) {
   for_each_line(
       text, [&](std::size_t line, std::string_view json) { rounds.push_back(round_at(path, line, json)); });
   return rounds;
+}
+
+std::vector<RoundMetrics> cut_metrics(const std::filesystem::path& path, Round last) {
+  std::vector<RoundMetrics> rounds;
+  if (!std::filesystem::exists(path)) return rounds;
+  const std::string text = read_text(path);
+  std::string kept;
+  for_each_line(text, [&](std::size_t line, std::string_view json) {
+    RoundMetrics metrics = round_at(path, line, json);
+    if (metrics.round > last) return;
+    kept.append(json).append("\n");
+    rounds.push_back(std::move(metrics));
+  });
+  write_atomically(path, kept);
+  return rounds;
+}
+
+std::string to_json(const RecorderState& state) {
+  Json object = object_of(state.totals);
+  object["last_round"] = state.last_round;
+  object["last_evaluated"] = state.last_evaluated;
+  object["samples"] = state.samples;
+  return dumped(object);
+}
+
+RecorderState recorder_state_from_json(std::string_view json) {
+  return read_object(json, "a recorder's state", [](const Json& object) {
+    return RecorderState{summary_of(object), integer<Round>(object, "last_round"),
+                         integer<Round>(object, "last_evaluated"), integer<std::int64_t>(object, "samples")};
+  });
 }
 
 double peak_rss_mb() {
@@ -293,105 +425,6 @@ std::optional<double> resident_mb() {
   std::int64_t size = 0, resident = 0;
   if (!(statm >> size >> resident)) return std::nullopt;
   return static_cast<double>(resident * ::sysconf(_SC_PAGESIZE)) / 1e6;
-}
-
-RunRecorder::RunRecorder(AppendFile file, std::optional<double> target_accuracy)
-    : file_(std::move(file)), target_accuracy_(target_accuracy) {}
-
-RunRecorder::RunRecorder(const std::filesystem::path& metrics_file, std::optional<double> target_accuracy)
-    : RunRecorder(AppendFile(metrics_file, AppendFile::Start::empty), target_accuracy) {}
-
-RunRecorder RunRecorder::resume(const std::filesystem::path& metrics_file,
-                                std::optional<double> target_accuracy, std::string_view state) {
-  const auto [totals, last_round, last_evaluated, samples] =
-      read_object(state, "a recorder's state", [](const Json& object) {
-        return std::tuple(summary_of(object), integer<Round>(object, "last_round"),
-                          integer<Round>(object, "last_evaluated"), integer<std::int64_t>(object, "samples"));
-      });
-  std::vector<RoundMetrics> history;
-  if (std::filesystem::exists(metrics_file)) {
-    const std::string text = read_text(metrics_file);
-    std::string kept;
-    for_each_line(text, [&, last = last_round](std::size_t line, std::string_view json) {
-      RoundMetrics metrics = round_at(metrics_file, line, json);
-      if (metrics.round > last) return;
-      kept.append(json).append("\n");
-      history.push_back(std::move(metrics));
-    });
-    write_atomically(metrics_file, kept);
-  }
-  RunRecorder recorder(AppendFile(metrics_file, AppendFile::Start::at_end), target_accuracy);
-  recorder.totals_ = totals;
-  recorder.last_round_ = recorder.best_round_ = last_round;
-  recorder.last_evaluated_ = last_evaluated;
-  recorder.samples_ = samples;
-  recorder.follow_again(history);
-  return recorder;
-}
-
-void RunRecorder::add(const RoundMetrics& metrics) {
-  file_.append(to_json(metrics) + '\n');
-  last_round_ = metrics.round;
-  samples_ += metrics.samples;
-  totals_.rounds = metrics.round;
-  totals_.bytes_up += metrics.bytes_up;
-  totals_.bytes_down += metrics.bytes_down;
-  totals_.bytes_control += metrics.bytes_control;
-  totals_.time_s = metrics.time_s;
-  totals_.wall_s = metrics.wall_s;
-  totals_.epsilon = metrics.epsilon;
-  totals_.compression = metrics.compression;
-  if (!metrics.client_accuracy.empty()) totals_.client_accuracy = metrics.client_accuracy;
-  if (metrics.test_accuracy) follow_accuracy(metrics.round, *metrics.test_accuracy);
-}
-
-void RunRecorder::follow_accuracy(Round round, double accuracy) {
-  if (target_accuracy_ && !totals_.rounds_to_target && accuracy >= *target_accuracy_) {
-    double reached = static_cast<double>(round);
-    if (totals_.best_test_accuracy) {
-      const double before = *totals_.best_test_accuracy;
-      const double share =
-          before < *target_accuracy_ ? (*target_accuracy_ - before) / (accuracy - before) : 0;
-      reached = static_cast<double>(last_evaluated_) + share * static_cast<double>(round - last_evaluated_);
-    }
-    totals_.rounds_to_target = reached;
-  }
-  totals_.final_test_accuracy = accuracy;
-  if (!totals_.best_test_accuracy || accuracy > *totals_.best_test_accuracy) best_round_ = round;
-  totals_.best_test_accuracy = std::max(totals_.best_test_accuracy.value_or(accuracy), accuracy);
-  last_evaluated_ = round;
-}
-
-// The target may be another one than when the state was taken, so the crossing is looked for again where the
-// whole history is there.
-void RunRecorder::follow_again(const std::vector<RoundMetrics>& history) {
-  if (std::ssize(history) != totals_.rounds) return;
-  totals_.best_test_accuracy.reset();
-  totals_.rounds_to_target.reset();
-  for (const RoundMetrics& metrics : history) {
-    if (metrics.test_accuracy) follow_accuracy(metrics.round, *metrics.test_accuracy);
-  }
-}
-
-void RunRecorder::note(ClientFault fault) {
-  if (totals_.faults.size() < RunSummary::kMostFaults) totals_.faults.push_back(std::move(fault));
-}
-
-RunSummary RunRecorder::summary(std::string model_sha256, std::string stopped_by) const {
-  RunSummary summary = totals_;
-  summary.samples_per_s = summary.wall_s > 0 ? static_cast<double>(samples_) / summary.wall_s : 0;
-  summary.peak_rss_mb = gossamer::peak_rss_mb();
-  summary.model_sha256 = std::move(model_sha256);
-  summary.stopped_by = std::move(stopped_by);
-  return summary;
-}
-
-std::string RunRecorder::state() const {
-  Json object = object_of(totals_);
-  object["last_round"] = last_round_;
-  object["last_evaluated"] = last_evaluated_;
-  object["samples"] = samples_;
-  return dumped(object);
 }
 
 }  // namespace gossamer

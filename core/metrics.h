@@ -9,9 +9,17 @@
 #include <vector>
 
 #include "core/files.h"
+#include "core/measures.h"
 #include "core/types.h"
 
 namespace gossamer {
+
+// Modelled joules of all devices together (energy.modelled).
+struct Energy {
+  double computing_j = 0, radio_j = 0, waiting_j = 0;
+
+  bool operator==(const Energy&) const = default;
+};
 
 // What one round did: a line of metrics.jsonl. Bytes, clients and samples are of this round alone.
 struct RoundMetrics {
@@ -41,6 +49,12 @@ struct RoundMetrics {
   std::string compression;       // by which the updates travelled, where the server chooses; else empty
   // With server.evaluate = clients: each on its own test examples. test_accuracy is that of all together.
   std::map<ClientId, double> client_accuracy;
+  Measures measures{};                // without accuracy and loss, which are above: see measures_of()
+  std::vector<SiteMeasures> sites{};  // with server.evaluate = clients; in JSON only up to kMostWrittenSites
+  std::int64_t absent_clients = 0;    // that should have evaluated the model, and did not
+  std::optional<Energy> energy{};
+
+  static constexpr std::size_t kMostWrittenSites = 32;
 
   bool operator==(const RoundMetrics&) const = default;
 };
@@ -78,11 +92,23 @@ struct RunSummary {
   std::string model_sha256;
   std::string stopped_by;
   std::map<std::string, std::string> not_covered{};  // by epsilon: names of privacy.not_covered, explained
+  Measures final_measures{};  // of the last round that was evaluated, without accuracy: see measures_of()
+  std::vector<SiteMeasures> sites{};  // of the last round that was evaluated by clients
+  std::string metric = "accuracy";    // run.metric; r2 in place of accuracy for numbers
+  std::optional<Round> best_round{};  // of best_model.pt
+  std::optional<double> best_metric{};
+  std::optional<Energy> energy{};
 
   static constexpr std::size_t kMostFaults = 100;
 
   bool operator==(const RunSummary&) const = default;
 };
+
+// All measures of a round, or of a run's last evaluation. For numbers the accuracy is not set: it is r2.
+Measures measures_of(const RoundMetrics& metrics);
+Measures measures_of(const RunSummary& summary);
+// Sets test_accuracy, test_loss and measures.
+void set_measures(RoundMetrics& metrics, const Evaluation& evaluation);
 
 // One JSON object on one line, keys in the order of docs/reference.md. What does not apply, or is not
 // finite (the loss of a run that diverged), is null.

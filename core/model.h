@@ -86,6 +86,10 @@ class Model {
   // How far its loss spreads each label over all classes while it trains, 0 .. 1; for who differentiates
   // stack().
   virtual double label_smoothing() const { return 0; }
+  // While it trains, each label's loss is multiplied by the weight of its class, which is above 0; the mean
+  // is still over the number of labels. Empty: no weights.
+  void set_class_weights(const std::vector<float>& weights) { class_weights_ = weights; }
+  std::span<const float> class_weights() const noexcept { return class_weights_; }
   // Whether forward_traced() works.
   virtual bool traces_layers() const { return false; }
   // forward() that takes the parameters for constants and adds to `traces`, for every use of one, its layer
@@ -133,6 +137,7 @@ class Model {
   std::vector<at::Tensor> tensors_;  // in layout order
   std::vector<at::Tensor> parameters_;
   Rng randomness_{0, Purpose::augmentation};
+  std::vector<float> class_weights_;
 };
 
 }  // namespace gossamer

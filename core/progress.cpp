@@ -79,7 +79,9 @@ void ProgressPrinter::inside_round(Round round, std::int64_t arrived, std::int64
 void ProgressPrinter::round_done(const RoundMetrics& metrics) {
   bytes_ += metrics.bytes_up + (between_peers_ ? 0 : metrics.bytes_down);
   if (metrics.test_accuracy) {
-    evaluation_ = format("  accuracy %.2f%%", 100 * *metrics.test_accuracy);
+    Measures measures = measures_of(metrics);
+    measures.loss.reset();  // it comes last
+    evaluation_ = "  " + headline(measures, metric_, "  ");
     if (metrics.test_loss) evaluation_ += format("  loss %.4f", unsigned_nan(*metrics.test_loss));
   }
   head_ = head(metrics.round);

@@ -27,6 +27,8 @@ class ProgressPrinter {
   void between_peers() noexcept { between_peers_ = true; }
   // Plain lines begin with the time.
   void with_timestamps() noexcept { timestamps_ = true; }
+  // Shows this measure too.
+  void follow(const Metric& metric) noexcept { metric_ = &metric; }
   // A resumed run: rounds up to `round` took `wall_s` seconds, in an earlier process.
   void start_at(Round round, double wall_s);
   // The wait for clients is over. It counts neither for speeds nor for the time left.
@@ -54,6 +56,7 @@ class ProgressPrinter {
   std::uint64_t bytes_ = 0;
   bool between_peers_ = false;
   bool timestamps_ = false;
+  const Metric* metric_ = nullptr;
   std::string evaluation_;  // the newest one, repeated in a live line until the next
   std::string head_;        // of the newest round that is done: "round 3/20"
   std::string details_;     // and the rest of its line

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/json_depth.h"
 #include "privacy/accountants/search.h"
 
 namespace gossamer {
@@ -94,6 +95,8 @@ std::size_t PrivacyLedger::restore(std::string_view text, const std::string& nam
       if (begin == 0) {
         if (line != head()) throw FileError(name + ": the ledger of a run with other noise");
       } else {
+        if (is_nested_too_deeply(line))
+          throw FileError(name + ": not a ledger of privacy: values are nested too deeply");
         const Json entry = Json::parse(line);
         last_round_ = static_cast<Round>(count_of(entry.at("round"), name));
         if (!entry.contains("clients")) most_ += count_of(entry.at("releases"), name);

@@ -1,15 +1,35 @@
 #include "server/evaluating_coordinator.h"
 
 #include <algorithm>
+#include <cmath>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "compression/model_codec.h"
-#include "core/accuracy_report.h"
 #include "core/error.h"
+#include "core/printable.h"
 #include "core/rng.h"
+#include "core/site_report.h"
 
 namespace gossamer {
+namespace {
+
+// Sites choose their names, and all of them may have a data.csv.
+void make_names_unique(std::vector<SiteMeasures>& sites) {
+  std::multiset<std::string> given;
+  for (const SiteMeasures& site : sites) given.insert(site.name);
+  std::set<std::string> taken;
+  for (SiteMeasures& site : sites) {
+    const auto first = given.lower_bound(site.name);
+    const bool is_shared = std::next(first) != given.end() && *std::next(first) == site.name;
+    const std::string suffix = " (" + std::to_string(site.client) + ")";
+    if (is_shared) site.name += suffix;
+    while (!taken.insert(site.name).second) site.name += suffix;
+  }
+}
+
+}  // namespace
 
 EvaluatingCoordinator::EvaluatingCoordinator(const Options& options, std::unique_ptr<Coordinator> trains)
     : WrappingCoordinator(std::move(trains)),
@@ -70,26 +90,38 @@ Actions EvaluatingCoordinator::end_evaluation() {
   held_.reset();
   auto [answers, actions] = phase_.close();
   Evaluation all;
+  RoundMetrics& metrics = commit.metrics;
+  metrics.absent_clients = population();
   for (const auto& [client, answer] : answers) {
-    const Evaluation evaluation = answer.info.notes.get_or_default<AccuracyReport>().evaluation();
+    metrics.bytes_control += answer.content.payload.size();
+    const auto report =
+        SiteReport::decode(answer.info.notes.get_or_default<AccuracyReport>(), answer.content.payload.bytes);
+    if (!report) {
+      actions.emplace_back(Refuse{client, metrics.round, report.fault().reason});
+      continue;
+    }
+    --metrics.absent_clients;
+    const auto& [name, evaluation] = report.value();
     if (evaluation.count == 0) continue;
     all += evaluation;
-    commit.metrics.client_accuracy[client] = evaluation.accuracy();
+    metrics.client_accuracy[client] = evaluation.accuracy();
+    metrics.sites.push_back(
+        {name.empty() ? std::to_string(client) : printable(name), client, measures_of(evaluation)});
   }
-  if (all.count > 0) {
-    commit.metrics.test_accuracy = all.accuracy();
-    commit.metrics.test_loss = all.loss();
-  }
+  make_names_unique(metrics.sites);
+  if (all.count > 0) set_measures(metrics, all);
+  // Each client's R^2 is relative to its own variance, so their mean is not that of all rows.
+  if (const std::optional<double> r2 = metrics.measures.r2)
+    metrics.test_accuracy = std::isfinite(*r2) ? *r2 : 0;
   actions.emplace_back(std::move(commit));
   return std::move(actions);
 }
 
 void check_evaluation(const Options& options) {
   if (options.integer("run.patience") > 0 && options.text("server.evaluate") == "never")
-    throw ConfigError(
-        "run.patience = " + options.raw("run.patience") +
-        ": waits for a better test accuracy, which server.evaluate = never does not look at; use "
-        "server.evaluate = server");
+    throw ConfigError("run.patience = " + options.raw("run.patience") +
+                      ": waits for a better run.metric, which server.evaluate = never does not look at; use "
+                      "server.evaluate = server");
   if (options.text("server.evaluate") != "clients") return;
   const auto refuse = [](const std::string& why) { throw ConfigError("server.evaluate = clients: " + why); };
   if (options.text("privacy.placement") != "none")

@@ -1,5 +1,6 @@
 #include "server/run_keeper.h"
 
+#include <algorithm>
 #include <system_error>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/not_covered.h"
+#include "server/changed_keys.h"
 #include "server/privacy_limits.h"
 
 namespace gossamer {
@@ -14,6 +16,8 @@ namespace {
 
 // A larger best model is written as soon as it is not the newest, to free its memory.
 constexpr std::size_t kMostKeptFloats = 4'000'000;
+// More scores of several classes would slow the rounds of a small model down; the summary always has them.
+constexpr std::size_t kMostScoresPerRound = 20'000;
 
 std::optional<double> target_of(const Options& options) {
   const double target = options.real("run.target_accuracy");
@@ -39,7 +43,10 @@ RunKeeper::RunKeeper(const Options& options, RunFolder folder, std::string clock
       rounds_(options.integer("run.rounds")),
       eval_every_(options.integer("run.eval_every")),
       patience_(options.integer("run.patience")),
-      evaluates_(options.text("server.evaluate") == "server") {}
+      evaluates_(options.text("server.evaluate") == "server"),
+      best_round_(options) {
+  progress_.follow(best_round_.metric());
+}
 
 std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& subject) {
   RoundMetrics metrics = commit.metrics;
@@ -47,12 +54,11 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   // The commit has what others than the driver counted: peers, and aggregators of a tree.
   metrics.bytes_up += std::exchange(bytes_up_, 0);
   metrics.bytes_down += std::exchange(bytes_down_, 0);
-  metrics.bytes_control = std::exchange(bytes_control_, 0);
-  if (evaluates_ && (metrics.round % eval_every_ == 0 || metrics.round == rounds_ || commit.last)) {
-    const Evaluation evaluation = services_.evaluate(*subject.model());
-    metrics.test_accuracy = evaluation.accuracy();
-    metrics.test_loss = evaluation.loss();
-  }
+  // Clients' reports come in frames of updates, which the driver has counted as such.
+  metrics.bytes_up -= std::min(metrics.bytes_up, metrics.bytes_control);
+  metrics.bytes_control += std::exchange(bytes_control_, 0);
+  const bool is_last = metrics.round == rounds_ || commit.last;
+  if (evaluates_ && (metrics.round % eval_every_ == 0 || is_last)) evaluate(metrics, subject, is_last);
   end_ = nullptr;
   const bool goes_on = metrics.round < rounds_ && !commit.last;
   if (privacy_) {
@@ -63,7 +69,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
   if (patience_ > 0 && goes_on && end_ == nullptr && metrics.test_accuracy &&
-      metrics.round - recorder_->best_round() >= patience_)
+      best_round_.rounds_without_gain(metrics.round) >= patience_)
     end_ = kOutOfPatience;
   progress_.round_done(metrics);
   if (!commit.note.empty()) log_info("round " + std::to_string(metrics.round) + ": " + commit.note);
@@ -71,12 +77,34 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   return metrics.test_accuracy;
 }
 
+bool RunKeeper::tests_on_protected_rows() const { return privacy_ && is_not_covered(options_, "test_rows"); }
+
+void RunKeeper::evaluate(RoundMetrics& metrics, const VersionedModel& subject, bool is_last) {
+  Evaluation evaluation = services_.evaluate(*subject.model());
+  const auto followed = best_round_.metric().value;
+  const bool wants_scores = is_last || evaluation.classes.size() == 2 || followed == &Measures::auc ||
+                            followed == &Measures::average_precision ||
+                            evaluation.unscored.logits.size() <= kMostScoresPerRound;
+  ModelOutputs outputs;
+  if (!wants_scores) std::swap(outputs, evaluation.unscored);
+  set_measures(metrics, evaluation);
+  unscored_.reset();
+  if (tests_on_protected_rows()) {
+    // Further measures would tell more about these rows; r2 is test_accuracy under its own name.
+    metrics.measures = Measures{.r2 = metrics.measures.r2};
+  } else if (!wants_scores) {
+    evaluation.unscored = std::move(outputs);
+    unscored_ = std::move(evaluation);
+  }
+}
+
 void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subject) {
-  if (metrics.test_accuracy && !(*metrics.test_accuracy <= recorder_->best_accuracy()))
+  if (best_round_.add(metrics))
     best_ = subject.model();
   else if (best_ && best_->values.size() > kMostKeptFloats)
     save_best();
   recorder_->add(metrics);
+  events_.add(metrics);
   if (services_.recorded) services_.recorded(metrics);
   last_ = metrics;
 }
@@ -100,6 +128,16 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   save_best();
   RunSummary summary = recorder_->summary(sha256(subject.model()->values), stopped_by);
   summary.wall_s = wall_s();
+  if (unscored_) {
+    summary.final_measures = measures_of(*unscored_);
+    summary.final_measures.accuracy.reset();
+  }
+  summary.metric = best_round_.metric().name;
+  if (summary.metric == "accuracy" && summary.final_measures.are_of_numbers()) summary.metric = "r2";
+  if (const BestRound::Record& best = best_round_.best(); best.round > 0 && !tests_on_protected_rows()) {
+    summary.best_round = best.round;
+    summary.best_metric = best.value;
+  }
   if (const auto seed = privacy_plan(options_).insecure_seed)
     summary.insecure_seed = static_cast<std::int64_t>(*seed);
   summary.not_covered = privacy_limits(options_);
@@ -120,13 +158,12 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
     return std::nullopt;
   }
   CheckpointReader reader(checkpoint_path(folder_.checkpoint_dir(), *round));
-  if (reader.pod<std::uint64_t>("config") != options_.digest()) {
-    throw ConfigError("run.resume = true: " + folder_.path().string() +
-                      " was trained under another configuration; resume it with its own config.ini");
-  }
+  if (reader.pod<std::uint64_t>("config") != options_.digest())
+    throw ConfigError(refusal_to_resume(options_, folder_));
   subject.restore(reader);
   begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0}, journaled);
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
+  best_round_.restore(reader, *recorder_);
   wall_offset_ = recorder_->wall_s();
   last_checkpoint_ = *round;
   progress_.start_at(*round, wall_offset_);
@@ -135,7 +172,9 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
 }
 
 // Not before the configuration is known to fit: a refused start leaves the run as it was.
-void RunKeeper::take_over_folder(bool journaled) const {
+void RunKeeper::take_over_folder(bool journaled) {
+  events_.open(folder_,
+               options_.schema().find("run.tensorboard") != nullptr && options_.flag("run.tensorboard"));
   if (!options_.flag("run.resume")) return;
   folder_.write_config(options_);
   // An earlier journal would not have the rounds of this process.
@@ -190,7 +229,7 @@ bool RunKeeper::spend_grant(Round round) {
 
 void RunKeeper::save_best() {
   // Protected examples must not choose among the models.
-  if (privacy_ && is_not_covered(options_, "test_rows")) best_ = nullptr;
+  if (tests_on_protected_rows()) best_ = nullptr;
   if (best_) services_.save_model(*std::exchange(best_, nullptr), folder_.best_model());
 }
 
@@ -198,6 +237,7 @@ void RunKeeper::checkpoint(VersionedModel& subject) {
   CheckpointWriter writer;
   writer.add_pod("config", options_.digest());
   writer.add_text("history", recorder_->state());
+  best_round_.save(writer);
   subject.save(writer);
   if (services_.save_clients) services_.save_clients(writer);
   if (privacy_) {

@@ -10,10 +10,12 @@
 
 #include "core/checkpoint_schedule.h"
 #include "core/evaluator.h"
+#include "core/event_file.h"
 #include "core/metrics.h"
 #include "core/progress.h"
 #include "core/run_folder.h"
 #include "core/versioned_model.h"
+#include "server/best_round.h"
 #include "server/coordinator.h"
 #include "server/run_privacy.h"
 
@@ -92,13 +94,17 @@ class RunKeeper {
   // failed.
   RunSummary finish(VersionedModel& subject, const std::string& stopped_by);
 
+  // Spent so far; not set unless the run is private.
+  std::optional<double> epsilon() { return privacy_ ? std::optional(privacy_->epsilon()) : std::nullopt; }
   const RunFolder& folder() const noexcept { return folder_; }
 
  private:
   void checkpoint(VersionedModel& subject);
   void record(const RoundMetrics& metrics, const VersionedModel& subject);
   void save_best();
-  void take_over_folder(bool journaled) const;
+  void evaluate(RoundMetrics& metrics, const VersionedModel& subject, bool is_last);
+  bool tests_on_protected_rows() const;
+  void take_over_folder(bool journaled);
   // `goes_on`: something may have been released before.
   void begin_privacy(bool goes_on, const LedgerMark& mark, bool journaled);
   bool noted(bool allowed);
@@ -121,6 +127,9 @@ class RunKeeper {
   Round last_checkpoint_ = 0;
   RoundMetrics last_;
   std::uint64_t bytes_up_ = 0, bytes_down_ = 0, bytes_control_ = 0;
+  BestRound best_round_;
+  EventFile events_;
+  std::optional<Evaluation> unscored_;  // the last evaluation, if its round was recorded without AUC
 };
 
 }  // namespace gossamer

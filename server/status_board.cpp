@@ -52,6 +52,7 @@ void StatusBoard::recorded(const RoundMetrics& metrics) {
   status_.bytes_up += metrics.bytes_up;
   status_.bytes_down += metrics.bytes_down;
   if (!metrics.test_accuracy) return;
+  status_.measures = measures_of(metrics);
   // So many points at most; a longer run keeps every other one.
   constexpr std::size_t kMost = 1000;
   auto& points = status_.accuracy;

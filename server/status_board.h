@@ -44,6 +44,7 @@ class StatusBoard {
     std::int64_t dropped_frames = 0;
     std::vector<std::pair<Round, double>> accuracy;  // some of the evaluations, among them first and last
     std::map<ClientId, Client> clients;              // that have ever been here
+    Measures measures{};                             // of the last evaluation
   };
 
   StatusBoard(std::int64_t population, Round rounds) {

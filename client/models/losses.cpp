@@ -2,6 +2,7 @@
 
 #include <torch/torch.h>
 
+#include <algorithm>
 #include <stdexcept>
 
 #include "client/models/layers.h"
@@ -14,10 +15,33 @@ at::Tensor nll(const at::Tensor& log_probabilities, const at::Tensor& labels) {
   return at::nll_loss(log_probabilities, labels);
 }
 
+at::Tensor nll_per_label(const at::Tensor& log_probabilities, const at::Tensor& labels) {
+  return at::nll_loss(log_probabilities, labels, {}, at::Reduction::None);
+}
+
+at::Tensor cross_entropy_per_label(const at::Tensor& logits, const at::Tensor& labels) {
+  return nll_per_label(at::log_softmax(logits, 1), labels);
+}
+
+// The softmax of (0, z) is the sigmoid of z.
+at::Tensor binary_per_label(const at::Tensor& logits, const at::Tensor& labels) {
+  return cross_entropy_per_label(class_logits(logits, 2), labels);
+}
+
+at::Tensor binary_loss(const at::Tensor& logits, const at::Tensor& labels) {
+  return softmax_cross_entropy(class_logits(logits, 2), labels);
+}
+
+at::Tensor one_hot_like(const at::Tensor& outputs, const at::Tensor& labels) {
+  return at::zeros(outputs.sizes(), outputs.options()).scatter_(1, labels.unsqueeze(1), 1.0);
+}
+
 at::Tensor mse(const at::Tensor& outputs, const at::Tensor& labels) {
-  const at::Tensor targets =
-      at::zeros(outputs.sizes(), outputs.options()).scatter_(1, labels.unsqueeze(1), 1.0);
-  return at::mse_loss(outputs, targets);
+  return at::mse_loss(outputs, one_hot_like(outputs, labels));
+}
+
+at::Tensor mse_per_label(const at::Tensor& outputs, const at::Tensor& labels) {
+  return at::mse_loss(outputs, one_hot_like(outputs, labels), at::Reduction::None).mean(1);
 }
 
 at::Tensor squared_error(const at::Tensor& outputs, const at::Tensor& labels) {
@@ -27,14 +51,27 @@ at::Tensor squared_error(const at::Tensor& outputs, const at::Tensor& labels) {
 struct NamedLoss {
   const char* name;
   at::Tensor (*compute)(const at::Tensor&, const at::Tensor&);
+  at::Tensor (*per_label)(const at::Tensor&, const at::Tensor&);  // null for numbers
 };
-constexpr NamedLoss kLosses[] = {
-    {"cross_entropy", softmax_cross_entropy}, {"mse", mse}, {"nll", nll}, {"squared_error", squared_error}};
+constexpr NamedLoss kLosses[] = {{"cross_entropy", softmax_cross_entropy, cross_entropy_per_label},
+                                 {"mse", mse, mse_per_label},
+                                 {"nll", nll, nll_per_label},
+                                 {"squared_error", squared_error, nullptr},
+                                 {"binary_cross_entropy", binary_loss, binary_per_label}};
+
+const NamedLoss& named_loss(const std::string& name) {
+  for (const NamedLoss& loss : kLosses) {
+    if (name == loss.name) return loss;
+  }
+  throw std::logic_error("no loss is called " + name);
+}
 
 }  // namespace
 
 ModelLoss::ModelLoss(const Options& options)
-    : loss_(find_loss(options.text("model.loss"))), smoothing_(options.real("model.label_smoothing")) {
+    : loss_(find_loss(options.text("model.loss"))),
+      per_label_(named_loss(options.text("model.loss")).per_label),
+      smoothing_(options.real("model.label_smoothing")) {
   if (smoothing_ > 0 && options.text("model.loss") != "cross_entropy")
     throw ConfigError(
         "model.label_smoothing = " + options.raw("model.label_smoothing") +
@@ -47,6 +84,23 @@ at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& lab
   return loss * (1 - smoothing_) - at::log_softmax(logits, 1).mean() * smoothing_;
 }
 
+at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& labels, bool training,
+                                 std::span<const float> class_weights) const {
+  if (!training || class_weights.empty()) return (*this)(logits, labels, training);
+  at::Tensor losses = per_label_(logits, labels);
+  if (smoothing_ != 0) losses = losses * (1 - smoothing_) - at::log_softmax(logits, 1).mean(1) * smoothing_;
+  const at::Tensor weights = at::empty({static_cast<std::int64_t>(class_weights.size())}, at::kFloat);
+  std::ranges::copy(class_weights, weights.data_ptr<float>());
+  return (losses * weights.to(labels.device()).index_select(0, labels)).mean();
+}
+
+bool has_one_logit(const Options& options) { return options.text("model.loss") == "binary_cross_entropy"; }
+
+at::Tensor class_logits(const at::Tensor& outputs, std::int64_t classes) {
+  if (classes != 2 || outputs.size(1) != 1) return outputs;
+  return at::cat({at::zeros_like(outputs), outputs}, 1);
+}
+
 at::Tensor numbers_in(const at::Tensor& labels) { return labels.to(at::kInt).view(at::kFloat); }
 
 std::vector<std::string> loss_names() {
@@ -55,11 +109,6 @@ std::vector<std::string> loss_names() {
   return names;
 }
 
-Loss find_loss(const std::string& name) {
-  for (const NamedLoss& loss : kLosses) {
-    if (name == loss.name) return loss.compute;
-  }
-  throw std::logic_error("no loss is called " + name);
-}
+Loss find_loss(const std::string& name) { return named_loss(name).compute; }
 
 }  // namespace gossamer

@@ -3,6 +3,7 @@
 #include <ATen/core/Tensor.h>
 
 #include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -20,18 +21,27 @@ class ModelLoss {
   // Throws ConfigError for smoothing with another loss than cross_entropy.
   explicit ModelLoss(const Options& options);
   at::Tensor operator()(const at::Tensor& logits, const at::Tensor& labels, bool training) const;
+  // With Model::class_weights(), which only count in training.
+  at::Tensor operator()(const at::Tensor& logits, const at::Tensor& labels, bool training,
+                        std::span<const float> class_weights) const;
   double smoothing() const noexcept { return smoothing_; }
 
  private:
-  Loss loss_;
+  Loss loss_, per_label_;
   double smoothing_;
 };
+
+// Whether the model has one output for two classes: the logit of the second.
+bool has_one_logit(const Options& options);
+// One logit per class: such an output z becomes (0, z), and any other stays.
+at::Tensor class_logits(const at::Tensor& outputs, std::int64_t classes);
 
 // Labels that are numbers (data.target = number), as floats. They travel as the bits of these.
 at::Tensor numbers_in(const at::Tensor& labels);
 
 // What `model.loss` accepts: cross_entropy (of logits), nll (of log-probabilities), mse (against one-hot
-// labels, mean over labels and classes), squared_error (against numbers).
+// labels, mean over labels and classes), squared_error (against numbers), binary_cross_entropy (of one
+// logit).
 std::vector<std::string> loss_names();
 // Requires a name of loss_names().
 Loss find_loss(const std::string& name);

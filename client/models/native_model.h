@@ -16,7 +16,7 @@ namespace gossamer {
 class NativeModel : public Model {
  public:
   at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) override {
-    return loss_(logits, labels, training_);
+    return loss_(logits, labels, training_, class_weights());
   }
   double label_smoothing() const override { return loss_.smoothing(); }
   std::vector<StackLayer> stack() const final {

@@ -1,3 +1,4 @@
+#include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "core/error.h"
 
@@ -50,8 +51,15 @@ std::unique_ptr<Model> make_model(const Options& options, const ExampleShape& sh
   if (!file.empty() && options.changed("model.initial"))
     throw ConfigError("model.initial = " + options.text("model.initial") + ": model.file = " + file +
                       " has its own weights; leave one of them out");
+  const bool one_logit = has_one_logit(options);
+  if (one_logit && (shape.classes != 2 || shape.kind == FeatureKind::tokens))
+    throw ConfigError("model.loss = binary_cross_entropy: is for two classes, and the data has " +
+                      (shape.kind == FeatureKind::tokens ? "text" : std::to_string(shape.classes)) +
+                      "; use cross_entropy, or data.merge_classes");
   if (!file.empty()) return make_script_model(options, shape);
-  return models().make(options, shape);
+  ExampleShape outputs = shape;
+  if (one_logit) outputs.classes = 1;
+  return models().make(options, outputs);
 }
 
 }  // namespace gossamer

@@ -78,6 +78,7 @@ class ScriptModel final : public Model {
         state_(module_, effects_, path_),
         loss_(options),
         shape_(shape),
+        one_logit_(has_one_logit(options)),
         warnings_(modes_.warnings()) {
     const ScriptState::Tensors& tensors = state_.tensors();
     if (tensors.parameters.empty()) throw FileError(path_ + ": has no parameters to train");
@@ -98,7 +99,7 @@ class ScriptModel final : public Model {
   }
 
   at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) override {
-    return loss_(logits, labels, is_training_);
+    return loss_(logits, labels, is_training_, class_weights());
   }
   void set_training(bool training) override {
     modes_.set(training);
@@ -175,6 +176,7 @@ class ScriptModel final : public Model {
     const at::Tensor output =
         state_.run(is_training_, [&] { return call_with_hooks(module_, function, features.clone()); })
             .toTensor();
+    if (output.dim() < 2 && (one_logit_ || shape_.has_numbers())) return output.reshape({-1, 1});
     return output.dim() == 2 ? output : output.reshape({-1, output.size(-1)});
   }
 
@@ -221,7 +223,18 @@ class ScriptModel final : public Model {
         throw FileError(text.str());
       }
       const std::int64_t labels = examples * shape_.labels;
-      if (output.dim() != 2 || output.size(0) != labels || output.size(1) < shape_.classes) {
+      if (!one_logit_ && shape_.classes == 2 && output.numel() == labels) {
+        throw FileError(path_ +
+                        ": forward() gives one number per example for 2 classes; if that is a logit, give "
+                        "model.loss = binary_cross_entropy");
+      }
+      if (one_logit_ && (output.size(0) != labels || output.size(1) != 1)) {
+        std::ostringstream text;
+        text << path_ << ": forward() gives " << output.sizes() << " for " << labels
+             << " labels; model.loss = binary_cross_entropy needs one logit per label";
+        throw FileError(text.str());
+      }
+      if (output.size(0) != labels || (!one_logit_ && output.size(1) < shape_.classes)) {
         std::ostringstream text;
         text << path_ << ": forward() gives " << output.sizes() << " for " << labels << " labels of "
              << shape_.classes << " classes; it has to give [labels, classes]";
@@ -335,6 +348,7 @@ class ScriptModel final : public Model {
   torch::jit::Function* plain_ = nullptr;              // safe_, or else the module's
   ModelLoss loss_;
   ExampleShape shape_;
+  bool one_logit_;
   std::vector<std::string> warnings_;
   bool is_training_ = true;
   bool draws_in_evaluation_ = false;

@@ -29,6 +29,11 @@ void add_client_options(OptionSchema& schema) {
                          "largest norm of a batch's gradient, to which longer ones are scaled down; 0: none")
                  .at_least(0)
                  .newer());
+  schema.add(
+      text_option("client.class_weights", "",
+                  "factors of the classes in the training loss, in their order, such as 1,5; balanced: "
+                  "each client weights its own classes inversely to their sizes; empty: all 1")
+          .newer());
   schema.add(integer_option("client.batch_size", 10, "examples per step; 0: all examples of the client")
                  .at_least(0));
   schema.add(

@@ -14,9 +14,10 @@ namespace gossamer {
 namespace {
 
 [[noreturn]] void diverged(const TrainTask& task, const std::string& what) {
-  throw TrainingError(
-      task.client, task.round,
-      "training diverged: " + what + " is not finite; a lower client.lr or scaled features may help");
+  const bool has_target = task.examples && task.examples->shape().has_numbers();
+  throw TrainingError(task.client, task.round,
+                      "training diverged: " + what + " is not finite; a lower client.lr" +
+                          (has_target ? ", data.standardize_target" : "") + " or scaled features may help");
 }
 
 // Values that are still on another device are judged by who reads them; the loss is known here.

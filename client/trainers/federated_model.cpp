@@ -1,6 +1,8 @@
 #include "client/trainers/federated_model.h"
 
+#include "client/models/described_model.h"
 #include "client/trainers/augmentation.h"
+#include "client/trainers/class_weights.h"
 #include "client/trainers/trainer.h"
 #include "core/error.h"
 #include "core/text.h"
@@ -11,11 +13,15 @@ std::unique_ptr<Model> make_federated_model(const Options& options, const Exampl
   Augmentation(options).check(shape);
   if (options.text("model.loss") == "squared_error" && !shape.has_numbers())
     throw ConfigError("model.loss = squared_error: is for data.target = number; use mse for classes");
+  static_cast<void>(ClassWeights(options, shape));  // refuses before the run begins
   auto model = make_model(options, shape);
   if (auto companions = algorithms().make(options)->companions(*model->layout()); !companions.empty())
     model->add_companions(std::move(companions));
   if (const std::string& personal = options.text("model.personal"); !personal.empty())
     model->set_personal(split(personal));
+  // Personal layers never travel with a model, so each replica begins with those of model.initial.
+  if (!options.text("model.personal").empty() && !options.text("model.initial").empty())
+    load_weights(*model, options.text("model.initial"));
   return model;
 }
 

@@ -74,14 +74,32 @@ float StackPass::forward(const at::Tensor& features, const at::Tensor& labels, f
     add_bias(floats(layer.output), floats(layer.bias), layer.relu);
   }
   Dense& last = dense_.back();
-  const std::span<const std::int64_t> classes{labels.data_ptr<std::int64_t>(),
-                                              static_cast<std::size_t>(labels.numel())};
-  const auto count = static_cast<float>(batch);
-  double sum = softmax_cross_entropy(floats(last.output), classes, share / count, floats(last.delta));
-  if (probabilities_.defined())
-    add_cross_entropy(floats(probabilities_), classes, weight_, share / count, floats(last.delta));
-  if (const double smoothing = model_.label_smoothing(); smoothing != 0)
-    sum += smooth_labels(floats(last.output), classes, smoothing, share / count, floats(last.delta));
+  const std::span<const std::int64_t> all{labels.data_ptr<std::int64_t>(),
+                                          static_cast<std::size_t>(labels.numel())};
+  const auto width = static_cast<std::size_t>(last.weight.size(0));
+  // The summed loss of examples that have one weight; it does not apply to others' probabilities.
+  const auto loss_of = [&](std::size_t first, std::size_t count, float weight) {
+    const auto rows = [&](const at::Tensor& tensor) {
+      return floats(tensor).subspan(first * width, count * width);
+    };
+    const std::span<const std::int64_t> classes = all.subspan(first, count);
+    const float scale = weight * share / static_cast<float>(batch);
+    double loss = softmax_cross_entropy(rows(last.output), classes, scale, rows(last.delta));
+    if (probabilities_.defined())
+      add_cross_entropy(rows(probabilities_), classes, weight_ / weight, scale, rows(last.delta));
+    if (const double smoothing = model_.label_smoothing(); smoothing != 0)
+      loss += smooth_labels(rows(last.output), classes, smoothing, scale, rows(last.delta));
+    return loss * static_cast<double>(weight);
+  };
+  double sum = 0;
+  if (const std::span<const float> weights = model_.class_weights(); weights.empty()) {
+    sum = loss_of(0, all.size(), 1);
+  } else {
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      const auto label = static_cast<std::size_t>(all[i]);
+      sum += loss_of(i, 1, label < weights.size() ? weights[label] : 1);  // the loss refuses other labels
+    }
+  }
   return static_cast<float>(sum / static_cast<double>(batch));
 }
 

@@ -6,7 +6,7 @@ from pathlib import Path
 # Keys that the oracle sets itself, or that name devices, addresses and secrets.
 NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
                        r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients)$|data\.(path|own)$|"
-                       r"privacy\.(insecure_seed|not_covered)$|.*(listen|connect|timeout_s)$")
+                       r"model\.file_checksum$|privacy\.(insecure_seed|not_covered)$|.*(listen|connect|timeout_s)$")
 
 # A run of a few hundredths of a second. These keys give way to features, and to refusals that name them.
 SMALL = {"run.rounds": 6, "run.threads": 1, "server.checkpoint_every": 2, "data.clients": 4, "cohort.fraction": 1,
@@ -20,7 +20,10 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "topology.graph": ["torus", "exponential", "random_regular", "complete"], "model.mlp.hidden": ["5,4", "17"],
          "model.personal": ["fc2", "fc1", "norm"], "compression.skip": ["fc1", "fc2"], "data.drop": ["a"],
          "data.classes": ["10", "3"], "data.columns": ["c,a,b"], "data.label": ["label", "kind"],
-         "devices.trace": ["{inputs}/devices.csv"]}
+         "client.class_weights": ["balanced", "1,2,0.5", "1,2,3,4,5,4,3,2,1,0.5"],
+         "data.merge_classes": ["x=0+2,y=1", "2,1,0"], "data.test_path": ["{inputs}/csv/test.csv"],
+         "data.checksum": ["new"],
+         "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
 ANY_TEXT = ["1", "2", "0.5", "a"]
 ROW_SETS = ("csv", "npy", "leaf")
 
@@ -133,6 +136,8 @@ class Draw:
             return
         file = self.pick("table", ["csv", "whole.csv", "gaps", "sites"])
         self.set("data.path", "{inputs}/" + file)
+        if self.rng("site split").random() < 0.3:
+            self.set("data.split", "site")
         if file == "gaps":
             self.vary("data.missing")
         elif file == "sites":

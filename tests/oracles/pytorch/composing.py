@@ -250,9 +250,10 @@ class Composer:
             if self.rng.random() < 0.08:
                 self.made.append(f"self.register_forward_{hook}")
 
-    def finish(self):
+    def finish(self, outputs=CLASSES):
         """Adds the last layer and returns the source."""
-        self.add(["x = self.head(x.flatten(1))"], [f"self.head = nn.Linear({math.prod(self.shape)}, {CLASSES})"])
+        self.made.append(f"self.head = nn.Linear({math.prod(self.shape)}, {outputs})")
+        self.called.append("x = self.head(x.flatten(1))")
 
         def body(lines):
             return "".join(f"        {line}\n" for line in lines)

@@ -4,7 +4,7 @@
 
 Compared are weights and buffers, the test loss, and the loss of the saved module. A module with dropout cannot equal
 PyTorch's step; it has to give one model twice. A warning about the module is a finding, since a fall-back to libtorch's
-layers would hide a wrong fast layer.
+layers would hide a wrong fast layer. Some modules train with class weights, some with one logit for two classes.
 """
 import argparse
 import collections
@@ -40,7 +40,8 @@ def run(connection, case, name, fast, rate):
     connection.send((["simulate", "-q", "--data.dataset=npy", f"--data.path={case.folder / 'data.npz'}",
                       "--data.clients=2", "--data.partition=natural", "--cohort.fraction=1", "--run.threads=1",
                       "--run.rounds=1", "--client.batch_size=0", f"--client.lr={rate}", f"--run.out={out}",
-                      f"--model.file={case.folder / 'net.pt'}", f"--model.fast_layers={fast}"], f"{out}.log"))
+                      f"--model.file={case.folder / 'net.pt'}", f"--model.fast_layers={fast}", *case.keys()],
+                     f"{out}.log"))
     code, errors = connection.recv()
     if code != 0:
         return [f"exit code {code}: {errors.strip()[:400]}"], None
@@ -87,15 +88,17 @@ def main():
             case = reference.Case(name, Path(folder))
             findings, was_fast = check(connection, case, reference.RATE)
             counts.update(wrong=bool(findings), fast=was_fast, traced=case.form.startswith("traced"),
-                          draws=case.draws, redrawn=case.redrawn)
+                          draws=case.draws, redrawn=case.redrawn, binary=case.binary, weighted=bool(case.weights))
             if findings:
-                print(f"module {name}, {case.form}:", *findings, f"repeat: {sys.executable} {sys.argv[0]} "
-                      f"{arguments.program} --only {name} --keep kept", sep="\n  ", flush=True)
+                print(f"module {name}, {case.form}:", *case.keys(), *findings,
+                      f"repeat: {sys.executable} {sys.argv[0]} {arguments.program} --only {name} --keep kept",
+                      sep="\n  ", flush=True)
                 if arguments.keep:
                     shutil.copytree(folder, arguments.keep / name, dirs_exist_ok=True)
     connection.send(None)
     print(f"{len(names)} modules, {counts['wrong']} with findings; {counts['traced']} traced, {counts['fast']} "
-          f"on fast layers, {counts['draws']} with dropout; {counts['redrawn']} others were unstable or untrainable")
+          f"on fast layers, {counts['draws']} with dropout, {counts['binary']} with one logit, {counts['weighted']} "
+          f"with class weights; {counts['redrawn']} others were unstable or untrainable")
     if not arguments.only and counts["fast"] < len(names) / 5:
         sys.exit("the fast layers have hardly been used")
     sys.exit(1 if counts["wrong"] else 0)

@@ -36,11 +36,30 @@ class Case:
     def __init__(self, name, folder):
         """`name` is a seed, or a key of KNOWN."""
         self.folder = folder
+        rng = random.Random(f"loss of {name}")
+        self.binary = name not in KNOWN and rng.random() < 0.25
+        self.classes = 2 if self.binary else CLASSES
+        listed = ",".join(f"{rng.uniform(0.2, 2):.2f}" for _ in range(self.classes))
+        self.weights = "" if name in KNOWN else rng.choice(["", "", "", "balanced", listed])
         for self.redrawn in range(100):
             if self.draw(name, f"{name}_{self.redrawn}"):
                 self.save()
                 return
         raise RuntimeError(f"{name} gives no module that PyTorch can train")
+
+    def keys(self):
+        return (["--model.loss=binary_cross_entropy"] * self.binary
+                + [f"--client.class_weights={self.weights}"] * bool(self.weights))
+
+    def loss(self, outputs, weights=""):
+        """The mean over the examples of their losses, each times the weight of its class."""
+        if weights == "balanced":
+            factors = len(self.y) / (self.classes * self.y.bincount().to(outputs))
+        else:
+            factors = outputs.new_tensor([float(w) for w in weights.split(",")] if weights else [1] * self.classes)
+        if self.binary:
+            return functional.binary_cross_entropy_with_logits(outputs[:, 0], self.y.to(outputs), factors[self.y])
+        return functional.cross_entropy(outputs, self.y, factors, reduction="none").mean()
 
     def compose(self, name, rng):
         """Returns the source and the shape of an example."""
@@ -55,7 +74,7 @@ class Case:
         shape = (rng.choice([1, 3, 3]), rng.randint(4, 8), rng.randint(4, 8)) if rng.random() < 0.85 else (20,)
         composer = Composer(rng, self.form.startswith("scripted"), shape)
         composer.compose()
-        return composer.finish(), shape
+        return composer.finish(1 if self.binary else CLASSES), shape
 
     def draw(self, name, attempt):
         rng = random.Random(attempt)
@@ -65,7 +84,7 @@ class Case:
         self.module = self.network()
         self.given = {name: value.clone() for name, value in self.module.state_dict().items()}
         self.x = torch.randn(rng.randint(4, 7), *shape)
-        self.y = torch.arange(len(self.x)) % CLASSES
+        self.y = torch.arange(len(self.x)) % self.classes
         try:
             self.expected = self.step()
         except RuntimeError as error:
@@ -102,7 +121,7 @@ class Case:
                 tensor += shake * tensor * torch.randn(tensor.shape, generator=generator)
         before = floats_of(module)
         torch.manual_seed(1)
-        functional.cross_entropy(module(x), self.y).backward()
+        self.loss(module(x), self.weights).backward()
         torch.optim.SGD([p for p in module.parameters() if p.requires_grad], lr=RATE).step()
         return {name: value - before[name] + self.given[name] for name, value in floats_of(module).items()}
 
@@ -133,7 +152,7 @@ class Case:
             yield f"{name} is {gap:.2g} from PyTorch's"
         with torch.no_grad(), torch.jit.optimized_execution(False):
             outputs = self.in_doubles(trained.state_dict()).eval()(self.x.double()), trained.eval()(self.x.clone())
-            right, saved = (functional.cross_entropy(output, self.y).item() for output in outputs)
+            right, saved = (self.loss(output).item() for output in outputs)
         for loss, what in (test_loss, "the test loss"), (saved, "the loss of the saved module"):
             if loss is None or not abs(loss - right) <= BOUND * max(1, right):
                 yield f"{what} is {loss}, and PyTorch's {right}"

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "client/datasets/dataset.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// client.class_weights: the factor of each class in a client's training loss. Not thread-safe.
+class ClassWeights {
+ public:
+  // Throws ConfigError if the key does not fit the data or the run's privacy.
+  ClassWeights(const Options& options, const ExampleShape& shape);
+
+  // One weight per class, above 0; empty without the key. Valid until the next call.
+  const std::vector<float>& of(ClientId client, const ExampleSet& examples);
+
+ private:
+  bool is_balanced_;
+  bool has_warned_ = false;
+  std::vector<float> listed_;
+  std::map<ClientId, std::vector<float>> balanced_;  // of recent clients: counting reads all examples
+};
+
+}  // namespace gossamer

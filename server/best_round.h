@@ -1,0 +1,51 @@
+#pragma once
+
+#include <optional>
+
+#include "core/checkpoint.h"
+#include "core/metrics.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// run.metric; accuracy for a schema without that key.
+const Metric& chosen_metric(const Options& options);
+
+// Follows run.metric over the rounds, for best_model.pt and run.patience. A round that some clients did not
+// evaluate has other test examples, so it competes only with such rounds, and is the best only as long as no
+// round was evaluated by all.
+class BestRound {
+ public:
+  struct Record {
+    Round round = 0;  // 0: there is none yet
+    double value = 0;
+  };
+
+  explicit BestRound(const Options& options) : metric_(&chosen_metric(options)) {}
+
+  // Returns whether this round is now the best. Warns once of absent clients, and of a missing measure.
+  bool add(const RoundMetrics& metrics);
+  const Record& best() const noexcept {
+    return records_.by_all.round > 0 ? records_.by_all : records_.by_some;
+  }
+  // Rounds between the last improvement and this round; 0 before the first value.
+  Round rounds_without_gain(Round round) const noexcept;
+  const Metric& metric() const noexcept { return *metric_; }
+
+  void save(CheckpointWriter& writer) const;
+  // `history` serves for checkpoints of earlier releases. With another metric than before, the search begins
+  // anew, since the earlier models are gone.
+  void restore(const CheckpointReader& reader, const RunRecorder& history);
+
+ private:
+  struct Records {
+    Record by_all, by_some;
+  };
+  std::optional<double> value_of(const RoundMetrics& metrics) const;
+
+  const Metric* metric_;
+  Records records_;
+  bool warned_of_absence_ = false, warned_of_value_ = false;
+};
+
+}  // namespace gossamer

@@ -46,6 +46,7 @@ double FeatureSums::deviation(std::size_t feature) const {
 
 std::vector<float> FeatureSums::scale() const {
   std::vector<float> scale;
+  scale.reserve(2 * means_.size());
   for (const double mean : means_) scale.push_back(static_cast<float>(mean));
   for (std::size_t f = 0; f < means_.size(); ++f) scale.push_back(static_cast<float>(deviation(f)));
   return scale;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/datasets/categories.h"
+#include "client/datasets/classes_needed.h"
 #include "client/datasets/column_kinds.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
@@ -57,6 +58,7 @@ class Parser {
           more || wanted_.form.fields > 0 ? blank_columns(rows) : std::vector<bool>(kept.size());
       plan_ = plan_columns(file_, kept, blank, named_, wanted_);
       table_.form = form_of_plan(plan_, blank, named_);
+      table_.blank = blank;
       fields_ = kept.size();
       table_.columns = std::ssize(plan_.features);
       if (plan_.label) table_.label_column = named_ ? kept[*plan_.label] : std::to_string(*plan_.label + 1);
@@ -402,7 +404,7 @@ void refuse_class_names(std::string_view file, const CsvTable& table, const CsvC
   const std::string reason = std::string(file) + ": the classes of column " + table.label_column +
                              " have names; give all of them: data.classes = " +
                              joined(table.class_names, ",") + (table.class_names.size() == 1 ? ",..." : "");
-  if (columns.classes.empty()) throw FileError(reason);
+  if (columns.classes.empty()) throw ClassesNeeded(reason);
   throw FileError(reason);
 }
 

@@ -34,6 +34,7 @@ struct CsvTable {
   std::string doubtful_number;        // such as 1,234: read as 1.234, and perhaps meant as 1234; or empty
   TableForm form{};
   std::vector<std::string> absent{};  // listed columns that the file lacks
+  std::vector<bool> blank{};          // per field: empty in all rows
 };
 
 // Whether the first of these rows, after skip_title(), has the names of the columns.

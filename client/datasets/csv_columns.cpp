@@ -87,7 +87,7 @@ class Planner {
     if (named_ || features == 0 || wanted_.unlabelled_features > 0) return;
     std::set<std::string> others(wanted_.drop.begin(), wanted_.drop.end());
     if (!wanted_.client.empty()) others.insert(wanted_.client);
-    const std::size_t fields = features + others.size() + 1;
+    const std::size_t fields = std::min(features, free_.size()) + others.size() + 1;
     if (std::cmp_less(std::ranges::count(free_, true), fields))
       std::fill_n(free_.begin(), std::min(fields, free_.size()), true);
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <filesystem>
 #include <map>
 #include <memory>
@@ -47,6 +48,8 @@ CsvColumns columns_of(const Options& options) {
   columns.by_name = options.flag("data.own");
   columns.may_miss = missing_rule(options) != MissingRule::refuse;
   columns.categorical = names_in(options.text("data.categorical"));
+  if (const std::string& count = options.text("data.features"); count.find(',') == std::string::npos)
+    std::from_chars(count.data(), count.data() + count.size(), columns.known_features);
   columns.merges = options.text("data.merge_classes");
   return columns;
 }
@@ -229,6 +232,9 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
     throw FileError("data.path = " + place.string() +
                     ": no table to train on besides data.test_path = " + options.text("data.test_path"));
   if (only_tests) files.train = tests;
+  if (std::error_code ignored;
+      files.train.empty() && place.has_extension() && !std::filesystem::exists(place, ignored))
+    throw FileError("data.path = " + place.string() + ": no such file or folder");
   if (files.train.empty())
     throw FileError((place / "data.csv").string() +
                     ": no such file (nor with .gz), and no other table beside it; data.path = FILE names "

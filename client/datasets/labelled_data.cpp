@@ -147,6 +147,15 @@ std::vector<Preparation> measure_each(const Options& options, const LabelledExam
   return own;
 }
 
+void warn_of_empty_clients(const Division& division) {
+  std::int64_t empty = 0;
+  for (ClientId client = 0; client < division.clients(); ++client)
+    empty += division.of(client).empty() ? 1 : 0;
+  if (empty > 0)
+    log_warning("data.split = site: " + std::to_string(empty) + " of " + std::to_string(division.clients()) +
+                " clients have no example left to train on; data.split = position leaves each at least one");
+}
+
 void log_sites(const std::vector<std::string>& names) {
   constexpr std::size_t kMostListed = 20;
   if (names.size() < 2 || names.size() > kMostListed) return;
@@ -212,6 +221,7 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   if (missing_rule(options) == MissingRule::mean) log_missing(options, *train.set, *test.set);
   warn_of_scale(options, train.set);
   Division division = divide_training(options, dataset, *partition, train, clients);
+  if (by_site && !is_private_run(options)) warn_of_empty_clients(division);
   if (by_site && natural && measures_alone(options)) {
     facts.own = measure_each(options, train, division, facts.preparation);
     facts.plain_test = test.set;

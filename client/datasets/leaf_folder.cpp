@@ -48,6 +48,7 @@ LeafUsers read_users(const std::filesystem::path& folder) {
 std::vector<std::int32_t> number_users(const LeafUsers& all) {
   std::map<std::string_view, std::int32_t> numbers;
   std::vector<std::int32_t> owners;
+  owners.reserve(all.users.size());
   for (const LeafUser& user : all.users)
     owners.push_back(numbers.emplace(user.name, static_cast<std::int32_t>(numbers.size())).first->second);
   return owners;

@@ -209,6 +209,7 @@ std::vector<float> given_scale(const Options& options) {
 std::string scale_text(std::span<const float> scale) {
   std::vector<std::string> words;
   const std::size_t features = scale.size() / 2;
+  words.reserve(features);
   for (std::size_t f = 0; f < features; ++f)
     words.push_back(shortest_float(scale[f]) + '/' + shortest_float(scale[features + f]));
   return joined(words, ",");

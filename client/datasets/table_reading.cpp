@@ -99,6 +99,20 @@ std::vector<bool> features_without_values(const CsvTable& table) {
   return empty;
 }
 
+// Without a header, the empty columns of a first file were taken for none. Returns their number if a further
+// file has values there.
+std::size_t empty_features(const CsvTable& first, const CsvTable& further) {
+  std::size_t empty = 0;
+  bool has_values = false;
+  for (std::size_t i = 0; std::cmp_less(i, first.form.fields) && i < further.blank.size(); ++i) {
+    if (!first.blank[i] || std::ranges::count(first.form.features, static_cast<std::int64_t>(i)) > 0)
+      continue;
+    ++empty;
+    has_values = has_values || !further.blank[i];
+  }
+  return has_values && !first.form.has_header ? empty : 0;
+}
+
 }  // namespace
 
 std::string site_name(const std::filesystem::path& place) {
@@ -131,6 +145,12 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
       if (!is_first && here.more_categories) here.undecided = features_without_values(all);
     }
     CsvTable table = within_memory(file.string(), [&] { return parse_table_file(file, here); });
+    if (!is_first && columns.known_features == 0 && columns.features.empty() &&
+        empty_features(all, table) > 0) {
+      CsvColumns wider = columns;
+      wider.known_features = static_cast<std::size_t>(all.columns) + empty_features(all, table);
+      return read_tables(files, wider);
+    }
     if (!is_first && table.columns != all.columns)
       refuse_file(file.string(), 0,
                   std::to_string(table.columns) + " features; expected " + std::to_string(all.columns) +

@@ -1,16 +1,18 @@
 #include "cli/picture.h"
 
-#include <fcntl.h>
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstdio>
 #include <memory>
 #include <system_error>
 
+#include "cli/label_text.h"
+#include "cli/series_style.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/text.h"
@@ -20,30 +22,31 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Okabe and Ito's colours, which people with any kind of colour vision tell apart; without the yellow, which
-// is too pale for a line.
-constexpr std::array kColours{"#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000"};
-constexpr std::array kDashes{"1", "'-'", "'.'", "'-.'"};
-// Of another number than the dashes, so that both together tell 140 curves apart: gnuplot's filled disc,
-// square, triangles and diamond.
-constexpr std::array kMarks{"7", "5", "9", "11", "13"};
+// In the order of SeriesStyle.
+constexpr std::array<const char*, SeriesStyle::kDashes> kDashes{"1", "'-'", "'.'", "'-.'"};
+constexpr std::array<const char*, SeriesStyle::kMarks> kMarks{"7", "5", "9", "13", "11"};
+
+std::string colour(std::size_t index) { return std::string(" lc rgb '") + SeriesStyle(index).colour + "'"; }
 
 std::string marks(std::size_t index) {
-  return std::string(" pt ") + kMarks[index / kColours.size() % kMarks.size()] + " ps " +
-         (index < kColours.size() ? "0.55 " : "0.8 ");
+  return std::string(" pt ") + kMarks[SeriesStyle(index).mark] + " ps 0.7 ";
 }
 
 std::string style(std::size_t index) {
-  return std::string("lw 2.2 dt ") + kDashes[index / kColours.size() % kDashes.size()] + " lc rgb '" +
-         kColours[index % kColours.size()] + "'";
+  return std::string("lw 2.2 dt ") + kDashes[SeriesStyle(index).dash] + colour(index);
 }
 
-// In gnuplot's single quotes nothing but the quote itself means anything.
-std::string quoted(const std::string& text) {
+// In gnuplot's single quotes nothing but the quote itself means anything. Its SVG escapes < and most &, but
+// neither the > of "]]>" nor the & of "&#x": that is how the others get through.
+std::string gnuplot_text(const std::string& text, bool png) {
   std::string inside;
-  for (const char c : text) {
+  for (const char c : printable_label(text)) {
     if (c == '\'') inside += '\'';
-    inside += static_cast<unsigned char>(c) < 0x20 || c == 0x7F ? '?' : c;
+    if (!png && (c == '&' || c == '>')) {
+      inside += c == '&' ? "&#x26;" : "&#x3E;";
+    } else {
+      inside += c;
+    }
   }
   return "'" + inside + "'";
 }
@@ -51,12 +54,8 @@ std::string quoted(const std::string& text) {
 // Curves of few points are marked, so that one sees where a run was evaluated.
 constexpr std::size_t kMostMarks = 30;
 
-bool has_marks(const Picture& picture) {
-  return std::ranges::any_of(picture.panels, [](const Panel& panel) {
-    return std::ranges::any_of(panel.curves,
-                               [](const Curve& curve) { return curve.points.size() <= kMostMarks; });
-  });
-}
+// With more curves than this, colours alone do not tell them apart for everybody.
+bool needs_marks(const Picture& picture) { return picture.legend.size() > 3; }
 
 // Pixels.
 constexpr double kLeft = 84;
@@ -69,6 +68,8 @@ constexpr double kSample = 44;  // of a curve, in the legend
 constexpr double kLetter = 8.2;
 
 struct Canvas {
+  bool png;
+  std::vector<std::string> legend;  // shortened to the picture's width
   double width;
   double panel_width;
   double panel_height;
@@ -79,15 +80,19 @@ struct Canvas {
   double legend_entry;  // its width
 };
 
-Canvas canvas_of(const Picture& picture) {
+Canvas canvas_of(const Picture& picture, bool png) {
   const auto columns = static_cast<double>(picture.columns);
   const auto rows = static_cast<double>(picture.panels.size() / picture.columns);
   Canvas canvas{};
+  canvas.png = png;
   canvas.panel_width = picture.columns == 1 ? 800 : 460;
   canvas.panel_height = rows == 1 ? (picture.columns == 1 ? 480 : 380) : 300;
   canvas.width = columns * canvas.panel_width;
   std::size_t longest = 0;
-  for (const std::string& name : picture.legend) longest = std::max(longest, name.size());
+  for (const std::string& name : picture.legend) {
+    canvas.legend.push_back(shortened_label(name, static_cast<std::size_t>((canvas.width - 100) / kLetter)));
+    longest = std::max(longest, label_width(canvas.legend.back()));
+  }
   canvas.legend_entry = kLetter * static_cast<double>(longest) + kSample + 20;
   const auto fitting = static_cast<std::size_t>(std::max(1.0, (canvas.width - 30) / canvas.legend_entry));
   const std::size_t most = std::max<std::size_t>(1, std::min(fitting, picture.legend.size()));
@@ -128,6 +133,21 @@ std::string data_of(const Picture& picture) {
   return script;
 }
 
+std::string x_axis_script(const Panel& panel) {
+  const std::string scale = panel.x_log ? "set logscale x\n" : "";
+  if (panel.x_ticks.empty())
+    return scale + "set xrange [" + (panel.x_log ? "*:" : "0:") + shortest(panel.x_max) + "]\n";
+  const double first = panel.x_ticks.front(), last = panel.x_ticks.back();
+  const double margin = last > first ? 0.04 * (last - first) : std::max(1.0, std::abs(first));
+  const double factor = last > first && panel.x_log ? std::pow(last / first, 0.04) : 2;
+  std::vector<std::string> ticks;
+  ticks.reserve(panel.x_ticks.size());
+  for (const double tick : panel.x_ticks) ticks.push_back(shortest(tick));
+  return scale + "set xtics (" + joined(ticks) + ")\nset xrange [" +
+         shortest(panel.x_log ? first / factor : first - margin) + ":" +
+         shortest(panel.x_log ? last * factor : last + margin) + "]\n";
+}
+
 std::string panel_script(const Picture& picture, const Canvas& canvas, std::size_t index) {
   const Panel& panel = picture.panels[index];
   const double left = static_cast<double>(index % picture.columns) * canvas.panel_width;
@@ -139,10 +159,9 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
   script += "set rmargin" + across(left + canvas.panel_width - kRight);
   script += "set tmargin" + down(top + kTop);
   script += "set bmargin" + down(top + canvas.panel_height - kBottom);
-  script += "set xlabel " + quoted(panel.x_label) + "\nset ylabel " + quoted(panel.y_label) + "\n";
-  script += "unset logscale\n";
-  script += panel.x_log ? "set logscale x\nset xrange [*:" : "set xrange [0:";
-  script += shortest(panel.x_max) + "]\n";
+  script += "set xlabel " + gnuplot_text(panel.x_label, canvas.png) +
+            "\nset ylabel " + gnuplot_text(panel.y_label, canvas.png) + "\n";
+  script += "unset logscale\n" + x_axis_script(panel);
   if (panel.y_log) script += "set logscale y\n";
   script += panel.y_range ? "set yrange [" + shortest(panel.y_range->first) + ":" +
                                 shortest(panel.y_range->second) + "]\n"
@@ -151,14 +170,17 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
   for (std::size_t c = 0; c < panel.curves.size(); ++c) {
     if (panel.curves[c].band.empty()) continue;
     curves += (curves.empty() ? "plot " : ", ") + band_name(index, c) +
-              " using 1:2:3 with filledcurves fs transparent solid 0.2 noborder lc rgb '" +
-              kColours[panel.curves[c].style % kColours.size()] + "' notitle";
+              " using 1:2:3 with filledcurves fs transparent solid 0.2 noborder" +
+              colour(panel.curves[c].style) + " notitle";
   }
   for (std::size_t c = 0; c < panel.curves.size(); ++c) {
     const Curve& curve = panel.curves[c];
     if (curve.points.empty()) continue;
-    const std::string how =
-        curve.points.size() <= kMostMarks ? " with linespoints" + marks(curve.style) : " with lines ";
+    std::string how = " with linespoints" + marks(curve.style);
+    if (curve.points.size() > kMostMarks) {
+      how += "pi " + std::to_string(curve.points.size() / 8) + " ";
+      if (!needs_marks(picture)) how = " with lines ";
+    }
     curves += (curves.empty() ? "plot " : ", ") + data_name(index, c) + " using 1:2" + how +
               style(curve.style) + " notitle";
   }
@@ -179,8 +201,6 @@ std::string legend_script(const Picture& picture, const Canvas& canvas) {
       shortest(canvas.legend_height / canvas.height) +
       "\nunset border\nunset tics\nunset grid\nunset xlabel\nunset ylabel\nunset logscale\nset xrange [0:" +
       shortest(canvas.width) + "]\nset yrange [0:" + shortest(canvas.legend_height) + "]\n";
-  // Colours and dashes alone tell few enough apart.
-  const bool marked = picture.legend.size() > kColours.size() && has_marks(picture);
   const double left = (canvas.width - static_cast<double>(canvas.legend_columns) * canvas.legend_entry) / 2;
   std::string samples;
   for (std::size_t i = 0; i < picture.legend.size(); ++i) {
@@ -190,18 +210,17 @@ std::string legend_script(const Picture& picture, const Canvas& canvas) {
     const auto point = [&](double along) { return shortest(x + along * kSample) + " " + shortest(y) + "\n"; };
     const std::string name = "$l" + std::to_string(i);
     script += name + " << END\n" + point(0) + point(0.5) + point(1) + "END\nset label " +
-              std::to_string(i + 1) + " " + quoted(picture.legend[i]) + " at " + shortest(x + kSample + 8) +
-              "," + shortest(y) + " left\n";
+              std::to_string(i + 1) + " " + gnuplot_text(canvas.legend[i], canvas.png) + " at " +
+              shortest(x + kSample + 8) + "," + shortest(y) + " left\n";
     samples += (i == 0 ? "plot " : ", ") + name + " with lines " + style(i) + " notitle";
-    if (marked)
-      samples += ", " + name + " every ::1::1 with points" + marks(i) + "lc rgb '" +
-                 kColours[i % kColours.size()] + "' notitle";
+    if (needs_marks(picture))
+      samples += ", " + name + " every ::1::1 with points" + marks(i) + colour(i) + " notitle";
   }
   return script + samples + "\n";
 }
 
-std::string script_of(const Picture& picture, const fs::path& out, bool png) {
-  const Canvas canvas = canvas_of(picture);
+std::string script_of(const Picture& picture, bool png) {
+  const Canvas canvas = canvas_of(picture, png);
   const std::string size = " size " + shortest(canvas.width) + "," + shortest(canvas.height);
   std::string script = data_of(picture);
   // A PNG is drawn at twice the size, for screens with fine pixels.
@@ -212,8 +231,7 @@ std::string script_of(const Picture& picture, const fs::path& out, bool png) {
                 : "set terminal svg noenhanced font 'Helvetica,Arial,DejaVu Sans,sans-serif,15' background "
                   "'#ffffff'" +
                       size + "\n";
-  script += "set encoding utf8\nset output " + quoted(fs::absolute(out).string()) +
-            "\nset multiplot\nunset key\n"
+  script += "set encoding utf8\nset multiplot\nunset key\n"
             "set border 3 lc rgb '#666666' lw 1\nset tics nomirror out scale 0.5 textcolor rgb '#333333'\n"
             "set grid lc rgb '#dddddd' lt 1 lw 0.8\nset format '%g'\n"
             "set xlabel textcolor rgb '#222222'\nset ylabel textcolor rgb '#222222' offset 0.5,0\n";
@@ -244,9 +262,10 @@ std::string first_line_with_text(std::FILE* file) {
 }
 
 // The script goes in by a file, not through a pipe or a shell: nothing in it is interpreted by anybody but
-// gnuplot, and nobody waits for anybody.
-void run_gnuplot(const std::string& script) {
+// gnuplot, and nobody waits for anybody. Returns the picture.
+std::string run_gnuplot(const std::string& script) {
   const File input = temporary_file();
+  const File output = temporary_file();
   const File errors = temporary_file();
   if (std::fwrite(script.data(), 1, script.size(), input.get()) != script.size() ||
       std::fflush(input.get()) != 0) {
@@ -258,7 +277,7 @@ void run_gnuplot(const std::string& script) {
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, ::fileno(input.get()), STDIN_FILENO);
   posix_spawn_file_actions_adddup2(&actions, ::fileno(errors.get()), STDERR_FILENO);
-  posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+  posix_spawn_file_actions_adddup2(&actions, ::fileno(output.get()), STDOUT_FILENO);
   std::array<char, 8> program{"gnuplot"};
   std::array<char, 3> no_settings{"-d"};
   std::array<char*, 3> arguments{program.data(), no_settings.data(), nullptr};
@@ -277,34 +296,18 @@ void run_gnuplot(const std::string& script) {
   if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
     throw RunError("gnuplot failed: " + first_line_with_text(errors.get()));
   }
+  std::rewind(output.get());
+  std::string picture;
+  std::array<char, 4096> block{};
+  while (const std::size_t count = std::fread(block.data(), 1, block.size(), output.get()))
+    picture.append(block.data(), count);
+  return picture;
 }
-
-// Deletes what was left half done.
-class TemporaryPath {
- public:
-  explicit TemporaryPath(fs::path path) : path_(std::move(path)) {}
-  ~TemporaryPath() {
-    std::error_code ignored;
-    fs::remove(path_, ignored);
-  }
-  TemporaryPath(const TemporaryPath&) = delete;
-  TemporaryPath& operator=(const TemporaryPath&) = delete;
-  const fs::path& path() const noexcept { return path_; }
-
- private:
-  fs::path path_;
-};
 
 }  // namespace
 
 void draw(const Picture& picture, const fs::path& out) {
-  const TemporaryPath temporary(temporary_path(out));
-  // gnuplot's own words on a place where it cannot write do not say why.
-  AppendFile(temporary.path(), AppendFile::Start::empty);
-  run_gnuplot(script_of(picture, temporary.path(), out.extension() == ".png"));
-  std::error_code error;
-  fs::rename(temporary.path(), out, error);
-  if (error) throw RunError("cannot write " + out.string() + ": " + error.message());
+  write_atomically(out, run_gnuplot(script_of(picture, out.extension() == ".png")));
 }
 
 }  // namespace gossamer

@@ -23,7 +23,7 @@ struct Range {
 
 struct Curve {
   std::vector<Point> points;
-  std::size_t style;          // which colour and dash
+  std::size_t style;          // which colour, dash and mark
   std::vector<Range> band{};  // shaded behind it
 };
 
@@ -35,6 +35,7 @@ struct Panel {
   std::optional<std::pair<double, double>> y_range;  // else gnuplot chooses
   bool y_log = false;
   std::vector<Curve> curves;
+  std::vector<double> x_ticks{};  // ascending; if there are some, the axis spans them
 };
 
 struct Picture {

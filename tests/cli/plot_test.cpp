@@ -6,6 +6,7 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "cli/report_page.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/metrics.h"
@@ -198,16 +199,44 @@ TEST_F(Plot, CurveShowsAccuracyAndLossAgainstRoundsBytesAndTime) {
   }
 }
 
+TEST_F(Plot, ASweepHasMeansDeviationsAndATickPerValue) {
+  const Figure figure = figure_of_sweep(
+      "title", {{"a", {{64, {0.5, 0.7}}, {1, {0.25, 0.25}}, {4, {0.5, std::nan("")}}}}, {"b", {{16, {0.125}}}}},
+      {"tau", "best", true, true});
+  const Panel& panel = figure.picture.panels.at(0);
+  EXPECT_EQ(panel.x_ticks, (std::vector<double>{1, 16, 64}));
+  EXPECT_EQ(panel.y_label, "best (%)");
+  EXPECT_EQ(last_values(figure).rows,
+            (std::vector<std::vector<std::string>>{{"a", "60 \u00B1 14"}, {"b", "12.5"}}));
+  draw(figure.picture, root_ / "sweep.svg");
+  EXPECT_THAT(read_text(root_ / "sweep.svg"), HasSubstr("64</"));
+}
+
+TEST_F(Plot, EveryTextOfAPageIsEscaped) {
+  const auto text = [](int number) { return "<x" + std::to_string(number) + "\">"; };
+  const ReportSection section{text(0),
+                              text(1),
+                              {{text(2), text(3), text(4), text(5), VerdictRow::Tone::bad, text(6)}},
+                              {figure_of_sweep(text(7), {{text(8), {{1, {2}}}}}, {text(9), text(10)})},
+                              {{text(11), {text(12)}, {{text(13)}}}}};
+  write_page({text(14), {section, section}}, root_ / "page.html");
+  const std::string page = read_text(root_ / "page.html");
+  for (int number = 0; number <= 14; ++number) {
+    EXPECT_NE(page.find("&#60;x" + std::to_string(number) + "&#34;&#62;"), std::string::npos) << number;
+    EXPECT_EQ(page.find(text(number)), std::string::npos) << number;
+  }
+}
+
 TEST_F(Plot, FaultsAreOneLine) {
   const fs::path run = make_run("a", 2);
   const fs::path svg = root_ / "c.svg";
   EXPECT_THAT(
       refusal({{run}, {"rounds"}, {"test_accuracy"}, svg}),
-      StartsWith(
-          "2: --x = rounds: expected one of round, bytes, bytes_up, epsilon, time, wall (nearest: round)"));
+      StartsWith("2: --x = rounds: expected one of round, bytes, bytes_up, epsilon, time, wall, samples, "
+                 "steps, energy (nearest: round)"));
   EXPECT_THAT(refusal({{run}, {"round"}, {"accuracy"}, svg}), HasSubstr("(nearest: test_accuracy)"));
   EXPECT_THAT(refusal({{run}, {"round"}, {"test_accuracy"}, root_ / "c.pdf"}),
-              HasSubstr("ends in .svg, .png or .csv"));
+              HasSubstr("ends in .html, .svg, .png or .csv"));
   EXPECT_THAT(refusal({{run}, {"round"}, {"epsilon"}, svg}),
               HasSubstr("2: --y = epsilon: none of these runs"));
   EXPECT_THAT(refusal({{root_ / "none"}, {"round"}, {"test_accuracy"}, svg}),

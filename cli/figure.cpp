@@ -1,0 +1,98 @@
+#include "cli/figure.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "cli/panels.h"
+#include "cli/plot_fields.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/ini.h"
+#include "core/run_folder.h"
+
+namespace gossamer {
+namespace {
+
+Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
+  Provenance source;
+  for (const std::filesystem::path& folder : folders) {
+    source.runs.push_back(folder.string());
+    const std::filesystem::path file = RunFolder(folder).config();
+    if (!std::filesystem::exists(file)) continue;
+    const std::string text = read_text(file);
+    if (source.runs.size() == 1) source.configuration = text;
+    for (const IniEntry& entry : parse_ini(text, file.string())) {
+      std::vector<std::string>& values = source.values[entry.key];
+      if (std::ranges::count(values, entry.value) == 0) values.push_back(entry.value);
+    }
+  }
+  return source;
+}
+
+}  // namespace
+
+void check_axes(const Axes& axes, const std::string& x_key, const std::string& y_key) {
+  if (axes.x.empty()) x_field("", x_key);
+  for (const std::string& name : axes.x) x_field(name, x_key);
+  for (const std::string& name : axes.y) y_field(name, y_key);
+}
+
+Figure figure_of_runs(std::string title, const std::vector<RunSeries>& series, const Axes& axes) {
+  check_axes(axes, "--x", "--y");
+  Figure figure{std::move(title), {}, {}};
+  std::vector<PlottedRun> runs;
+  for (const RunSeries& one : series) {
+    for (const std::filesystem::path& folder : one.runs) runs.push_back(read_plotted_run(folder));
+    figure.picture.legend.push_back(one.name);
+    figure.sources.push_back(provenance_of(one.runs));
+  }
+  if (runs.empty()) throw ConfigError("the picture '" + figure.title + "' has no run");
+  PlotFields fields = fields_for(runs, axes.x, axes.y);
+  // The test_accuracy of a regression is its R^2, which is no percentage.
+  for (PlotField& y : fields.y) {
+    if (y.name == "test_accuracy" && std::ranges::all_of(runs, &PlottedRun::is_regression))
+      y = y_field("test_r2");
+  }
+  std::vector<Repeats> repeats(series.size());
+  auto next = runs.begin();
+  for (std::size_t i = 0; i < series.size(); ++i) {
+    while (repeats[i].size() < series[i].runs.size()) repeats[i].push_back(std::move(*next++));
+  }
+  figure.picture.columns = fields.x.size();
+  for (const PlotField& y : fields.y) {
+    for (const PlotField& x : fields.x) {
+      figure.picture.panels.push_back(panel_of_runs(repeats, x, {y}, y.label));
+      figure.picture.panels.back().x_log = axes.log_x;
+    }
+  }
+  return figure;
+}
+
+Figure figure_of_sweep(std::string title, const std::vector<SweepSeries>& series, const SweepAxes& axes) {
+  Figure figure{std::move(title), {}, {}};
+  std::vector<Curve> curves;
+  for (const SweepSeries& one : series) {
+    std::vector<SweepPoint> points = one.points;
+    std::ranges::stable_sort(points, {}, &SweepPoint::x);
+    Curve curve{{}, curves.size()};
+    for (const SweepPoint& point : points) add_mean(curve, point.x, point.values);
+    curves.push_back(std::move(curve));
+    figure.picture.legend.push_back(one.name);
+    figure.sources.push_back(provenance_of(one.runs));
+  }
+  Panel panel = panel_of_curves(std::move(curves), axes.x_label, PlotUnit::none, axes.y_label,
+                                axes.percent ? PlotUnit::percent : PlotUnit::none);
+  std::set<double> ticks;
+  for (const Curve& curve : panel.curves) {
+    for (const Point& point : curve.points) ticks.insert(point.x);
+  }
+  panel.x_ticks.assign(ticks.begin(), ticks.end());
+  panel.x_log = axes.log_x && !ticks.empty() && *ticks.begin() > 0;
+  // Every point of a sweep is a result, so none may run out of the picture.
+  if (axes.percent) panel.y_range.reset();
+  figure.picture.panels.push_back(std::move(panel));
+  return figure;
+}
+
+}  // namespace gossamer

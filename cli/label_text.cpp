@@ -1,0 +1,112 @@
+#include "cli/label_text.h"
+
+#include <algorithm>
+
+#include "core/plain_text.h"
+#include "core/printable.h"
+
+namespace gossamer {
+namespace {
+
+struct LabelLetter {
+  std::string_view bytes;
+  char32_t code;
+
+  // Combining accents take no room; East Asian scripts and emoji take twice as much.
+  std::size_t width() const {
+    if (code >= 0x300 && code < 0x370) return 0;
+    return code >= 0x2E80 ? 2 : 1;
+  }
+};
+
+constexpr LabelLetter kUnprintable{"\xEF\xBF\xBD", 0xFFFD};
+
+// Removes the first letter from `text`, or its first byte if that begins none.
+LabelLetter take_letter(std::string_view& text) {
+  const auto first = static_cast<unsigned char>(text.front());
+  const std::size_t length = first < 0xC0 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4;
+  const std::string_view bytes = text.substr(0, length);
+  const bool valid = is_utf8(bytes) && bytes.size() == length;
+  text.remove_prefix(valid ? length : 1);
+  if (!valid) return kUnprintable;
+  char32_t code = length == 1 ? first : first & (0x7FU >> length);
+  for (const char c : bytes.substr(1)) code = code << 6U | (static_cast<unsigned char>(c) & 0x3FU);
+  const bool overlong = code < (length == 4 ? 0x10000U : length == 3 ? 0x800U : length == 2 ? 0x80U : 0U);
+  const bool forbidden =
+      (code >= 0xD800 && code < 0xE000) || code == 0xFFFE || code == 0xFFFF || code > 0x10FFFF;
+  return control_length(bytes) > 0 || overlong || forbidden ? kUnprintable : LabelLetter{bytes, code};
+}
+
+std::vector<LabelLetter> letters_in(std::string_view text) {
+  std::vector<LabelLetter> letters;
+  while (!text.empty()) letters.push_back(take_letter(text));
+  return letters;
+}
+
+}  // namespace
+
+std::string printable_label(std::string_view text) {
+  std::string label;
+  while (!text.empty()) label += take_letter(text).bytes;
+  return label;
+}
+
+std::size_t label_width(std::string_view text) {
+  std::size_t width = 0;
+  while (!text.empty()) width += take_letter(text).width();
+  return width;
+}
+
+std::string shortened_label(std::string_view text, std::size_t width) {
+  if (label_width(text) <= width) return printable_label(text);
+  const std::vector<LabelLetter> letters = letters_in(text);
+  std::string head, tail;
+  std::size_t used = 1;
+  for (auto letter = letters.begin(); used + letter->width() <= width / 2; ++letter) {
+    head += letter->bytes;
+    used += letter->width();
+  }
+  for (auto letter = letters.rbegin(); used + letter->width() <= width; ++letter) {
+    tail.insert(0, letter->bytes);
+    used += letter->width();
+  }
+  return head + "\u2026" + tail;
+}
+
+std::string common_stem(const std::vector<std::string>& names) {
+  const std::string& first = names.front();
+  std::size_t end = first.size();
+  for (const std::string& name : names)
+    end = std::min(end, static_cast<std::size_t>(std::ranges::mismatch(first, name).in1 - first.begin()));
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  // Cut neither inside a letter nor inside a number.
+  const auto goes_on = [&](const std::string& name) {
+    return (static_cast<unsigned char>(name[end]) & 0xC0U) == 0x80 ||
+           (is_digit(name[end]) && is_digit(name[end - 1]));
+  };
+  while (end > 0 && std::ranges::any_of(names, goes_on)) --end;
+  std::string stem = first.substr(0, end);
+  for (const std::string_view ending : {"-seed", "-", "_"}) {
+    if (stem.ends_with(ending)) stem.resize(stem.size() - ending.size());
+  }
+  return stem.empty() ? first : stem;
+}
+
+std::string html_text(std::string_view text) {
+  std::string html;
+  while (!text.empty()) {
+    if (text.starts_with("\r\n")) text.remove_prefix(1);
+    const char c = text.front();
+    const LabelLetter letter = take_letter(text);
+    if (c == '\n' || c == '\t') {
+      html += c;
+    } else if (std::string_view("&<>\"'").find(c) != std::string_view::npos) {
+      html += "&#" + std::to_string(static_cast<int>(c)) + ';';
+    } else {
+      html += letter.bytes;
+    }
+  }
+  return html;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,209 @@
+#include "cli/plot_fields.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <utility>
+
+#include "comms/topologies/topology.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/ini.h"
+#include "core/key_hint.h"
+#include "core/measures.h"
+#include "core/run_folder.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+using RoundValue = std::function<std::optional<double>(const RoundMetrics&)>;
+
+PlotField::Values values_per_round(const PlottedRun& run, const RoundValue& value) {
+  PlotField::Values values;
+  for (const RoundMetrics& round : run.rounds) {
+    const std::optional<double> one = value(round);
+    values.push_back(one && std::isfinite(*one) ? one : std::nullopt);
+  }
+  return values;
+}
+
+// The sum over the rounds so far; not set from the first round without a value on.
+PlotField::Values running_sums(const PlottedRun& run, const RoundValue& value) {
+  std::optional<double> sum = 0.0;
+  return values_per_round(run, [&](const RoundMetrics& round) {
+    const std::optional<double> one = value(round);
+    sum = sum && one ? std::optional(*sum + *one) : std::nullopt;
+    return sum;
+  });
+}
+
+PlotField round_field(const std::string& name, std::string label, PlotUnit unit, const RoundValue& value) {
+  return {name, name, std::move(label), unit,
+          [value](const PlottedRun& run) { return values_per_round(run, value); }};
+}
+
+PlotField summed_field(const std::string& name, std::string label, PlotUnit unit, const RoundValue& value) {
+  return {name, name, std::move(label), unit,
+          [value](const PlottedRun& run) { return running_sums(run, value); }};
+}
+
+PlotField with_column(PlotField field, std::string column, std::string needs = {}) {
+  field.column = std::move(column);
+  field.needs = std::move(needs);
+  return field;
+}
+
+std::optional<double> joules_in(const RoundMetrics& round) {
+  if (!round.energy) return std::nullopt;
+  return round.energy->computing_j + round.energy->radio_j + round.energy->waiting_j;
+}
+
+// Without a server one peer receives what another sends, so only the sent bytes count.
+PlotField::Values traffic_so_far(const PlottedRun& run) {
+  const std::string topology = run.setting("topology.name");
+  const bool peers = !topology.empty() && kind_of_topology(topology) != TopologyKind::server;
+  return running_sums(run, [peers](const RoundMetrics& round) {
+    return static_cast<double>(round.bytes_up) + (peers ? 0 : static_cast<double>(round.bytes_down));
+  });
+}
+
+// From the samples, because a round is one update in some sync modes and one per client in others.
+PlotField::Values steps_so_far(const PlottedRun& run) {
+  const double per_step = std::strtod(run.setting("client.batch_size").c_str(), nullptr) *
+                          std::strtod(run.setting("data.clients").c_str(), nullptr);
+  PlotField::Values steps = running_sums(run, &RoundMetrics::samples);
+  for (std::optional<double>& step : steps)
+    step = step && per_step >= 1 ? std::optional(*step / per_step) : std::nullopt;
+  return steps;
+}
+
+std::vector<PlotField> all_x_fields() {
+  using enum PlotUnit;
+  return {round_field("round", "round", none, &RoundMetrics::round),
+          {"bytes", "bytes", "traffic", bytes, traffic_so_far},
+          with_column(summed_field("bytes_up", "sent up", bytes, &RoundMetrics::bytes_up), "sent_up"),
+          round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
+          with_column(round_field("time", "time", seconds, &RoundMetrics::time_s), "time_s"),
+          with_column(round_field("wall", "wall-clock time", seconds, &RoundMetrics::wall_s), "wall_s"),
+          with_column(summed_field("samples", "samples", none, &RoundMetrics::samples), "samples_so_far"),
+          {"steps", "steps", "steps per client", none, steps_so_far,
+           "client.batch_size and data.clients above 0 in its config.ini"},
+          with_column(summed_field("energy", "modelled energy", joules, joules_in), "energy_so_far_j",
+                      "energy.modelled = true")};
+}
+
+PlotUnit unit_of_metric(const Metric& metric) {
+  if (metric.name.ends_with("accuracy")) return PlotUnit::percent;
+  return metric.lower_is_better ? PlotUnit::none : PlotUnit::score;
+}
+
+std::vector<PlotField> all_y_fields() {
+  using enum PlotUnit;
+  std::vector<PlotField> fields{
+      round_field("test_accuracy", "test accuracy", percent, &RoundMetrics::test_accuracy)};
+  for (const Metric& metric : all_metrics()) {
+    if (metric.name == "accuracy") continue;
+    fields.push_back(round_field(
+        "test_" + std::string(metric.name), "test " + std::string(metric.label), unit_of_metric(metric),
+        [member = metric.value](const RoundMetrics& round) { return measures_of(round).*member; }));
+  }
+  fields.insert(
+      fields.end(),
+      {round_field("train_loss", "training loss", none, &RoundMetrics::train_loss),
+       round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
+       round_field("clients", "clients per round", none, &RoundMetrics::clients),
+       round_field("dropped", "clients dropped per round", none, &RoundMetrics::dropped),
+       round_field("rejected", "updates rejected per round", none, &RoundMetrics::rejected),
+       round_field("bytes_up", "sent up per round", bytes, &RoundMetrics::bytes_up),
+       round_field("bytes_down", "sent down per round", bytes, &RoundMetrics::bytes_down),
+       round_field("bytes_control", "control traffic per round", bytes, &RoundMetrics::bytes_control),
+       round_field("staleness_mean", "mean staleness (rounds)", none, &RoundMetrics::staleness_mean),
+       round_field("staleness_max", "largest staleness (rounds)", none, &RoundMetrics::staleness_max),
+       round_field("samples", "samples per round", none, &RoundMetrics::samples),
+       round_field("consensus_distance", "distance from the mean model", none,
+                   &RoundMetrics::consensus_distance),
+       round_field("rss_mb", "resident memory (MB)", none, &RoundMetrics::rss_mb),
+       round_field("energy_j", "modelled energy per round", joules, joules_in)});
+  return fields;
+}
+
+const PlotField& field_among(const std::vector<PlotField>& fields, const std::string& name,
+                             const std::string& key) {
+  const auto found = std::ranges::find(fields, name, &PlotField::name);
+  if (found != fields.end()) return *found;
+  std::vector<std::string> names;
+  names.reserve(fields.size());
+  for (const PlotField& field : fields) names.push_back(field.name);
+  throw ConfigError(key + " = " + name + ": expected one of " + joined(names) +
+                    " (nearest: " + nearest_word(name, names) + ")");
+}
+
+}  // namespace
+
+std::string PlottedRun::setting(const std::string& key) const {
+  const auto found = settings.find(key);
+  return found == settings.end() ? std::string() : found->second;
+}
+
+bool PlottedRun::is_regression() const {
+  return std::ranges::any_of(rounds,
+                             [](const RoundMetrics& round) { return measures_of(round).are_of_numbers(); });
+}
+
+std::string PlottedRun::metric_field() const {
+  const std::string name = setting("run.metric");
+  if (name != "accuracy" && find_metric(name) != nullptr) return "test_" + name;
+  return is_regression() ? "test_r2" : "test_accuracy";
+}
+
+PlottedRun read_plotted_run(const std::filesystem::path& folder) {
+  const RunFolder files(folder);
+  PlottedRun run{folder, {}, {}, read_metrics(files.metrics())};
+  if (run.rounds.empty()) throw FileError(files.metrics().string() + ": the run has no round yet");
+  if (std::filesystem::exists(files.config())) run.configuration = read_text(files.config());
+  for (const IniEntry& entry : parse_ini(run.configuration, files.config().string()))
+    run.settings[entry.key] = entry.value;
+  return run;
+}
+
+bool PlotField::has_values(const PlottedRun& run) const {
+  return std::ranges::any_of(values(run), [](const auto& value) { return value.has_value(); });
+}
+
+PlotField x_field(const std::string& name, const std::string& key) {
+  static const std::vector<PlotField> fields = all_x_fields();
+  return field_among(fields, name, key);
+}
+
+PlotField y_field(const std::string& name, const std::string& key) {
+  static const std::vector<PlotField> fields = all_y_fields();
+  return field_among(fields, name, key);
+}
+
+PlotFields fields_for(const std::vector<PlottedRun>& runs, const std::vector<std::string>& x,
+                      std::vector<std::string> y) {
+  PlotFields fields;
+  for (const std::string& name : x) {
+    const PlotField& field = fields.x.emplace_back(x_field(name));
+    if (field.needs.empty()) continue;
+    const auto lacking = std::ranges::find_if(runs, [&](const auto& run) { return !field.has_values(run); });
+    if (lacking != runs.end())
+      throw ConfigError("--x = " + name + ": " + lacking->folder.string() +
+                        " has no value for it; expected a run with " + field.needs);
+  }
+  if (y.empty()) {
+    for (const PlottedRun& run : runs) {
+      if (std::string name = run.metric_field(); std::ranges::count(y, name) == 0)
+        y.push_back(std::move(name));
+    }
+  }
+  for (const std::string& name : y) {
+    const PlotField& field = fields.y.emplace_back(y_field(name));
+    if (std::ranges::none_of(runs, [&](const PlottedRun& run) { return field.has_values(run); }))
+      throw ConfigError("--y = " + name + ": none of these runs has a value for it");
+  }
+  return fields;
+}
+
+}  // namespace gossamer

@@ -25,8 +25,8 @@ void check_attack(const Options& options, const AlgorithmTraits& algorithm, Runs
     refuse(chosen + ": bad clients train on the data of all of them, which no process of a fleet has" +
            others + ", or gossamer simulate");
   if (algorithm.client_state)
-    refuse(chosen + ": bad clients train for each other, and with algorithm.name = " +
-           options.text("algorithm.name") + " each has a state of its own" + others);
+    refuse(chosen + ": bad clients train for each other, and with " + key_of_client_state(options) +
+           " each has a state of its own" + others);
   if (options.text("privacy.mechanism") != "none")
     refuse(chosen + ": bad clients train on each other's data, for which no noise is counted" + others);
 }

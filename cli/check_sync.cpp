@@ -1,6 +1,7 @@
 #include "cli/configuration_checks.h"
 #include "client/trainers/methods.h"
 #include "core/cohort_size.h"
+#include "core/kept_momentum.h"
 #include "core/text.h"
 #include "server/sync/sync_policy.h"
 
@@ -13,6 +14,15 @@ std::int64_t at_work(const Options& options, const TreePlan* tree) {
 }
 
 }  // namespace
+
+std::string key_of_client_state(const Options& options) {
+  const char* key = "algorithm.name";
+  if (!algorithms().make(options)->traits().client_state) {
+    if (keeps_momentum(options) && options.changed("client.optimizer_state")) key = "client.optimizer_state";
+    if (!options.text("model.personal").empty()) key = "model.personal";
+  }
+  return std::string(key) + " = " + options.text(key);
+}
 
 bool set_adaptive_rate(Options& options, std::int64_t steps_a_round) {
   const std::string& optimizer = options.text("server.optimizer");
@@ -48,8 +58,8 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
              std::to_string(cohort_size(options)) + " and its backups are more than data.clients = " +
              options.raw("data.clients") + "; give a smaller cohort.size");
     if (algorithm.client_state && policy->backups() > 0)
-      refuse("sync.backup_workers = " + std::to_string(policy->backups()) +
-             ": algorithm.name = " + options.text("algorithm.name") + " needs every client in every round");
+      refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": " +
+             key_of_client_state(options) + " needs every client in every round");
     return;
   }
   const bool on_request = options.text("sync.pull") == "on_request";
@@ -58,8 +68,8 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
            " trains the model that it is sent; " +
            algorithms_with(&AlgorithmTraits::exchanges_on_request, "and") + " exchange on request");
   if (algorithm.client_state && !on_request)
-    refuse(chosen + ": algorithm.name = " + options.text("algorithm.name") +
-           " keeps a model on every client and works with sync.mode = bsp" +
+    refuse(chosen + ": " + key_of_client_state(options) +
+           " keeps a state on every client and works with sync.mode = bsp" +
            (algorithm.exchanges_on_request ? " or async" : " only"));
   if (options.real("cohort.deadline_s") > 0)
     refuse("cohort.deadline_s = " + options.raw("cohort.deadline_s") + ": " + chosen +

@@ -23,6 +23,7 @@ void check_no_server(Options& options, const std::string& chosen, const Algorith
              "parameter_server");
   };
   refuse_if("cohort.deadline_s", options.real("cohort.deadline_s") > 0);
+  refuse_if("cohort.wait_s", options.real("cohort.wait_s") > 0);
   refuse_if("server.start_clients", options.integer("server.start_clients") > 0);
   refuse_if("devices.dropout", options.real("devices.dropout") > 0);
   if (options.text("sync.mode") == "bsp" && options.integer("sync.backup_workers") > 0)

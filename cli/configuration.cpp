@@ -12,6 +12,7 @@
 #include "client/device.h"
 #include "client/models/model_options.h"
 #include "client/models/models.h"
+#include "client/models/module_checksum.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/client_options.h"
 #include "client/trainers/learning_rate.h"
@@ -125,6 +126,9 @@ void check_measured(const Options& options, RunsIn place) {
       " protects from one another; ";
   if (options.flag("data.standardize"))
     refuse("data.standardize = true: uses means and deviations " + why + "scale the features before the run");
+  if (options.schema().find("data.standardize_target") != nullptr && options.flag("data.standardize_target"))
+    refuse("data.standardize_target = true: uses the mean and deviation " + why +
+           "scale the numbers before the run");
   if (options.text("data.missing") == "mean" && options.text("data.fill").empty())
     refuse("data.missing = mean: uses means " + why + "give other values in data.fill");
 }
@@ -198,6 +202,10 @@ std::shared_ptr<const OptionSchema> full_schema() {
   add_data_options(*schema);
   add_methods(*schema, models().describe());
   add_model_options(*schema);
+  schema->add(text_option("model.file_checksum", "",
+                          "set by the program: the checksum of the code of model.file, which the processes "
+                          "of a run compare in place of its path")
+                  .local());
   add_methods(*schema, algorithms().describe());
   add_client_options(*schema);
   add_attack_options(*schema);
@@ -274,13 +282,17 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   check_measured(options, place);
   check_device(options, traits);
   check_attack(options, traits, place);
+  check_energy(options, *topology, place);
   if (traits.client_state && options.real("cohort.deadline_s") > 0) {
-    refuse("cohort.deadline_s = " + options.raw("cohort.deadline_s") + ": algorithm.name = " +
-           options.text("algorithm.name") + " needs every client in every round; leave the deadline out");
+    refuse("cohort.deadline_s = " + options.raw("cohort.deadline_s") + ": " + key_of_client_state(options) +
+           " needs every client in every round; leave the deadline out");
   }
   if (options.flag("run.resume") && options.flag("run.overwrite")) {
     refuse("run.resume = true: run.overwrite is given too; a run is either resumed or replaced");
   }
+  const bool compares_module =
+      (place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty();
+  options.set("model.file_checksum", compares_module ? module_checksum(options.text("model.file")) : "");
 }
 
 }  // namespace gossamer

@@ -22,6 +22,9 @@ namespace gossamer {
 std::string algorithms_with(bool AlgorithmTraits::*trait, const std::string& last = "or");
 std::string aggregators_with(bool AggregatorTraits::*trait);
 
+// The key that makes clients keep a state from round to round, with its value.
+std::string key_of_client_state(const Options& options);
+
 void check_tree(const Options& options, const TreePlan& plan);
 void check_peers(Options& options, const Topology& topology, const AlgorithmTraits& algorithm);
 // server.shards and server.id.
@@ -42,6 +45,8 @@ void check_poisson_cohorts(const Options& options);
 void check_listening_cohorts(const Options& options);
 void check_privacy(Options& options, const Topology& topology, const AlgorithmTraits& algorithm,
                    double examples_a_client);
+
+void check_energy(const Options& options, const Topology& topology, RunsIn place);
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);
 

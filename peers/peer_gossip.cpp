@@ -77,6 +77,11 @@ std::size_t PeerProtocol::approach_copies(Peer& peer, Rank self,
   return malformed;
 }
 
+void PeerProtocol::note_statistics(Peer& peer) const {
+  const std::span<const float> now = peer.model.values().last(statistics_);
+  peer.statistics.assign(now.begin(), now.end());
+}
+
 // Without common rounds: after a round of the peer's own.
 void PeerProtocol::talk(ClientId client, bool line_is_free) {
   Peer& peer = peers_.at(client);
@@ -91,6 +96,7 @@ void PeerProtocol::talk(ClientId client, bool line_is_free) {
   const double weight = method == GossipMethod::go_sgd ? peer.model.halve_weight() : 0;
   send(FrameType::share, {client, *other, round, weight, encoded(peer.model.share(), client, *other, round)});
   if (!asks) return complete(client);
+  note_statistics(peer);
   peer.waits_for = *other;
 }
 
@@ -128,6 +134,7 @@ void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
   if (type == FrameType::difference) {
     if (peer.waits_for != share.from || share.round != peer.completed + 1)
       return drop(share, "an answer that was not asked for");
+    peer.model.set_last(peer.statistics);
     if (const auto given = peer.model.give(share.content, *down_); !given) drop(share, given.fault().reason);
     return complete(share.to);
   }

@@ -21,6 +21,10 @@ void PeerModel::add(std::span<const float> update) {
   for (std::size_t i = 0; i < values.size(); ++i) values[i] += update[i];
 }
 
+void PeerModel::set_last(std::span<const float> last) {
+  if (!last.empty()) std::ranges::copy(last, std::span(change()).last(last.size()).begin());
+}
+
 void PeerModel::fill(std::span<const float> update, double weight, std::span<float> vector) {
   const auto factor = static_cast<float>(weight);
   std::ranges::fill(vector, 0.0F);

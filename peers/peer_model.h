@@ -30,6 +30,8 @@ class PeerModel {
 
   // x = x + u
   void add(std::span<const float> update);
+  // Replaces the last floats.
+  void set_last(std::span<const float> last);
 
   // A common sum. fill() writes weight * u and then the weight itself into a vector, which is one float
   // longer; once these have been summed over the peers, add_mean() adds the quotient.

@@ -48,6 +48,10 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       overlaps_(plan_ && lockstep_ && plan_->settings().overlap),
       learns_(plan_ && plan_->settings().method == GossipMethod::codistillation),
       first_lesson_(learns_ ? first_lesson(options) : std::numeric_limits<Round>::max()) {
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (!lockstep_ && tensor.role == TensorRole::buffer)
+      statistics_ = std::max(statistics_, floats_ - tensor.offset);
+  }
   if (plan_) down_ = down_compressors().make(options, layout);
   if (plan_ && sends_differences(options)) copies_.emplace(options, layout);
   const bool compresses_sums =
@@ -125,6 +129,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     } else if (!plan_) {
       begin_sum(client, update.values);
     } else if (!lockstep_) {
+      peer.model.set_last(peer.statistics);
       peer.model.add(update.values);
       talk(client, line_is_free);
     } else {
@@ -276,6 +281,7 @@ void PeerProtocol::begin_rounds() {
 
 void PeerProtocol::begin_training(ClientId client, const std::map<ClientId, Compressed>& teachers) {
   Peer& peer = peers_.at(client);
+  note_statistics(peer);
   Train work{client, peer.completed + 1, peer.model.share(), keeps_state_ ? &peer.state : nullptr};
   for (const auto& [from, model] : teachers) work.teachers.push_back(model);
   actions_.emplace_back(std::move(work));

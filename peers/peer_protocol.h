@@ -102,6 +102,9 @@ class PeerProtocol {
     std::map<Round, std::map<ClientId, Compressed>> arrived;
     std::optional<ClientId> waits_for;        // asynchronous pairwise gossip: for the answer
     std::map<ClientId, Compressed> teachers;  // asynchronous codistillation: the newest models
+    // Asynchronous gossip: the batch-norm statistics that the update or the answer under way is a difference
+    // to. Added to others, which neighbours have mixed in since, it could make a variance negative.
+    FloatBuffer statistics;
   };
 
   Actions take_actions() { return std::exchange(actions_, {}); }
@@ -124,6 +127,7 @@ class PeerProtocol {
   void use_models(ClientId client);
   void mix(ClientId client, const std::map<ClientId, Compressed>& arrived);
   std::size_t approach_copies(Peer& peer, Rank self, const std::map<ClientId, Compressed>& arrived);
+  void note_statistics(Peer& peer) const;
   void talk(ClientId client, bool line_is_free);
   void take(FrameType type, PeerShare share);
   void take_copy(const PeerShare& share);
@@ -142,6 +146,7 @@ class PeerProtocol {
   const bool overlaps_;                 // gossip, with training
   const bool learns_;                   // codistillation: models are not mixed
   const Round first_lesson_;            // of it
+  std::size_t statistics_ = 0;          // floats at the end of the model; 0 in lockstep
   std::unique_ptr<Compressor> down_;    // of gossip
   std::optional<PublicCopies> copies_;  // if gossip sends differences
   std::map<ClientId, Peer> peers_;

@@ -5,6 +5,7 @@
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
 
@@ -14,8 +15,8 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
                                           const std::string& address, std::chrono::duration<double> patience,
                                           const std::function<bool()>& stop_requested) {
   using Clock = Transport::Clock;
-  const Frame hello =
-      encode_hello(0, client, {options.digest(), layout.fingerprint(), 0, kProtocolVersion}, first_attempt());
+  const Frame hello = encode_hello(
+      0, client, {agreed_digest(options), layout.fingerprint(), 0, kProtocolVersion}, first_attempt());
   bool welcome = false;
   Clock::time_point last_heard = Clock::now();
   Clock::time_point last_hello{};

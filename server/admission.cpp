@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "core/agreed_digest.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -22,9 +23,12 @@ std::string model_differs(bool same_configuration, bool own_data) {
          "; give all the same data.classes, and for tables data.columns, with the categories of all sites";
 }
 
-std::string configuration_differs(bool own_data) {
+std::string configuration_differs(const Options& options) {
+  const bool has_module =
+      options.schema().find("model.file") != nullptr && !options.text("model.file").empty();
   return std::string("its configuration differs from the server's; start both with the same file and flags") +
-         (own_data
+         (has_module ? ", and with the same module in model.file, at any path" : "") +
+         (have_own_data(options)
               ? " (with data.own = true also the columns of their data, their categories and the classes "
                 "count; data.columns and data.classes list them)"
               : "");
@@ -38,9 +42,10 @@ std::optional<std::string> refusal_of(const Hello& hello, const Options& options
     return "it speaks version " + std::to_string(hello.version) +
            " of the protocol, and the server version " + std::to_string(kProtocolVersion) +
            "; run the same release of Gossamer on both sides";
+  const bool same_configuration = hello.config_digest == agreed_digest(options);
   if (hello.layout_fingerprint != layout.fingerprint())
-    return model_differs(hello.config_digest == options.digest(), have_own_data(options));
-  if (hello.config_digest != options.digest()) return configuration_differs(have_own_data(options));
+    return model_differs(same_configuration, have_own_data(options));
+  if (!same_configuration) return configuration_differs(options);
   if (const std::int64_t shards = options.integer("server.shards"); hello.shards != shards)
     return "it takes the server to have " + std::to_string(hello.shards) + " shards, and it has " +
            std::to_string(shards) + "; start both with the same server.shards";

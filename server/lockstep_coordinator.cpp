@@ -1,6 +1,7 @@
 #include "server/lockstep_coordinator.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "core/straggler.h"
@@ -24,7 +25,8 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       sampler_(cohort_samplers().make(options)),
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
-      chosen_(make_round_terms(options, server_)) {
+      chosen_(make_round_terms(options, server_)),
+      examples_per_step_(examples_per_step(options)) {
   if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
 }
 
@@ -92,7 +94,7 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
   if (guard_ && guard_->compares()) {
     // One that cannot be read is refused in its turn.
     found->second.norm = server_.norm_of(update).value_or(0);
-    guard_->note(found->second.norm);
+    guard_->note(found->second.norm, steps_of(update.info));
   }
   found->second.update = std::move(update);
   found->second.seconds = now - since_;
@@ -272,7 +274,8 @@ std::optional<std::string> LockstepCoordinator::take_in(const CompressedUpdate& 
   // An aggregator that made no model reports zeros, which would count if weights are uniform.
   if (members_.children().are_aggregators && update.info.weight <= 0)
     return "an update that stands for nothing";
-  if (guard_ && guard_->is_outlier(participant.norm))
+  if (guard_ && guard_->is_outlier(participant.norm) &&
+      guard_->is_outlier(participant.norm / guard_->allowance(steps_of(update.info))))
     return "its norm is " + shortest(participant.norm) + ", the median of its round " + shortest(guard_->median()) +
            " (server.outlier_factor)";
   if (const auto received = server_.receive(update); !received) return received.fault().reason;
@@ -281,6 +284,11 @@ std::optional<std::string> LockstepCoordinator::take_in(const CompressedUpdate& 
   sampler_->hear({update.info.client, update.info.round, update.info.train_loss,
                   static_cast<double>(update.info.samples), participant.seconds});
   return std::nullopt;
+}
+
+double LockstepCoordinator::steps_of(const UpdateInfo& info) const {
+  if (examples_per_step_ == 0 || terms_.steps > 0) return 1;
+  return std::ceil(static_cast<double>(info.samples) / static_cast<double>(examples_per_step_));
 }
 
 void LockstepCoordinator::lose(Participant& participant) {

@@ -50,6 +50,7 @@ class LockstepCoordinator final : public ServerCoordinator {
   void add_in_client_order(bool skip_waiting);
   // Why this update does not count; none where it has been taken in.
   std::optional<std::string> take_in(const CompressedUpdate& update, const Participant& participant);
+  double steps_of(const UpdateInfo& info) const;
   void lose(Participant& participant);
   std::vector<ClientId> sample_cohort() const;
 
@@ -57,6 +58,7 @@ class LockstepCoordinator final : public ServerCoordinator {
   const Seconds deadline_s_;
   const double straggler_fraction_;                        // whose partial work is dropped
   const std::vector<std::unique_ptr<RoundTerms>> chosen_;  // anew for each round
+  const std::int64_t examples_per_step_;                   // 0: all clients make as many steps
   WorkTerms terms_;                                        // what they are in this one
   std::optional<OutlierGuard> guard_;
   Seconds since_ = 0;  // when the round began

@@ -18,13 +18,17 @@ double smallest(std::vector<double> values, std::size_t rank) {
 void OutlierGuard::begin(std::size_t expected) {
   expected_ = expected;
   norms_.clear();
+  steps_.clear();
+  median_steps_.reset();
   least_ = 0;
   seen_ = 0;
   median_.reset();
 }
 
-void OutlierGuard::note(double norm) {
+void OutlierGuard::note(double norm, double steps) {
   norms_.push_back(norm);
+  steps_.push_back(steps);
+  median_steps_.reset();
   median_.reset();
 }
 
@@ -46,6 +50,12 @@ bool OutlierGuard::is_outlier(double norm) const {
   return norms_.size() >= kFewest && norm > factor_ * least_ && median() > 0 && norm > factor_ * median();
 }
 
+double OutlierGuard::allowance(double steps) const {
+  if (steps_.empty()) return 1;
+  if (!median_steps_) median_steps_ = smallest(steps_, (steps_.size() - 1) / 2);
+  return std::max(1.0, std::min(steps / std::max(1.0, *median_steps_), factor_));
+}
+
 double OutlierGuard::median() const {
   if (!median_) median_ = smallest(norms_, (norms_.size() - 1) / 2);
   return *median_;
@@ -53,6 +63,13 @@ double OutlierGuard::median() const {
 
 double outlier_factor(const Options& options) {
   return privacy_plan(options).is_private() ? 0 : options.real("server.outlier_factor");
+}
+
+std::int64_t examples_per_step(const Options& options) {
+  if (options.schema().find("client.batch_size") == nullptr) return 0;
+  const bool fixed_steps =
+      options.schema().find("client.local_steps") != nullptr && options.integer("client.local_steps") > 0;
+  return fixed_steps ? 0 : options.integer("client.batch_size");
 }
 
 }  // namespace gossamer

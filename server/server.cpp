@@ -22,7 +22,8 @@ Server::Server(const Options& options, std::shared_ptr<const Parameters> initial
       stream_(options, *model_->layout),
       aggregator_(make_aggregator(options)),
       correction_(corrections().make(options)),
-      optimizer_(server_optimizers().make(options)) {
+      optimizer_(server_optimizers().make(options)),
+      statistics_(options, *model_->layout) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement == Placement::central) private_sum_.emplace(plan, model_->layout->parameter_count());
 }
@@ -62,7 +63,7 @@ Result<std::monostate> Server::receive(const CompressedUpdate& update, double we
 
 Result<std::monostate> Server::receive_stale(const CompressedUpdate& update, double weight,
                                              const Parameters& base) {
-  if (!correction_) {
+  if (!correction_ && !statistics_.applies()) {
     auto accumulated = accumulate(update, weight);
     if (accumulated) note(ShardOrder::Kind::add_stale, update.info.client, update.info.round, weight);
     return accumulated;
@@ -75,7 +76,9 @@ Result<std::monostate> Server::receive_stale(const CompressedUpdate& update, dou
 
 void Server::receive_stale(const UpdateInfo& info, FloatBuffer values, double weight,
                            const Parameters& base) {
+  const FloatBuffer move = statistics_.move_of(values, model_->values, base.values);
   if (correction_) correction_->correct(values, model_->values, base.values);
+  std::ranges::copy(move, statistics_.in(values).begin());
   aggregator().accumulate(values, weight);
   ++received_;
   received_weight_ += weight;

@@ -14,6 +14,7 @@
 #include "server/model_stream.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/staleness/correction.h"
+#include "server/staleness/stale_statistics.h"
 
 namespace gossamer {
 
@@ -102,6 +103,7 @@ class Server {
   std::optional<PrivateSum> private_sum_;   // privacy.placement = central: in place of the aggregator
   std::unique_ptr<Correction> correction_;  // null: none
   std::unique_ptr<ServerOptimizer> optimizer_;
+  StaleStatistics statistics_;
   bool has_begun_ = false;  // the aggregator
   std::int64_t received_ = 0;
   double received_weight_ = 0;

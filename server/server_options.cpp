@@ -16,8 +16,16 @@ void add_server_options(OptionSchema& schema) {
                  .at_least(0)
                  .at_most(1));
   schema.add(integer_option("run.patience", 0,
-                            "stop after so many rounds without a better test accuracy; 0: train all rounds")
+                            "stop after so many rounds without a better run.metric; 0: train all rounds")
                  .at_least(0)
+                 .local());
+  schema.add(text_option("run.metric", "accuracy",
+                         "the measure that best_model.pt, run.patience and the curve follow; for "
+                         "data.target = number, accuracy means r2")
+                 .one_of({"accuracy", "loss", "auc", "average_precision", "balanced_accuracy", "f1", "r2",
+                          "rmse", "mae"})
+                 .local());
+  schema.add(flag_option("run.tensorboard", false, "also write the metrics as an event file for TensorBoard")
                  .local());
   schema.add(integer_option("run.eval_every", 1, "rounds between evaluations; the last is always evaluated")
                  .at_least(1));
@@ -50,7 +58,8 @@ void add_server_options(OptionSchema& schema) {
   schema.add(
       real_option("server.outlier_factor", 100,
                   "sync.mode = bsp: an update whose norm is over so many times the median of its round is "
-                  "refused, from three updates on; 0: none is. Private runs refuse none")
+                  "refused, from three updates on; more local steps than the median raise the limit in "
+                  "proportion, by this factor at most; 0: none is. Private runs refuse none")
           .at_least(0)
           .newer());
   schema.add(
@@ -104,6 +113,11 @@ void add_server_options(OptionSchema& schema) {
                             "fewest clients with which a run goes on, and, up to the size of a cohort, "
                             "fewest updates from which a new model version is made")
                  .at_least(1));
+  schema.add(real_option("cohort.wait_s", 0,
+                         "`gossamer server`: seconds for which a run with fewer clients than cohort.min_size "
+                         "stands still, so that one can be started again; 0: it ends at once")
+                 .at_least(0)
+                 .local());
   schema.add(real_option("cohort.deadline_s", 0,
                          "seconds after which a round ends without the missing updates; 0: no deadline")
                  .at_least(0));

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "comms/codec.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_ended.h"
@@ -28,7 +29,7 @@ ShardProcess::ShardProcess(const Options& options, const Parameters& initial, st
 std::string ShardProcess::run(const std::string& address, std::chrono::duration<double> patience,
                               const std::function<bool()>& stop_requested) {
   address_ = address;
-  const Hello hello{options_.digest(), layout_.fingerprint(), 0, kProtocolVersion,
+  const Hello hello{agreed_digest(options_), layout_.fingerprint(), 0, kProtocolVersion,
                     options_.integer("server.shards")};
   const Frame registration = encode_hello(run_id_, id_, hello, first_attempt());
   Clock::time_point last_heard = Clock::now();

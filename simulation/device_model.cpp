@@ -59,11 +59,46 @@ std::vector<std::size_t> places_by(const std::vector<std::string_view>& names) {
   return once && (others == 0 || all) ? named : places;
 }
 
+// The columns of a trace. Those that are named after keys of [energy] stand apart from the others.
+struct TraceColumns {
+  std::vector<std::size_t> places{0, 1, 2};
+  std::vector<EnergyConstant> constants;  // null for the other columns
+
+  EnergyConstant constant_at(std::size_t i) const { return i < constants.size() ? constants[i] : nullptr; }
+};
+
+TraceColumns trace_columns_by(const std::vector<std::string_view>& names) {
+  TraceColumns columns{{}, {}};
+  std::vector<std::string_view> others;
+  for (const std::string_view name : names) {
+    columns.constants.push_back(energy_constant(in_lower_case(name)));
+    if (columns.constants.back() == nullptr) others.push_back(name);
+  }
+  const std::vector<std::size_t> places = places_by(others);
+  std::size_t next = 0;
+  for (const EnergyConstant constant : columns.constants)
+    columns.places.push_back(constant == nullptr ? places[next++] : kNoPlace);
+  return columns;
+}
+
+// A mistyped name would be passed over, or be read as a rate.
+void check_energy_names(const std::string& path, const std::vector<std::string_view>& names) {
+  for (const std::string_view written : names) {
+    const std::string name = in_lower_case(written);
+    if (energy_constant(name) != nullptr) continue;
+    for (const char* word : {"energy", "budget", "batter", "joule", "watt", "_mw", "tail_", "cycles", "hz"}) {
+      if (name.find(word) != std::string::npos)
+        throw FileError(path + ": the column " + std::string(written) +
+                        " is no key of [energy]; expected one of " + energy_constant_names());
+    }
+  }
+}
+
 }  // namespace
 
 DeviceModel::DeviceModel(const Options& options)
     : common_{options.real("devices.speed"), options.real("network.up_mbps") * kBytesPerMegabit,
-              options.real("network.down_mbps") * kBytesPerMegabit},
+              options.real("network.down_mbps") * kBytesPerMegabit, energy_profile(options)},
       latency_(options.real("network.latency_ms") / 1000),
       server_rate_(options.real("network.server_mbps") * kBytesPerMegabit),
       upper_rate_(options.real("network.upper_mbps") * kBytesPerMegabit),
@@ -90,7 +125,8 @@ DeviceModel::DeviceModel(const Options& options)
                   : name == "exponential" ? Distribution::exponential
                   : name == "pareto"      ? Distribution::pareto
                                           : Distribution::constant;
-  if (!options.text("devices.trace").empty()) read_trace(options.text("devices.trace"));
+  if (!options.text("devices.trace").empty())
+    read_trace(options.text("devices.trace"), options.flag("energy.modelled"));
 }
 
 Seconds DeviceModel::download_seconds(std::size_t bytes, ClientId client, Round round) const {
@@ -112,7 +148,7 @@ DeviceModel DeviceModel::of_upper_links() const {
 }
 
 DeviceModel::Wire DeviceModel::wire(ClientId client, Round round) const {
-  const Device own = device(client);
+  const Device& own = device(client);
   return {own.up, own.down, latency_, transmissions(client, round, true)};
 }
 
@@ -157,7 +193,21 @@ double DeviceModel::dropout_point(ClientId client, Round round) const {
   return rng.uniform();
 }
 
-DeviceModel::Device DeviceModel::device(ClientId client) const {
+bool DeviceModel::has_budgets() const {
+  const auto has_one = [](const Device& one) { return one.energy.budget_j > 0; };
+  return trace_.empty() ? has_one(common_) : std::ranges::any_of(trace_, has_one);
+}
+
+double DeviceModel::mbps(ClientId client, bool up) const {
+  return (up ? device(client).up : device(client).down) / kBytesPerMegabit;
+}
+
+Seconds DeviceModel::radio_seconds(std::size_t bytes, ClientId client, Round round, bool up) const {
+  return transmissions(client, round, up) * static_cast<double>(bytes) /
+         (mbps(client, up) * kBytesPerMegabit);
+}
+
+const DeviceModel::Device& DeviceModel::device(ClientId client) const {
   return trace_.empty() ? common_ : trace_[static_cast<std::size_t>(client) % trace_.size()];
 }
 
@@ -218,13 +268,13 @@ double DeviceModel::transmissions(ClientId client, Round round, bool up) const {
 }
 
 // A line a device: samples/s, and where they differ from the configuration's Mbit/s up and down.
-void DeviceModel::read_trace(const std::string& path) {
+void DeviceModel::read_trace(const std::string& path, bool with_energy) {
   const std::string text = plain_text(read_text(path));
   TableText table(text);
   table.skip_title();
   TableText::Row row;
   bool named = false;
-  std::vector<std::size_t> places{0, 1, 2};
+  TraceColumns columns;
   DecimalMarks marks;
   while (table.next(row)) {
     const auto refuse = [&](const std::string& reason) {
@@ -235,25 +285,38 @@ void DeviceModel::read_trace(const std::string& path) {
     if (row.fields[0].starts_with('#') && !is_error) continue;
     if (trace_.empty() && !named && !is_error && !table.number(row.fields[0])) {
       named = true;  // a line of names
-      places = places_by(row.fields);
+      if (with_energy) check_energy_names(path, row.fields);
+      columns = trace_columns_by(row.fields);
       continue;
     }
     std::array<double, 3> values{common_.speed, common_.up / kBytesPerMegabit,
                                  common_.down / kBytesPerMegabit};
+    EnergyProfile energy = common_.energy;
+    const auto check_marks = [&](std::string_view field) {
+      if (const auto other = table.separator() == ',' ? std::nullopt : marks.note(field))
+        refuse(std::string(field) + " beside " + *other +
+               "; expected one decimal mark, and nothing between thousands");
+    };
     for (std::size_t i = 0; i < row.fields.size(); ++i) {
       const std::string_view field = row.fields[i];
-      const std::size_t place = i < places.size() ? places[i] : values.size();
+      if (with_energy && columns.constant_at(i) != nullptr && !field.empty()) {
+        const auto value = table.number(field);
+        if (!value || !(*value >= 0 && *value <= kLargestEnergyConstant))
+          refuse(std::string(field) + " in a column of [energy]; expected a number from 0 to " +
+                 shortest(kLargestEnergyConstant) + ", or nothing for the key's value");
+        check_marks(field);
+        energy.*columns.constant_at(i) = *value;
+      }
+      const std::size_t place = i < columns.places.size() ? columns.places[i] : values.size();
       // Separators at the ends of lines make blank columns.
       if (place == kNoPlace || (place >= values.size() && field.empty())) continue;
       const auto value = table.number(field);
       if (place >= values.size() || !value || !std::isfinite(*value) || *value <= 0)
         refuse("expected samples/s, and at most Mbit/s up and down, each above 0, separated by commas");
-      if (const auto other = table.separator() == ',' ? std::nullopt : marks.note(field))
-        refuse(std::string(field) + " beside " + *other +
-               "; expected one decimal mark, and nothing between thousands");
+      check_marks(field);
       values[place] = *value;
     }
-    trace_.push_back({values[0], values[1] * kBytesPerMegabit, values[2] * kBytesPerMegabit});
+    trace_.push_back({values[0], values[1] * kBytesPerMegabit, values[2] * kBytesPerMegabit, energy});
   }
   if (const std::string number = marks.doubtful(); !number.empty())
     log_warning(path + ": the comma in numbers like " + number +
@@ -276,7 +339,7 @@ void add_device_options(OptionSchema& schema) {
   schema.add(real_option("devices.shape", 2, "pareto: the exponent; the fastest take 1").above(0));
   schema.add(text_option("devices.trace", "",
                          "CSV file with one device per line: samples/s, and optionally Mbit/s up and down; "
-                         "client k is line k mod lines"));
+                         "named columns may have keys of [energy]; client k is line k mod lines"));
   schema.add(real_option("devices.jitter", 0,
                          "sigma of a lognormal factor (mean 1) on the time of each round of work")
                  .at_least(0));
@@ -316,6 +379,7 @@ void add_device_options(OptionSchema& schema) {
   schema.add(real_option("network.loss", 0, "fraction of the transfers that are lost and repeated")
                  .at_least(0)
                  .at_most(0.99));
+  add_energy_options(schema);
 }
 
 }  // namespace gossamer

@@ -5,6 +5,7 @@
 
 #include "core/options.h"
 #include "core/types.h"
+#include "simulation/energy_profile.h"
 
 namespace gossamer {
 
@@ -45,20 +46,27 @@ class DeviceModel {
   bool drops_out(ClientId client, Round round) const;
   double dropout_point(ClientId client, Round round) const;
 
+  const EnergyProfile& energy(ClientId client) const { return device(client).energy; }
+  bool has_budgets() const;
+  // The rate of a client's link, and for how long its radio is busy with a transfer, repetitions included.
+  double mbps(ClientId client, bool up) const;
+  Seconds radio_seconds(std::size_t bytes, ClientId client, Round round, bool up) const;
+
  private:
   enum class Distribution { constant, uniform, half_normal, exponential, pareto };
   struct Device {
     double speed = 0;         // samples a second
     double up = 0, down = 0;  // bytes a second
+    EnergyProfile energy{};
   };
 
-  Device device(ClientId client) const;
+  const Device& device(ClientId client) const;
   // Seconds a sample, as a multiple of 1 / speed.
   double slowness(ClientId client, Round round) const;
   double draw(ClientId client, Round round) const;
   double step_factor(std::int64_t samples, ClientId client, Round round, std::int64_t asked) const;
   double transmissions(ClientId client, Round round, bool up) const;
-  void read_trace(const std::string& path);
+  void read_trace(const std::string& path, bool with_energy);
 
   Device common_;
   std::vector<Device> trace_;  // of client k: row k mod rows; empty: all are common_
@@ -80,7 +88,7 @@ class DeviceModel {
   double straggler_fraction_, straggler_slowdown_;
 };
 
-// [devices] and [network].
+// [devices], [network] and [energy].
 void add_device_options(OptionSchema& schema);
 
 }  // namespace gossamer

@@ -10,9 +10,16 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/tau_report.h"
+#include "core/text.h"
 #include "core/work_terms.h"
+#include "simulation/energy_meter.h"
 
 namespace gossamer {
+namespace {
+
+constexpr const char* kBudgetSpent = "its energy.budget_j is spent";
+
+}  // namespace
 
 EventLoop::EventLoop(const Options& options, VirtualClients& clients, Lengths update_lengths)
     : clients_(clients),
@@ -22,16 +29,24 @@ EventLoop::EventLoop(const Options& options, VirtualClients& clients, Lengths up
       update_lengths_(std::move(update_lengths)),
       update_bytes_(std::accumulate(update_lengths_.begin(), update_lengths_.end(), std::size_t{0})),
       divided_(options.integer("server.shards") > 1),
-      lines_(options) {
-  if (sync_policies().make(options)->lockstep() && options.text("sync.late") == "finish")
-    busy_until_.emplace();
+      lines_(options),
+      lockstep_(sync_policies().make(options)->lockstep()),
+      min_size_(options.integer("cohort.min_size")) {
+  if (lockstep_ && options.text("sync.late") == "finish") busy_until_.emplace();
+  if (options.flag("energy.modelled")) meter_ = std::make_shared<EnergyMeter>(devices_);
+}
+
+std::unique_ptr<Coordinator> EventLoop::with_energy(std::unique_ptr<Coordinator> coordinator) const {
+  if (meter_) return saving_meter(std::move(coordinator), meter_);
+  return coordinator;
 }
 
 std::string EventLoop::run(Coordinator& coordinator, RunKeeper& keeper,
                            const std::function<bool()>& stop_requested) {
   now_ = keeper.time_offset();
-  for (ClientId client = 0; client < coordinator.population(); ++client)
-    perform(coordinator.joined(client, now_), coordinator, keeper);
+  has_trained_ = coordinator.version() > 0;
+  if (meter_) meter_->start_at(now_);
+  join_all(coordinator, keeper);
   for (ClientId client = 0; on_request_ && client < coordinator.population(); ++client)
     perform(coordinator.ready(client, now_), coordinator, keeper);
   while (!finish_ && !(events_.empty() && planned_.empty())) {
@@ -41,8 +56,49 @@ std::string EventLoop::run(Coordinator& coordinator, RunKeeper& keeper,
     perform(handle(event, coordinator, keeper), coordinator, keeper);
   }
   if (!finish_) throw std::logic_error("simulation: nothing left to happen, and the run has not finished");
+  if (!finish_->success && has_trained_ && lacks_energy(coordinator)) {
+    log_warning(
+        "the run ends after round " + std::to_string(coordinator.version()) + ": " +
+        std::to_string(meter_->empty_devices()) + " of " + std::to_string(coordinator.population()) +
+        " devices have spent their energy.budget_j, and cohort.min_size = " + std::to_string(min_size_));
+    return kOutOfEnergy;
+  }
   if (!finish_->success) throw RunError(finish_->reason);
   return finish_->reason;
+}
+
+void EventLoop::join_all(Coordinator& coordinator, RunKeeper& keeper) {
+  bool are_all_here = true;
+  for (ClientId client = 0; client < coordinator.population(); ++client) {
+    if (meter_ && meter_->is_retired(client)) {
+      are_all_here = false;
+    } else {
+      perform(coordinator.joined(client, now_), coordinator, keeper);
+    }
+  }
+  if (!are_all_here) perform(coordinator.begin(now_), coordinator, keeper);
+}
+
+bool EventLoop::lacks_energy(const Coordinator& coordinator) const {
+  return meter_ && meter_->empty_devices() > 0 &&
+         coordinator.population() - meter_->empty_devices() < min_size_;
+}
+
+std::vector<ClientId> EventLoop::meter_round(Commit& commit, const Coordinator& coordinator,
+                                             RunKeeper& keeper) {
+  if (!meter_) return {};
+  EnergyMeter::RoundEnd end = meter_->close_round(now_);
+  commit.metrics.energy = end.energy;
+  commit.last = commit.last || lacks_energy(coordinator);
+  for (const ClientId client : end.emptied) {
+    keeper.note({coordinator.children().name_of(client), commit.metrics.round,
+                 std::string(kBudgetSpent) + ": " +
+                     shortest_float(static_cast<float>(meter_->spent_j(client))) + " J of " +
+                     shortest(devices_.energy(client).budget_j)});
+    if (lockstep_) meter_->retire(client, true);
+  }
+  // Otherwise a loss would start work before the round is recorded; a device leaves when it is asked next.
+  return lockstep_ ? std::move(end.emptied) : std::vector<ClientId>();
 }
 
 void EventLoop::perform(const Actions& first, Coordinator& coordinator, RunKeeper& keeper) {
@@ -67,9 +123,13 @@ void EventLoop::perform(const Actions& first, Coordinator& coordinator, RunKeepe
   }
 }
 
-Actions EventLoop::next_after(const Commit& commit, Coordinator& coordinator, RunKeeper& keeper) {
+Actions EventLoop::next_after(Commit commit, Coordinator& coordinator, RunKeeper& keeper) {
+  has_trained_ = has_trained_ || commit.metrics.clients > 0;
+  const std::vector<ClientId> leaving = meter_round(commit, coordinator, keeper);
   const auto accuracy = keeper.commit(commit, coordinator);
   if (keeper.end() != nullptr) return {Finish{true, keeper.end()}};
+  for (const ClientId client : leaving)
+    coordinator.left(client, kBudgetSpent, now_);  // between rounds: no actions
   return coordinator.committed(accuracy, now_);
 }
 
@@ -101,7 +161,10 @@ void EventLoop::give(const SendModel& send, Parcel model) {
   const Work work = take_slot(std::move(model));
   slots_[work].steps = send.terms.steps;
   slots_[work].trains = send.terms.task == WorkTerms::kTrain;
-  if (lines_.limited()) {  // taken in turn, so not before its time
+  if (meter_) meter_->asked(work, client, send.round, send.since);
+  if (meter_ && slots_[work].trains && meter_->is_empty(client)) {
+    schedule(send.since, EventKind::empty, work);
+  } else if (lines_.limited()) {  // taken in turn, so not before its time
     schedule(begin, EventKind::pulled, work);
   } else {
     pull(work, begin);
@@ -116,6 +179,11 @@ void EventLoop::pull(Work work, Seconds begin) {
   const Seconds here = deliver(slot.model, begin);
   const Seconds training =
       slot.trains ? devices_.training_seconds(clients_.examples(client), client, round, slot.steps) : 0;
+  if (meter_) {
+    meter_->downloads(work, slot.model.wire_bytes(), begin, here);
+    meter_->trains(work, devices_.planned_samples(clients_.examples(client), client, round, slot.steps),
+                   training);
+  }
   if (devices_.drops_out(client, round)) {
     schedule(here + devices_.dropout_point(client, round) * training, EventKind::gave_up, work);
     return;
@@ -169,6 +237,7 @@ Seconds EventLoop::take_in(const Slot& slot, ClientId client, Seconds begin) {
 void EventLoop::push(Work work, std::size_t bytes, Seconds leaves) {
   const FrameHeader& model = slots_[work].model.header();
   const Seconds last_byte = leaves + devices_.upload_seconds(bytes, model.client, model.round);
+  if (meter_) meter_->uploads(work, bytes, leaves);
   if (!lines_.limited()) return schedule(last_byte, EventKind::arrived, work);
   slots_[work].last_byte = last_byte;
   schedule(leaves + devices_.latency(), EventKind::pushed, work);
@@ -228,6 +297,7 @@ void EventLoop::Slot::clear() {
 }
 
 void EventLoop::release(Work work) {
+  if (meter_) meter_->ended(work, now_);
   slots_[work].clear();
   free_.push_back(work);
 }
@@ -285,6 +355,10 @@ Actions EventLoop::handle(const Due& event, Coordinator& coordinator, RunKeeper&
       if (on_request_) std::ranges::move(coordinator.ready(client, now_), std::back_inserter(actions));
       return actions;
     }
+    case EventKind::empty:
+      release(event.work);
+      meter_->retire(client, false);
+      return coordinator.left(client, kBudgetSpent, now_);
     case EventKind::trained: {
       slot.due = Slot::kNothing;
       Result<Parcel> update = outcome_of(event.work);
@@ -347,6 +421,7 @@ Actions EventLoop::arrive(const Due& event, Coordinator& coordinator, RunKeeper&
     // The client trains on, and then says that it is ready.
     clients_.go_on(work, model);
     const Seconds ready = std::max(now_, slots_[work].ready);
+    if (meter_) meter_->ended(work, ready);
     schedule(ready + devices_.upload_seconds(kFrameHeaderBytes, model.client, model.round), EventKind::ready,
              work);
   } else {

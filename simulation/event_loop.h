@@ -3,6 +3,7 @@
 #include <boost/heap/d_ary_heap.hpp>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -15,6 +16,8 @@
 #include "simulation/virtual_clients.h"
 
 namespace gossamer {
+
+class EnergyMeter;
 
 // The driver of the coordinator in virtual time. Events are handled in the order of virtual time (then of
 // their making), so a run does not depend on the number of threads behind the clients. Their work is begun in
@@ -33,13 +36,17 @@ class EventLoop {
   // run could not finish.
   std::string run(Coordinator& coordinator, RunKeeper& keeper, const std::function<bool()>& stop_requested);
 
+  // The coordinator for run(). With energy.modelled its checkpoints also have the joules of each device.
+  std::unique_ptr<Coordinator> with_energy(std::unique_ptr<Coordinator> coordinator) const;
+  static constexpr const char* kOutOfEnergy = "energy_budget";  // a run's stopped_by
+
   // Events handled so far.
   std::uint64_t events() const noexcept { return handled_; }
 
  private:
   using Work = VirtualClients::Work;
   // pulled and pushed, where clients share the server's line: a model, or an update, comes to its turn there.
-  enum class EventKind : std::uint8_t { pulled, trained, pushed, arrived, gave_up, ready };
+  enum class EventKind : std::uint8_t { pulled, trained, pushed, arrived, gave_up, ready, empty };
   static constexpr Work kDeadline = UINT32_MAX;  // in place of work: a round's deadline, or a Wake
   // Small, since a thousand of them are compared and moved all the time; the slot knows the rest.
   struct Due {
@@ -77,7 +84,11 @@ class EventLoop {
   Actions lose(Work work, ClientId client, const std::string& reason, Coordinator& coordinator,
                RunKeeper& keeper);
   // Records it, and says how it goes on.
-  Actions next_after(const Commit& commit, Coordinator& coordinator, RunKeeper& keeper);
+  Actions next_after(Commit commit, Coordinator& coordinator, RunKeeper& keeper);
+  void join_all(Coordinator& coordinator, RunKeeper& keeper);
+  // Adds the round's joules. Returns the devices that have reached their budget and leave now.
+  std::vector<ClientId> meter_round(Commit& commit, const Coordinator& coordinator, RunKeeper& keeper);
+  bool lacks_energy(const Coordinator& coordinator) const;
   void remind(Round token, Seconds at);
   void give(const SendModel& send, Parcel model);
   void pull(Work work, Seconds begin);
@@ -101,6 +112,10 @@ class EventLoop {
   const std::size_t update_bytes_;  // all of them
   const bool divided_;              // the server, in several shards
   SharedLines lines_;
+  std::shared_ptr<EnergyMeter> meter_;  // null without energy.modelled
+  bool lockstep_ = false;
+  std::int64_t min_size_ = 1;
+  bool has_trained_ = false;  // an update has counted
 
   Seconds now_ = 0;
   std::uint64_t order_ = 0;

@@ -31,6 +31,11 @@ class Simulation {
   // before: for tests of that case. Before run().
   void expect_any_length();
 
+  // As EventLoop::with_energy() says; after expect_any_length().
+  std::unique_ptr<Coordinator> with_energy(std::unique_ptr<Coordinator> coordinator) const {
+    return loop_->with_energy(std::move(coordinator));
+  }
+
   // As EventLoop::run() says.
   std::string run(Coordinator& coordinator, RunKeeper& keeper, const std::function<bool()>& stop_requested);
 

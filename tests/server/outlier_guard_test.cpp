@@ -74,6 +74,15 @@ TEST(OutlierGuard, NobodyIsFarFromTwoOrFromNothing) {
   EXPECT_FALSE(still.is_outlier(1));
 }
 
+TEST(OutlierGuard, AllowsForClaimedStepsUpToItsFactor) {
+  OutlierGuard guard(10);
+  guard.begin(3);
+  for (const double steps : {4.0, 1e12, 2.0}) guard.note(1, steps);
+  EXPECT_EQ(guard.allowance(2), 1);
+  EXPECT_EQ(guard.allowance(20), 5);
+  EXPECT_EQ(guard.allowance(1e12), 10);
+}
+
 // One site whose features have another scale.
 TEST(Coordinator, RefusesAnUpdateThatIsFarTooLargeAndGoesOn) {
   const Options options =

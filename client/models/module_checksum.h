@@ -1,0 +1,11 @@
+#pragma once
+
+#include <string>
+
+namespace gossamer {
+
+// A checksum of a TorchScript module's code, constants and attributes. The file's name and the values of
+// parameters and statistics, which a server sends, do not count. Empty if the module cannot be loaded.
+std::string module_checksum(const std::string& path);
+
+}  // namespace gossamer

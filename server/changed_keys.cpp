@@ -1,0 +1,73 @@
+#include "server/changed_keys.h"
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "core/error.h"
+#include "core/files.h"
+#include "core/ini.h"
+#include "core/local_keys.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+struct ChangedKey {
+  std::string key, now, before;
+};
+
+// Empty if the file cannot be read.
+std::vector<ChangedKey> keys_changed_since(const Options& options, const std::filesystem::path& file) {
+  std::vector<ChangedKey> changed;
+  try {
+    std::map<std::string, std::string> stored;
+    for (const IniEntry& entry : parse_ini(read_text(file), file.string())) stored[entry.key] = entry.value;
+    Options earlier = options;
+    for (const IniEntry& entry : parse_ini(options.to_ini(), "the configuration")) {
+      const OptionSpec& spec = *options.schema().find(entry.key);
+      const auto found = stored.find(entry.key);
+      // A file lacks the keys of other methods, and those that are newer than it.
+      if (is_local_key(spec) || (found == stored.end() && !options.changed(entry.key))) continue;
+      earlier.set(entry.key, found == stored.end() ? spec.default_value : found->second);
+      if (earlier.raw(entry.key) != entry.value)
+        changed.push_back({entry.key, entry.value, earlier.raw(entry.key)});
+    }
+  } catch (const Error&) {
+    return {};
+  }
+  return changed;
+}
+
+std::string value_in_brief(const std::string& value) {
+  constexpr std::size_t kMostBytes = 60;
+  if (value.empty()) return "\"\"";
+  return value.size() <= kMostBytes ? value : value.substr(0, value.find_last_of(", ", kMostBytes)) + "...";
+}
+
+}  // namespace
+
+std::string refusal_to_resume(const Options& options, const RunFolder& folder) {
+  constexpr std::size_t kMostKeys = 6;
+  const std::string start =
+      "run.resume = true: " + folder.path().string() + " was trained under another configuration";
+  const std::vector<ChangedKey> changed = keys_changed_since(options, folder.config());
+  if (changed.empty())
+    return start + ", which its config.ini does not have any more; resume it with the keys of its start";
+  std::vector<std::string> named;
+  for (std::size_t i = 0; i < std::min(changed.size(), kMostKeys); ++i) {
+    named.push_back(changed[i].key + " = " + value_in_brief(changed[i].before) + ", not " +
+                    value_in_brief(changed[i].now));
+  }
+  if (changed.size() > kMostKeys) named.push_back(std::to_string(changed.size() - kMostKeys) + " more");
+  const bool has_module =
+      options.schema().find("model.file") != nullptr && !options.text("model.file").empty();
+  const bool only_cosine = changed.size() == 1 && changed[0].key == "client.lr_schedule.cosine.rounds";
+  return start + " (" + joined(named, "; ") + "); " +
+         (only_cosine ? "a cosine keeps the length of its start, so "
+                      : "resume it with its own config.ini, or ") +
+         "begin a new run with " + (has_module ? "model.file = " : "model.initial = ") +
+         folder.model().string();
+}
+
+}  // namespace gossamer

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "core/options.h"
+#include "server/coordinator.h"
+
+namespace gossamer {
+
+// cohort.wait_s: stands between a driver and its coordinator. If a loss would leave fewer clients than
+// cohort.min_size, it holds back that loss and all answers, so that the run stands still. A client that
+// returns in time has only reconnected, as far as coordinator and journal know. No I/O and no clock.
+class SiteWait {
+ public:
+  // `can_return`: whether lost clients can be started again, which ranks of mpirun cannot.
+  SiteWait(const Options& options, bool can_return);
+
+  // Returns the events that the coordinator of a run that has begun is to hear now, in order.
+  std::vector<Event> hear(Event event, const Coordinator& coordinator, Seconds now);
+  // The same without an event: all that were held back, once the time is over.
+  std::vector<Event> due(Seconds now);
+
+  bool is_on() const noexcept { return !missing_.empty(); }
+  // For people, while is_on().
+  std::string describe(const Children& children) const;
+
+ private:
+  std::vector<Event> release(std::vector<Event> events, const std::string& remark);
+
+  Seconds patience_s_;
+  std::int64_t min_size_;
+  Seconds until_ = 0;
+  std::map<ClientId, std::string> missing_;  // with the reasons; present for the coordinator
+  std::vector<Event> held_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,93 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "core/checkpoint.h"
+#include "core/metrics.h"
+#include "server/coordinator.h"
+#include "simulation/device_model.h"
+
+namespace gossamer {
+
+// The modelled joules of virtual devices, by round and by device. Work is charged when it ends, so that work
+// which a resumed run repeats counts once. Not thread-safe.
+class EnergyMeter {
+ public:
+  // Names a round of work from asked() until ended().
+  using Work = std::uint32_t;
+
+  explicit EnergyMeter(DeviceModel devices) : devices_(std::move(devices)) {}
+
+  // The clock's time at the start of a run, or of its resumption.
+  void start_at(Seconds now);
+  void asked(Work work, ClientId client, Round round, Seconds now);
+  // The model leaves at `begin` and is there at `here`; then the client trains.
+  void downloads(Work work, std::size_t bytes, Seconds begin, Seconds here);
+  void trains(Work work, std::int64_t samples, Seconds seconds);
+  void uploads(Work work, std::size_t bytes, Seconds begin);
+  // Charges the part of the work that lies before `end`.
+  void ended(Work work, Seconds end);
+
+  struct RoundEnd {
+    Energy energy;
+    std::vector<ClientId> emptied;  // devices that have reached their budget in this round
+  };
+  RoundEnd close_round(Seconds now);
+
+  double spent_j(ClientId client) const;
+  bool is_empty(ClientId client) const;
+  std::int64_t empty_devices() const noexcept { return empty_devices_; }
+  // An empty device has been put out of the run. After close_round(), `with_round` makes that part of it.
+  void retire(ClientId client, bool with_round);
+  bool is_retired(ClientId client) const { return account_of(client).retired != 0; }
+
+  // The state at the end of the last round.
+  void save(CheckpointWriter& writer) const;
+  void restore(const CheckpointReader& reader);
+
+ private:
+  struct Account {
+    ClientId client = 0;
+    double spent_j = 0;
+    Seconds radio_until = 0;  // the end of a tail that is paid for
+    std::int64_t retired = 0;
+  };
+  struct Span {
+    Seconds begin = 0, seconds = 0;
+    Seconds before(Seconds end) const;
+  };
+  struct Timeline {
+    ClientId client = 0;
+    Round round = 0;
+    Seconds begin = 0;
+    Span download, training, upload;
+    std::int64_t samples = 0;
+  };
+
+  Account account_of(ClientId client) const;
+  Account& change(ClientId client);
+  bool is_empty(const Account& account) const;
+  void charge(ClientId client, double Energy::*part, double joules);
+  void charge_transfer(ClientId client, Span span, bool up, Seconds end);
+  void charge_waiting(ClientId client, Seconds seconds);
+
+  DeviceModel devices_;
+  std::map<Work, Timeline> work_;
+  std::map<ClientId, int> at_work_;      // late clients may be at two rounds
+  std::map<ClientId, Seconds> waiting_;  // since when, for the round's end or for new work
+  std::map<ClientId, Account> accounts_;
+  std::map<ClientId, Account> at_round_end_;  // earlier values of the accounts that have changed since
+  Seconds round_end_ = 0;
+  Energy round_;
+  std::int64_t empty_devices_ = 0;
+};
+
+// The same coordinator, whose checkpoints have the meter too.
+std::unique_ptr<Coordinator> saving_meter(std::unique_ptr<Coordinator> coordinator,
+                                          std::shared_ptr<EnergyMeter> meter);
+
+}  // namespace gossamer

@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"
+#include "core/plain_text.h"
 #include "core/run_folder.h"
 
 namespace gossamer {
@@ -20,7 +21,7 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
     source.runs.push_back(folder.string());
     const std::filesystem::path file = RunFolder(folder).config();
     if (!std::filesystem::exists(file)) continue;
-    const std::string text = read_text(file);
+    const std::string text = decoded_text(read_text(file));
     if (source.runs.size() == 1) source.configuration = text;
     for (const IniEntry& entry : parse_ini(text, file.string())) {
       std::vector<std::string>& values = source.values[entry.key];

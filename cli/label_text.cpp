@@ -31,10 +31,8 @@ LabelLetter take_letter(std::string_view& text) {
   if (!valid) return kUnprintable;
   char32_t code = length == 1 ? first : first & (0x7FU >> length);
   for (const char c : bytes.substr(1)) code = code << 6U | (static_cast<unsigned char>(c) & 0x3FU);
-  const bool overlong = code < (length == 4 ? 0x10000U : length == 3 ? 0x800U : length == 2 ? 0x80U : 0U);
-  const bool forbidden =
-      (code >= 0xD800 && code < 0xE000) || code == 0xFFFE || code == 0xFFFF || code > 0x10FFFF;
-  return control_length(bytes) > 0 || overlong || forbidden ? kUnprintable : LabelLetter{bytes, code};
+  if (control_length(bytes) > 0 || code == 0xFFFE || code == 0xFFFF) return kUnprintable;
+  return {bytes, code};
 }
 
 std::vector<LabelLetter> letters_in(std::string_view text) {

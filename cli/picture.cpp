@@ -29,7 +29,7 @@ constexpr std::array<const char*, SeriesStyle::kMarks> kMarks{"7", "5", "9", "13
 std::string colour(std::size_t index) { return std::string(" lc rgb '") + SeriesStyle(index).colour + "'"; }
 
 std::string marks(std::size_t index) {
-  return std::string(" pt ") + kMarks[SeriesStyle(index).mark] + " ps 0.7 ";
+  return std::string(" pt ") + kMarks[SeriesStyle(index).mark] + " ps 0.6 ";
 }
 
 std::string style(std::size_t index) {
@@ -133,19 +133,39 @@ std::string data_of(const Picture& picture) {
   return script;
 }
 
+// A logarithmic axis spans at least a power of ten, so that it has ticks.
+double x_begin(const Panel& panel) {
+  if (!panel.x_log) return 0;
+  double least = panel.x_max / 10;
+  for (const Curve& curve : panel.curves) {
+    for (const Point& point : curve.points) least = point.x > 0 ? std::min(least, point.x) : least;
+  }
+  return least;
+}
+
+std::string ticks_script(const std::vector<double>& ticks) {
+  std::vector<std::string> words;
+  words.reserve(ticks.size());
+  for (const double tick : ticks) words.push_back(shortest(tick));
+  return ticks.empty() ? "set xtics autofreq\n" : "set xtics (" + joined(words) + ")\n";
+}
+
 std::string x_axis_script(const Panel& panel) {
-  const std::string scale = panel.x_log ? "set logscale x\n" : "";
-  if (panel.x_ticks.empty())
-    return scale + "set xrange [" + (panel.x_log ? "*:" : "0:") + shortest(panel.x_max) + "]\n";
-  const double first = panel.x_ticks.front(), last = panel.x_ticks.back();
-  const double margin = last > first ? 0.04 * (last - first) : std::max(1.0, std::abs(first));
-  const double factor = last > first && panel.x_log ? std::pow(last / first, 0.04) : 2;
-  std::vector<std::string> ticks;
-  ticks.reserve(panel.x_ticks.size());
-  for (const double tick : panel.x_ticks) ticks.push_back(shortest(tick));
-  return scale + "set xtics (" + joined(ticks) + ")\nset xrange [" +
-         shortest(panel.x_log ? first / factor : first - margin) + ":" +
-         shortest(panel.x_log ? last * factor : last + margin) + "]\n";
+  double from = x_begin(panel), to = panel.x_max;
+  std::vector<double> ticks = panel.x_ticks;
+  if (!ticks.empty()) {
+    const double first = ticks.front(), last = ticks.back();
+    const double margin = last > first ? 0.04 * (last - first) : std::max(1.0, std::abs(first));
+    const double factor = last > first && panel.x_log ? std::pow(last / first, 0.04) : 2;
+    from = panel.x_log ? first / factor : first - margin;
+    to = panel.x_log ? last * factor : last + margin;
+  } else if (panel.x_log && to < 200 * from) {
+    // gnuplot would label the powers of ten alone, and there may be only one.
+    const double power = std::pow(10, std::floor(std::log10(from)));
+    for (const int factor : {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}) ticks.push_back(factor * power);
+  }
+  return (panel.x_log ? "set logscale x\n" : "") + ticks_script(ticks) + "set xrange [" + shortest(from) +
+         ":" + shortest(to) + "]\n";
 }
 
 std::string panel_script(const Picture& picture, const Canvas& canvas, std::size_t index) {
@@ -170,16 +190,18 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
   for (std::size_t c = 0; c < panel.curves.size(); ++c) {
     if (panel.curves[c].band.empty()) continue;
     curves += (curves.empty() ? "plot " : ", ") + band_name(index, c) +
-              " using 1:2:3 with filledcurves fs transparent solid 0.2 noborder" +
+              " using 1:2:3 with filledcurves fs transparent solid " +
+              (panel.curves.size() > 5 ? "0.12" : "0.2") + " noborder" +
               colour(panel.curves[c].style) + " notitle";
   }
   for (std::size_t c = 0; c < panel.curves.size(); ++c) {
     const Curve& curve = panel.curves[c];
     if (curve.points.empty()) continue;
     std::string how = " with linespoints" + marks(curve.style);
-    if (curve.points.size() > kMostMarks) {
-      how += "pi " + std::to_string(curve.points.size() / 8) + " ";
-      if (!needs_marks(picture)) how = " with lines ";
+    if (needs_marks(picture)) {
+      how += "pi " + std::to_string(curve.points.size() / 10 + 1) + " ";
+    } else if (curve.points.size() > kMostMarks) {
+      how = " with lines ";
     }
     curves += (curves.empty() ? "plot " : ", ") + data_name(index, c) + " using 1:2" + how +
               style(curve.style) + " notitle";
@@ -214,7 +236,7 @@ std::string legend_script(const Picture& picture, const Canvas& canvas) {
               shortest(x + kSample + 8) + "," + shortest(y) + " left\n";
     samples += (i == 0 ? "plot " : ", ") + name + " with lines " + style(i) + " notitle";
     if (needs_marks(picture))
-      samples += ", " + name + " every ::1::1 with points" + marks(i) + colour(i) + " notitle";
+      samples += ", " + name + " every ::1::1 with points" + marks(i) + "lw 2.2" + colour(i) + " notitle";
   }
   return script + samples + "\n";
 }
@@ -234,7 +256,8 @@ std::string script_of(const Picture& picture, bool png) {
   script += "set encoding utf8\nset multiplot\nunset key\n"
             "set border 3 lc rgb '#666666' lw 1\nset tics nomirror out scale 0.5 textcolor rgb '#333333'\n"
             "set grid lc rgb '#dddddd' lt 1 lw 0.8\nset format '%g'\n"
-            "set xlabel textcolor rgb '#222222'\nset ylabel textcolor rgb '#222222' offset 0.5,0\n";
+            "set xlabel textcolor rgb '#222222' offset 0,0.4\n"
+            "set ylabel textcolor rgb '#222222' offset 0.5,0\n";
   for (std::size_t i = 0; i < picture.panels.size(); ++i) script += panel_script(picture, canvas, i);
   return script + legend_script(picture, canvas) + "unset multiplot\nset output\n";
 }

@@ -7,7 +7,6 @@
 
 #include "comms/topologies/topology.h"
 #include "core/error.h"
-#include "core/files.h"
 #include "core/ini.h"
 #include "core/key_hint.h"
 #include "core/measures.h"
@@ -159,11 +158,10 @@ std::string PlottedRun::metric_field() const {
 
 PlottedRun read_plotted_run(const std::filesystem::path& folder) {
   const RunFolder files(folder);
-  PlottedRun run{folder, {}, {}, read_metrics(files.metrics())};
+  PlottedRun run{folder, {}, read_metrics(files.metrics())};
   if (run.rounds.empty()) throw FileError(files.metrics().string() + ": the run has no round yet");
-  if (std::filesystem::exists(files.config())) run.configuration = read_text(files.config());
-  for (const IniEntry& entry : parse_ini(run.configuration, files.config().string()))
-    run.settings[entry.key] = entry.value;
+  if (!std::filesystem::exists(files.config())) return run;
+  for (const IniEntry& entry : read_ini(files.config().string())) run.settings[entry.key] = entry.value;
   return run;
 }
 

@@ -14,9 +14,8 @@ namespace gossamer {
 // A run's folder, read for drawing.
 struct PlottedRun {
   std::filesystem::path folder;
-  std::string configuration;  // config.ini; empty if there is none
-  std::map<std::string, std::string> settings;
-  std::vector<RoundMetrics> rounds;  // at least one
+  std::map<std::string, std::string> settings;  // of config.ini, if there is one
+  std::vector<RoundMetrics> rounds;             // at least one
 
   // Empty if config.ini lacks the key.
   std::string setting(const std::string& key) const;

@@ -102,8 +102,9 @@ std::string round_record(const RoundMetrics& metrics, double origin) {
   return event_record(origin + metrics.wall_s, metrics.round, proto_bytes(kEventSummary, summary));
 }
 
-// Returns the latest time in the names of the deleted files, or 0.
-std::int64_t delete_event_files(const std::filesystem::path& folder) {
+// Returns the latest time in their names, or 0. If another file follows, the last one is only emptied:
+// TensorBoard's reader in Python never moves on from a file that was deleted under it.
+std::int64_t clear_event_files(const std::filesystem::path& folder, bool another_follows) {
   std::int64_t latest = 0;
   std::error_code error;
   for (const std::filesystem::directory_entry& entry : std::filesystem::directory_iterator(folder, error)) {
@@ -113,7 +114,11 @@ std::int64_t delete_event_files(const std::filesystem::path& folder) {
     const auto read = std::from_chars(name.data() + kEventsPrefix.size(), name.data() + name.size(), time);
     if (read.ec != std::errc{} || read.ptr != kEventsSuffix) continue;
     latest = std::max<std::int64_t>(latest, time);
-    std::filesystem::remove(entry.path(), error);
+    if (another_follows && entry.file_size(error) > 0) {
+      std::filesystem::resize_file(entry.path(), 0, error);
+    } else {
+      std::filesystem::remove(entry.path(), error);
+    }
     if (error) throw RunError("cannot delete " + entry.path().string() + ": " + error.message());
   }
   return latest;
@@ -123,7 +128,7 @@ std::int64_t delete_event_files(const std::filesystem::path& folder) {
 
 void EventFile::open(const RunFolder& folder, bool wanted) {
   file_.reset();
-  const std::int64_t latest = delete_event_files(folder.path());
+  const std::int64_t latest = clear_event_files(folder.path(), wanted);
   if (!wanted) return;
   const std::vector<RoundMetrics> history = read_metrics(folder.metrics());
   const double now =

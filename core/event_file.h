@@ -14,7 +14,7 @@ class RunFolder;
 // thread-safe; throws RunError if the file cannot be written.
 class EventFile {
  public:
-  // Deletes the event file of an earlier process, whose last rounds may be trained again. If `wanted`, begins
+  // Discards the events of an earlier process, whose last rounds may be trained again. If `wanted`, begins
   // a new one with the rounds that metrics.jsonl holds now.
   void open(const RunFolder& folder, bool wanted);
   // Does nothing unless a file is open.

@@ -33,12 +33,12 @@ function seriesOf(button) {
 }
 
 // The line of a curve, and the two edges of its band with the area between them. `state.focus` is the series that
-// the pointer is on in the legend; the others fade.
+// the pointer is on in the legend; the others fade. `state.count` series are shown.
 function datasetsOf(series, points, band, state) {
   const fades = () => state.focus && state.focus !== series;
   const colour = () => series.colour + (fades() ? "26" : "ff");
   const deviations = new Map(band.map(([x, low, high]) => [x, (high - low) / 2]));
-  const every = points.length <= 30 ? 1 : Math.ceil(points.length / 8);
+  const every = points.length <= 30 && state.count <= 3 ? 1 : Math.ceil(points.length / 10);
   const line = {
     series, isLine: true, label: series.name, order: 0,
     data: points.map(([x, y]) => ({ x, y, deviation: deviations.get(x) })),
@@ -48,7 +48,7 @@ function datasetsOf(series, points, band, state) {
   };
   const edge = (column, fill) => ({
     series, fill, order: 1, data: band.map((row) => ({ x: row[0], y: row[column] })),
-    borderWidth: 0, pointRadius: 0, backgroundColor: () => series.colour + (fades() ? "08" : "2b"),
+    borderWidth: 0, pointRadius: 0, backgroundColor: () => series.colour + (fades() ? "08" : state.count > 5 && !state.focus ? "1a" : "30"),
   });
   return band.length ? [line, edge(1, false), edge(2, "-1")] : [line];
 }
@@ -88,7 +88,13 @@ function scaleOf(title, log, fixedTicks) {
     afterBuildTicks(scale) {
       const wanted = fixedTicks ?? (log && scale.min > 0 && scale.max > scale.min ? logTicks(scale.min, scale.max) : []);
       const inside = wanted.filter((value) => value >= scale.min && value <= scale.max);
-      if (inside.length) scale.ticks = inside.map((value) => ({ value }));
+      if (inside.length) {
+        scale.ticks = inside.map((value) => ({ value }));
+      } else if (!log && scale.ticks.length > 3) {
+        // Chart.js adds the end of the data as a tick, however close the one before it is.
+        const gap = (index) => scale.ticks.at(index).value - scale.ticks.at(index - 1).value;
+        if (gap(-1) < 0.99 * gap(-2)) scale.ticks.pop();
+      }
     },
   };
 }
@@ -170,8 +176,8 @@ function zoomByDragging(chart, zoomed) {
 }
 
 function setUp(figure) {
-  const state = { focus: null };
   const allSeries = [...figure.querySelectorAll(".legend button")].map(seriesOf);
+  const state = { focus: null, count: allSeries.length };
   const charts = [...figure.querySelectorAll("canvas")].map((canvas) => chartOf(canvas, allSeries, state));
 
   const controls = document.createElement("div");
@@ -189,7 +195,8 @@ function setUp(figure) {
       series.shown = isShown(series);
       series.button.setAttribute("aria-pressed", series.shown);
     }
-    showAll.disabled = allSeries.every((series) => series.shown);
+    state.count = allSeries.filter((series) => series.shown).length;
+    showAll.disabled = state.count === allSeries.length;
     for (const chart of charts) {
       for (const dataset of chart.data.datasets) dataset.hidden = !dataset.series.shown;
       chart.update();

@@ -43,6 +43,8 @@ class Plots(made_runs.MadeRuns):
         runs = [self.make_run(f"ours-seed{seed}", [0.1, last], {"run.seed": seed, "client.lr": 0.5})
                 for seed, last in ((10, 0.5), (11, 0.6), (12, 0.7))]
         runs.append(self.make_run("other", [None, 0.25], {"client.lr": 2}))
+        edited = runs[1] / "config.ini"
+        edited.write_text(edited.read_text(), encoding="utf-16", newline="\r\n")
         page = Page(self.plot("page.html", *runs, "--x", "steps,bytes"))
         self.assertEqual(page.all("span"), ["ours, 3 seeds", "other"])
         self.assertEqual(page.all("canvas", "data-x"), ["steps per client", "traffic (kB)"])
@@ -74,6 +76,10 @@ class Plots(made_runs.MadeRuns):
         seeds, long = texts_in(self.plot("a.svg", *runs))[-2:]
         self.assertEqual(seeds, "δοκιμή, 2 seeds")
         self.assertRegex(long, "^始試{15,22}…試{15,22}終$")
+
+    def test_a_short_logarithmic_axis_has_several_numbers(self):
+        texts = texts_in(self.plot("a.svg", self.make_run("a", [0.805] * 30), "--x", "time", "--log"))
+        self.assertEqual([text for text in texts if text.isdigit() and int(text) < 70], ["2", "5", "10", "20", "50"])
 
     def test_the_default_is_the_metric_of_the_run(self):
         ranked = self.make_run("ranked", [0.5], {"run.metric": "auc"}, test_auc=0.75)

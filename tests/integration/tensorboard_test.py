@@ -60,7 +60,7 @@ class Events(fleets.Runs):
 
     def check(self, folder, rounds):
         """Returns the event file."""
-        (file,) = folder.rglob("*tfevents*.gossamer")
+        (file,) = (file for file in folder.rglob("*tfevents*") if file.stat().st_size > 0)
         version, session, *events = self.events_in(file)
         self.assertEqual((version[3], dict(fields_of(session[7]))), (b"brain.Event:2", {1: 1}))
         self.assertEqual([event[2] for event in events], list(range(1, rounds + 1)))
@@ -82,6 +82,7 @@ class Events(fleets.Runs):
         first.write_bytes(first.read_bytes()[:-9])
         self.simulate(f"{ON} --run.rounds 6 --run.resume", folder)
         self.assertGreater(self.check(folder, 6).name, first.name)
+        self.assertTrue(first.exists(), "a TensorBoard that is watching still needs it")
 
     def test_it_can_begin_with_a_resumed_run_and_goes_with_an_overwritten_one(self):
         folder = self.new_path()

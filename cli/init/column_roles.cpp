@@ -88,6 +88,14 @@ bool is_identifier(const ColumnProfile& column, bool first_without_header) {
          (first_without_header && column.most >= kLongNumber);
 }
 
+bool has_dates(const ColumnProfile& column) {
+  const std::string& example = column.with_signs;
+  return has_word(column, {"date", "datetime", "timestamp", "dob"}) ||
+         example.find(':') != std::string::npos ||
+         std::ranges::count_if(example, [](char c) { return c == '-' || c == '/' || c == '.'; }) >
+             (example.starts_with('-') ? 2 : 1);
+}
+
 // Empty if the column can be a feature.
 std::string why_unusable(const TableProfile& table, std::size_t i) {
   const ColumnProfile& column = table.columns[i];
@@ -95,12 +103,10 @@ std::string why_unusable(const TableProfile& table, std::size_t i) {
   const bool unnamed = column.heading.empty() ? i == 0 : column.name.starts_with("unnamed: ");
   if ((table.has_header && unnamed) || counts_rows(column)) return "row numbers";
   if (is_identifier(column, i == 0 && !table.has_header)) return "an identifier";
-  if (ends_with_word(column, {"date", "datetime", "timestamp", "dob"}) || has_word(column, {"date"}))
-    return "dates";
-  if (!column.with_signs.empty()) return "dates or numbers with signs, such as " + shown(column.with_signs);
+  if (has_dates(column)) return "dates or times";
+  if (!column.with_signs.empty()) return "numbers with signs";
   if (column.words == 0) return is_code(column) && !has_repeated_values(column) ? "too many codes" : "";
-  if (!column.is_text() && column.values.size() > kFewValues)
-    return "numbers mixed with text, such as " + shown(column.first_word);
+  if (has_unreadable_numbers(column)) return "numbers mixed with text";
   const bool few = column.values.size() <= kFewValues && column.rows_per_value() > kNearlyUnique;
   return few || has_repeated_values(column) ? "" : "names or free text";
 }
@@ -276,6 +282,13 @@ class RoleFinder {
 };
 
 }  // namespace
+
+bool has_unreadable_numbers(const ColumnProfile& column) {
+  if (column.words == 0 || has_dates(column)) return false;
+  const bool begins_as_number = std::isdigit(static_cast<unsigned char>(column.first_word[0])) != 0;
+  return !column.with_signs.empty() ||
+         (column.values.size() > kFewValues && (!column.is_text() || begins_as_number));
+}
 
 bool has_classes(const ColumnProfile& column) {
   if (column.is_text()) return true;

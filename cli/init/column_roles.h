@@ -27,6 +27,9 @@ struct ColumnRoles {
 ColumnRoles assign_roles(const TableProfile& table, const Options& given, bool files_are_sites,
                          const std::string& file);
 
+// Whether a column seems to have quantities, but with units, signs or stray words.
+bool has_unreadable_numbers(const ColumnProfile& column);
+
 // Whether a label column has classes, as opposed to a quantity.
 bool has_classes(const ColumnProfile& column);
 

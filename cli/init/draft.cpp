@@ -126,7 +126,7 @@ void Draft::note(const std::string& topic, const std::string& finding) {
 
 std::string first_few(std::vector<std::string> words) {
   constexpr std::size_t kMostListed = 12;
-  if (words.size() <= kMostListed) return joined(words);
+  if (words.size() <= kMostListed + 2) return joined(words);
   const std::size_t more = words.size() - kMostListed;
   words.resize(kMostListed);
   return joined(words) + " and " + std::to_string(more) + " more";

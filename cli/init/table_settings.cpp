@@ -83,12 +83,20 @@ void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites
   draft.guess("data.classes", are_indices ? std::to_string(classes.size()) : joined(classes, ","),
               has_all_sites ? "" : "The classes of all sites: their number, or their names.");
   if (!label.is_text()) suggest_merging(draft, classes);
+  std::vector<std::string> single;
+  for (const auto& [text, value] : label.values) {
+    if (value.count == 1 && !value.number) single.push_back(shown(text));
+  }
+  if (!single.empty())
+    log_warning("column " + label.name +
+                " has classes with a single row, which may be misspelt or a total: " + first_few(single));
 }
 
 void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& found, bool has_all_sites) {
   const ColumnProfile& label = table.columns[found.label];
   const Options& given = draft.given();
-  draft.guess("data.label", key_for(table, found.label), "The column to predict.");
+  draft.guess("data.label", key_for(table, found.label),
+              "The column to predict. For another, run gossamer init with --data.label.");
   draft.note("label", "column " + label.name +
                           (found.label_reason.empty()
                                ? ""
@@ -106,9 +114,11 @@ void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& fo
   }
   draft.guess("data.target", "number");
   draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
-  draft.note("target", "a number from " + shortest_float(static_cast<float>(label.least)) + " to " +
-                           shortest_float(static_cast<float>(label.most)) +
-                           (label.are_whole ? " (--data.target class if these are classes)" : ""));
+  draft.note(
+      "target",
+      "a number from " + shortest_float(static_cast<float>(label.least)) + " to " +
+          shortest_float(static_cast<float>(label.most)) +
+          (label.are_whole && label.has_all_values() ? " (--data.target class if these are classes)" : ""));
 }
 
 std::string listed_column(const ColumnProfile& column, Role role) {
@@ -142,8 +152,11 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
     const Role role = found.roles[i];
     if (role == Role::left_out) {
       dropped.push_back(key_for(table, i));
-      reasons.push_back((column.name.empty() ? "column " + dropped.back() : column.name) + " (" +
+      reasons.push_back((column.heading.empty() ? "column " + dropped.back() : column.name) + " (" +
                         found.reasons[i] + ')');
+      if (has_unreadable_numbers(column) && found.reasons[i] != "data.drop")
+        log_warning("column " + dropped.back() + " is left out for values like " + shown(column.first_word) +
+                    "; to use it, save it with plain numbers and empty fields");
     }
     if (role != Role::number && role != Role::categories) continue;
     columns.push_back(listed_column(column, role));
@@ -160,7 +173,7 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
   draft.guess("data.missing", "mean", "A missing value is replaced by the mean of its feature.");
 
   const auto note = [&](const char* topic, const std::vector<std::string>& words) {
-    if (!words.empty()) draft.note(topic, first_few(words));
+    if (!words.empty()) draft.note(topic, (table.has_header ? "" : "column ") + first_few(words));
   };
   note("numbers", numbers);
   note("categories", categories);

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "client/datasets/data_options.h"
 #include "core/logging.h"
 #include "core/text.h"
 
@@ -67,17 +68,19 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
     draft.guess("data.features", joined(extents, ","), "The shape of an example, for a server without data.");
 }
 
-void choose_metric(Draft& draft, const FederatedData& data) {
+void choose_metric(Draft& draft, const Options& loaded, const FederatedData& data) {
   const ExampleShape& shape = data.shape();
   const char* const comment = "Chooses the best model, and is drawn in the curve.";
   if (shape.has_numbers()) draft.prefer("run.metric", "r2", comment);
   if (shape.has_numbers() || shape.kind == FeatureKind::tokens) return;
   std::vector<std::int64_t> counts = count_classes_in(data);
+  const std::vector<std::string> names =
+      shape.class_names.empty() ? chosen_classes(loaded).names : shape.class_names;
   std::vector<std::string> classes;
   classes.reserve(counts.size());
   for (std::size_t i = 0; i < counts.size(); ++i)
-    classes.push_back((i < shape.class_names.size() ? shape.class_names[i] : std::to_string(i)) + " (" +
-                      std::to_string(counts[i]) + ')');
+    classes.push_back((i < names.size() ? names[i] : std::to_string(i)) + " (" + std::to_string(counts[i]) +
+                      ')');
   draft.note("classes", first_few(classes));
 
   std::erase(counts, 0);
@@ -165,7 +168,7 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   if (data.test()->size() < kFewTests)
     log_warning("only " + counted(data.test()->size(), "example") +
                 " to test on, so the measures depend on chance; run.seeds = 5 shows how much");
-  choose_metric(draft, data);
+  choose_metric(draft, loaded, data);
 
   if (!draft.given().given("cohort.size") && !draft.given().given("cohort.fraction")) {
     if (sizes.cohort == sizes.clients) {

@@ -69,6 +69,7 @@ class Tables(Init):
             "client.class_weights": None})
         for finding in ("patientid (an identifier)", "admitted (dates", "notes (names or free text)"):
             self.assertIn(finding, self.said)
+        self.assertRegex(self.said, r"classes +ill \(\d+\), well")
         self.assertGreater(self.trained()["final_test_auc"], .95)
 
     def test_no_header_with_an_identifier_and_the_class_in_front(self):
@@ -88,6 +89,14 @@ class Tables(Init):
         write_table("rare.csv", [[round(self.draw.gauss(1.3 * r, 1), 3), self.draw.random(), int(r)] for r in rare])
         self.assert_has(self.init("rare.csv"), {"client.class_weights": "balanced", "run.metric": "auc"})
         self.assertGreater(self.trained()["final_test_balanced_accuracy"], .65)
+
+    def test_doubtful_columns_and_classes_get_warnings(self):
+        rows = [[*row, row[0].upper()] for row in self.measurements(60, ["x", "y"])]
+        rows[7][2] = "#DIV/0!"
+        write_table("t.csv", [["label", "a", "b", "c", "copy"], *rows, ["Total", 1, 2, 3, "TOTAL"]])
+        self.init("t.csv", "-q")
+        for warning in ("column b is left out for values like '#DIV/0!'", "or a total: 'Total'", "--data.drop copy"):
+            self.assertIn(warning, self.said)
 
     def test_given_keys_win_and_guesses_yield_to_them(self):
         write_table("t.csv", [["kind", "a", "b", "label"]] + self.measurements(80, ["x", "y"]))

@@ -22,6 +22,7 @@
 #include "client/datasets/methods.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/table_reading.h"
+#include "client/datasets/table_text.h"
 #include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -132,7 +133,9 @@ void describe(const std::string& file, const CsvTable& table, const CsvColumns& 
            (categories.empty() ? "" : "; one feature for each category of " + categories));
   if (table.has_mixed_names)
     log_warning(file + ": the first line is taken for names of columns, though some are numbers");
-  warn_of_like_names(file, "classes", table.class_names);
+  std::vector<std::string> classes = table.class_names.empty() ? columns.classes : table.class_names;
+  std::erase_if(classes, [](const std::string& name) { return TableText("").number(name).has_value(); });
+  warn_of_like_names(file, "classes", classes);  // -1 and 1 are no slip
   warn_of_columns(file, table);
   if (table.label_found_by_name && columns.features.empty())
     log_warning(file + ": the class is taken from column " + table.label_column +

@@ -40,6 +40,19 @@ TEST(FeatureSums, OfPartsAreThoseOfAll) {
                                                     ::testing::FloatNear(0.288675F, 1e-6F)));
 }
 
+TEST(FeatureSums, CountsOfMissingValuesAreChecked) {
+  FeatureSums sums(1);
+  for (const float value : {2.0F, NAN, 6.0F}) sums.add(std::span<const float>(&value, 1));
+  const Compressed content = sums.encode();
+  const auto with_missing = [&](double count) {
+    ByteBuffer bytes(content.payload.bytes.begin(), content.payload.bytes.end());
+    std::memcpy(bytes.data() + FeatureSums::encoded_bytes(1), &count, sizeof count);
+    return FeatureSums::decode({content.elements, SharedBytes::of(std::move(bytes))}, 1);
+  };
+  EXPECT_EQ(with_missing(1).value().mean(0), 4);
+  for (const double invalid : {0.0, -1.0, 0.5, 4.0}) EXPECT_FALSE(with_missing(invalid).ok()) << invalid;
+}
+
 TEST(FeatureSums, TravelAndAreRefusedIfTheyMakeNoSense) {
   const Compressed content = sums_of(0, 10).encode();
   const auto read = FeatureSums::decode(content, 3);

@@ -115,11 +115,15 @@ TEST_F(SiteFiles, AgreedMeansFillAndScaleFeaturesAndNumber) {
   folder_.write("a.csv", "x,price\n?,100\n?,100\n");
   folder_.write("b.csv", "x,price\n2,300\n6,300\n");
   folder_.write("test.csv", "x,price\n?,500\n");
-  const auto data = load({{"data.split", "site"},
-                          {"data.missing", "mean"},
-                          {"data.standardize", "shared"},
-                          {"data.target", "number"},
-                          {"data.standardize_target", "true"}});
+  const Options options = testing_data::data_options({{"data.dataset", "csv"},
+                                                      {"data.path", folder_.path()},
+                                                      {"data.partition", "natural"},
+                                                      {"data.split", "site"},
+                                                      {"data.missing", "mean"},
+                                                      {"data.standardize", "shared"},
+                                                      {"data.target", "number"},
+                                                      {"data.standardize_target", "true"}});
+  const auto data = with_shared_scale(options, datasets().make(options));
   FeatureSums sums(2);
   for (const ClientId site : {0, 1})
     sums.add(FeatureSums::decode(data->shared_scale()->measure(site).encode(), 2).value());

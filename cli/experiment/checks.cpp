@@ -1,0 +1,103 @@
+#include "cli/experiment/checks.h"
+
+#include "cli/configuration.h"
+#include "cli/experiment/claims.h"
+#include "cli/experiment/pictures.h"
+#include "cli/experiment/results.h"
+#include "cli/federation.h"
+#include "client/datasets/data_options.h"
+#include "core/error.h"
+
+namespace gossamer::experiment {
+namespace {
+
+// Loading data and model takes most of a second, so only the first configuration with them does it.
+class ConfigurationChecker {
+ public:
+  explicit ConfigurationChecker(const Store& store) : store_(store) {}
+
+  void check(const Keys& keys) {
+    Keys inputs = keys;
+    std::erase_if(inputs, [](const auto& entry) {
+      const std::string& key = entry.first;
+      return !key.starts_with("data.") && !key.starts_with("model.") && !key.starts_with("privacy.") &&
+             key != "devices.trace" && key != "topology.graph";
+    });
+    if (const auto known = loaded_.find(inputs); known != loaded_.end() && resolves(keys, known->second))
+      return;
+    const CommandLine line{
+        .command = "simulate", .options = store_.options_of(keys), .extra = {}, .positional = {}};
+    const Federation federation(line);
+    Loaded& loaded = loaded_[inputs];
+    for (const char* key : {"data.clients", "data.partition", "model.name"})
+      loaded.settled[key] = federation.options.raw(key);
+    loaded.examples = static_cast<double>(federation.data->examples(0));
+  }
+
+ private:
+  struct Loaded {
+    Keys settled;  // by the data
+    double examples = 0;
+  };
+
+  // A refusal here is only a suspicion: the data may settle further keys.
+  bool resolves(const Keys& keys, const Loaded& loaded) const {
+    try {
+      Options options = store_.options_of(keys);
+      for (const auto& [key, value] : loaded.settled) options.set_default(key, value);
+      resolve(options, RunsIn::simulation, loaded.examples);
+      return true;
+    } catch (const ConfigError&) {
+      return false;
+    }
+  }
+
+  const Store& store_;
+  std::map<Keys, Loaded> loaded_;
+};
+
+// An experiment may have several data sets, so data.path is no advice for it.
+std::string with_whole_command(const std::string& error, const Options& options) {
+  const std::size_t folder = error.find(" DIR downloads it");
+  if (folder == std::string::npos) return error;
+  return error.substr(0, folder + 1) + data_path(options, options.text("data.dataset")).string() +
+         " downloads it";
+}
+
+}  // namespace
+
+void check_plan(const Plan& plan) {
+  const std::string file = plan.experiment.file.string();
+  for (const Sweep& sweep : plan.sweeps) {
+    const std::string place = file + ": [sweep." + sweep.name + "] ";
+    for (const Measure& measure : sweep.measures) check_field(measure, place + "measures");
+    for (const Cell& cell : sweep.cells) {
+      if (cell.search) check_field(cell.search->by, place + "search_by");
+    }
+  }
+  for (const Claim& claim : claims_of(plan))
+    check_field(claim.measure, file + ": [claim." + claim.section->name + "] measure");
+  for (const Section& picture : plan.experiment.pictures) check_picture(plan, picture);
+}
+
+void check_configurations(const Plan& plan, Store& store, const std::function<bool()>& stop_requested) {
+  ConfigurationChecker checker(store);
+  for (const Sweep& sweep : plan.sweeps) {
+    for (const Cell& cell : sweep.cells) {
+      if (stop_requested()) return;
+      const std::string place = plan.experiment.file.string() + ": " + cell_name(sweep, cell) + ": ";
+      try {
+        if (!finished_runs(cell, store).empty()) continue;
+        checker.check(cell.keys);
+        if (!cell.search) continue;
+        for (const Keys& trial : cell.search->trials) checker.check(trial);
+      } catch (const ConfigError& error) {
+        throw ConfigError(place + error.what());
+      } catch (const FileError& error) {
+        throw FileError(place + with_whole_command(error.what(), store.options_of(cell.keys)));
+      }
+    }
+  }
+}
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,17 @@
+#pragma once
+
+// Finds the faults of an experiment before any of its runs starts.
+#include <functional>
+
+#include "cli/experiment/store.h"
+
+namespace gossamer::experiment {
+
+// Measures, claims and pictures. Throws ConfigError with file and line.
+void check_plan(const Plan& plan);
+
+// The data, the model and the combination of keys of each unfinished cell, as `gossamer simulate` checks
+// them. Throws ConfigError or FileError with the cell's name. Returns early if `stop_requested`.
+void check_configurations(const Plan& plan, Store& store, const std::function<bool()>& stop_requested);
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,76 @@
+#include "cli/experiment/child.h"
+
+#include <fcntl.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+#include "cli/experiment/words.h"
+#include "core/error.h"
+#include "core/files.h"
+
+namespace gossamer::experiment {
+
+std::filesystem::path program_path() {
+  std::error_code error;
+  std::filesystem::path path = std::filesystem::read_symlink("/proc/self/exe", error);
+  if (error) throw RunError("cannot read /proc/self/exe: " + error.message());
+  return path;
+}
+
+Child::Child(std::vector<std::string> arguments, std::filesystem::path log) : log_(std::move(log)) {
+  arguments.insert(arguments.begin(), program_path().string());
+  std::vector<char*> words;
+  words.reserve(arguments.size() + 1);
+  for (std::string& argument : arguments) words.push_back(argument.data());
+  words.push_back(nullptr);
+  const Descriptor output(::open(log_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666));
+  if (output.get() < 0) throw RunError("cannot write " + log_.string() + ": " + std::strerror(errno));
+  const pid_t parent = ::getpid();
+  process_ = ::fork();
+  if (process_ < 0) throw RunError(std::string("cannot start a run: ") + std::strerror(errno));
+  if (process_ > 0) return;
+  // posix_spawn() cannot tie a process to its parent. Only system calls are safe from here on.
+  ::prctl(PR_SET_PDEATHSIG, SIGTERM);
+  sigset_t none;
+  sigemptyset(&none);
+  for (const int number : {SIGINT, SIGTERM}) ::signal(number, SIG_DFL);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  if (::getppid() == parent && ::dup2(output.get(), STDOUT_FILENO) >= 0 &&
+      ::dup2(output.get(), STDERR_FILENO) >= 0)
+    ::execv(words.front(), words.data());
+  ::_exit(127);
+}
+
+Child::~Child() {
+  stop();
+  while (!exit_code_ && ::waitpid(process_, nullptr, 0) < 0 && errno == EINTR) {
+  }
+}
+
+std::optional<int> Child::exit_code() {
+  if (exit_code_) return exit_code_;
+  int status = 0;
+  const pid_t ended = ::waitpid(process_, &status, WNOHANG);
+  if (ended == process_) exit_code_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  // The system keeps no status if SIGCHLD is ignored.
+  if (ended < 0 && errno == ECHILD) exit_code_ = 0;
+  return exit_code_;
+}
+
+void Child::stop() {
+  if (!exit_code() && !std::exchange(is_stopping_, true)) ::kill(process_, SIGTERM);
+}
+
+std::string Child::last_words() const {
+  constexpr std::string_view kName = "gossamer: ";
+  const std::vector<std::string> lines = parts_of(read_text(log_), "\n");
+  if (lines.empty()) return {};
+  return lines.back().starts_with(kName) ? lines.back().substr(kName.size()) : lines.back();
+}
+
+}  // namespace gossamer::experiment

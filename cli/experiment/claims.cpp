@@ -1,0 +1,208 @@
+#include "cli/experiment/claims.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <optional>
+
+#include "cli/experiment/results.h"
+#include "cli/experiment/words.h"
+#include "core/text.h"
+
+namespace gossamer::experiment {
+namespace {
+
+constexpr double kRounding = 1e-12;  // 97% - 0.3% is not 96.7% in binary
+constexpr std::size_t kMostComparisons = 10'000;
+
+struct Sign {
+  std::string_view text;
+  Relation relation;
+};
+constexpr std::array<Sign, 5> kSigns{{{">=", Relation::at_least},
+                                      {"<=", Relation::at_most},
+                                      {">", Relation::above},
+                                      {"<", Relation::below},
+                                      {"=", Relation::equal}}};
+
+// Sets the relation, and returns the texts on its two sides.
+std::pair<std::string_view, std::string_view> read_relation(const Setting& expect, Claim& claim) {
+  const std::string_view text = expect.value;
+  bool inside = false;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '(' || text[i] == ')') inside = text[i] == '(';
+    for (const Sign& sign : kSigns) {
+      if (inside || !text.substr(i).starts_with(sign.text)) continue;
+      claim.relation = sign.relation;
+      return {text.substr(0, i), trimmed(text.substr(i + sign.text.size()))};
+    }
+  }
+  expect.refuse("expected two sides with one of > < >= <= = between them");
+}
+
+// Takes "25 *" and "+ 10%" off the right side.
+std::string_view read_terms(const Setting& expect, std::string_view text, Claim& claim) {
+  if (const std::size_t star = text.find('*'); star < text.find('(')) {
+    const auto factor = number_in(text.substr(0, star));
+    if (!factor || *factor <= 0) expect.refuse("expected a number above 0 before *");
+    claim.factor = *factor;
+    text.remove_prefix(star + 1);
+  }
+  const std::size_t close = text.find(')');
+  if (close == std::string_view::npos || close + 1 == text.size()) return text;
+  const std::string_view rest = trimmed(text.substr(close + 1));
+  const auto offset =
+      rest.starts_with('+') || rest.starts_with('-') ? number_in(rest.substr(1)) : std::nullopt;
+  if (!offset) expect.refuse(std::string(rest) + ": expected + or - and a number");
+  claim.offset = rest.starts_with('-') ? -*offset : *offset;
+  return text.substr(0, close + 1);
+}
+
+void check_possible(const Setting& expect, const Claim& claim, bool has_number) {
+  if (!claim.measure.is_percent()) return;
+  if (std::abs(claim.offset) > 1 || claim.tolerance >= 1)
+    expect.refuse("accuracies and their tolerances are at most 1, or 100%; write 0.97 or 97%");
+  if (has_number && claim.relation == Relation::above && claim.offset + claim.tolerance >= 1)
+    expect.refuse("no accuracy is above 100%");
+}
+
+// Returns the open coordinates of both, unless they differ on an axis.
+std::optional<std::vector<Coordinate>> paired(const Group& left, const Group& right) {
+  std::vector<Coordinate> both = left.open;
+  for (const Coordinate& coordinate : right.open) {
+    const auto same = std::ranges::find(left.open, coordinate.axis, &Coordinate::axis);
+    if (same == left.open.end()) {
+      both.push_back(coordinate);
+    } else if (same->value != coordinate.value) {
+      return std::nullopt;
+    }
+  }
+  return both;
+}
+
+Claim common_part(const Plan& plan, const Section& section) {
+  Claim claim{&section, section.text("text")};
+  if (claim.text.empty()) claim.text = section.text("expect");
+  if (const Setting* tolerance = section.find("tolerance")) {
+    claim.tolerance = number_in(tolerance->value).value_or(-1);
+    if (claim.tolerance < 0) tolerance->refuse("expected a number from 0 on, such as 0.005 or 0.5%");
+  }
+  if (const Setting* judged = plan.experiment.quick.find("claims"); judged != nullptr && plan.request.quick)
+    claim.is_judged = std::ranges::count(parts_of(judged->value), section.name) > 0;
+  return claim;
+}
+
+void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& claims) {
+  const Setting& expect = *section.find("expect");
+  Claim claim = common_part(plan, section);
+  const auto [left_text, right_text] = read_relation(expect, claim);
+  const Selection left = select_cells(plan, expect, left_text);
+  const auto number = number_in(right_text);
+  if (number) claim.offset = *number;
+  const Selection right = number ? Selection{nullptr, Selection::Pick::each, {Group{}}}
+                                 : select_cells(plan, expect, read_terms(expect, right_text, claim));
+  if (const Setting* measure = section.find("measure")) {
+    claim.measure = measure_in(*measure, measure->value);
+  } else if (left.sweep != nullptr) {
+    claim.measure = left.sweep->measures.front();
+    if (right.sweep != nullptr && right.sweep->measures.front().text != claim.measure.text)
+      expect.refuse("the two sweeps have different measures; expected a line measure = ...");
+  }
+  if (left.sweep != nullptr) check_possible(expect, claim, number.has_value());
+  const std::size_t before = claims.size();
+  for (const Group& one : left.groups) {
+    for (const Group& other : right.groups) {
+      const auto open = paired(one, other);
+      if (!open) continue;
+      if (plan.request.is_plain() && one.cells == other.cells && left.pick == right.pick)
+        expect.refuse(cell_name(*left.sweep, *one.cells.front()) + " is compared with itself");
+      if (claims.size() == kMostComparisons)
+        expect.refuse("too many comparisons; name the values of more axes");
+      Claim& added = claims.emplace_back(claim);
+      added.left = {left.pick, one.cells};
+      added.right = {right.pick, other.cells};
+      if (!open->empty()) added.text += " (" + label_of(*open, plan.experiment) + ")";
+    }
+  }
+  if (claims.size() > before) return;
+  if (plan.request.is_plain()) expect.refuse("the two sides have no value of their open axes in common");
+  claims.push_back(claim);
+}
+
+std::optional<Sample> picked(const Claim::Side& side, const Measure& measure, Store& store) {
+  const bool wants_low = (side.pick == Selection::Pick::best) == measure.lower_is_better();
+  std::optional<Sample> found;
+  for (const Cell* cell : side.cells) {
+    std::optional<Sample> sample = sample_of(*cell, measure, store);
+    if (!sample || std::isnan(sample->mean())) return sample;
+    if (!found || (wants_low ? sample->mean() < found->mean() : sample->mean() > found->mean()))
+      found = std::move(sample);
+  }
+  return found;
+}
+
+// `lead`: left minus right, NaN if both have diverged. `bands`: the sum of both standard deviations.
+Verdict::Kind compare(const Claim& claim, double lead, double bands) {
+  const double slack = claim.tolerance + kRounding;
+  bool holds = false;
+  switch (claim.relation) {
+    case Relation::above:
+    case Relation::below:
+      if (std::abs(lead) <= std::max(bands, slack)) return Verdict::Kind::tie;
+      holds = claim.relation == Relation::above ? lead > 0 : lead < 0;
+      break;
+    case Relation::at_least:
+      holds = lead >= -slack;
+      break;
+    case Relation::at_most:
+      holds = lead <= slack;
+      break;
+    case Relation::equal:
+      holds = std::abs(lead) <= slack;
+      break;
+  }
+  return holds ? Verdict::Kind::holds : Verdict::Kind::fails;
+}
+
+// "59.20 ± 0.41% against 2 × 25.10 ± 0.30% + 1.00%".
+std::string both_sides(const Claim& claim, const Sample& left, const std::optional<Sample>& right) {
+  std::string text = to_text(left, claim.measure) + " against ";
+  if (!right) return text + to_text(claim.offset, claim.measure);
+  if (claim.factor != 1) text += shortest(claim.factor) + " × ";
+  text += to_text(*right, claim.measure);
+  if (claim.offset != 0)
+    text += (claim.offset < 0 ? " - " : " + ") + to_text(std::abs(claim.offset), claim.measure);
+  return text;
+}
+
+}  // namespace
+
+std::vector<Claim> claims_of(const Plan& plan) {
+  std::vector<Claim> claims;
+  for (const Section& section : plan.experiment.claims) add_claims(plan, section, claims);
+  return claims;
+}
+
+Verdict judge(const Claim& claim, Store& store) {
+  Verdict verdict{Verdict::Kind::not_run, claim.text, claim.section->text("paper")};
+  const std::optional<Sample> left = picked(claim.left, claim.measure, store);
+  const std::optional<Sample> right = picked(claim.right, claim.measure, store);
+  if (!left || (!right && !claim.right.cells.empty())) return verdict;
+  verdict.measured = both_sides(claim, *left, right);
+  const double lead = left->mean() - (right ? claim.factor * right->mean() : 0) - claim.offset;
+  const double bands = left->deviation() + (right ? claim.factor * right->deviation() : 0);
+  verdict.kind = claim.is_judged ? compare(claim, lead, bands) : Verdict::Kind::not_judged;
+  if (const std::string cause = claim.section->text("known_to_fail");
+      !cause.empty() && verdict.kind == Verdict::Kind::fails) {
+    verdict.kind = Verdict::Kind::fails_as_known;
+    verdict.note = cause;
+  }
+  return verdict;
+}
+
+std::string to_text(Verdict::Kind kind) {
+  constexpr std::array kWords{"holds", "tie", "fails", "fails (known)", "not judged", "not run"};
+  return kWords.at(static_cast<std::size_t>(kind));
+}
+
+}  // namespace gossamer::experiment

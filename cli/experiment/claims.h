@@ -1,0 +1,51 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cli/experiment/selection.h"
+#include "cli/experiment/store.h"
+
+namespace gossamer::experiment {
+
+enum class Relation { above, below, at_least, at_most, equal };
+
+// One comparison: left RELATION factor * right + offset. A claim with open axes makes one per value.
+// Points into the plan.
+struct Claim {
+  struct Side {
+    Selection::Pick pick = Selection::Pick::each;
+    std::vector<const Cell*> cells{};
+  };
+
+  const Section* section = nullptr;
+  std::string text{};
+  Measure measure{};
+  Relation relation = Relation::above;
+  Side left{};   // no cells: flags have taken them out of the plan
+  Side right{};  // no cells: the offset alone
+  double factor = 1;
+  double offset = 0;
+  double tolerance = 0;
+  bool is_judged = true;  // false if --quick is too short for it
+};
+
+// Throws ConfigError with file and line if a claim is malformed, names no runs or cannot hold.
+std::vector<Claim> claims_of(const Plan& plan);
+
+struct Verdict {
+  enum class Kind { holds, tie, fails, fails_as_known, not_judged, not_run };
+
+  Kind kind = Kind::not_run;
+  std::string claim{};
+  std::string paper{};
+  std::string measured{};
+  std::string note{};
+};
+
+Verdict judge(const Claim& claim, Store& store);
+
+// "holds", "fails (known)".
+std::string to_text(Verdict::Kind kind);
+
+}  // namespace gossamer::experiment

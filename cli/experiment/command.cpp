@@ -1,0 +1,235 @@
+// gossamer experiment list | run NAME|FILE | report [NAME|FILE]... (docs/experiments.md).
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <iostream>
+#include <set>
+#include <thread>
+
+#include "cli/commands.h"
+#include "cli/configuration.h"
+#include "cli/experiment/catalogue.h"
+#include "cli/experiment/checks.h"
+#include "cli/experiment/output.h"
+#include "cli/experiment/scheduler.h"
+#include "cli/experiment/tables.h"
+#include "cli/experiment/words.h"
+#include "cli/stop_signal.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/logging.h"
+#include "core/printable.h"
+#include "core/processors.h"
+#include "core/text.h"
+
+namespace gossamer::experiment {
+namespace {
+
+constexpr int kClaimFails = 3;
+constexpr int kInterrupted = 130;
+constexpr int kMostJobs = 4096;
+constexpr std::chrono::seconds kFirstRankReports{10};
+
+std::string flag_of(const CommandLine& line, const std::string& name) {
+  const auto found = line.extra.find(name);
+  if (found == line.extra.end()) return {};
+  if (found->second.empty() && name != "set") throw ConfigError("--" + name + ": a value is missing");
+  return found->second;
+}
+
+void refuse_flags(const CommandLine& line, std::initializer_list<const char*> flags,
+                  const std::string& usage) {
+  for (const char* flag : flags) {
+    if (line.extra.contains(flag))
+      throw ConfigError("--" + std::string(flag) + ": not for gossamer experiment " + usage);
+  }
+}
+
+Request request_of(const CommandLine& line) {
+  return {line.extra.contains("quick"), flag_of(line, "seeds"), flag_of(line, "only"), flag_of(line, "set")};
+}
+
+Store store_of(const CommandLine& line) {
+  const std::string runs = flag_of(line, "runs");
+  return {runs.empty() ? "runs/experiments" : runs, Options(full_schema())};
+}
+
+// The whole file is checked, also the parts that the flags leave out.
+Plan checked_plan(const Invocation& invocation, const Store& store) {
+  const Options defaults = store.options_of({});
+  const Experiment experiment = read_experiment(invocation.file, defaults.schema());
+  check_plan(make_plan(experiment, {}, defaults));
+  Plan plan = make_plan(experiment, invocation.request, defaults);
+  check_plan(plan);
+  return plan;
+}
+
+// The warnings of a configuration are in the log of each run.
+void check_quietly(const CommandLine& line, const Plan& plan, Store& store, StopSignal& stop) {
+  set_up_logging(-2);
+  check_configurations(plan, store, [&] { return stop.requested(); });
+  set_up_logging(line.verbosity);
+}
+
+// As Open MPI or MPICH have set it. Ranks meet in the folder of runs, so MPI itself is not needed.
+int from_mpirun(const char* open_mpi, const char* mpich, int otherwise) {
+  for (const char* name : {open_mpi, mpich}) {
+    if (const char* value = std::getenv(name)) return static_cast<int>(number_in(value).value_or(otherwise));
+  }
+  return otherwise;
+}
+
+Workers workers_of(const CommandLine& line, bool reports) {
+  Workers workers;
+  const int ranks = from_mpirun("OMPI_COMM_WORLD_SIZE", "PMI_SIZE", 1);
+  workers.ranks = std::max(1, ranks);
+  workers.jobs = workers.cores = ranks > 1 ? 1 : usable_threads();
+  if (const std::string jobs = flag_of(line, "jobs"); !jobs.empty()) {
+    const double count = number_in(jobs).value_or(0);
+    if (count < 1 || count > kMostJobs || count != std::floor(count))
+      throw ConfigError("--jobs " + jobs + ": expected an integer from 1 to " + std::to_string(kMostJobs));
+    workers.jobs = static_cast<int>(count);
+  }
+  if (reports) workers.style = progress_style(line.verbosity);
+  return workers;
+}
+
+int list_experiments(const CommandLine& line) {
+  refuse_flags(line, {"seeds", "quick", "only", "set", "runs", "jobs", "plan", "out"}, "list");
+  if (line.positional.size() > 1)
+    throw ConfigError("gossamer experiment list: unexpected word " + line.positional[1]);
+  const Options defaults(full_schema());
+  const auto files = included_experiments();
+  if (files.empty()) throw FileError("share/gossamer/experiments is missing beside the program");
+  ReportTable table{"", {"name", "data", "claims", "subject"}, {}};
+  for (const std::filesystem::path& file : files) {
+    const Plan plan = make_plan(read_experiment(file, defaults.schema()), {}, defaults);
+    std::set<std::string> datasets;
+    for (const Sweep& sweep : plan.sweeps) {
+      for (const Cell& cell : sweep.cells)
+        datasets.insert(cell.keys.contains("data.dataset") ? cell.keys.at("data.dataset")
+                                                           : defaults.raw("data.dataset"));
+    }
+    table.rows.push_back({plan.experiment.name(), joined({datasets.begin(), datasets.end()}),
+                          std::to_string(claims_of(plan).size()), plan.experiment.base.text("title")});
+  }
+  std::cout << for_terminal(table) << "\nfiles: " << printable(files.front().parent_path().string()) << "/\n";
+  return 0;
+}
+
+void print_backlog(const Backlog& backlog) {
+  for (const Job& job : backlog.missing) std::cout << printable(job.name) << '\n';
+  std::cout << backlog.missing.size() << " runs are missing, " << backlog.finished.size() << " are done\n";
+}
+
+void write_report(const CommandLine& line, const ReportPage& report, const std::filesystem::path& out) {
+  write_page(report, out / "index.html");
+  if (line.verbosity >= 0) std::cout << "results: " << printable((out / "index.html").string()) << '\n';
+}
+
+int conclude(const CommandLine& line, const Plan& plan, Store& store) {
+  const std::vector<Verdict> verdicts = verdicts_of(plan, store);
+  std::cout << terminal_text(plan, verdicts, store) << std::flush;
+  if (const std::string out = flag_of(line, "out"); !out.empty())
+    write_report(line, {plan.experiment.name(), {write_results(plan, store, out)}}, out);
+  return std::ranges::count(verdicts, Verdict::Kind::fails, &Verdict::kind) > 0 ? kClaimFails : 0;
+}
+
+int run_experiment(const CommandLine& line, bool reports) {
+  if (line.positional.size() != 2)
+    throw ConfigError(
+        "gossamer experiment run: expected one NAME or FILE; gossamer experiment list has the names");
+  const Workers workers = workers_of(line, reports);
+  Store store = store_of(line);
+  const Plan plan = checked_plan({find_experiment(line.positional[1]), request_of(line)}, store);
+  StopSignal stop;
+  check_quietly(line, plan, store, stop);
+  if (line.extra.contains("plan") && !stop.requested()) {
+    if (reports) print_backlog(backlog_of(plan, store));
+    return 0;
+  }
+  if (reports && !stop.requested()) {
+    if (const std::string out = flag_of(line, "out"); !out.empty()) make_folder(out);
+    remember(plan, store.root());
+  }
+  if (run_missing(plan, store, workers, [&] { return stop.requested(); }))
+    return reports ? conclude(line, plan, store) : 0;
+  if (reports) log_warning("interrupted; the same command resumes");
+  return kInterrupted;
+}
+
+int run_on_any_rank(const CommandLine& line) {
+  const bool reports = from_mpirun("OMPI_COMM_WORLD_RANK", "PMI_RANK", 0) == 0;
+  try {
+    return run_experiment(line, reports);
+  } catch (const Error&) {
+    // The first rank most likely has the same error, and mpirun ends the others when it has told it.
+    if (!reports) std::this_thread::sleep_for(kFirstRankReports);
+    throw;
+  }
+}
+
+std::vector<Invocation> to_report(const CommandLine& line, const Store& store) {
+  std::vector<Invocation> all;
+  for (std::size_t i = 1; i < line.positional.size(); ++i)
+    all.push_back({find_experiment(line.positional[i]), request_of(line)});
+  if (!all.empty()) return all;
+  refuse_flags(line, {"seeds", "quick", "only", "set"},
+               "report without a NAME, which shows each as it was run last");
+  all = remembered(store.root());
+  std::erase_if(all, [](const Invocation& invocation) {
+    if (std::error_code ignored; std::filesystem::exists(invocation.file, ignored)) return false;
+    log_warning(invocation.file.string() + " is gone, and is left out of the report");
+    return true;
+  });
+  if (all.empty())
+    throw FileError(store.root().string() +
+                    ": no experiment has been run here; gossamer experiment run NAME "
+                    "does that, --runs names another folder");
+  return all;
+}
+
+int report_experiments(const CommandLine& line) {
+  refuse_flags(line, {"jobs", "plan"}, "report");
+  const std::filesystem::path out = flag_of(line, "out");
+  if (out.empty()) throw ConfigError("gossamer experiment report: --out DIR is missing");
+  Store store = store_of(line);
+  ReportPage report{"Experiments", {}};
+  for (const Invocation& invocation : to_report(line, store)) {
+    const Plan plan = checked_plan(invocation, store);
+    const Backlog backlog = backlog_of(plan, store);
+    const std::string name = plan.experiment.name();
+    if (backlog.finished.empty()) {
+      const std::string message = store.root().string() + " has no run of " + name +
+                                  " with these flags and this data ($GOSSAMER_DATA); " + command_of(plan) +
+                                  " makes them";
+      if (line.positional.size() > 1) throw FileError(message);
+      log_warning(message);
+      continue;
+    }
+    if (!backlog.missing.empty())
+      log_warning(name + ": " + std::to_string(backlog.missing.size()) + " runs are missing; " +
+                  command_of(plan) + " makes them");
+    report.sections.push_back(write_results(plan, store, out / name));
+  }
+  if (report.sections.empty())
+    throw FileError(store.root().string() + ": there is no finished run to report");
+  write_report(line, report, out);
+  return 0;
+}
+
+}  // namespace
+}  // namespace gossamer::experiment
+
+namespace gossamer {
+
+int experiment_command(const CommandLine& line) {
+  const std::string& verb = line.positional.at(0);
+  if (verb == "list") return experiment::list_experiments(line);
+  if (verb == "run") return experiment::run_on_any_rank(line);
+  if (verb == "report") return experiment::report_experiments(line);
+  throw ConfigError("gossamer experiment " + verb + ": " +
+                    experiment::expected_one_of(verb, {"list", "run", "report"}));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,143 @@
+#include "cli/experiment/measure.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <nlohmann/json.hpp>
+#include <numeric>
+
+#include "cli/experiment/words.h"
+#include "core/error.h"
+#include "core/files.h"
+
+namespace gossamer::experiment {
+namespace {
+
+constexpr double kNotMeasured = std::numeric_limits<double>::quiet_NaN();
+
+bool is_score(const std::string& field) {
+  return field.starts_with("test_") && field != "test_loss" && field != "test_rmse" && field != "test_mae";
+}
+
+void read_bound(Measure& measure, const std::string& clock, const std::string& bound) {
+  const std::vector<std::string> clocks{"round", "time", "bytes", "bytes_up", "samples"};
+  if (std::ranges::find(clocks, clock) == clocks.end())
+    throw ConfigError(clock + ": " + expected_one_of(clock, clocks));
+  const auto number = number_in(bound);
+  if (!number || *number <= 0) throw ConfigError(bound + ": expected a number above 0");
+  measure.clock = clock;
+  measure.bound = *number;
+}
+
+std::vector<double> column_of(const History& history, const std::string& field) {
+  const auto found = history.columns.find(field);
+  return found == history.columns.end() ? std::vector<double>() : found->second;
+}
+
+// At the end of each round.
+std::vector<double> clock_of(const History& history, const std::string& clock) {
+  if (clock == "round" || clock == "time") return column_of(history, clock == "time" ? "time_s" : clock);
+  std::vector<double> counts = column_of(history, clock == "bytes" ? "bytes_up" : clock);
+  if (clock == "bytes" && !history.between_peers) {
+    const std::vector<double> down = column_of(history, "bytes_down");
+    for (std::size_t i = 0; i < down.size() && i < counts.size(); ++i) counts[i] += down[i];
+  }
+  std::partial_sum(counts.begin(), counts.end(), counts.begin());
+  return counts;
+}
+
+// Linear between evaluations of the best accuracy so far, as McMahan et al. count rounds.
+double needed_for(const Measure& measure, const std::vector<double>& accuracy,
+                  const std::vector<double>& clock) {
+  double best = kNotMeasured;
+  double since = 0;
+  for (std::size_t i = 0; i < accuracy.size() && i < clock.size(); ++i) {
+    if (std::isnan(accuracy[i])) continue;
+    if (accuracy[i] >= measure.bound)
+      return std::isnan(best) ? clock[i]
+                              : std::lerp(since, clock[i], (measure.bound - best) / (accuracy[i] - best));
+    best = std::fmax(best, accuracy[i]);
+    since = clock[i];
+  }
+  return measure.worst();
+}
+
+}  // namespace
+
+bool Measure::lower_is_better() const { return kind == Kind::needed || !is_score(field); }
+
+bool Measure::is_percent() const {
+  return kind != Kind::needed && kind != Kind::total && field.ends_with("accuracy");
+}
+
+double Measure::worst() const {
+  return (lower_is_better() ? 1 : -1) * std::numeric_limits<double>::infinity();
+}
+
+Measure parse_measure(const std::string& text) {
+  const std::vector<std::string> words = parts_of(text, " \t");
+  Measure measure{text};
+  if (words.size() == 3 && words[1] == "to") {
+    measure.kind = Measure::Kind::needed;
+    read_bound(measure, words[0], words[2]);
+    if (measure.bound > 1) throw ConfigError(words[2] + ": expected an accuracy, such as 0.97 or 97%");
+    return measure;
+  }
+  const std::map<std::string, Measure::Kind> kinds{{"final", Measure::Kind::last},
+                                                   {"best", Measure::Kind::best},
+                                                   {"mean", Measure::Kind::mean},
+                                                   {"total", Measure::Kind::total}};
+  const bool is_bounded = words.size() == 5 && words[2] == "until";
+  if ((words.size() != 2 && !is_bounded) || !kinds.contains(words[0]))
+    throw ConfigError(
+        "expected final, best, mean or total and a field of metrics.jsonl, or such as time to 97%");
+  measure.kind = kinds.at(words[0]);
+  measure.field = words[1];
+  if (is_bounded) read_bound(measure, words[3], words[4]);
+  return measure;
+}
+
+History read_history(const std::filesystem::path& metrics_file) {
+  History history;
+  std::size_t rounds = 0;
+  for (const std::string& line : parts_of(read_text(metrics_file), "\n")) {
+    const auto round = nlohmann::json::parse(line, nullptr, false);
+    if (!round.is_object())
+      throw FileError(metrics_file.string() + ":" + std::to_string(rounds + 1) +
+                      ": not a JSON object; delete the folder, and the run is made again");
+    for (const auto& item : round.items()) {
+      if (!item.value().is_number()) continue;
+      std::vector<double>& column = history.columns[item.key()];
+      column.resize(rounds, kNotMeasured);
+      column.push_back(item.value().get<double>());
+    }
+    ++rounds;
+  }
+  return history;
+}
+
+double measured(const Measure& measure, const History& history) {
+  const std::vector<double> column = column_of(history, measure.field);
+  if (column.empty()) return history.diverged ? measure.worst() : kNotMeasured;
+  const std::vector<double> clock = clock_of(history, measure.clock);
+  if (measure.kind == Measure::Kind::needed) return needed_for(measure, column, clock);
+  if (history.diverged && measure.kind != Measure::Kind::best) return measure.worst();
+  std::vector<double> values;
+  for (std::size_t i = 0; i < column.size(); ++i) {
+    if (!std::isnan(column[i]) && (i >= clock.size() || clock[i] <= measure.bound))
+      values.push_back(column[i]);
+  }
+  if (values.empty()) return measure.worst();
+  if (measure.kind == Measure::Kind::last) {
+    // A loss that is not finite is null, beside an accuracy that is there.
+    const bool ends_early =
+        measure.clock.empty() && column.size() < column_of(history, "test_accuracy").size();
+    return ends_early ? measure.worst() : values.back();
+  }
+  if (measure.kind == Measure::Kind::best)
+    return measure.lower_is_better() ? std::ranges::min(values) : std::ranges::max(values);
+  const double total = std::accumulate(values.begin(), values.end(), 0.0);
+  return measure.kind == Measure::Kind::total ? total : total / static_cast<double>(values.size());
+}
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,128 @@
+#include "cli/experiment/output.h"
+
+#include <algorithm>
+
+#include "cli/experiment/catalogue.h"
+#include "cli/experiment/pictures.h"
+#include "cli/experiment/tables.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/logging.h"
+#include "core/printable.h"
+#include "core/text.h"
+
+namespace gossamer::experiment {
+namespace {
+
+std::vector<ReportTable> tables_of(const Plan& plan, Store& store) {
+  std::vector<ReportTable> tables;
+  for (const Sweep& sweep : plan.sweeps) {
+    tables.push_back(sweep_table(sweep, store));
+    if (ReportTable chosen = search_table(sweep, store); !chosen.rows.empty())
+      tables.push_back(std::move(chosen));
+  }
+  return tables;
+}
+
+std::string titled_markdown(const ReportTable& table) {
+  return in_markdown(table.title) + "\n\n" + as_markdown(table);
+}
+
+// In the units of the axes.
+ReportTable points_of(const Picture& picture) {
+  ReportTable table{"", {"series", "x_axis", "y_axis", "x", "y"}, {}};
+  for (const Panel& panel : picture.panels) {
+    for (const Curve& curve : panel.curves) {
+      const std::string name = curve.style < picture.legend.size() ? picture.legend[curve.style] : "";
+      for (const Point& point : curve.points)
+        table.rows.push_back({name, panel.x_label, panel.y_label, shortest(point.x), shortest(point.y)});
+    }
+  }
+  return table;
+}
+
+void add_pictures(const Plan& plan, Store& store, const std::filesystem::path& folder,
+                  ReportSection& section) {
+  for (const Section& picture : plan.experiment.pictures) {
+    const std::string stem = (folder / picture.name).string();
+    try {
+      auto figure = figure_of(plan, picture, store);
+      if (!figure) continue;
+      const Picture& drawn = section.figures.emplace_back(std::move(*figure)).picture;
+      if (std::ranges::count(plan.experiment.sweeps, picture.name, &Section::name) == 0)
+        write_atomically(stem + ".csv", as_csv(points_of(drawn)));
+      for (const char* ending : {".svg", ".png"}) draw(drawn, stem + ending);
+    } catch (const Error& error) {
+      log_warning(stem + ".svg was not drawn: " + error.what());
+    }
+  }
+}
+
+VerdictRow row_of(const Verdict& verdict) {
+  using Kind = Verdict::Kind;
+  const bool fails = verdict.kind == Kind::fails || verdict.kind == Kind::fails_as_known;
+  const auto tone = verdict.kind == Kind::holds ? VerdictRow::Tone::good
+                    : fails                     ? VerdictRow::Tone::bad
+                                                : VerdictRow::Tone::neutral;
+  return {verdict.claim, verdict.paper, verdict.measured, to_text(verdict.kind), tone, verdict.note};
+}
+
+}  // namespace
+
+std::vector<Verdict> verdicts_of(const Plan& plan, Store& store) {
+  std::vector<Verdict> verdicts;
+  for (const Claim& claim : claims_of(plan)) verdicts.push_back(judge(claim, store));
+  return verdicts;
+}
+
+std::string command_of(const Plan& plan) {
+  const Request& request = plan.request;
+  const bool is_included =
+      std::ranges::any_of(included_experiments(), [&](const std::filesystem::path& file) {
+        std::error_code ignored;
+        return std::filesystem::equivalent(file, plan.experiment.file, ignored);
+      });
+  const std::string name = is_included ? plan.experiment.name() : plan.experiment.file.filename().string();
+  return "gossamer experiment run " + name + (request.quick ? " --quick" : "") +
+         (request.seeds.empty() ? "" : " --seeds " + request.seeds) +
+         (request.only.empty() ? "" : " --only " + request.only) +
+         (request.set.empty() ? "" : " --set \"" + request.set + "\"");
+}
+
+std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, Store& store) {
+  std::vector<std::string> blocks;
+  for (const ReportTable& table : tables_of(plan, store))
+    blocks.push_back(printable(table.title) + '\n' + for_terminal(table));
+  std::map<Verdict::Kind, int> counts;
+  for (const Verdict& verdict : verdicts) ++counts[verdict.kind];
+  std::vector<std::string> words;
+  words.reserve(counts.size());
+  for (const auto& [kind, count] : counts) words.push_back(to_text(kind) + ": " + std::to_string(count));
+  if (!verdicts.empty())
+    blocks.push_back(for_terminal(verdict_table(verdicts)) + '\n' + joined(words) + '\n');
+  return joined(blocks, "\n");
+}
+
+ReportSection write_results(const Plan& plan, Store& store, const std::filesystem::path& folder) {
+  make_folder(folder);
+  const Section& base = plan.experiment.base;
+  ReportSection section{base.find("title") != nullptr ? base.text("title") : plan.experiment.name(),
+                        joined({base.text("text"), "Command: " + command_of(plan)}, " ")};
+  const std::vector<Verdict> verdicts = verdicts_of(plan, store);
+  for (const Verdict& verdict : verdicts) section.verdicts.push_back(row_of(verdict));
+  section.tables = tables_of(plan, store);
+  add_pictures(plan, store, folder, section);
+  std::string all = "Command: " + in_markdown(command_of(plan)) + "\n";
+  for (const Sweep& sweep : plan.sweeps) {
+    const std::string table = titled_markdown(sweep_table(sweep, store));
+    write_atomically(folder / (sweep.name + ".md"), table);
+    write_atomically(folder / (sweep.name + ".csv"), as_csv(run_table(sweep, store)));
+    all += "\n" + table;
+  }
+  if (!verdicts.empty()) all += "\n" + as_markdown(verdict_table(verdicts));
+  write_atomically(folder / "verdicts.csv", as_csv(verdict_table(verdicts)));
+  write_atomically(folder / "results.md", all);
+  return section;
+}
+
+}  // namespace gossamer::experiment

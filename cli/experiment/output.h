@@ -1,0 +1,25 @@
+#pragma once
+
+// An experiment's results for the terminal, as files, and as a part of the page.
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "cli/experiment/claims.h"
+#include "cli/report_page.h"
+
+namespace gossamer::experiment {
+
+std::vector<Verdict> verdicts_of(const Plan& plan, Store& store);
+
+// "gossamer experiment run NAME --quick".
+std::string command_of(const Plan& plan);
+
+// The tables of the sweeps and searches, then the verdicts and their count.
+std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, Store& store);
+
+// Writes the pictures and tables into `folder`, and returns the same for the page. Throws RunError; without
+// gnuplot it only warns.
+ReportSection write_results(const Plan& plan, Store& store, const std::filesystem::path& folder);
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,126 @@
+#include "cli/experiment/pictures.h"
+
+#include <algorithm>
+
+#include "cli/experiment/results.h"
+#include "cli/experiment/selection.h"
+#include "cli/experiment/words.h"
+#include "core/metrics.h"
+#include "core/run_folder.h"
+
+namespace gossamer::experiment {
+namespace {
+
+// Curves over the course of runs, or one measure against an axis of their sweep.
+struct Drawing {
+  Selection selection;
+  Axes axes{};
+  std::optional<Measure> measure{};
+};
+
+// "file:12: x", for check_axes(), which adds the value.
+std::string line_of(const Section& picture, const std::string& name) {
+  const Setting* setting = picture.find(name);
+  return setting == nullptr ? name
+                            : setting->place.substr(0, setting->place.size() - setting->value.size() - 3);
+}
+
+Drawing drawing_of(const Plan& plan, const Section& picture) {
+  const Setting& of = *picture.find("of");
+  Drawing drawing{select_cells(plan, of, of.value)};
+  if (drawing.selection.pick != Selection::Pick::each) of.refuse("best and worst are for claims");
+  if (const Setting* log = picture.find("log")) {
+    if (log->value != "true" && log->value != "false") log->refuse("expected true or false");
+    drawing.axes.log_x = log->value == "true";
+  }
+  const Sweep* sweep = drawing.selection.sweep;
+  if (sweep == nullptr) return drawing;
+  if (const auto x = parts_of(picture.text("x")); !x.empty()) drawing.axes.x = x;
+  if (drawing.axes.x.size() > 1 || sweep->cells.front().on(drawing.axes.x.front()) == nullptr) {
+    drawing.axes.y = parts_of(picture.text("y"));
+    check_axes(drawing.axes, line_of(picture, "x"), line_of(picture, "y"));
+    return drawing;
+  }
+  const Setting* y = picture.find("y");
+  drawing.measure = y == nullptr ? sweep->measures.front() : measure_in(*y, y->value);
+  if (y != nullptr) check_field(*drawing.measure, line_of(picture, "y"));
+  for (const Cell& cell : sweep->cells) {
+    const std::string& value = cell.on(drawing.axes.x.front())->value;
+    const auto number = number_in(value);
+    if (!number || (drawing.axes.log_x && *number <= 0))
+      of.refuse(value + " cannot be drawn on the x axis; expected numbers, above 0 with log = true");
+  }
+  return drawing;
+}
+
+std::vector<std::filesystem::path> folders_of(const Cell& cell, Store& store) {
+  std::vector<std::filesystem::path> folders;
+  for (const Keys& run : finished_runs(cell, store)) folders.push_back(store.folder_of(run));
+  return folders;
+}
+
+// Axes on which all drawn cells agree, as after --quick, would only lengthen the legend.
+std::string series_name(const Plan& plan, const Selection& selection, std::vector<Coordinate> open) {
+  std::erase_if(open, [&](const Coordinate& coordinate) {
+    return std::ranges::all_of(selection.groups, [&](const Group& group) {
+      return group.cells.front()->on(coordinate.axis)->value == coordinate.value;
+    });
+  });
+  return open.empty() ? selection.sweep->title : label_of(open, plan.experiment);
+}
+
+std::optional<Figure> curves(const Plan& plan, const Drawing& drawing, const std::string& title,
+                             Store& store) {
+  std::vector<RunSeries> series;
+  for (const Group& group : drawing.selection.groups) {
+    auto folders = folders_of(*group.cells.front(), store);
+    // A run can diverge before its first round is over.
+    std::erase_if(folders,
+                  [](const auto& folder) { return read_metrics(RunFolder(folder).metrics()).empty(); });
+    if (!folders.empty())
+      series.push_back({series_name(plan, drawing.selection, group.open), std::move(folders)});
+  }
+  if (series.empty()) return std::nullopt;
+  return figure_of_runs(title, series, drawing.axes);
+}
+
+std::optional<Figure> against_axis(const Plan& plan, const Drawing& drawing, const Measure& measure,
+                                   const std::string& title, Store& store) {
+  const std::string& axis = drawing.axes.x.front();
+  std::vector<SweepSeries> series;
+  for (const Group& group : drawing.selection.groups) {
+    const Cell& cell = *group.cells.front();
+    const auto sample = sample_of(cell, measure, store);
+    if (!sample) continue;
+    std::vector<Coordinate> others = group.open;
+    std::erase_if(others, [&](const Coordinate& coordinate) { return coordinate.axis == axis; });
+    const std::string name = series_name(plan, drawing.selection, others);
+    const auto known = std::ranges::find(series, name, &SweepSeries::name);
+    SweepSeries& one = known != series.end() ? *known : series.emplace_back(SweepSeries{name, {}});
+    one.points.push_back({number_in(cell.on(axis)->value).value_or(0), sample->values});
+    for (auto& folder : folders_of(cell, store)) one.runs.push_back(std::move(folder));
+  }
+  if (series.empty()) return std::nullopt;
+  for (SweepSeries& one : series) std::ranges::sort(one.points, {}, &SweepPoint::x);
+  std::string label = measure.text;
+  std::ranges::replace(label, '_', ' ');
+  return figure_of_sweep(title, series, {axis, label, measure.is_percent(), drawing.axes.log_x});
+}
+
+}  // namespace
+
+void check_picture(const Plan& plan, const Section& picture) { drawing_of(plan, picture); }
+
+std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store) {
+  const Drawing drawing = drawing_of(plan, picture);
+  const std::string title = picture.find("title") != nullptr ? picture.text("title") : picture.name;
+  return drawing.measure ? against_axis(plan, drawing, *drawing.measure, title, store)
+                         : curves(plan, drawing, title, store);
+}
+
+void check_field(const Measure& measure, const std::string& place) {
+  if (measure.field == "round" || measure.field == "time_s" || measure.field == "wall_s") return;
+  check_axes({{"round"}, {measure.field}}, "x", place);
+}
+
+}  // namespace gossamer::experiment

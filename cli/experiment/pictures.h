@@ -1,0 +1,19 @@
+#pragma once
+
+#include <optional>
+
+#include "cli/experiment/store.h"
+#include "cli/figure.h"
+
+namespace gossamer::experiment {
+
+// Throws ConfigError with file and line if a [picture.NAME] names unknown runs or fields.
+void check_picture(const Plan& plan, const Section& picture);
+
+// The figure of the cells that are finished; not set if there are none.
+std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store);
+
+// Throws ConfigError, beginning with `place`, if no run records the measure's field.
+void check_field(const Measure& measure, const std::string& place);
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,369 @@
+#include "cli/experiment/plan.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <set>
+
+#include "cli/experiment/expression.h"
+#include "cli/experiment/words.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer::experiment {
+namespace {
+
+constexpr std::size_t kMostCells = 10'000;  // per sweep
+constexpr std::size_t kDeepestChoice = 10;
+constexpr int kMostSeeds = 1000;
+constexpr const char* kHeldOutKey = "data.validation_fraction";
+constexpr const char* kHeldOutShare = "0.1";
+
+// An error that has its place already.
+class PlacedError : public ConfigError {
+ public:
+  using ConfigError::ConfigError;
+};
+
+// The settings in force for one cell.
+class Scope {
+ public:
+  // `fixed`: later ones replace earlier ones, and all of them those of choices and of the base.
+  Scope(const Experiment& experiment, const std::vector<Setting>& fixed) {
+    // A choice may set the variable of another one.
+    std::vector<const Section*> applied;
+    for (std::size_t pass = 0;; ++pass) {
+      load(experiment, applied, fixed);
+      std::vector<const Section*> chosen;
+      for (const Section& choice : experiment.choices) {
+        if (find(choice.kind) != nullptr && text(choice.kind) == choice.name) chosen.push_back(&choice);
+      }
+      if (chosen == applied) return;
+      if (pass == kDeepestChoice)
+        (chosen.empty() ? applied : chosen)
+            .front()
+            ->settings.front()
+            .refuse("sections of variables choose each other in a circle");
+      applied = std::move(chosen);
+    }
+  }
+
+  const std::map<std::string, Setting>& settings() const noexcept { return settings_; }
+
+  const Setting* find(const std::string& name) const {
+    const auto found = settings_.find(name);
+    return found == settings_.end() ? nullptr : &found->second;
+  }
+
+  // The value of a setting that exists, with its braces replaced.
+  std::string text(const std::string& name) {
+    if (const auto known = values_.find(name); known != values_.end()) return known->second;
+    const Setting& setting = settings_.at(name);
+    try {
+      if (open_.size() > 50 || !open_.insert(name).second) throw ConfigError("its value depends on itself");
+      std::string value = expand(setting.value, [this](const std::string& other) { return variable(other); });
+      open_.erase(name);
+      return values_[name] = std::move(value);
+    } catch (const PlacedError&) {
+      throw;
+    } catch (const ConfigError& error) {
+      throw PlacedError(setting.place + ": " + error.what());
+    }
+  }
+
+  std::vector<std::string> list(const std::string& name) {
+    std::vector<std::string> values = parts_of(text(name));
+    if (values.empty() || std::set(values.begin(), values.end()).size() < values.size())
+      settings_.at(name).refuse("expected one or more different values, with commas between them");
+    return values;
+  }
+
+ private:
+  void load(const Experiment& experiment, const std::vector<const Section*>& choices,
+            const std::vector<Setting>& fixed) {
+    settings_.clear();
+    for (const Setting& setting : experiment.base.settings) settings_[setting.name] = setting;
+    for (const Section* choice : choices) {
+      for (const Setting& setting : choice->settings) settings_[setting.name] = setting;
+    }
+    for (const Setting& setting : fixed) settings_[setting.name] = setting;
+    const std::filesystem::path folder = experiment.file.parent_path();
+    values_.clear();
+    values_["here"] = folder.empty() ? "." : folder.string();
+  }
+
+  std::string variable(const std::string& name) {
+    if (values_.contains(name) || settings_.contains(name)) return text(name);
+    std::vector<std::string> known;
+    for (const auto& [other, setting] : settings_) {
+      if (!setting.is_key()) known.push_back(other);
+    }
+    throw ConfigError("the variable " + name + " is not set; " + expected_one_of(name, known));
+  }
+
+  std::map<std::string, Setting> settings_;
+  std::map<std::string, std::string> values_;
+  std::set<std::string> open_;
+};
+
+std::int64_t seed_count(const Setting& setting, const std::string& text) {
+  const auto count = number_in(text);
+  if (!count || *count < 1 || *count > kMostSeeds || *count != std::floor(*count))
+    setting.refuse("expected an integer from 1 to " + std::to_string(kMostSeeds));
+  return static_cast<std::int64_t>(*count);
+}
+
+class SweepPlanner {
+ public:
+  SweepPlanner(const Experiment& experiment, const Section& section, const std::vector<Setting>& changes,
+               const Options& defaults)
+      : experiment_(experiment), section_(section), fixed_(section.settings), options_(defaults) {
+    for (const Setting& change : changes) apply(change);
+  }
+
+  Sweep plan() {
+    Scope scope(experiment_, without_axes());
+    Sweep sweep{section_.name, section_.text("title")};
+    if (sweep.title.empty()) sweep.title = sweep.name;
+    if (const Setting* measures = scope.find("measures")) {
+      for (const std::string& text : parts_of(scope.text("measures"), ","))
+        sweep.measures.push_back(measure_in(*measures, text));
+    }
+    if (sweep.measures.empty()) sweep.measures.push_back(parse_measure("final test_accuracy"));
+    sweep.cells.emplace_back();
+    std::vector<std::string> axes;
+    for (const Setting& axis : fixed_) {
+      if (axis.kind != Setting::Kind::each) continue;
+      axes.push_back(axis.name);
+      sweep.cells = multiplied(sweep.cells, axis);
+    }
+    if (const Setting* columns = scope.find("columns")) {
+      sweep.columns = scope.text("columns");
+      if (std::ranges::find(axes, sweep.columns) == axes.end()) {
+        if (section_.find("columns") != nullptr)
+          columns->refuse("not an axis of this sweep; " + expected_one_of(sweep.columns, axes));
+        sweep.columns.clear();
+      }
+    }
+    for (Cell& cell : sweep.cells) fill(cell, sweep.measures.front());
+    return sweep;
+  }
+
+ private:
+  void apply(const Setting& change) {
+    const auto own = std::ranges::find(fixed_, change.name, &Setting::name);
+    if (own != fixed_.end() && own->kind == Setting::Kind::each && change.kind != Setting::Kind::search) {
+      *own = {change.name, change.value, Setting::Kind::each, change.place};
+    } else if (change.name == "seeds") {
+      seeds_ = seed_count(change, change.value);
+    } else if (change.kind != Setting::Kind::each) {
+      fixed_.push_back(change);
+    }
+  }
+
+  std::vector<Setting> without_axes() const {
+    std::vector<Setting> settings = fixed_;
+    std::erase_if(settings, [](const Setting& setting) { return setting.kind == Setting::Kind::each; });
+    return settings;
+  }
+
+  std::vector<Cell> multiplied(const std::vector<Cell>& cells, const Setting& axis) const {
+    std::vector<Setting> settings = without_axes();
+    settings.push_back(axis);
+    const std::vector<std::string> values = Scope(experiment_, settings).list(axis.name);
+    if (cells.size() * values.size() > kMostCells)
+      axis.refuse("a sweep may have " + std::to_string(kMostCells) + " configurations");
+    std::vector<Cell> result;
+    for (const Cell& cell : cells) {
+      for (const std::string& value : values) {
+        std::string label;
+        for (const Section& choice : experiment_.choices) {
+          if (choice.kind == axis.name && choice.name == value) label = choice.text("label");
+        }
+        result.push_back(cell);
+        result.back().coordinates.push_back({axis.name, value, label.empty() ? value : label});
+      }
+    }
+    return result;
+  }
+
+  std::vector<Setting> settings_at(const Cell& cell) const {
+    std::vector<Setting> settings = fixed_;
+    for (Setting& setting : settings) {
+      if (setting.kind == Setting::Kind::each) setting.value = cell.on(setting.name)->value;
+    }
+    return settings;
+  }
+
+  std::string canonical(const Setting& setting, const std::string& value) {
+    try {
+      options_.set(setting.name, value);
+    } catch (const ConfigError& error) {
+      const std::string reason = error.what();
+      const std::string said = setting.name + " = " + setting.value + ": ";
+      setting.refuse(reason.starts_with(said) ? reason.substr(said.size()) : reason);
+    }
+    return options_.raw(setting.name);
+  }
+
+  // A value without a section would silently train the base configuration.
+  void check_choice(Scope& scope, const Setting& setting) const {
+    if (std::ranges::count(experiment_.in_braces, setting.name) > 0) return;
+    std::vector<std::string> known;
+    for (const Section& choice : experiment_.choices) {
+      if (choice.kind == setting.name) known.push_back(choice.name);
+    }
+    if (known.empty()) return;
+    const std::string value = scope.text(setting.name);
+    if (std::ranges::find(known, value) == known.end())
+      setting.refuse("there is no section [" + setting.name + "." + value + "]; " +
+                     expected_one_of(value, known));
+  }
+
+  // `searched` gets the setting of the key that is searched, if there is one.
+  Keys keys_in(Scope& scope, const Setting*& searched) {
+    Keys keys{{"run.seed", "1"}};
+    for (const auto& [name, setting] : scope.settings()) {
+      if (!setting.is_key()) check_choice(scope, setting);
+    }
+    for (const auto& [name, setting] : scope.settings()) {
+      if (!setting.is_key()) continue;
+      const std::vector<std::string> values = setting.kind == Setting::Kind::search
+                                                  ? scope.list(name)
+                                                  : std::vector<std::string>{scope.text(name)};
+      keys[name] = canonical(setting, values.front());
+      if (values.size() == 1) continue;
+      if (searched != nullptr) setting.refuse("only one key can be searched, and so is " + searched->name);
+      searched = &setting;
+    }
+    return keys;
+  }
+
+  void fill(Cell& cell, const Measure& first_measure) {
+    std::vector<Setting> settings = settings_at(cell);
+    Scope scope(experiment_, settings);
+    const Setting* searched = nullptr;
+    cell.keys = keys_in(scope, searched);
+    if (const Setting* seeds = scope.find("seeds")) cell.seeds = seed_count(*seeds, scope.text("seeds"));
+    if (seeds_) cell.seeds = section_.find("seeds") != nullptr ? std::min(cell.seeds, *seeds_) : *seeds_;
+    if (std::stoll(cell.keys.at("run.seed")) > std::numeric_limits<std::int64_t>::max() - kMostSeeds)
+      scope.find("run.seed")->refuse("too large to count further seeds from");
+    if (searched == nullptr) return;
+
+    const Setting* by = scope.find("search_by");
+    Search search{searched->name, by == nullptr ? first_measure : measure_in(*by, scope.text("search_by"))};
+    if (const Setting* at = scope.find("search_at")) {
+      for (const std::string& pair : parts_of(scope.text("search_at"), ",")) {
+        const std::vector<std::string> sides = parts_of(pair, "=");
+        if (sides.size() != 2 || scope.find(sides[0]) == nullptr)
+          at->refuse("expected NAME=VALUE with a variable or key that is set, such as tau=16");
+        settings.push_back({sides[0], sides[1], Setting::Kind::plain, at->place});
+      }
+    }
+    Scope trial_scope(experiment_, settings);
+    const Setting* ignored = nullptr;
+    Keys trial = keys_in(trial_scope, ignored);
+    Setting share{kHeldOutKey, kHeldOutShare, Setting::Kind::plain, searched->place};
+    if (const Setting* given = scope.find("held_out"))
+      share = {kHeldOutKey, scope.text("held_out"), Setting::Kind::plain, given->place};
+    trial[kHeldOutKey] = canonical(share, share.value);
+    if (number_in(share.value) == 0.0)
+      share.refuse("a search needs held-out training examples; expected above 0");
+    for (const std::string& value : scope.list(search.key)) {
+      trial[search.key] = canonical(*searched, value);
+      search.trials.push_back(trial);
+    }
+    cell.search = std::move(search);
+  }
+
+  const Experiment& experiment_;
+  const Section& section_;
+  std::vector<Setting> fixed_;
+  Options options_;                    // only checks values
+  std::optional<std::int64_t> seeds_;  // of a flag or of [quick]
+};
+
+// The names in a list, each of which must be that of a section.
+std::vector<std::string> names_among(const Setting& list, const std::vector<Section>& sections) {
+  const std::vector<std::string> known = names_of(sections);
+  std::vector<std::string> names = parts_of(list.value);
+  for (const std::string& name : names) {
+    if (std::ranges::find(known, name) == known.end())
+      list.refuse(name + ": " + expected_one_of(name, known));
+  }
+  return names;
+}
+
+}  // namespace
+
+const Coordinate* Cell::on(const std::string& axis) const {
+  const auto found = std::ranges::find(coordinates, axis, &Coordinate::axis);
+  return found == coordinates.end() ? nullptr : &*found;
+}
+
+Measure measure_in(const Setting& setting, const std::string& text) {
+  try {
+    return parse_measure(text);
+  } catch (const ConfigError& error) {
+    setting.refuse(error.what());
+  }
+}
+
+Plan make_plan(const Experiment& experiment, const Request& request, const Options& defaults) {
+  std::vector<Setting> changes;
+  std::vector<std::string> only;
+  for (const Setting& setting : experiment.quick.settings) {
+    if (setting.name == "claims") {
+      names_among(setting, experiment.claims);
+    } else if (setting.name == "only") {
+      const std::vector<std::string> names = names_among(setting, experiment.sweeps);
+      if (request.quick) only = names;
+    } else if (request.quick) {
+      changes.push_back(setting);
+    }
+  }
+  if (request.quick && experiment.quick.settings.empty())
+    throw ConfigError("--quick: " + experiment.file.string() + " has no section [quick]");
+  for (Setting& setting : parse_settings(request.set, experiment, defaults.schema()))
+    changes.push_back(std::move(setting));
+  if (!request.seeds.empty())
+    changes.push_back({"seeds", request.seeds, Setting::Kind::plain, "--seeds " + request.seeds});
+  if (!request.only.empty())
+    only = names_among({"only", request.only, Setting::Kind::plain, "--only"}, experiment.sweeps);
+  for (const Setting& change : changes) {
+    const auto has_axis = [&](const Section& sweep) {
+      const Setting* own = sweep.find(change.name);
+      return own != nullptr && own->kind == Setting::Kind::each;
+    };
+    if (change.kind == Setting::Kind::each && std::ranges::none_of(experiment.sweeps, has_axis))
+      change.refuse("no sweep has this axis");
+  }
+  Plan plan{experiment, request};
+  for (const Section& section : experiment.sweeps) {
+    if (only.empty() || std::ranges::find(only, section.name) != only.end())
+      plan.sweeps.push_back(SweepPlanner(experiment, section, changes, defaults).plan());
+  }
+  return plan;
+}
+
+std::string cell_name(const Sweep& sweep, const Cell& cell) {
+  std::vector<std::string> pairs;
+  pairs.reserve(cell.coordinates.size());
+  for (const Coordinate& coordinate : cell.coordinates)
+    pairs.push_back(coordinate.axis + "=" + coordinate.value);
+  return sweep.name + "(" + joined(pairs) + ")";
+}
+
+std::vector<Keys> runs_of(const Cell& cell, std::size_t trial) {
+  Keys keys = cell.keys;
+  if (cell.search) keys[cell.search->key] = cell.search->trials.at(trial).at(cell.search->key);
+  const std::int64_t first = std::stoll(keys.at("run.seed"));
+  std::vector<Keys> runs;
+  for (std::int64_t seed = first; seed < first + cell.seeds; ++seed) {
+    keys["run.seed"] = std::to_string(seed);
+    runs.push_back(keys);
+  }
+  return runs;
+}
+
+}  // namespace gossamer::experiment

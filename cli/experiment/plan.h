@@ -1,0 +1,79 @@
+#pragma once
+
+// From an experiment's file to the configurations that it asks for.
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/experiment/file.h"
+#include "cli/experiment/measure.h"
+
+namespace gossamer::experiment {
+
+// The keys that a run is given, each value in its canonical form.
+using Keys = std::map<std::string, std::string>;
+
+// The flags that change an experiment.
+struct Request {
+  bool quick = false;
+  std::string seeds{};
+  std::string only{};
+  std::string set{};
+
+  bool is_plain() const { return !quick && seeds.empty() && only.empty() && set.empty(); }
+};
+
+// A cell's place on one axis of its sweep.
+struct Coordinate {
+  std::string axis;
+  std::string value;
+  std::string label;
+};
+
+// Runs on held-out training examples, one per value of a key.
+struct Search {
+  std::string key;
+  Measure by;
+  std::vector<Keys> trials{};
+};
+
+// One configuration of a sweep, run once per seed.
+struct Cell {
+  std::vector<Coordinate> coordinates{};
+  Keys keys{};  // with the first seed; with a search, its first value
+  std::optional<Search> search{};
+  std::int64_t seeds = 1;
+
+  // Null if the sweep has no such axis.
+  const Coordinate* on(const std::string& axis) const;
+};
+
+struct Sweep {
+  std::string name;
+  std::string title{};
+  std::vector<Measure> measures{};
+  std::string columns{};      // the axis across its table, or empty
+  std::vector<Cell> cells{};  // never empty; the last axis changes fastest
+};
+
+struct Plan {
+  Experiment experiment;
+  Request request;
+  std::vector<Sweep> sweeps{};
+};
+
+// Throws ConfigError with file and line. `defaults`: a configuration in which nothing is set.
+Plan make_plan(const Experiment& experiment, const Request& request, const Options& defaults);
+
+// "undivided(method=easgd, tau=4)".
+std::string cell_name(const Sweep& sweep, const Cell& cell);
+
+// The configurations of a cell's seeds. `trial`: the winner of its search, if it has one.
+std::vector<Keys> runs_of(const Cell& cell, std::size_t trial);
+
+// Throws ConfigError with the setting's place.
+Measure measure_in(const Setting& setting, const std::string& text);
+
+}  // namespace gossamer::experiment

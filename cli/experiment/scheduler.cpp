@@ -1,0 +1,202 @@
+#include "cli/experiment/scheduler.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iostream>
+#include <list>
+#include <memory>
+#include <set>
+#include <thread>
+
+#include "cli/experiment/child.h"
+#include "cli/experiment/results.h"
+#include "core/error.h"
+#include "core/folder_lock.h"
+
+namespace gossamer::experiment {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kPause{20};
+constexpr std::chrono::milliseconds kBetweenLooks{500};  // at the runs of other processes
+constexpr std::chrono::seconds kTimeToStop{2};
+constexpr std::int64_t kCheckpoints = 10;  // per run
+
+struct Running {
+  Running(Job started, std::shared_ptr<const Descriptor> held, std::vector<std::string> arguments,
+          std::filesystem::path log)
+      : job(std::move(started)), lock(std::move(held)), child(std::move(arguments), std::move(log)) {}
+
+  Job job;
+  std::shared_ptr<const Descriptor> lock;
+  Child child;  // ends before the lock is released
+  Clock::time_point start = Clock::now();
+};
+
+class Scheduler {
+ public:
+  Scheduler(const Plan& plan, Store& store, const Workers& workers)
+      : plan_(plan), store_(store), workers_(workers) {}
+
+  bool run(const std::function<bool()>& stop_requested) {
+    for (Clock::time_point next_look;; std::this_thread::sleep_for(kPause)) {
+      // Ctrl-C ends the runs too, which is no fault of theirs.
+      const auto ended =
+          std::ranges::find_if(running_, [](Running& one) { return one.child.exit_code().has_value(); });
+      if (stop_requested()) return wind_down();
+      if (ended != running_.end()) {
+        require_outcome(*ended);
+        running_.erase(ended);
+      } else if (Clock::now() < next_look) {
+        continue;
+      }
+      next_look = Clock::now() + kBetweenLooks;
+      const Backlog backlog = backlog_of(plan_, store_);
+      show(backlog);
+      if (backlog.missing.empty() && running_.empty()) break;
+      for (const Job& job : backlog.missing) {
+        if (job.is_ready && std::ssize(running_) < workers_.jobs) try_to_start(job, backlog.missing.size());
+      }
+    }
+    wipe();
+    return true;
+  }
+
+ private:
+  void try_to_start(const Job& job, std::size_t missing) {
+    const std::filesystem::path& folder = store_.folder_of(job.keys);
+    if (std::ranges::any_of(running_,
+                            [&](const Running& one) { return store_.folder_of(one.job.keys) == folder; }))
+      return;
+    // The run itself takes the lock of its own folder.
+    const std::filesystem::path claim = store_.root() / "logs" / folder.filename();
+    make_folder(claim);
+    auto lock = lock_folder(claim, std::chrono::milliseconds(0));
+    if (!lock || store_.outcome_of(job.keys)) return;
+    Keys keys = job.keys;
+    const auto at_once = static_cast<int>(std::min(missing, static_cast<std::size_t>(workers_.jobs)));
+    keys.emplace("run.threads", std::to_string(std::max(1, workers_.cores / at_once)));
+    if (const auto rounds = keys.find("run.rounds"); rounds != keys.end())
+      keys.emplace("server.checkpoint_every",
+                   std::to_string(std::max<std::int64_t>(1, std::stoll(rounds->second) / kCheckpoints)));
+    keys["run.out"] = folder.string();
+    keys[store_.must_start_over(job.keys) ? "run.overwrite" : "run.resume"] = "true";
+    std::vector<std::string> arguments{"simulate", "-q"};
+    for (const auto& [key, value] : keys)
+      arguments.push_back(std::string("--").append(key).append("=").append(value));
+    running_.emplace_back(job, std::move(lock), std::move(arguments), claim / "output.txt");
+  }
+
+  void require_outcome(Running& ended) {
+    if (store_.outcome_of(ended.job.keys)) return;
+    wipe();
+    const int code = ended.child.exit_code().value_or(0);
+    const std::string reason = code == 0 || code > 128
+                                   ? "a signal has ended this run; the same command resumes it"
+                               : code == 127 ? "cannot start " + program_path().string()
+                                             : ended.child.last_words();
+    const std::string message =
+        ended.job.name + " in " + store_.folder_of(ended.job.keys).string() + ": " + reason;
+    if (code == 2) throw ConfigError(message);
+    if (code == 4) throw FileError(message);
+    throw RunError(message);
+  }
+
+  // A terminal has told the runs already, and a second signal would cost them their checkpoints.
+  bool wind_down() {
+    wipe();
+    for (const auto end = Clock::now() + kTimeToStop; !running_.empty() && Clock::now() < end;) {
+      std::this_thread::sleep_for(kPause);
+      running_.remove_if([](Running& one) { return one.child.exit_code().has_value(); });
+    }
+    for (Running& one : running_) one.child.stop();
+    return false;
+  }
+
+  // A missing run is expected to take as long as the finished ones of its sweep, or else as all of them.
+  std::optional<double> seconds_left(const Backlog& backlog) {
+    struct Total {
+      double seconds = 0;
+      double runs = 0;
+    };
+    std::map<const Sweep*, Total> totals;  // null: all sweeps
+    for (const Job& job : backlog.finished) {
+      const Outcome outcome = store_.outcome_of(job.keys).value_or(Outcome{});
+      if (outcome.diverged) continue;
+      for (Total* total : {&totals[job.sweep], &totals[nullptr]})
+        *total = {total->seconds + outcome.wall_s, total->runs + 1};
+    }
+    if (totals.empty()) return std::nullopt;
+    double sum = 0;
+    double longest = 0;
+    for (const Job& job : backlog.missing) {
+      const Total& total = totals.at(totals.contains(job.sweep) ? job.sweep : nullptr);
+      double seconds = total.seconds / total.runs;
+      for (const Running& one : running_) {
+        if (one.job.keys == job.keys)
+          seconds -= std::chrono::duration<double>(Clock::now() - one.start).count();
+      }
+      sum += std::max(0.0, seconds);
+      longest = std::max(longest, seconds);
+    }
+    return std::max(longest, sum / (workers_.jobs * workers_.ranks));
+  }
+
+  void show(const Backlog& backlog) {
+    const bool is_live = workers_.style == ProgressStyle::live;
+    const bool has_changed = std::exchange(shown_, backlog.finished.size()) != backlog.finished.size();
+    if (workers_.style == ProgressStyle::quiet || backlog.missing.empty() || (!is_live && !has_changed))
+      return;
+    wipe();
+    std::cout << backlog.finished.size() << " of " << backlog.finished.size() + backlog.missing.size()
+              << " runs done";
+    if (const auto left = seconds_left(backlog))
+      std::cout << ", about " << readable_seconds(*left) << " left";
+    std::cout << (is_live ? "" : "\n") << std::flush;
+  }
+
+  void wipe() const {
+    if (workers_.style == ProgressStyle::live) std::cout << "\r\x1b[K" << std::flush;
+  }
+
+  const Plan& plan_;
+  Store& store_;
+  const Workers& workers_;
+  std::list<Running> running_;
+  std::optional<std::size_t> shown_;
+};
+
+}  // namespace
+
+Backlog backlog_of(const Plan& plan, Store& store) {
+  Backlog backlog;
+  std::set<std::filesystem::path> seen;
+  std::set<std::filesystem::path> waiting;
+  for (const Sweep& sweep : plan.sweeps) {
+    for (const Cell& cell : sweep.cells) {
+      const auto add = [&](const Keys& keys, const std::string& detail, bool is_ready) {
+        if (!(is_ready ? seen : waiting).insert(store.folder_of(keys)).second) return;
+        (is_ready && store.outcome_of(keys) ? backlog.finished : backlog.missing)
+            .push_back({keys, cell_name(sweep, cell) + detail, &sweep, is_ready});
+      };
+      // First, since other processes finish trials meanwhile.
+      const auto winner = winner_of(cell, store);
+      if (cell.search) {
+        const std::string& key = cell.search->key;
+        for (const Keys& trial : cell.search->trials)
+          add(trial, ", trial of " + key + " = " + trial.at(key), true);
+      }
+      for (const Keys& run : runs_of(cell, winner.value_or(0)))
+        add(run, ", seed " + run.at("run.seed"), winner.has_value());
+    }
+  }
+  return backlog;
+}
+
+bool run_missing(const Plan& plan, Store& store, const Workers& workers,
+                 const std::function<bool()>& stop_requested) {
+  return Scheduler(plan, store, workers).run(stop_requested);
+}
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,114 @@
+#include "cli/experiment/selection.h"
+
+#include <algorithm>
+#include <map>
+
+#include "cli/experiment/words.h"
+#include "core/text.h"
+
+namespace gossamer::experiment {
+namespace {
+
+using Wanted = std::map<std::string, std::vector<std::string>>;  // values by axis
+
+std::vector<std::string> values_on(const Sweep& sweep, const std::string& axis) {
+  std::vector<std::string> values;
+  for (const Cell& cell : sweep.cells) {
+    const std::string& value = cell.on(axis)->value;
+    if (std::ranges::count(values, value) == 0) values.push_back(value);
+  }
+  return values;
+}
+
+// Adds a word such as "tau=16|64", "tau=*" or "eamsgd". Returns false if flags have removed its value.
+bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, const std::string& word,
+              Wanted& wanted) {
+  const std::size_t equals = word.find('=');
+  const bool names_axis = equals != std::string::npos;
+  const std::vector<std::string> values = parts_of(names_axis ? word.substr(equals + 1) : word, "|");
+  if (values.empty()) setting.refuse(word + ": a value is missing");
+  std::vector<std::string> axes;
+  std::vector<std::string> fitting;
+  std::vector<std::string> known;
+  for (const Coordinate& coordinate : sweep.cells.front().coordinates) {
+    axes.push_back(coordinate.axis);
+    if (names_axis && trimmed(std::string_view(word).substr(0, equals)) != coordinate.axis) continue;
+    const std::vector<std::string> own = values_on(sweep, coordinate.axis);
+    known.insert(known.end(), own.begin(), own.end());
+    if (names_axis || std::ranges::find_first_of(own, values) != own.end())
+      fitting.push_back(coordinate.axis);
+  }
+  if (names_axis && fitting.empty())
+    setting.refuse(word + ": not an axis of " + sweep.name + "; " +
+                   expected_one_of(word.substr(0, equals), axes));
+  for (const std::string& value : values) {
+    if (plan.request.is_plain() && !(names_axis && value == "*") && std::ranges::count(known, value) == 0)
+      setting.refuse("no run of " + sweep.name + " has " + value + "; " + expected_one_of(value, known));
+  }
+  if (fitting.empty()) return false;
+  if (fitting.size() > 1)
+    setting.refuse(word + " may mean " + joined(fitting, " or ") + "; expected AXIS=" + word);
+  if (!wanted.emplace(fitting.front(), values).second)
+    setting.refuse(fitting.front() + " is named twice; several values are written a|b");
+  return true;
+}
+
+void add_cell(Selection& selection, const Cell& cell, const Wanted& wanted) {
+  std::vector<Coordinate> open;
+  for (const Coordinate& coordinate : cell.coordinates) {
+    const auto named = wanted.find(coordinate.axis);
+    if (named == wanted.end()) {
+      if (selection.pick == Selection::Pick::each) open.push_back(coordinate);
+      continue;
+    }
+    const bool takes_all = named->second.front() == "*";
+    if (!takes_all && std::ranges::count(named->second, coordinate.value) == 0) return;
+    if (takes_all || named->second.size() > 1) open.push_back(coordinate);
+  }
+  const auto same = std::ranges::find_if(selection.groups, [&](const Group& group) {
+    return std::ranges::equal(group.open, open, {}, &Coordinate::value, &Coordinate::value);
+  });
+  (same != selection.groups.end() ? *same : selection.groups.emplace_back(Group{open}))
+      .cells.push_back(&cell);
+}
+
+}  // namespace
+
+Selection select_cells(const Plan& plan, const Setting& setting, std::string_view text) {
+  text = trimmed(text);
+  const std::size_t open = std::min(text.find('('), text.size());
+  const std::vector<std::string> head = parts_of(text.substr(0, open), " \t");
+  const bool picks = head.size() == 2 && (head[0] == "best" || head[0] == "worst");
+  if ((head.size() != 1 && !picks) || (open < text.size() && !text.ends_with(')')))
+    setting.refuse(std::string(text) +
+                   ": expected SWEEP(AXIS=VALUE, ...), with best or worst before it if need be");
+  Selection selection;
+  if (picks) selection.pick = head[0] == "best" ? Selection::Pick::best : Selection::Pick::worst;
+  const std::vector<std::string> sweeps = names_of(plan.experiment.sweeps);
+  if (std::ranges::count(sweeps, head.back()) == 0)
+    setting.refuse("there is no sweep " + head.back() + "; " + expected_one_of(head.back(), sweeps));
+  const auto sweep = std::ranges::find(plan.sweeps, head.back(), &Sweep::name);
+  if (sweep == plan.sweeps.end()) return selection;
+  selection.sweep = &*sweep;
+  Wanted wanted;
+  if (open < text.size()) {
+    for (const std::string& word : parts_of(text.substr(open + 1, text.size() - open - 2), ",")) {
+      if (!add_word(plan, *sweep, setting, word, wanted)) return selection;
+    }
+  }
+  for (const Cell& cell : sweep->cells) add_cell(selection, cell, wanted);
+  return selection;
+}
+
+std::string label_of(const std::vector<Coordinate>& coordinates, const Experiment& experiment) {
+  std::vector<std::string> words;
+  for (const Coordinate& coordinate : coordinates) {
+    const bool has_sections = std::ranges::count(experiment.choices, coordinate.axis, &Section::kind) > 0;
+    words.push_back(has_sections && !number_in(coordinate.label)
+                        ? coordinate.label
+                        : coordinate.axis + " = " + coordinate.label);
+  }
+  return joined(words);
+}
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,147 @@
+#include "cli/experiment/store.h"
+
+#include <algorithm>
+#include <array>
+#include <iomanip>
+#include <set>
+#include <sstream>
+
+#include "client/datasets/data_options.h"
+#include "comms/topologies/topology.h"
+#include "core/checksum.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/ini.h"
+#include "core/metrics.h"
+#include "core/run_folder.h"
+
+namespace gossamer::experiment {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Keys that change no result; the data counts by its content.
+constexpr std::array<std::string_view, 6> kWithoutEffect{
+    "run.name", "run.threads", "run.timestamps", "run.client_state_mb", "server.checkpoint_every",
+    "data.path"};
+constexpr std::array<std::string_view, 5> kFileKeys{"data.test_path", "model.file", "model.initial",
+                                                    "devices.trace", "topology.graph"};
+
+std::string hexadecimal(std::uint64_t number) {
+  std::ostringstream text;
+  text << std::hex << std::setw(16) << std::setfill('0') << number;
+  return text.str();
+}
+
+std::string content_of(const fs::path& path) {
+  constexpr std::uint64_t kPiece = 1U << 20U;
+  const InputFile file(path);
+  std::vector<std::byte> piece;
+  RunningScan scanned;
+  for (std::uint64_t offset = 0; offset < file.size(); offset += kPiece) {
+    piece.resize(std::min(kPiece, file.size() - offset));
+    file.read(offset, piece);
+    scanned.add(piece);
+  }
+  return hexadecimal(scanned.result().checksum);
+}
+
+// Data may lie in a folder with the experiment, its runs and its report.
+bool is_no_data(const fs::path& path, const fs::path& root) {
+  std::error_code ignored;
+  return path.filename().string().starts_with('.') || path.extension() == ".experiment" ||
+         path.extension() == ".md" || fs::equivalent(path, root, ignored) ||
+         fs::exists(path / "verdicts.csv", ignored) || fs::exists(path / "index.html", ignored);
+}
+
+std::set<fs::path> files_in(const fs::path& folder, const fs::path& root) {
+  std::set<fs::path> files;
+  std::error_code error;
+  std::error_code ignored;
+  const auto how =
+      fs::directory_options::follow_directory_symlink | fs::directory_options::skip_permission_denied;
+  for (fs::recursive_directory_iterator entry(folder, how, error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (is_no_data(entry->path(), root)) {
+      entry.disable_recursion_pending();
+    } else if (entry->is_regular_file(ignored)) {
+      files.insert(entry->path());
+    }
+  }
+  if (error) throw FileError("cannot read " + folder.string() + ": " + error.message());
+  return files;
+}
+
+}  // namespace
+
+Options Store::options_of(const Keys& keys) const {
+  Options options = defaults_;
+  for (const auto& [key, value] : keys) options.set(key, value);
+  return options;
+}
+
+const std::string& Store::fingerprint(const fs::path& path) {
+  if (const auto known = fingerprints_.find(path); known != fingerprints_.end()) return known->second;
+  std::error_code ignored;
+  if (fs::is_regular_file(path, ignored)) return fingerprints_[path] = content_of(path);
+  if (!fs::is_directory(path, ignored)) return fingerprints_[path] = path.string();
+  std::string listing;
+  for (const fs::path& file : files_in(path, root_))
+    listing += file.lexically_relative(path).string() + ' ' + content_of(file) + '\n';
+  return fingerprints_[path] = hexadecimal(checksum_of(listing));
+}
+
+// Options::digest() would not do: it leaves out the number of rounds, the network and the data.
+const fs::path& Store::folder_of(const Keys& keys) {
+  if (const auto known = folders_.find(keys); known != folders_.end()) return known->second;
+  std::string identity;
+  for (const auto& [key, value] : keys) {
+    if (std::ranges::count(kWithoutEffect, key) > 0) continue;
+    identity += key + '=' + (std::ranges::count(kFileKeys, key) > 0 ? fingerprint(value) : value) + '\n';
+  }
+  const Options options = options_of(keys);
+  if (const std::string& dataset = options.text("data.dataset"); dataset != "digits")
+    identity += fingerprint(data_path(options, dataset));
+  return folders_[keys] = root_ / hexadecimal(checksum_of(identity));
+}
+
+std::optional<Outcome> Store::outcome_of(const Keys& keys) {
+  const RunFolder folder(folder_of(keys));
+  if (const auto known = outcomes_.find(folder.path()); known != outcomes_.end()) return known->second;
+  RunSummary summary;
+  try {
+    if (std::error_code ignored; !fs::exists(folder.summary(), ignored)) return std::nullopt;
+    summary = summary_from_json(read_text(folder.summary()));
+  } catch (const FileError&) {
+    return std::nullopt;  // resuming writes it again
+  }
+  constexpr std::array<std::string_view, 5> kEnds{"rounds", "target_accuracy", "patience", "target_epsilon",
+                                                  "budget"};
+  const bool diverged = summary.stopped_by.find("training diverged") != std::string::npos;
+  if (!diverged && std::ranges::count(kEnds, summary.stopped_by) == 0) return std::nullopt;
+  return outcomes_[folder.path()] = Outcome{summary.wall_s, diverged};
+}
+
+std::string Store::resolved(const Keys& keys, const std::string& key) {
+  const fs::path config = RunFolder(folder_of(keys)).config();
+  if (std::error_code ignored; fs::exists(config, ignored)) {
+    for (const IniEntry& entry : parse_ini(read_text(config), config.string())) {
+      if (entry.key == key) return entry.value;
+    }
+  }
+  return defaults_.raw(key);
+}
+
+double Store::value_of(const Keys& keys, const Measure& measure) {
+  const std::pair asked{folder_of(keys), measure.text};
+  if (const auto known = values_.find(asked); known != values_.end()) return known->second;
+  History history = read_history(RunFolder(asked.first).metrics());
+  history.diverged = outcomes_.at(asked.first).diverged;
+  history.between_peers = kind_of_topology(resolved(keys, "topology.name")) != TopologyKind::server;
+  return values_[asked] = measured(measure, history);
+}
+
+// Checkpoints lack the models of clients that ask for the centre in the middle of their training.
+bool Store::must_start_over(const Keys& keys) { return resolved(keys, "sync.pull") == "on_request"; }
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,47 @@
+#pragma once
+
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "cli/experiment/plan.h"
+
+namespace gossamer::experiment {
+
+// A run that has come to its end, or has diverged.
+struct Outcome {
+  double wall_s = 0;
+  bool diverged = false;
+};
+
+// The runs of all experiments, each in a folder named after its keys and the content of its files.
+// Not thread-safe.
+class Store {
+ public:
+  Store(std::filesystem::path root, Options defaults)
+      : root_(std::move(root)), defaults_(std::move(defaults)) {}
+
+  const std::filesystem::path& root() const noexcept { return root_; }
+  Options options_of(const Keys& keys) const;
+  const std::filesystem::path& folder_of(const Keys& keys);
+  // Not set if the run is missing, was interrupted or has failed.
+  std::optional<Outcome> outcome_of(const Keys& keys);
+  // Requires an outcome. Throws FileError.
+  double value_of(const Keys& keys, const Measure& measure);
+  // Returns whether the unfinished run would end otherwise from its checkpoint than from its start.
+  bool must_start_over(const Keys& keys);
+
+ private:
+  const std::string& fingerprint(const std::filesystem::path& path);
+  std::string resolved(const Keys& keys, const std::string& key);
+
+  std::filesystem::path root_;
+  Options defaults_;
+  std::map<Keys, std::filesystem::path> folders_;
+  std::map<std::filesystem::path, std::string> fingerprints_;
+  std::map<std::filesystem::path, Outcome> outcomes_;
+  std::map<std::pair<std::filesystem::path, std::string>, double> values_;
+};
+
+}  // namespace gossamer::experiment

@@ -1,0 +1,208 @@
+#include "cli/experiment/tables.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+
+#include "cli/csv_field.h"
+#include "cli/experiment/results.h"
+#include "cli/experiment/words.h"
+#include "core/printable.h"
+#include "core/text.h"
+
+namespace gossamer::experiment {
+namespace {
+
+using Row = std::vector<std::string>;
+
+// The values across the table; numbers ascend, whatever the order in which they are run.
+std::vector<Coordinate> columns_of(const Sweep& sweep) {
+  if (sweep.columns.empty()) return {Coordinate{}};
+  std::vector<Coordinate> columns;
+  for (const Cell& cell : sweep.cells) {
+    const Coordinate& column = *cell.on(sweep.columns);
+    if (std::ranges::count(columns, column.value, &Coordinate::value) == 0) columns.push_back(column);
+  }
+  const auto number = [](const Coordinate& column) { return number_in(column.value); };
+  if (std::ranges::all_of(columns, [&](const Coordinate& column) { return number(column).has_value(); }))
+    std::ranges::sort(columns, {}, number);
+  return columns;
+}
+
+// A row per value of the other axes, and `fields.size()` columns per value of the sweep's `columns`.
+ReportTable grid_of(const Sweep& sweep, std::string title, const Row& fields,
+                    const std::function<std::string(const Cell&, std::size_t field)>& text) {
+  ReportTable table{std::move(title), {}, {}};
+  for (const Coordinate& coordinate : sweep.cells.front().coordinates) {
+    if (coordinate.axis != sweep.columns) table.head.push_back(coordinate.axis);
+  }
+  const std::size_t first = table.head.size();
+  const std::vector<Coordinate> columns = columns_of(sweep);
+  for (const Coordinate& column : columns) {
+    for (const std::string& field : fields) {
+      const std::string name = number_in(column.label) ? column.axis + " = " + column.label : column.label;
+      table.head.push_back(name.empty() ? field : fields.size() > 1 ? name + ": " + field : name);
+    }
+  }
+  std::map<Row, std::size_t> rows;  // by values, since labels may repeat
+  for (const Cell& cell : sweep.cells) {
+    Row values;
+    Row labels;
+    std::size_t column = 0;
+    for (const Coordinate& coordinate : cell.coordinates) {
+      if (coordinate.axis == sweep.columns) {
+        column = static_cast<std::size_t>(std::ranges::find(columns, coordinate.value, &Coordinate::value) -
+                                          columns.begin());
+      } else {
+        values.push_back(coordinate.value);
+        labels.push_back(coordinate.label);
+      }
+    }
+    labels.resize(table.head.size());
+    const auto [row, is_new] = rows.emplace(values, table.rows.size());
+    if (is_new) table.rows.push_back(labels);
+    for (std::size_t field = 0; field < fields.size(); ++field)
+      table.rows[row->second][first + column * fields.size() + field] = text(cell, field);
+  }
+  return table;
+}
+
+Row texts_of(const std::vector<Measure>& measures) {
+  Row texts;
+  for (const Measure& measure : measures) texts.push_back(measure.text);
+  return texts;
+}
+
+Row searched_keys(const Sweep& sweep) {
+  Row keys;
+  for (const Cell& cell : sweep.cells) {
+    if (cell.search && std::ranges::count(keys, cell.search->key) == 0) keys.push_back(cell.search->key);
+  }
+  return keys;
+}
+
+// A winner at an end of its list may not be the best value there is.
+std::string chosen_value(const Search& search, std::size_t winner) {
+  std::vector<double> numbers;
+  for (const Keys& trial : search.trials) {
+    if (const auto number = number_in(trial.at(search.key))) numbers.push_back(*number);
+  }
+  const std::string& value = search.trials[winner].at(search.key);
+  if (numbers.size() < search.trials.size()) return value;
+  const auto [low, high] = std::ranges::minmax(numbers);
+  return value + (numbers[winner] == low ? " (lowest)" : numbers[winner] == high ? " (highest)" : "");
+}
+
+std::size_t letters_in(const std::string& text) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(text, [](unsigned char byte) { return (byte & 0xC0U) != 0x80U; }));
+}
+
+std::vector<Row> all_rows(const ReportTable& table,
+                          const std::function<std::string(const std::string&)>& escaped) {
+  std::vector<Row> rows{table.head};
+  rows.insert(rows.end(), table.rows.begin(), table.rows.end());
+  for (Row& row : rows) std::ranges::transform(row, row.begin(), escaped);
+  return rows;
+}
+
+}  // namespace
+
+ReportTable verdict_table(const std::vector<Verdict>& verdicts) {
+  ReportTable table{"Claims", {"claim", "paper", "measured", "verdict"}, {}};
+  for (const Verdict& verdict : verdicts) {
+    table.rows.push_back({verdict.claim, verdict.paper, verdict.measured,
+                          to_text(verdict.kind) + (verdict.note.empty() ? "" : ": " + verdict.note)});
+  }
+  return table;
+}
+
+ReportTable sweep_table(const Sweep& sweep, Store& store) {
+  const Row fields = texts_of(sweep.measures);
+  const auto [fewest, most] = std::ranges::minmax_element(sweep.cells, {}, &Cell::seeds);
+  const std::string seeds = (fewest->seeds < most->seeds ? std::to_string(fewest->seeds) + " to " : "") +
+                            std::to_string(most->seeds) + (most->seeds > 1 ? " seeds" : " seed");
+  return grid_of(sweep, sweep.title + ": " + joined(fields) + "; " + seeds, fields,
+                 [&](const Cell& cell, std::size_t field) -> std::string {
+                   const auto sample = sample_of(cell, sweep.measures[field], store);
+                   return sample ? to_text(*sample, sweep.measures[field]) : "not run";
+                 });
+}
+
+ReportTable search_table(const Sweep& sweep, Store& store) {
+  const Row keys = searched_keys(sweep);
+  if (keys.empty()) return {};
+  return grid_of(sweep, sweep.title + ": " + joined(keys) + ", chosen on held-out training examples", keys,
+                 [&](const Cell& cell, std::size_t field) -> std::string {
+                   if (!cell.search || cell.search->key != keys[field]) return "";
+                   const auto winner = winner_of(cell, store);
+                   return winner ? chosen_value(*cell.search, *winner) : "not run";
+                 });
+}
+
+ReportTable run_table(const Sweep& sweep, Store& store) {
+  ReportTable table{sweep.title, {}, {}};
+  for (const Coordinate& coordinate : sweep.cells.front().coordinates) table.head.push_back(coordinate.axis);
+  Row keys = searched_keys(sweep);
+  keys.emplace_back("run.seed");
+  table.head.insert(table.head.end(), keys.begin(), keys.end());
+  for (const Measure& measure : sweep.measures) table.head.push_back(measure.text);
+  table.head.emplace_back("folder");
+  for (const Cell& cell : sweep.cells) {
+    for (const Keys& run : finished_runs(cell, store)) {
+      Row& row = table.rows.emplace_back();
+      for (const Coordinate& coordinate : cell.coordinates) row.push_back(coordinate.value);
+      for (const std::string& key : keys) row.push_back(run.contains(key) ? run.at(key) : "");
+      for (const Measure& measure : sweep.measures) {
+        const double value = store.value_of(run, measure);
+        row.push_back(std::isfinite(value) ? shortest(value) : "");
+      }
+      row.push_back(store.folder_of(run).string());
+    }
+  }
+  return table;
+}
+
+std::string for_terminal(const ReportTable& table) {
+  const std::vector<Row> rows = all_rows(table, [](const std::string& text) { return printable(text); });
+  std::vector<std::size_t> widths(table.head.size());
+  for (const Row& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], letters_in(row[i]));
+  }
+  std::string text;
+  for (const Row& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i)
+      text += row[i] + (i + 1 < row.size() ? std::string(widths[i] + 2 - letters_in(row[i]), ' ') : "\n");
+  }
+  return text;
+}
+
+std::string in_markdown(const std::string& text) {
+  std::string escaped;
+  for (const char c : printable(text)) {
+    if (std::string_view("\\|<*`[&").find(c) != std::string_view::npos) escaped += '\\';
+    escaped += c;
+  }
+  return escaped;
+}
+
+std::string as_markdown(const ReportTable& table) {
+  std::vector<Row> rows = all_rows(table, in_markdown);
+  rows.insert(rows.begin() + 1, Row(table.head.size(), "---"));
+  std::string text;
+  for (const Row& row : rows) {
+    for (const std::string& field : row) text += "| " + field + " ";
+    text += "|\n";
+  }
+  return text;
+}
+
+std::string as_csv(const ReportTable& table) {
+  std::string text;
+  for (const Row& row : all_rows(table, [](const std::string& field) { return csv_field(field); })) {
+    for (std::size_t i = 0; i < row.size(); ++i) text += row[i] + (i + 1 < row.size() ? ',' : '\n');
+  }
+  return text;
+}
+
+}  // namespace gossamer::experiment

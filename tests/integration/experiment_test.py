@@ -1,0 +1,270 @@
+#!/usr/bin/python3
+"""gossamer experiment, on a few drawn digits. The classes Quick and Slow are two tests of ctest."""
+
+import csv
+import json
+import os
+import pathlib
+import signal
+import statistics
+import subprocess
+import tempfile
+import time
+import unittest
+
+PROGRAM = os.environ["GOSSAMER"]
+LIMIT_S = 240  # a test that waits so long has failed
+
+BASE = """
+[experiment]
+seeds = 2
+[variables]
+steps = 8
+tau = 2
+[data]
+clients = 2
+digits.samples_per_client = 40
+digits.test_samples = 100
+[model]
+name = logistic
+[client]
+local_steps = {tau}
+[cohort]
+fraction = 1
+[run]
+rounds = {steps // tau}
+"""
+
+METHODS = """
+[method.slow]
+label = <b>slow</b> | "low"
+client.lr = 0.001
+[method.tuned]
+search.client.lr = 1e38, 0.1, 0.00001
+[sweep.main]
+each.method = slow, tuned
+"""
+
+
+def claim(name, expect, *lines):
+    return "\n".join([f"[claim.{name}]", f"text = {name}", f"expect = {expect}", *lines, ""])
+
+
+def rows_in(path):
+    with path.open(newline="") as file:
+        return list(csv.DictReader(file))
+
+
+def summary_in(folder):
+    return json.loads((folder / "summary.json").read_text())
+
+
+class Experiments(unittest.TestCase):
+    def setUp(self):
+        self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def write(self, text):
+        (self.top / "own.experiment").write_text(text)
+
+    def call(self, *words, code=0, launcher=()):
+        done = subprocess.run([*launcher, PROGRAM, "experiment", *words], cwd=self.top, capture_output=True, text=True,
+                              timeout=LIMIT_S, env={**os.environ, "GOSSAMER_DATA": "nowhere"})
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done
+
+    def table(self, *flags, **more):
+        return self.call("run", "own.experiment", "-q", *flags, **more).stdout
+
+    def folders(self, runs="runs/experiments"):
+        return sorted(config.parent for config in (self.top / runs).glob("*/config.ini"))
+
+    def models(self, runs="runs/experiments"):
+        return {folder.name: summary_in(folder)["model_sha256"] for folder in self.folders(runs)}
+
+    def refused(self, text, *words, flags=(), code=2):
+        self.write(text)
+        done = self.call("run", "own.experiment", *flags, code=code)
+        self.assertEqual((done.stdout, done.stderr.count("\n")), ("", 1), done.stderr)
+        for word in words:
+            self.assertIn(word, done.stderr)
+        self.assertFalse((self.top / "runs").exists())
+
+
+class Quick(Experiments):
+    def test_search_verdicts_and_nothing_twice(self):
+        claims = {
+            "better": ("main(tuned) > main(slow)", "holds"),
+            "worse": ("main(tuned) < main(slow)", "fails (known): too slow", "known_to_fail = too slow"),
+            "close": ("main(tuned) > main(slow)", "tie", "tolerance = 95%"),
+            "margin": ("main(slow) >= main(tuned) - 95%", "holds"),
+            "picked": ("worst main < best main", "holds"),
+            "bytes": ("main(slow) = main(tuned)", "holds", "measure = total bytes_up"),
+            "loss": ("best main < main(slow)", "holds", "measure = final test_loss"),
+        }
+        text = BASE + METHODS + "".join(claim(name, expect, *more) for name, (expect, _, *more) in claims.items())
+        self.write(text)
+        first = self.table("--out", "out")
+        verdicts = {row["claim"]: row for row in rows_in(self.top / "out/verdicts.csv")}
+        self.assertEqual({name: row["verdict"] for name, row in verdicts.items()},
+                         {name: verdict for name, (_, verdict, *_) in claims.items()})
+
+        runs = rows_in(self.top / "out/main.csv")
+        self.assertEqual([(row["method"], row["client.lr"], row["run.seed"]) for row in runs],
+                         [("slow", "0.001", "1"), ("slow", "0.001", "2"), ("tuned", "0.1", "1"), ("tuned", "0.1", "2")])
+        slow, tuned = ([100 * summary_in(self.top / row["folder"])["final_test_accuracy"] for row in pair]
+                       for pair in (runs[:2], runs[2:]))
+        self.assertEqual(verdicts["better"]["measured"], " against ".join(
+            f"{statistics.mean(values):.2f} ± {statistics.stdev(values):.2f}%" for values in (tuned, slow)))
+        held_out = [folder for folder in self.folders()
+                    if "validation_fraction = 0.1\n" in (folder / "config.ini").read_text()]
+        self.assertEqual((len(self.folders()), len(held_out)), (7, 3))
+        self.assertFalse(set(held_out) & {self.top / row["folder"] for row in runs})
+        self.assertNotIn("<b>slow", (self.top / "out/index.html").read_text())
+        self.assertIn('| \\<b>slow\\</b> \\| "low" |', (self.top / "out/main.md").read_text())
+
+        made = [(folder / "summary.json").stat().st_mtime_ns for folder in self.folders()]
+        self.assertEqual(self.table(), first)
+        lead = statistics.mean(tuned) - statistics.mean(slow)
+        bands = statistics.stdev(tuned) + statistics.stdev(slow)
+        self.write(text + claim("inside", f"main(tuned) > main(slow) + {lead - 0.9 * bands}%")
+                   + claim("outside", f"main(tuned) > main(slow) + {lead + 1.1 * bands}%"))
+        last = self.table(code=3).splitlines()
+        self.assertEqual([line.split()[-1] for line in last if line.startswith(("inside", "outside"))],
+                         ["tie", "fails"])
+        self.assertEqual([(folder / "summary.json").stat().st_mtime_ns for folder in self.folders()], made)
+
+    def test_faults_of_the_file_take_one_line(self):
+        text = BASE + METHODS
+        self.refused(text.replace("client.lr = 0.001", "client.rl = 0.001"), "own.experiment:22", "client.lr")
+        self.refused(text + claim("x", "main(tuned) >= 97"), "97%")
+        self.refused(text.replace("digits.", "#") + "data.dataset = mnist\n", "get_data.sh mnist nowhere/mnist",
+                     code=4)
+
+
+class Slow(Experiments):
+    def test_threads_and_ranks_give_one_table(self):
+        self.write(BASE + METHODS + claim("better", "main(tuned) > main(slow)"))
+        table = self.table("--jobs", "2", "--set", "run.threads=1")
+        self.assertEqual(self.table("--runs", "two", "--jobs", "1", "--set", "run.threads=2"), table)
+        self.assertEqual(self.models("two"), self.models())
+        mpirun = ("mpirun", "--allow-run-as-root", "--oversubscribe", "-n", "3")
+        self.assertEqual(self.table("--runs", "ranks", launcher=mpirun), table)
+        self.assertEqual(self.models("ranks"), self.models())
+
+    def interrupt(self, runs, how):
+        """Ends the experiment once a run that is not over has a checkpoint."""
+        runner = subprocess.Popen([PROGRAM, "experiment", "run", "own.experiment", "--runs", runs, "--jobs", "1"],
+                                  cwd=self.top, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                                  start_new_session=True)
+        self.addCleanup(runner.kill)
+        deadline = time.monotonic() + LIMIT_S
+        while not (saved := [path for path in (self.top / runs).glob("*/checkpoint/*") if path.suffix != ".tmp"]):
+            self.assertLess(time.monotonic(), deadline)
+            self.assertIsNone(runner.poll())
+            time.sleep(0.002)
+        os.killpg(runner.pid, how)
+        return runner, runner.communicate(timeout=LIMIT_S), saved[0].parent.parent
+
+    def test_interrupted_and_resumed_gives_the_same_table(self):
+        ways = {"ctrl_c": signal.SIGINT, "killed": signal.SIGKILL}
+        for algorithm, mode, resumes in (("fedavg", "bsp", True), ("eamsgd", "async", False)):
+            self.write(BASE.replace("steps = 8", "steps = 3000").replace("seeds = 2", "seeds = 1") +
+                       f"eval_every = 50\n[sweep.main]\nalgorithm.name = {algorithm}\nsync.mode = {mode}\n"
+                       "measures = final test_loss, total bytes_up, time to 50%\n")
+            table = self.table("--runs", algorithm)
+            for name, how in ways.items():
+                with self.subTest(algorithm=algorithm, way=name):
+                    runs = f"{algorithm}-{name}"
+                    runner, (_, said), folder = self.interrupt(runs, how)
+                    if name == "ctrl_c":
+                        self.assertEqual((runner.returncode, summary_in(folder)["stopped_by"]), (130, "signal"))
+                        self.assertIn("the same command resumes", said)
+                    with (folder / "metrics.jsonl").open() as file:
+                        first_round = file.readline()
+                    self.assertEqual(self.table("--runs", runs), table)
+                    self.assertEqual(self.models(runs), self.models(algorithm))
+                    self.assertEqual((folder / "metrics.jsonl").read_text().startswith(first_round), resumes)
+
+    def test_other_data_makes_other_runs_and_a_moved_file_none(self):
+        def write_rows(name, shift):
+            (self.top / name).write_text("x,label\n" + "".join(f"{i % 2 + shift},{i % 2}\n" for i in range(40)))
+
+        self.write("[data]\ndataset = csv\npath = {here}/a.csv\nclients = 2\n[run]\nrounds = 2\n"
+                   "[sweep.one]\nclient.lr = 0.1\n")
+        for name, shift, runs in (("a.csv", 0, 1), ("b.csv", 0, 1), ("a.csv", 1, 2)):
+            write_rows(name, shift)
+            self.table(*(["--set", "data.path=b.csv"] if name == "b.csv" else []))
+            self.assertEqual(len(self.folders()), runs)
+
+    def test_a_diverged_run_is_a_result(self):
+        self.write(BASE + "[sweep.main]\nmodel.name = mlp\neach.client.lr = 0.1, 1e+38\n"
+                   + claim("stable", "main(0.1) > main(1e+38)") + claim("learns", "main(1e+38) >= 1%"))
+        lines = self.table("--seeds", "1", code=3).splitlines()
+        self.assertRegex(next(line for line in lines if line.startswith("stable")), "against diverged +holds")
+        self.assertRegex(next(line for line in lines if line.startswith("learns")), "diverged against 1.00% +fails")
+
+    def test_the_accuracy_decides_a_search_in_which_nothing_reaches_the_target(self):
+        self.write(BASE + "[sweep.main]\nmeasures = time to 100%\nsearch.client.lr = 0.00001, 0.1\n")
+        self.assertRegex(self.table("--seeds", "1"), r"not reached\n[\s\S]*\n0.1 \(highest\)")
+
+    def test_a_section_may_choose_an_earlier_one(self):
+        self.write(BASE + "[pace.slow]\nclient.lr = 0.01\n[pace.fast]\nclient.lr = 0.2\n"
+                   "[case.a]\npace = slow\n[case.b]\npace = fast\n[sweep.main]\neach.case = a, b\n")
+        self.assertIn("4 runs are missing", self.table("--plan"))
+
+    def test_the_example_of_the_manual_can_be_planned(self):
+        page = pathlib.Path(__file__).parents[2] / "docs/experiments.md"
+        self.write(page.read_text().split("```experiment\n")[1].split("```")[0])
+        self.assertIn("24 runs are missing", self.table("--plan"))
+
+    def test_the_report_shows_the_last_form_that_was_run(self):
+        self.write(BASE + "[quick]\nseeds = 1\neach.tau = 4, 8\nclaims = short\n[sweep.main]\neach.tau = 2, 4, 8\n"
+                   "[picture.curves]\nof = main\nx = steps, bytes\n[picture.tau]\nof = main\nx = tau\n"
+                   + claim("short", "main(tau=2|4) > main(tau=8)", "measure = total bytes_up")
+                   + claim("long", "main(tau=4) >= 100%") + claim("gone", "main(2) >= 100%"))
+        self.assertIn("no experiment has been run", self.call("report", "--out", "out", code=4).stderr)
+        self.table("--quick")
+        self.call("report", "--out", "out")
+        self.assertEqual([(row["claim"], row["verdict"]) for row in rows_in(self.top / "out/own/verdicts.csv")],
+                         [("short (tau = 4)", "holds"), ("long", "not judged"), ("gone", "not run")])
+        self.assertEqual({row["series"] for row in rows_in(self.top / "out/own/curves.csv")}, {"tau = 4", "tau = 8"})
+        self.assertEqual([row["x"] for row in rows_in(self.top / "out/own/tau.csv")], ["4", "8"])
+        self.assertIn("4 runs are missing", self.call("report", "own", "--out", "all").stderr)
+
+    def test_more_faults_of_the_file(self):
+        text = BASE + METHODS
+        for wrong, word in (
+                (text.replace("seeds = 2", "seed = 2"), "seeds"),
+                (text.replace("slow, tuned", "slow, tunde"), "nearest: tuned"),
+                (text.replace("{tau}", "{tua}"), "tua"),
+                (text.replace("steps = 8", "steps = {steps + 1}"), "depends on itself"),
+                (text.replace("steps // tau", "steps / 3"), "run.rounds"),
+                (text.replace("[sweep.main]", "[swep.main]"), "sweep"),
+                (text.replace("0.00001", "-1"), "search.client.lr"),
+                (text + "algorithm.name = downpour\nsync.mode = bsp\n", "main(method=slow)"),
+                (text + "measures = final test_acuracy\n", "nearest: test_accuracy"),
+                (text + "[picture.p]\nof = main\nx = byts\n", "nearest: bytes"),
+                (text + claim("x", "main(fast) > main(slow)"), "no run of main has fast"),
+                (text + claim("x", "main(slow) > main(slow)"), "compared with itself"),
+                (text + claim("x", "main(slow) > 100%"), "above 100%"),
+                (text + claim("x", "main(slow) beats main(tuned)"), ">="),
+                (text + "[sweep.b]\nmeasures = best test_loss\n" + claim("x", "main > b"), "different measures"),
+                (text.replace("label", "kind = a\nlabel") + "[kind.a]\nkind = b\n[kind.b]\nlabel = b\n", "circle"),
+                (BASE, "no sweep")):
+            with self.subTest(word):
+                self.refused(wrong, "own.experiment", word)
+        for flags in (("--seeds", "0"), ("--only", "mian"), ("--set", "step=4"), ("--jobs", "x"), ("--quick",)):
+            with self.subTest(flags):
+                self.refused(text, flags[0], flags=flags)
+
+    def test_included_experiments_lack_only_their_data(self):
+        listed = self.call("list").stdout.split("\n\n")[0].splitlines()[1:]
+        self.assertIn("fedavg_vs_easgd", [line.split()[0] for line in listed])
+        for name in (line.split()[0] for line in listed):
+            with self.subTest(name):
+                self.assertIn("get_data.sh", self.call("run", name, "--quick", code=4).stderr)
+        self.assertIn("nearest: fedavg_vs_easgd", self.call("run", "fedavg_easgd", code=2).stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,12 +1,16 @@
 // gossamer client: one client of a ZeroMQ server. Connects outwards only.
+#include <utility>
+
 #include "cli/commands.h"
 #include "cli/emulated_network.h"
 #include "cli/federation.h"
 #include "cli/many_clients.h"
 #include "cli/peers.h"
 #include "cli/security.h"
+#include "cli/site_model.h"
 #include "cli/standby.h"
 #include "cli/zmq_limits.h"
+#include "client/datasets/classes_needed.h"
 #include "client/device.h"
 #include "client/participant.h"
 #include "comms/zmq_hub.h"
@@ -34,7 +38,20 @@ std::optional<Wakeup> take_wakeup(const CommandLine& line) {
   return std::move(line.standby->wakeup);
 }
 
-int run_with(const CommandLine& line) {
+// A site without client.id asks for the number under which it has kept its state.
+ClientId id_to_ask_for(const Options& options, bool by_its_state) {
+  if (const std::int64_t id = options.integer("client.id"); id >= 0) return id;
+  const std::string& folder = options.text("client.state_dir");
+  if (folder.empty() || !by_its_state || options.integer("client.processes") > 1) return kUnassignedClient;
+  const std::vector<ClientId> stored = StateFolder(options, folder).clients();
+  if (stored.size() == 1) return stored.front();
+  if (stored.size() > 1 && options.flag("data.own"))
+    log_warning("client.state_dir = " + folder + " has the states of " + std::to_string(stored.size()) +
+                " clients, so this site may go on with another one's; give client.id");
+  return kUnassignedClient;
+}
+
+int run_with(const CommandLine& line, bool by_its_state) {
   std::optional<Wakeup> wakeup = take_wakeup(line);
   if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
   Federation federation(line);
@@ -50,7 +67,8 @@ int run_with(const CommandLine& line) {
         "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
   }
 
-  const ClientId client = wakeup ? wakeup->client : id < 0 ? kUnassignedClient : id;
+  check_model_out(options);
+  const ClientId client = wakeup ? wakeup->client : id_to_ask_for(options, by_its_state);
   ZmqClientSettings settings;
   settings.connect = options.text("server.connect");
   settings.keys = client_keys(options);
@@ -65,11 +83,18 @@ int run_with(const CommandLine& line) {
   const auto serve = [&](Transport& transport, const Participant::Reach& reach) {
     federation.initial.reset();  // the server sends its own
     Participant participant(options, *federation.data, std::move(federation.model));
-    if (wakeup) participant.take_over(wakeup->attempt, std::move(wakeup->messages));
+    ModelInbox inbox(transport);
+    if (wakeup) {
+      for (const Message& message : wakeup->messages) inbox.note(message);
+      participant.take_over(wakeup->attempt, std::move(wakeup->messages));
+    }
     const std::string reason = participant.serve(
-        transport, {client}, timeout, [&] { return federation.stop.requested(); }, reach);
+        inbox, {client}, timeout, [&] { return federation.stop.requested(); }, reach);
     if (reason == "signal") note_stop();
     if (participant.is_out()) throw RunError("this client is out of the run");
+    const ClientId own = client != kUnassignedClient ? client : participant.assigned_id();
+    if (reason != "signal")
+      keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
     return 0;
   };
   if (options.integer("server.shards") > 1) {
@@ -92,7 +117,11 @@ int run_with(const CommandLine& line) {
       throw ConfigError("client.state_dir = " + options.text("client.state_dir") +
                         ": with topology.name = " + options.text("topology.name") +
                         " the server's checkpoints have what peers keep; leave it out");
-    return run_peer(federation, *transport, client);
+    ModelInbox inbox(*transport);
+    const int code = run_peer(federation, inbox, client);
+    const ClientId own = id < 0 && inbox.final_model() ? inbox.final_model()->header.client : client;
+    keep_final_model(federation, *federation.model, inbox, own, std::nullopt);
+    return code;
   }
   return serve(*transport, {});
 }
@@ -107,6 +136,7 @@ bool take_over(const std::vector<std::string>& settings, Options& options) {
       continue;
     options.set(key, setting.substr(key.size() + 1));
     const std::string& value = options.text(key);
+    if (value.empty()) continue;
     taken += (taken.empty() ? "" : ", ") + key + " = " + value.substr(0, kMostShown) +
              (value.size() > kMostShown ? "..." : "");
   }
@@ -119,12 +149,24 @@ bool take_over(const std::vector<std::string>& settings, Options& options) {
 
 int run_client(const CommandLine& line) {
   CommandLine own = line;
-  try {
-    return run_with(own);
-  } catch (const RefusedByServer& refusal) {
-    if (!take_over(refusal.settings(), own.options)) throw;
+  for (bool by_its_state = true;;) {
+    try {
+      return run_with(own, by_its_state);
+    } catch (const ClassesNeeded&) {
+      if (!own.options.flag("data.own") || own.dry_run || !own.options.text("data.classes").empty()) throw;
+      log_info("this site's data has one class, so it asks the server for the others");
+      const auto settings = ask_for_settings(own.options);
+      if (!settings) return 0;
+      if (!take_over(*settings, own.options)) throw;
+    } catch (const RefusedByServer& refusal) {
+      if (take_over(refusal.settings(), own.options)) continue;
+      const bool is_taken = std::string_view(refusal.what()).ends_with("is taken by another client");
+      if (!is_taken || own.options.integer("client.id") >= 0 || !std::exchange(by_its_state, false)) throw;
+      log_warning("client.state_dir = " + own.options.text("client.state_dir") +
+                  ": another client has the number of its state, so this one begins without it; give each "
+                  "site its client.id");
+    }
   }
-  return run_with(own);
 }
 
 }  // namespace

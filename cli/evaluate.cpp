@@ -1,28 +1,121 @@
-// gossamer evaluate: accuracy and loss of a saved model on the configuration's test examples.
+// gossamer evaluate: the measures of saved models on test examples.
+#include <algorithm>
+#include <cmath>
 #include <cstdio>
+#include <optional>
 
 #include "cli/commands.h"
-#include "cli/federation.h"
+#include "cli/test_sets.h"
 #include "client/confusion_matrix.h"
-#include "client/datasets/data_options.h"
 #include "client/evaluator.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/measures.h"
+#include "core/printable.h"
+#include "core/text.h"
 
 namespace gossamer {
+namespace {
+
+struct EvaluatedPair {
+  std::string model, site;
+  Evaluation evaluation;
+};
+
+std::string measure_text(const Metric& metric, double value) {
+  char text[64];
+  const bool has_unit = metric.lower_is_better || std::abs(value) > 1e6;
+  std::snprintf(text, sizeof text, has_unit ? "%.6g" : "%.4f", value);
+  return text;
+}
+
+// For numbers, test_accuracy is R^2, as in metrics.jsonl.
+std::string lines_of_measures(const Evaluation& outcome) {
+  char first[512];
+  std::snprintf(first, sizeof first, "test_accuracy %.4f\ntest_loss %.6g\nexamples %lld\n",
+                outcome.accuracy(), outcome.loss(), static_cast<long long>(outcome.count));
+  std::string text = first;
+  const Measures measures = measures_of(outcome);
+  for (const Metric& metric : all_metrics().subspan(2)) {
+    if (const std::optional<double>& value = measures.*metric.value)
+      text.append("test_").append(metric.name).append(" ").append(measure_text(metric, *value)).append("\n");
+  }
+  return text;
+}
+
+std::string table_of_measures(const std::vector<EvaluatedPair>& pairs) {
+  std::vector<std::vector<std::string>> columns{{"model"}, {"site"}, {"examples"}};
+  std::vector<Measures> all;
+  for (const EvaluatedPair& pair : pairs) {
+    columns[0].push_back(printable(pair.model));
+    columns[1].push_back(printable(pair.site));
+    columns[2].push_back(std::to_string(pair.evaluation.count));
+    all.push_back(measures_of(pair.evaluation));
+  }
+  for (const Metric& metric : all_metrics()) {
+    if (std::ranges::none_of(all, [&](const Measures& one) { return (one.*metric.value).has_value(); }))
+      continue;
+    std::vector<std::string>& column = columns.emplace_back(1, std::string(metric.name));
+    for (const Measures& measures : all) {
+      const std::optional<double>& value = measures.*metric.value;
+      column.push_back(value ? measure_text(metric, *value) : "-");
+    }
+  }
+  std::vector<std::string> rows(pairs.size() + 1);
+  for (const std::vector<std::string>& column : columns) {
+    std::size_t width = 0;
+    for (const std::string& cell : column) width = std::max(width, cell.size());
+    for (std::size_t row = 0; row < rows.size(); ++row)
+      rows[row] += &column == &columns.back() ? column[row] : padded(column[row], width + 2);
+  }
+  return joined(rows, "\n") + '\n';
+}
+
+// Adds the model on each set, and on all of them together. Returns the tables of --by_class.
+std::string evaluate_model(const CommandLine& line, const std::string& file,
+                           std::vector<EvaluatedPair>& pairs) {
+  const SavedModel saved = open_saved_model(line, file);
+  if (saved.lacks_personal_layers()) log_warning(lack_of_personal_layers(saved));
+  const ExampleShape& shape = saved.description.data.shape;
+  std::optional<ConfusionMatrix> matrix;
+  if (line.extra.contains("by_class")) {
+    if (shape.has_numbers()) throw ConfigError("--by_class: with data.target = number there are no classes");
+    matrix.emplace(shape.classes);
+  }
+  const TestSets tests = test_sets_for(line, saved);
+  Evaluation together;
+  for (const TestSet& set : tests.sets) {
+    Evaluator evaluator(*saved.model, set.examples);
+    if (matrix)
+      evaluator.watch(
+          [&](const at::Tensor& logits, const at::Tensor& labels) { matrix->add(logits, labels); });
+    pairs.push_back({file, set.name, in_units(evaluator.evaluate(), set.target)});
+    together += pairs.back().evaluation;
+  }
+  if (together.count == 0) throw FileError(tests.sets.front().name + ": there is no example to test on");
+  if (tests.sets.size() > 1) pairs.push_back({file, "all", together});
+  return matrix ? to_text(*matrix, shape.class_names) : "";
+}
+
+}  // namespace
 
 int evaluate_command(const CommandLine& line) {
-  Federation federation(line);
-  federation.model->load(line.extra.at("model"));
-  Evaluator evaluator(*federation.model, federation.data->test());
-  ConfusionMatrix matrix(federation.data->shape().classes);
-  const bool by_class = line.extra.contains("by_class");
-  if (by_class && federation.data->shape().has_numbers())
-    throw ConfigError("--by_class: with data.target = number there are no classes");
-  if (by_class)
-    evaluator.watch([&](const at::Tensor& logits, const at::Tensor& labels) { matrix.add(logits, labels); });
-  const Evaluation outcome = evaluator.evaluate();
-  std::printf("test_accuracy %.4f\ntest_loss %.6g\nexamples %lld\n", outcome.accuracy(), outcome.loss(),
-              static_cast<long long>(outcome.count));
-  if (by_class) std::printf("\n%s", to_text(matrix, chosen_classes(federation.options).names).c_str());
+  const auto repeated = line.all_extra.find("model");
+  const std::vector<std::string> files =
+      repeated != line.all_extra.end() ? repeated->second : std::vector{line.extra.at("model")};
+  std::vector<EvaluatedPair> pairs;
+  std::string by_class;
+  CommandLine own = line;
+  for (const std::string& file : files) {
+    const std::string tables = evaluate_model(own, file, pairs);
+    if (!tables.empty()) by_class += '\n' + (files.size() > 1 ? printable(file) + ":\n" : "") + tables;
+    // The same files are read for each model.
+    own.verbosity = std::min(line.verbosity, -1);
+    set_up_logging(own.verbosity, line.options.flag("run.timestamps"));
+  }
+  const bool is_single = pairs.size() == 1 && !line.extra.contains("by_site");
+  const std::string text = is_single ? lines_of_measures(pairs.front().evaluation) : table_of_measures(pairs);
+  std::fputs((text + by_class).c_str(), stdout);
   return 0;
 }
 

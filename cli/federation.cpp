@@ -8,11 +8,14 @@
 
 #include "cli/configuration.h"
 #include "cli/method_notices.h"
+#include "cli/model_files.h"
 #include "cli/peers.h"
 #include "cli/plot.h"
 #include "cli/privacy_notices.h"
+#include "client/datasets/absent_data.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/shared_scale.h"
+#include "client/evaluator.h"
 #include "client/models/model_options.h"
 #include "client/trainers/federated_model.h"
 #include "client/trainers/trainer.h"
@@ -24,9 +27,10 @@
 #include "core/cohort_size.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/site_report.h"
 #include "core/subtree_report.h"
-#include "server/edge_aggregator.h"
 #include "peers/peer_coordinator.h"
+#include "server/edge_aggregator.h"
 #include "server/scaling_coordinator.h"
 #include "simulation/device_model.h"
 
@@ -48,13 +52,13 @@ constexpr std::uint64_t kPayloadSlack = 1 << 16;
 
 void print_outcome(const RunSummary& summary, const RunFolder& folder) {
   std::cout << "done: " << summary.rounds << " rounds in " << readable_seconds(summary.wall_s);
-  if (summary.final_test_accuracy) {
-    std::cout << ", test accuracy " << std::lround(*summary.final_test_accuracy * 10000) / 100.0 << "%";
-  }
+  if (const std::string measures = headline(measures_of(summary), find_metric(summary.metric));
+      !measures.empty())
+    std::cout << ", test " << measures;
   std::cout << ", " << readable_bytes(static_cast<double>(summary.bytes_up)) << " up, "
             << readable_bytes(static_cast<double>(summary.bytes_down))
             << " down\nresults: " << folder.path().string()
-            << "/ (curve.svg, metrics.jsonl, summary.json, model.pt)\n";
+            << "/ (curve.svg, metrics.jsonl, summary.json, model.pt, model.safetensors)\n";
 }
 
 // What a model, and a client's update, take with their headers.
@@ -165,24 +169,30 @@ void print_tree_plan(const Options& options, const TreePlan& plan, const Paramet
 
 }  // namespace
 
-Federation::Federation(const CommandLine& line) : options(line.options), verbosity(line.verbosity) {
+Federation::Federation(const CommandLine& line)
+    : Federation(line, line.command == "client"   ? DataUser::client
+                       : line.command == "server" ? DataUser::server
+                                                  : DataUser::all_clients) {}
+
+Federation::Federation(const CommandLine& line, DataUser user)
+    : options(line.options), verbosity(line.verbosity), is_fill_given(!options.text("data.fill").empty()) {
   at::set_num_threads(1);
   const RunsIn place = line.command == "simulate"                             ? RunsIn::simulation
                        : line.command == "train"                              ? RunsIn::mpi
                        : line.command == "server" || line.command == "client" ? RunsIn::zmq
                                                                               : RunsIn::anywhere;
   if (place == RunsIn::anywhere) check_settled(options);
-  data = make_dataset(options, line.command == "client"   ? DataUser::client
-                               : line.command == "server" ? DataUser::server
-                                                          : DataUser::all_clients);
+  // Clients are sent the server's.
+  if (line.command == "client") options.set("model.initial", "");
+  data = make_dataset(options, user);
+  has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());
   resolve(options, place, examples_a_client(options, *data));
+  if (place != RunsIn::anywhere) check_metric(options, data->shape());
   keep_measured(options, data->shape());
   model = make_federated_model(options, data->shape());
   if (const std::string warning = model->warning(); !warning.empty()) log_warning(warning);
-  // Clients are sent the server's.
-  if (const std::string& file = options.text("model.initial"); !file.empty() && line.command != "client")
-    model->load(file);
+  if (!options.text("model.initial").empty()) load_initial_model(options, *data, *model);
   check_example_gradients(options, *model);
   announce_privacy(options, *data, *model->layout());
   auto values = std::make_shared<Parameters>();
@@ -213,7 +223,17 @@ int run_federation(Federation& federation, VersionedModel& subject, RunFolder fo
   if (checkpoint && checkpoint->has(kScaleSection)) settle(checkpoint->floats(kScaleSection));
   if (checkpoint && place.restore_clients) place.restore_clients(*checkpoint);
   place.services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {
-    save_model(*federation.model, version, path);
+    save_run_model(federation, version, path, keeper.epsilon());
+  };
+  place.services.evaluate = [&federation,
+                             evaluate = std::move(place.services.evaluate)](const Parameters& model) {
+    return in_units(evaluate(model), *federation.data, std::nullopt);
+  };
+  federation.current_model = [&] {
+    const std::shared_ptr<const Parameters> model = subject.model();
+    std::optional<double> epsilon = keeper.epsilon();
+    if (epsilon && !std::isfinite(*epsilon)) epsilon.reset();
+    return FinalModel{{model, model->values}, subject.version(), epsilon};
   };
   keeper.set_services(std::move(place.services));
 
@@ -234,6 +254,10 @@ int run_federation(Federation& federation, VersionedModel& subject, RunFolder fo
     if (!failure) throw;  // else the first one says more
   }
   if (failure) std::rethrow_exception(failure);
+  federation.outcome =
+      Federation::Outcome{std::exchange(federation.current_model, {})(), keeper.folder().path()};
+  announce_lacks(for_release(federation, describe_model(federation), std::nullopt),
+                 RunFolder::described(keeper.folder().model()));
   announce_outcome(federation.options, summary, federation.data->shape().classes);
   if (federation.verbosity >= 0) print_outcome(summary, keeper.folder());
   return 0;
@@ -241,7 +265,7 @@ int run_federation(Federation& federation, VersionedModel& subject, RunFolder fo
 
 std::unique_ptr<Coordinator> settling_data(const Federation& federation,
                                            std::unique_ptr<Coordinator> coordinator) {
-  return with_scaling(federation.options, static_cast<std::size_t>(federation.data->shape().feature_count()),
+  return with_scaling(federation.options, shared_width(federation.options, federation.data->shape()),
                       given_scale(federation.options), std::move(coordinator));
 }
 
@@ -256,11 +280,14 @@ std::uint64_t max_payload_bytes(const Federation& federation) {
   // show more than their models.
   const std::uint64_t floats = federation.initial->values.size();
   const bool shows_more = are_peers(federation.options) && peers_show_more(federation.options);
-  const std::uint64_t models =
+  std::uint64_t most =
       (shows_more ? kMostPeerVectors : 1) * floats * sizeof(float) + floats / 4 + kPayloadSlack;
-  if (!scales_together(federation.options)) return models;
-  return std::max<std::uint64_t>(
-      models, FeatureSums::encoded_bytes(static_cast<std::size_t>(federation.data->shape().feature_count())));
+  const ExampleShape& shape = federation.data->shape();
+  if (federation.options.text("server.evaluate") == "clients")
+    most = std::max<std::uint64_t>(most, SiteReport::most_bytes(shape.classes));
+  if (scales_together(federation.options))
+    most = std::max<std::uint64_t>(most, FeatureSums::most_bytes(shared_width(federation.options, shape)));
+  return most;
 }
 
 int print_plan(const Federation& federation, std::uint64_t state_budget) {

@@ -3,12 +3,15 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "cli/command_line.h"
 #include "cli/stop_signal.h"
 #include "client/client_states.h"
+#include "client/datasets/data_options.h"
 #include "client/datasets/dataset.h"
 #include "client/models/models.h"
+#include "comms/final_model.h"
 #include "core/layout.h"
 #include "core/progress.h"
 #include "core/versioned_model.h"
@@ -22,6 +25,8 @@ struct Federation {
   // Resolves the configuration, sets the thread counts of libtorch, loads the data. Throws ConfigError and
   // FileError.
   explicit Federation(const CommandLine& line);
+  // The same for a command that does not say who reads the data.
+  Federation(const CommandLine& line, DataUser user);
   // A coordinator has the initial values now: frees them here. `model` is shown the versions that are to be
   // evaluated or saved.
   void hand_over() {
@@ -35,6 +40,17 @@ struct Federation {
   std::unique_ptr<Model> model;               // with the initial values; for saving afterwards
   std::shared_ptr<const Parameters> initial;  // the same values
   int verbosity;
+  bool has_data = true;        // false in a server that reads none
+  bool is_fill_given = false;  // data.fill, which is otherwise measured
+
+  // Set while run_federation() trains. Throws like VersionedModel::model().
+  std::function<FinalModel()> current_model;
+  // Set once it has written the results.
+  struct Outcome {
+    FinalModel model;
+    std::filesystem::path folder;
+  };
+  std::optional<Outcome> outcome;
 };
 
 // Trains `subject` to its end, in whatever place: resumes, calls `drive`, writes the results into the folder

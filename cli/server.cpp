@@ -6,6 +6,7 @@
 #include "cli/open_files.h"
 #include "cli/peers.h"
 #include "cli/security.h"
+#include "cli/site_model.h"
 #include "cli/status_page.h"
 #include "cli/status_server.h"
 #include "cli/zmq_limits.h"
@@ -49,9 +50,13 @@ int aggregate(Federation& federation, const TreePlan& plan) {
   log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
   EdgeAggregator aggregator(options, plan, node, federation.initial);
-  ParentLink parent(options, *above, aggregator, node.id, patience(options, "client.server_timeout_s"));
-  TransportDriver driver(options, *below, {},
-                         {kFarewell, "", nullptr, 0, nullptr, options.flag("server.end_clients")});
+  ModelInbox inbox(*above);
+  ModelOutbox outbox(
+      *below, [&] { return inbox.first_layers(); }, [&] { return inbox.final_model(); });
+  ParentLink parent(options, inbox, aggregator, node.id, patience(options, "client.server_timeout_s"));
+  TransportDriver driver(options, outbox, {},
+                         {kFarewell + time_for_final_models(federation), "", nullptr, 0, nullptr,
+                          options.flag("server.end_clients")});
   driver.run(aggregator, parent, [&] { return federation.stop.requested(); });
   return 0;
 }
@@ -102,7 +107,13 @@ int server_command(const CommandLine& line) {
     throw ConfigError("server.status_listen = " + status_listen +
                       ": with topology.name = " + options.text("topology.name") +
                       " clients answer each other, not the server; leave it out");
-  if (are_peers(options)) return introduce_peers(federation, *transport, std::move(folder));
+  ModelOutbox outbox = outbox_of_root(federation, *transport);
+  const std::chrono::seconds farewell = kFarewell + time_for_final_models(federation);
+  if (are_peers(options)) {
+    const int code = introduce_peers(federation, outbox, std::move(folder));
+    static_cast<void>(transport->flush(Transport::Clock::now() + farewell - kFarewell));
+    return code;
+  }
   Evaluator evaluator(*federation.model, federation.data->test());
   StatusBoard board(options.integer("data.clients"), options.integer("run.rounds"));
   std::optional<StatusServer> page;
@@ -113,8 +124,8 @@ int server_command(const CommandLine& line) {
     log_info("status: " + page->url());
   }
   const auto shards = make_remote_shards(options, federation.initial, *transport, kFarewell);
-  TransportDriver driver(options, *transport, {},
-                         {kFarewell, "", shards.get(), options.integer("server.start_clients"), &board,
+  TransportDriver driver(options, outbox, {},
+                         {farewell, "", shards.get(), options.integer("server.start_clients"), &board,
                           options.flag("server.end_clients")});
   std::unique_ptr<Coordinator> coordinator;
   if (plan) {

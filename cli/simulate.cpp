@@ -1,9 +1,13 @@
 // gossamer simulate: virtual clients in one process.
+#include <numeric>
+
 #include "cli/commands.h"
 #include "cli/federation.h"
+#include "cli/model_files.h"
 #include "cli/peers.h"
 #include "cli/seeds.h"
 #include "client/saved_states.h"
+#include "client/trainers/personal_layers.h"
 #include "core/error.h"
 #include "server/tree_coordinator.h"
 #include "simulation/shared_line.h"
@@ -32,8 +36,8 @@ Simulated simulate_once(const CommandLine& line) {
   Simulation simulation(options, *federation.data, pool,
                         ClientStates(client_state_budget(options), folder.path() / "client_states.tmp"));
 
-  const auto coordinator =
-      settling_data(federation, make_coordinator(options, federation.initial, link_times(options)));
+  const auto coordinator = simulation.with_energy(
+      settling_data(federation, make_coordinator(options, federation.initial, link_times(options))));
   federation.hand_over();
   Place place;
   place.clock = "virtual";
@@ -55,6 +59,13 @@ Simulated simulate_once(const CommandLine& line) {
     }
   };
   const int exit_code = run_federation(federation, *coordinator, std::move(folder), std::move(place));
+  if (writes_client_models(federation, *federation.model->layout(), true)) {
+    std::vector<ClientId> clients(static_cast<std::size_t>(options.integer("data.clients")));
+    std::iota(clients.begin(), clients.end(), 0);
+    save_client_models(federation, *federation.model, clients, [&](ClientId client) {
+      return personal_part_in(*federation.model->layout(), simulation.states().copy(client).training);
+    });
+  }
   return {exit_code, federation.stop.requested()};
 }
 

@@ -2,16 +2,22 @@
 // told otherwise. A tree's aggregators live on rank 0, or each on a rank of its own. With server.shards = S
 // ranks 1 .. S - 1 hold shards, and the clients live on the others.
 #include <algorithm>
+#include <array>
 #include <iostream>
+#include <map>
 #include <optional>
 #include <thread>
 
 #include "cli/commands.h"
 #include "cli/emulated_network.h"
+#include "cli/failure.h"
 #include "cli/federation.h"
+#include "cli/model_files.h"
 #include "cli/peers.h"
 #include "client/evaluator.h"
 #include "client/participant.h"
+#include "client/trainers/federated_model.h"
+#include "comms/mpi_broadcast.h"
 #include "comms/mpi_transport.h"
 #include "comms/split_transport.h"
 #include "comms/topologies/topology.h"
@@ -90,7 +96,43 @@ bool checkpoints_hold_states(const Options& options) {
          (options.text("topology.name") != "tree" || can_resume_tree(options));
 }
 
-int coordinate(Federation& federation, Transport& transport, const Seats& seats) {
+// The personal layers of a rank's clients, beyond the life of its transport. Not set if nobody wants them.
+using KeptLayers = std::optional<std::map<ClientId, std::optional<FloatBuffer>>>;
+
+void keep_layers(Participant& participant, const std::vector<ClientId>& clients, KeptLayers& kept) {
+  if (!kept) return;
+  for (const ClientId client : clients) (*kept)[client] = participant.personal_layers(client);
+}
+
+// Rank 0 gives the final model and its folder to all ranks, and each writes the models of its clients.
+void save_models_of_rank(Federation& federation, const MpiSession& session,
+                         const std::map<ClientId, std::optional<FloatBuffer>>& layers) {
+  const auto model = make_federated_model(federation.options, federation.data->shape());
+  const auto share = [&](auto& values) {
+    broadcast_bytes(session, std::as_writable_bytes(std::span(values)));
+  };
+  FloatBuffer values(model->layout()->size());
+  std::string folder;
+  std::array<double, 2> head{};  // the length of the folder's name, and epsilon or -1
+  if (const auto& outcome = federation.outcome) {
+    std::ranges::copy(outcome->model.values.values, values.begin());
+    folder = outcome->folder.string();
+    head = {static_cast<double>(folder.size()), outcome->model.epsilon.value_or(-1)};
+  }
+  share(head);
+  folder.resize(static_cast<std::size_t>(head[0]));
+  share(folder);
+  share(values);
+  FinalModel final_model{SharedFloats::of(std::move(values))};
+  if (head[1] >= 0) final_model.epsilon = head[1];
+  federation.outcome = Federation::Outcome{std::move(final_model), folder};
+  std::vector<ClientId> clients;
+  clients.reserve(layers.size());
+  for (const auto& entry : layers) clients.push_back(entry.first);
+  save_client_models(federation, *model, clients, [&](ClientId client) { return layers.at(client); });
+}
+
+int coordinate(Federation& federation, Transport& transport, const Seats& seats, KeptLayers& kept) {
   const Options& options = federation.options;
   RunFolder folder = RunFolder::create(options);
   Participant participant(options, *federation.data);
@@ -125,10 +167,13 @@ int coordinate(Federation& federation, Transport& transport, const Seats& seats)
     participant.resume(coordinator->version(), own, checkpoints);
     return driver.run(*coordinator, keeper, stop_requested);
   };
-  return run_federation(federation, *coordinator, std::move(folder), std::move(place));
+  const int code = run_federation(federation, *coordinator, std::move(folder), std::move(place));
+  keep_layers(participant, own, kept);
+  return code;
 }
 
-int follow(Federation& federation, std::unique_ptr<Transport> transport, const Seats& seats, Rank rank) {
+int follow(Federation& federation, std::unique_ptr<Transport> transport, const Seats& seats, Rank rank,
+           KeptLayers& kept) {
   const Options& options = federation.options;
   const TreePlan* plan = seats.plan();
   SplitTransport sides;
@@ -153,6 +198,7 @@ int follow(Federation& federation, std::unique_ptr<Transport> transport, const S
     federation.model.reset();
     Participant participant(options, *federation.data);
     participant.serve(above, clients, kRankPatience, stop_requested);
+    keep_layers(participant, clients, kept);
   } else {
     // Nobody would tell it of the end.
     log_warning("rank " + std::to_string(rank) + " has no clients: there are more ranks than clients");
@@ -172,8 +218,14 @@ int run_rank(const CommandLine& line, MpiSession& session) {
   const Seats seats(federation.options, session.world_size());
   auto transport =
       at_a_distance(federation.options, make_mpi_transport(session, max_payload_bytes(federation)));
-  return session.rank() == 0 ? coordinate(federation, *transport, seats)
-                             : follow(federation, std::move(transport), seats, session.rank());
+  KeptLayers kept;
+  if (writes_client_models(federation, *federation.initial->layout, session.rank() == 0)) kept.emplace();
+  const int code = session.rank() == 0
+                       ? coordinate(federation, *transport, seats, kept)
+                       : follow(federation, std::move(transport), seats, session.rank(), kept);
+  transport.reset();  // all ranks do that together
+  if (kept) save_models_of_rank(federation, session, *kept);
+  return code;
 }
 
 }  // namespace
@@ -190,13 +242,12 @@ int train_command(const CommandLine& line) {
     session.abort(exit_code);
   };
   try {
-    return run_rank(line, session);
+    return run_within_memory([&](const CommandLine& own) { return run_rank(own, session); }, line);
   } catch (const RunEnded& error) {
-    fail(error.what(), error.exit_code(), kLastWords);
-  } catch (const Error& error) {
-    fail(error.what(), error.exit_code(), kHeadStart);
+    fail(failure_of(error).line, error.exit_code(), kLastWords);
   } catch (const std::exception& error) {
-    fail(std::string("internal error: ") + error.what(), 3, kHeadStart);
+    const Failure failure = failure_of(error);
+    fail(failure.line, failure.exit_code, kHeadStart);
   }
   return 3;
 }

@@ -11,6 +11,7 @@
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "comms/collectives/zmq_link.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/run_ended.h"
 #include "peers/meeting_point.h"
@@ -123,7 +124,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     settings.listen = listen;
     settings.insecure = options.flag("security.insecure");
     settings.keys = keys;
-    settings.group = options.digest();
+    settings.group = agreed_digest(options);
     settings.heartbeat_interval = limits.heartbeat_interval;
     settings.heartbeat_timeout = limits.heartbeat_timeout;
     settings.while_meeting = [&] { server.throw_if_run_ended(Transport::Clock::now()); };
@@ -153,7 +154,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     }
   }
   const auto network = make_zmq_peers(server, std::move(inbox), neighbours,
-                                      {introduction->client, options.digest(), limits, keys});
+                                      {introduction->client, agreed_digest(options), limits, keys});
   place.network = network.get();
   place.clients = {introduction->client};
   place.stop_requested = stop_requested;

@@ -4,11 +4,14 @@
 #include <array>
 #include <limits>
 
+#include "client/datasets/data_changes.h"
 #include "client/intervals.h"
 #include "client/trainers/federated_model.h"
 #include "comms/codec.h"
+#include "comms/final_model.h"
 #include "comms/peer_codec.h"
 #include "comms/topologies/tree.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/memory.h"
@@ -71,8 +74,11 @@ Participant::Participant(const Options& options, const FederatedData& data, std:
 Result<Parcel> Participant::answer(const Parcel& models, std::function<bool()> called_off) {
   const ClientId client = models.header().client;
   const Round round = models.header().round;
-  if (models.header().notes.get_or_default<WorkTerms>().task != WorkTerms::kTrain)
-    return client_.take_part(models, state_of(client), std::move(called_off));
+  if (checked_.insert(client).second) check_site_data(options_, data_, client, round);
+  const std::int64_t task = models.header().notes.get_or_default<WorkTerms>().task;
+  if (task == WorkTerms::kEvaluate)
+    return client_.take_part(models, state_to_evaluate(client, round), std::move(called_off));
+  if (task != WorkTerms::kTrain) return client_.take_part(models, state_of(client), std::move(called_off));
   const auto last = answers_.find(client);
   if (has_answered(models.header())) return last->second;
   const bool went_back = last != answers_.end() && last->second.header().round > round;
@@ -86,7 +92,7 @@ Result<Parcel> Participant::answer(const Parcel& models, std::function<bool()> c
   }
   if (lockstep_) client_.rewind(client, round);
   prepare_state(client, round, went_back);
-  ClientState* const state = state_of(client);
+  ClientState* const state = with_first_layers(state_of(client));
   auto update = client_.take_part(models, state, std::move(called_off));
   if (update && folder_) folder_->save(client, round, *state);
   if (update) answers_[client] = update.value();
@@ -175,9 +181,12 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
     const Frame& frame = message.value().frame;
     switch (frame.header.type) {
       case FrameType::welcome:
-        if (clients.size() == 1 && clients[0] == kUnassignedClient) clients[0] = frame.header.client;
+        if (clients.size() == 1 && clients[0] == kUnassignedClient)
+          assigned_ = clients[0] = frame.header.client;
+        // A server on another machine names no folder here.
         if (shard == 0 && frame.header.sequence != kPreliminaryWelcome && !std::exchange(has_resumed, true))
-          resume(frame.header.round, clients, decode_text(frame).value_or(""));
+          resume(frame.header.round, clients,
+                 transport.endpoint().empty() ? decode_text(frame).value_or("") : "");
         // Under mpirun nobody waits for others, and nothing has an address.
         if (!std::exchange(greeted, true) && !transport.endpoint().empty())
           log_info("taking part as client " + std::to_string(frame.header.client) + " of the server at " +
@@ -207,6 +216,9 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
           if (served == Served::has_left) remove(client);
           last_heard = Clock::now();  // training took its time; the server was not asked to speak meanwhile
         }
+        break;
+      case FrameType::state:
+        if (shard == 0 && is_first_layers(frame.header)) take_first_layers(frame);
         break;
       case FrameType::repeat:
         if (!welcome[shard].contains(frame.header.client)) break;
@@ -323,7 +335,7 @@ void Participant::register_clients(Transport& transport, Rank shard, const std::
 }
 
 Hello Participant::hello_of(ClientId client) {
-  Hello hello{options_.digest(), client_.model().layout()->fingerprint(), 0, kProtocolVersion,
+  Hello hello{agreed_digest(options_), client_.model().layout()->fingerprint(), 0, kProtocolVersion,
               static_cast<std::int64_t>(client_.shards().shards())};
   if (!privacy_plan(options_).is_private()) {
     hello.processors = processors_;

@@ -75,6 +75,12 @@ class Participant {
   void resume(Round version, std::span<const ClientId> clients, const std::filesystem::path& checkpoints);
   void save_states(Round version, std::span<const ClientId> clients);
 
+  // The client's personal layers after its last round, also in an earlier process (client.state_dir). Not set
+  // if there are none.
+  std::optional<FloatBuffer> personal_layers(ClientId client);
+  // The number that the server has given to a client without one, or else kUnassignedClient.
+  ClientId assigned_id() const noexcept { return assigned_; }
+
   bool is_out() const noexcept { return is_out_; }
 
   ClientStates& states() noexcept { return states_; }
@@ -88,6 +94,9 @@ class Participant {
   Served serve_model(Transport& transport, const Parcel& models);
   void register_clients(Transport& transport, Rank shard, const std::vector<ClientId>& clients);
   void prepare_state(ClientId client, Round round, bool went_back);
+  ClientState* state_to_evaluate(ClientId client, Round round);
+  ClientState* with_first_layers(ClientState* state) const;
+  void take_first_layers(const Frame& frame);
   void keep_before(Round round);
   Result<Message> next(Transport& transport, Transport::Clock::time_point deadline);
   bool is_over(Transport& transport, const FrameHeader& work);
@@ -127,6 +136,9 @@ class Participant {
   // In place of all that, where clients have a folder of their own.
   std::optional<StateFolder> folder_;
   std::map<ClientId, Round> looked_back_;  // the last round that a client was asked for
+  std::set<ClientId> checked_;             // whose data has been compared with that of their earlier rounds
+  FloatBuffer first_layers_;  // personal ones of the server's model.initial; empty: there is none
+  ClientId assigned_ = kUnassignedClient;
 };
 
 }  // namespace gossamer

@@ -1,8 +1,10 @@
 // How the states of a participant's clients follow a coordinator that saves, resumes or goes back.
 #include <algorithm>
+#include <limits>
 
 #include "client/participant.h"
 #include "client/saved_states.h"
+#include "comms/peer_codec.h"
 #include "core/logging.h"
 
 namespace gossamer {
@@ -32,6 +34,33 @@ void Participant::prepare_state(ClientId client, Round round, bool went_back) {
                 " goes on with its state of a later round, which changes the result (see run.resume)");
   }
   if (keeps_for_return_) keep_before(round);
+}
+
+// A client that was started again may be asked to evaluate before it trains.
+ClientState* Participant::state_to_evaluate(ClientId client, Round round) {
+  if (folder_ && !looked_back_.contains(client) && round < std::numeric_limits<Round>::max()) {
+    if (auto state = folder_->before(round + 1, client)) states_.put(client, std::move(*state));
+  }
+  return with_first_layers(state_of(client));
+}
+
+ClientState* Participant::with_first_layers(ClientState* state) const {
+  if (state != nullptr && state->training.empty() && !first_layers_.empty())
+    state->training.push_back(first_layers_);
+  return state;
+}
+
+void Participant::take_first_layers(const Frame& frame) {
+  FloatBuffer layers = personal_part(*model().layout(), model().values());
+  if (const auto read = read_floats(frame, layers); !read)
+    throw RunError("the server's personal layers of model.initial are invalid: " + read.fault().reason);
+  first_layers_ = std::move(layers);
+}
+
+std::optional<FloatBuffer> Participant::personal_layers(ClientId client) {
+  if (options_.text("model.personal").empty()) return std::nullopt;
+  const ClientState* const state = state_to_evaluate(client, std::numeric_limits<Round>::max() - 1);
+  return state == nullptr ? std::nullopt : personal_part_in(*model().layout(), state->training);
 }
 
 // The present states hold from round trained_ until `round` is trained.

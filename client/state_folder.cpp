@@ -1,6 +1,7 @@
 #include "client/state_folder.h"
 
 #include <algorithm>
+#include <charconv>
 #include <string>
 #include <utility>
 #include <vector>
@@ -65,6 +66,29 @@ StateFolder::StateFolder(const Options& options, std::filesystem::path folder, R
       rounds_per_version_(rounds_per_version) {}
 
 bool StateFolder::has(ClientId client) const { return !checkpoint_rounds(folder_of(client)).empty(); }
+
+std::vector<ClientId> StateFolder::clients() const {
+  std::vector<ClientId> found;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(folder_, ignored)) {
+    const std::string name = entry.path().filename().string();
+    ClientId client = -1;
+    const std::size_t digits = name.find('-') + 1;  // 0 without a dash
+    std::from_chars(name.data() + digits, name.data() + name.size(), client);
+    if (client < 0 || folder_of(client).filename() != name) continue;
+    for (const Round round : checkpoint_rounds(entry.path())) {
+      try {
+        if (CheckpointReader(checkpoint_path(entry.path(), round)).pod<std::uint64_t>("run") == run_)
+          found.push_back(client);
+        break;
+      } catch (const FileError&) {
+        continue;  // before() warns of it
+      }
+    }
+  }
+  std::ranges::sort(found);
+  return found;
+}
 
 void StateFolder::save(ClientId client, Round round, const ClientState& state) const {
   const std::filesystem::path folder = folder_of(client);

@@ -31,6 +31,8 @@ class StateFolder {
   StateFolder(const Options& options, std::filesystem::path folder, Round rounds_per_version);
 
   bool has(ClientId client) const;
+  // Those whose newest readable state belongs to this run, ascending.
+  std::vector<ClientId> clients() const;
   // The run goes on from a checkpoint that may be outside the schedule; the state of that round stays too.
   void resumes_after(ClientId client, Round round) { resumed_[client] = round; }
 

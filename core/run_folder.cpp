@@ -1,8 +1,8 @@
 #include "core/run_folder.h"
 
-#include <array>
 #include <string>
 #include <system_error>
+#include <vector>
 
 #include "core/checkpoint.h"
 #include "core/error.h"
@@ -34,11 +34,30 @@ void check_unused(const Options& options, const fs::path& folder) {
                     "or --run.resume to go on with the run in it");
 }
 
+// client-7.safetensors, and the module beside it.
+bool is_model_of_client(const fs::path& file) {
+  const std::string stem = file.stem().string(), start = "client-";
+  return (file.extension() == ".safetensors" || file.extension() == ".pt") && stem.starts_with(start) &&
+         stem.size() > start.size() &&
+         stem.find_first_not_of("0123456789", start.size()) == std::string::npos;
+}
+
 void delete_earlier_run(const RunFolder& folder) {
   prune_checkpoints(folder.checkpoint_dir(), std::numeric_limits<Round>::max());
-  const std::array files{folder.config(), folder.metrics(),        folder.summary(),   folder.model(),
-                         folder.curve(),  folder.privacy_ledger(), folder.best_model(),
-                         folder.journal()};
+  std::vector files{folder.config(),
+                    folder.metrics(),
+                    folder.summary(),
+                    folder.model(),
+                    folder.curve(),
+                    folder.privacy_ledger(),
+                    folder.best_model(),
+                    folder.journal(),
+                    RunFolder::described(folder.model()),
+                    RunFolder::described(folder.best_model())};
+  std::error_code ignored;
+  for (const fs::directory_entry& entry : fs::directory_iterator(folder.path(), ignored)) {
+    if (is_model_of_client(entry.path())) files.push_back(entry.path());
+  }
   for (const fs::path& file : files) {
     std::error_code error;
     fs::remove(file, error);
@@ -60,8 +79,7 @@ fs::path given_folder(const Options& options) {
   return path;
 }
 
-fs::path named_folder(const Options& options) {
-  const std::string& name = options.text("run.name");
+fs::path named_folder(const std::string& name, bool resumes) {
   if (name.empty() || name == "." || name == ".." || name.find('/') != std::string::npos) {
     throw ConfigError("run.name = " + name + ": expected a name that can be a folder's, without /");
   }
@@ -71,7 +89,7 @@ fs::path named_folder(const Options& options) {
     return runs / (number == 1 ? name : name + "-" + std::to_string(number));
   };
   int free = 1;
-  if (options.flag("run.resume")) {
+  if (resumes) {
     while (fs::exists(numbered(free))) ++free;
     if (free > 1) return numbered(free - 1);
   }
@@ -97,7 +115,9 @@ std::string repeatable_ini(Options options) {
 }  // namespace
 
 RunFolder RunFolder::create(const Options& options) {
-  RunFolder folder(options.text("run.out").empty() ? named_folder(options) : given_folder(options));
+  RunFolder folder(options.text("run.out").empty()
+                       ? named_folder(options.text("run.name"), options.flag("run.resume"))
+                       : given_folder(options));
   // A run that was just killed needs a moment to end.
   folder.lock_ = lock_folder(folder.path(), std::chrono::seconds(3));
   if (!folder.lock_) {
@@ -110,6 +130,8 @@ RunFolder RunFolder::create(const Options& options) {
   if (!options.flag("run.resume") || !fs::exists(folder.config())) folder.write_config(options);
   return folder;
 }
+
+fs::path new_run_folder(const std::string& name) { return named_folder(name, false); }
 
 void RunFolder::write_config(const Options& options) const {
   write_atomically(config(), repeatable_ini(options));

@@ -2,8 +2,10 @@
 
 #include <filesystem>
 #include <memory>
+#include <string>
 
 #include "core/options.h"
+#include "core/types.h"
 
 namespace gossamer {
 
@@ -35,6 +37,14 @@ class RunFolder {
   std::filesystem::path summary() const { return path_ / "summary.json"; }
   std::filesystem::path model() const { return path_ / "model.pt"; }
   std::filesystem::path best_model() const { return path_ / "best_model.pt"; }
+  // The file beside one of these two that has the model with its description.
+  static std::filesystem::path described(std::filesystem::path model) {
+    return model.replace_extension(".safetensors");
+  }
+  // With the client's personal layers and its own scale.
+  std::filesystem::path client_model(ClientId client) const {
+    return path_ / ("client-" + std::to_string(client) + ".safetensors");
+  }
   // What a private run has spent.
   std::filesystem::path privacy_ledger() const { return path_ / "privacy_ledger.jsonl"; }
   std::filesystem::path checkpoint_dir() const {
@@ -48,5 +58,8 @@ class RunFolder {
   std::filesystem::path path_;
   std::shared_ptr<const Descriptor> lock_;
 };
+
+// Makes runs/<name>, or with the next free suffix -2, -3, ... Throws ConfigError and RunError.
+std::filesystem::path new_run_folder(const std::string& name);
 
 }  // namespace gossamer

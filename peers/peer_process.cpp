@@ -6,6 +6,7 @@
 #include "client/intervals.h"
 #include "client/trainers/gradient_compression.h"
 #include "comms/codec.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_ended.h"
@@ -33,7 +34,7 @@ void sum_over(std::unique_ptr<Link> link, const Options& options, const Topology
 
 PeerProcess::PeerProcess(const Options& options, const FederatedData& data)
     : options_(options),
-      run_id_(options.digest()),
+      run_id_(agreed_digest(options)),
       lockstep_(options.text("sync.mode") == "bsp"),
       exchanges_gradients_(algorithms().make(options)->traits().exchanges_gradients),
       client_(options, data),

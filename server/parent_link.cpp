@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "server/intervals.h"
@@ -34,7 +35,8 @@ Actions ParentLink::listen(Clock::time_point deadline, Seconds now) {
                               " s"}};
   }
   if (!welcome_ && start - last_hello_ > kDriverRegistration) {
-    const Hello hello{options_.digest(), aggregator_.model()->layout->fingerprint(), 0, kProtocolVersion};
+    const Hello hello{agreed_digest(options_), aggregator_.model()->layout->fingerprint(), 0,
+                      kProtocolVersion};
     static_cast<void>(transport_.send(0, encode_hello(0, self_, hello, attempt_)));
     last_hello_ = start;
   }

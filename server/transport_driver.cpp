@@ -32,6 +32,7 @@ TransportDriver::TransportDriver(const Options& options, Transport& transport, L
       on_request_(options.text("sync.pull") == "on_request"),
       encoder_(run_id_),
       claims_(transport),
+      wait_(options, settings_.farewell.has_value()),
       local_models_(static_cast<std::size_t>(options.integer("server.shards"))) {
   if (settings_.shards != nullptr) gate_.emplace(static_cast<std::size_t>(options.integer("server.shards")));
 }
@@ -71,6 +72,10 @@ std::string TransportDriver::drive_to_end(const std::function<bool()>& stop_requ
       say_goodbye({true, "signal"});
       return "signal";
     }
+    hear_all(wait_.due(now()));
+    if (finish_) break;
+    // A client that returns has the whole deadline.
+    if (deadline_ && wait_.is_on()) deadline_->second = now() + options_.real("cohort.deadline_s");
     if (deadline_ && now() >= deadline_->second) {
       const Round round = deadline_->first;
       deadline_.reset();
@@ -163,7 +168,7 @@ void TransportDriver::start(const SendModel& send) {
       flood_.ask(client, on_request_ ? 2 : 1);
       if (settings_.board != nullptr) settings_.board->asked(client, now());
       static_cast<void>(transport_.send(peer->second.rank, frame));  // a lost peer is reported by receive()
-    } else if (!returning_.is_missing(client)) {
+    } else if (local_.answer && !returning_.is_missing(client)) {
       if (auto models = local_models_.add(0, frame)) local_work_.push_back(std::move(*models));
     }
   }
@@ -235,9 +240,13 @@ void TransportDriver::do_local_work() {
   handle_update(update.value().first);
 }
 void TransportDriver::take_in(const CompressedUpdate& update) {
-  const Actions actions = tell(Arrived{update});
-  if (keeper_ != nullptr) keeper_->show(coordinator_->progress());
-  perform(actions);
+  if (wait_.is_on()) {
+    hear(Arrived{update});
+  } else {
+    const Actions actions = tell(Arrived{update});
+    if (keeper_ != nullptr) keeper_->show(coordinator_->progress());
+    perform(actions);
+  }
   if (asked_.erase(update.info.client) > 0) ready(update.info.client);
 }
 // Where parts of its update are still on their way, it asks once they are here.
@@ -245,7 +254,7 @@ void TransportDriver::ready(ClientId client) {
   if (gate_ && gate_->is_open(client)) {
     asked_.insert(client);
   } else {
-    perform(tell(Ready{client}));
+    hear(Ready{client});
   }
 }
 // Both directions: what this side sent, by the transport's own count, and what it received.

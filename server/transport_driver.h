@@ -21,6 +21,7 @@
 #include "server/returning.h"
 #include "server/run_keeper.h"
 #include "server/shard_gate.h"
+#include "server/site_wait.h"
 #include "server/status_board.h"
 
 namespace gossamer {
@@ -73,6 +74,9 @@ class TransportDriver {
   void take_up(Journal& journal);
   // Each event goes this way, and into the journal first.
   Actions tell(Event event);
+  // An event from a client: told and performed, unless the run waits for a needed client.
+  void hear(Event event);
+  void hear_all(std::vector<Event> events);
   void renew_key(Seconds at);
   Actions record(const Commit& commit);
   void perform(const Actions& actions);
@@ -132,6 +136,7 @@ class TransportDriver {
   std::map<ClientId, Peer> peers_;
   std::map<ClientId, Round> held_;  // updates that clients still have, by their hellos
   Claims claims_;
+  SiteWait wait_;
   FloodGuard flood_;
   ThrottledWarning dropped_, refused_{ThrottledWarning::kManyLines};
   Lobby lobby_;

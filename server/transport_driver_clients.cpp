@@ -4,6 +4,7 @@
 
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
+#include "core/agreed_digest.h"
 #include "core/logging.h"
 #include "server/admission.h"
 #include "server/intervals.h"
@@ -72,7 +73,7 @@ void TransportDriver::join(ClientId client) {
   counts_models_ = !returning_.comes(client, Clock::now());
   if (settings_.board != nullptr) settings_.board->joined(client);
   if (!gate_) {
-    perform(tell(Joined{client}));
+    hear(Joined{client});
     counts_models_ = true;
     return;
   }
@@ -84,7 +85,19 @@ void TransportDriver::join(ClientId client) {
 void TransportDriver::leave(ClientId client, const std::string& reason) {
   if (settings_.board != nullptr) settings_.board->left(client, reason);
   if (gate_) gate_->unlink(client, 0);
-  perform(tell(Left{client, reason}));
+  hear(Left{client, reason});
+}
+void TransportDriver::hear(Event event) {
+  if (!begun_) return perform(tell(std::move(event)));
+  const bool waited = wait_.is_on();
+  std::vector<Event> events = wait_.hear(std::move(event), *coordinator_, now());
+  if (wait_.is_on() && !waited) log_warning(wait_.describe(coordinator_->children()));
+  hear_all(std::move(events));
+}
+void TransportDriver::hear_all(std::vector<Event> events) {
+  for (Event& event : events) {
+    if (!finish_) perform(tell(std::move(event)));
+  }
 }
 std::vector<ClientId> TransportDriver::clients_of(Rank rank) const {
   std::vector<ClientId> clients;
@@ -136,7 +149,7 @@ void TransportDriver::wait_for_departures(const Finish& end) {
       if (keeper_ != nullptr) keeper_->count_control(message.value().frame.wire_bytes());
       // One that comes, or comes back, is told too, unless it waits for the next run.
       const auto hello = decode_hello(message.value().frame);
-      if (!hello || hello.value().config_digest != options_.digest()) continue;
+      if (!hello || hello.value().config_digest != agreed_digest(options_)) continue;
       here.insert(message.value().from);
       returning_.comes(header.client, Clock::now());
       static_cast<void>(transport_.send(message.value().from,

@@ -3,6 +3,7 @@
 
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
+#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "server/transport_driver.h"
 
@@ -31,8 +32,7 @@ void TransportDriver::handle_shard(std::size_t shard, const Message& message) {
       if (gate_->link(client, shard)) begin(client);
       break;
     case FrameType::lost:
-      if (gate_->unlink(client, shard))
-        perform(tell(Left{client, "shard " + std::to_string(shard) + " has lost it"}));
+      if (gate_->unlink(client, shard)) hear(Left{client, "shard " + std::to_string(shard) + " has lost it"});
       break;
     case FrameType::part: {
       const auto notice = decode_part(message.frame);
@@ -57,8 +57,8 @@ void TransportDriver::handle_shard(std::size_t shard, const Message& message) {
 void TransportDriver::begin(ClientId client) {
   gate_->forget(client);
   asked_.erase(client);
-  perform(tell(Joined{client}));
-  if (options_.text("sync.pull") == "on_request") perform(tell(Ready{client}));
+  hear(Joined{client});
+  if (options_.text("sync.pull") == "on_request") hear(Ready{client});
 }
 
 // All shards are here: clients are told where.
@@ -67,7 +67,8 @@ void TransportDriver::introduce() {
     static_cast<void>(
         transport_.send(peer.rank, encode_roster(run_id_, client, settings_.shards->addresses())));
   const std::int64_t count = options_.integer("server.shards");
-  const Hello hello{options_.digest(), coordinator_->layout().fingerprint(), 0, kProtocolVersion, count};
+  const Hello hello{agreed_digest(options_), coordinator_->layout().fingerprint(), 0, kProtocolVersion,
+                    count};
   for (const ClientId client : local_.clients) {
     for (std::size_t s = 1; s < static_cast<std::size_t>(count); ++s)
       static_cast<void>(transport_.send(settings_.shards->rank_of(s), encode_hello(run_id_, client, hello)));

@@ -14,7 +14,8 @@ void add_model_options(OptionSchema& schema) {
                  .local());
   schema.add(
       text_option("model.initial", "",
-                  "a model.pt of another run, or a state_dict of PyTorch, from which model.name starts; "
+                  "a model.safetensors or model.pt of another run, or a state_dict of PyTorch, from which "
+                  "model.name starts; "
                   "empty: random weights")
           .local());
   schema.add(text_option("model.loss", "cross_entropy", "loss of the model's output").one_of(loss_names()));
@@ -24,10 +25,21 @@ void add_model_options(OptionSchema& schema) {
                  .at_least(0)
                  .at_most(0.999999)
                  .newer());
-  schema.add(text_option("model.personal", "",
-                         "layers that never leave a client: beginnings of their tensors' names, or of parts behind a "
-                         "dot, separated by commas, such as fc2 (FedPer) or bn (FedBN); empty: all are shared")
+  schema.add(text_option(
+                 "model.personal", "",
+                 "layers that never leave a client: beginnings of their tensors' names, or of parts behind a "
+                 "dot, separated by commas, such as fc3 (FedPer) or bn (FedBN); empty: all are shared")
                  .newer());
+  schema.add(text_option("model.send", "sites",
+                         "the clients that get the final model as a file: sites have data of their own or "
+                         "personal layers; a simulation writes only models that differ, and more than 100 "
+                         "only with all")
+                 .one_of({"sites", "all", "none"})
+                 .local());
+  schema.add(text_option("model.out", "",
+                         "`gossamer client`: the .safetensors file for the final model; empty: "
+                         "runs/<name>-client-<id>/model.safetensors, or client-<id>.safetensors in run.out")
+                 .local());
 }
 
 void choose_default_model(Options& options, const ExampleShape& shape) {

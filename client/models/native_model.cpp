@@ -9,6 +9,7 @@
 #include "client/models/model_file.h"
 #include "client/models/pooled_convolution.h"
 #include "core/error.h"
+#include "core/input_memory.h"
 
 namespace gossamer {
 namespace {
@@ -67,6 +68,11 @@ at::Tensor NativeModel::counter(const std::string& name) {
 }
 
 NativeModel::Layer NativeModel::dense_layer(const std::string& name, std::int64_t in, std::int64_t out) {
+  constexpr std::uint64_t kCopies = 3;  // weights, gradients and update
+  if (const auto shortage = memory_shortage(kCopies * sizeof(float) * static_cast<std::uint64_t>(in * out)))
+    throw ConfigError("model.name: its layer " + name + " of " + std::to_string(in) + " x " +
+                      std::to_string(out) + " weights " + *shortage +
+                      "; take a smaller model, or fewer features (of pictures: data.pictures.size)");
   const double bound = default_bound(in);
   at::Tensor weight = uniform(name + ".weight", {out, in}, bound);
   return {weight, uniform(name + ".bias", {out}, bound)};

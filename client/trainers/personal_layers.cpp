@@ -46,12 +46,37 @@ class PersonalTrainer final : public LocalTrainer {
 
 }  // namespace
 
-PersonalLayers::PersonalLayers(const Model& model) {
-  for (const TensorSpec& tensor : model.layout()->tensors()) {
+FloatBuffer personal_part(const ParameterLayout& layout, std::span<const float> values) {
+  FloatBuffer part;
+  for (const TensorSpec& tensor : layout.tensors()) {
     if (!tensor.personal) continue;
-    ranges_.push_back({tensor.offset, tensor.size});
-    const auto values = model.values().subspan(tensor.offset, tensor.size);
-    initial_.insert(initial_.end(), values.begin(), values.end());
+    const auto own = values.subspan(tensor.offset, tensor.size);
+    part.insert(part.end(), own.begin(), own.end());
+  }
+  return part;
+}
+
+bool put_personal_part(const ParameterLayout& layout, std::span<const float> part, std::span<float> values) {
+  std::size_t floats = 0;
+  for (const TensorSpec& tensor : layout.tensors()) floats += tensor.personal ? tensor.size : 0;
+  if (part.size() != floats) return false;
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (!tensor.personal) continue;
+    std::ranges::copy(part.first(tensor.size), values.subspan(tensor.offset).begin());
+    part = part.subspan(tensor.size);
+  }
+  return true;
+}
+
+std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const TrainingState& state) {
+  if (state.empty() || std::ranges::none_of(layout.tensors(), &TensorSpec::personal)) return std::nullopt;
+  return state.back();
+}
+
+PersonalLayers::PersonalLayers(const Model& model)
+    : initial_(personal_part(*model.layout(), model.values())) {
+  for (const TensorSpec& tensor : model.layout()->tensors()) {
+    if (tensor.personal) ranges_.push_back({tensor.offset, tensor.size});
   }
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -29,6 +30,13 @@ class PersonalLayers {
   std::vector<Range> ranges_;
   FloatBuffer initial_;
 };
+
+// The personal tensors of a model's values, one after another, as a client's state has them.
+FloatBuffer personal_part(const ParameterLayout& layout, std::span<const float> values);
+// Returns false, and changes nothing, if `part` has another length than these tensors.
+bool put_personal_part(const ParameterLayout& layout, std::span<const float> part, std::span<float> values);
+// Not set if the model has no such tensors, or the client has not trained yet.
+std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const TrainingState& state);
 
 // The trainer itself if the model has no such tensors.
 std::unique_ptr<LocalTrainer> with_personal_layers(const PersonalLayers& layers,

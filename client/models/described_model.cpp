@@ -1,0 +1,190 @@
+#include "client/models/described_model.h"
+
+#include <torch/csrc/jit/serialization/import.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cstring>
+#include <fstream>
+#include <sstream>
+
+#include "client/datasets/zip_file.h"
+#include "client/models/model_file.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/input_memory.h"
+#include "core/safetensors.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kDescriptionKey = "gossamer";
+constexpr const char* kDescriptionFile = "gossamer.json";
+constexpr std::uint64_t kLongestDescription = 100'000'000;
+
+bool is_safetensors_file(const std::string& path) {
+  constexpr std::uint64_t kTelling = 9;
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(path, ignored)) return false;
+  const InputFile file(path);
+  std::string first(std::min(file.size(), kTelling), '\0');
+  file.read(0, std::as_writable_bytes(std::span(first)));
+  return begins_like_safetensors(first) || path.ends_with(".safetensors");
+}
+
+std::string read_weights_file(const std::string& path) {
+  require_memory(path, InputFile(path).size());
+  return read_file(path);
+}
+
+std::optional<ModelDescription> description_in(const std::string& path, const Safetensors& content) {
+  const auto text = content.metadata.find(kDescriptionKey);
+  if (text == content.metadata.end()) return std::nullopt;
+  return parse_model_description(path, text->second);
+}
+
+std::optional<ModelDescription> description_in_archive(const std::string& path) {
+  std::ifstream archive(path, std::ios::binary);
+  std::vector<ZipMember> records;
+  try {
+    records = list_zip(path, archive);
+  } catch (const FileError&) {
+    return std::nullopt;  // Model::load() says what it expects
+  }
+  for (const ZipMember& record : records) {
+    if (!record.name.ends_with(std::string("/extra/") + kDescriptionFile)) continue;
+    const auto bytes = read_zip_member(path, archive, record, kLongestDescription);
+    return parse_model_description(path, {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  }
+  return std::nullopt;
+}
+
+// The model is built before its tensors are compared with the file's, so a few bytes must not ask for much.
+void check_enough_weights(const std::string& path, const ModelDescription& description, double floats) {
+  const auto key = [&](const std::string& name) {
+    const auto found = description.keys.find(name);
+    return found == description.keys.end() ? std::string() : found->second;
+  };
+  const ExampleShape& shape = description.data.shape;
+  const std::string name = key("model.name");
+  auto least = static_cast<double>(shape.classes);
+  if (name == "logistic" || name == "mlp") {
+    auto width = static_cast<double>(shape.feature_count());
+    for (const std::string& word : split(key("model.mlp.hidden"))) {
+      std::uint64_t units = 0;
+      if (std::from_chars(word.data(), word.data() + word.size(), units).ec != std::errc{}) continue;
+      least += width * static_cast<double>(units);
+      width = static_cast<double>(units);
+    }
+    least += width * static_cast<double>(std::max<std::int64_t>(shape.classes - 1, 1)) - 2;
+  } else if (name != "resnet18" && shape.features.size() > 1) {
+    least = std::max(least, static_cast<double>(shape.feature_count()) / 16);
+  }
+  if (!description.is_torchscript && least > floats)
+    throw FileError(path + ": has fewer weights than the model of its description");
+}
+
+std::string extents_text(const std::vector<std::int64_t>& shape) {
+  std::vector<std::string> words;
+  words.reserve(shape.size());
+  for (const std::int64_t extent : shape) words.push_back(std::to_string(extent));
+  return '[' + joined(words) + ']';
+}
+
+void load_safetensors(Model& model, const std::string& path) {
+  const std::string bytes = read_weights_file(path);
+  const Safetensors content = parse_safetensors(path, bytes);
+  std::map<std::string, const StoredTensor*> unused;
+  for (const StoredTensor& tensor : content.tensors) unused[tensor.name] = &tensor;
+  FloatBuffer values(model.values().begin(), model.values().end());
+  for (const TensorSpec& spec : model.layout()->tensors()) {
+    if (spec.role == TensorRole::companion) continue;
+    const auto found = unused.extract(spec.name);
+    if (!found) throw FileError(path + ": has no tensor " + spec.name + ", which the model has");
+    const StoredTensor& tensor = *found.mapped();
+    if (tensor.type != "F32" || tensor.shape != spec.shape)
+      throw FileError(path + ": tensor " + spec.name + " is " + tensor.type + ' ' +
+                      extents_text(tensor.shape) + ", but the model's is F32 " + extents_text(spec.shape));
+    if (spec.size > 0) std::memcpy(values.data() + spec.offset, tensor.bytes.data(), tensor.bytes.size());
+  }
+  for (const auto& entry : unused) {
+    // PyTorch's state_dicts have the counters of batch norms too.
+    if (entry.second->type != "I64")
+      throw FileError(path + ": holds tensor " + entry.first + ", which the model has not");
+  }
+  const auto description = description_in(path, content);
+  if (description && !description->weights_sha256.empty() &&
+      description->weights_sha256 != weights_sha256(*model.layout(), values))
+    throw FileError(path +
+                    ": the weights are damaged, or were changed: they do not have the weights_sha256 of the "
+                    "description; an empty one is not checked");
+  std::ranges::copy(values, model.values().begin());
+}
+
+}  // namespace
+
+std::string weights_sha256(const ParameterLayout& layout, std::span<const float> values) {
+  const auto companion = std::ranges::find(layout.tensors(), TensorRole::companion, &TensorSpec::role);
+  return sha256(companion == layout.tensors().end() ? values : values.first(companion->offset));
+}
+
+void describe_weights(const ParameterLayout& layout, std::span<const float> values,
+                      ModelDescription& description) {
+  description.personal.clear();
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (tensor.role == TensorRole::companion) continue;
+    description.roles[tensor.name] = tensor.role == TensorRole::parameter ? "parameter"
+                                     : tensor.role == TensorRole::frozen  ? "frozen"
+                                                                          : "buffer";
+    if (tensor.personal) description.personal.push_back(tensor.name);
+  }
+  description.weights_sha256 = weights_sha256(layout, values);
+}
+
+void write_described_weights(const std::filesystem::path& path, const ParameterLayout& layout,
+                             std::span<const float> values, const ModelDescription& description) {
+  Safetensors content;
+  content.metadata["format"] = "pt";  // the names and shapes are PyTorch's
+  content.metadata[kDescriptionKey] = to_json(description);
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (tensor.role == TensorRole::companion) continue;
+    content.tensors.push_back(
+        {tensor.name, "F32", tensor.shape, std::as_bytes(values.subspan(tensor.offset, tensor.size))});
+  }
+  write_safetensors(path, content);
+}
+
+void describe_module_file(const std::filesystem::path& path, const ModelDescription& description) {
+  torch::jit::ExtraFilesMap extra;
+  extra[kDescriptionFile] = to_json(description);
+  std::ostringstream bytes;
+  torch::jit::load(path.string(), at::Device(at::kCPU)).save(bytes, extra);
+  replace_file(path.string(), bytes.str());
+}
+
+ModelFileFacts inspect_model_file(const std::string& path) {
+  if (!is_safetensors_file(path)) {
+    std::error_code ignored;
+    if (!std::filesystem::is_regular_file(path, ignored)) static_cast<void>(read_file(path));  // says why
+    return {false, description_in_archive(path)};
+  }
+  const std::string bytes = read_weights_file(path);
+  const Safetensors content = parse_safetensors(path, bytes);
+  ModelFileFacts facts{true, description_in(path, content)};
+  double floats = 0;
+  for (const StoredTensor& tensor : content.tensors)
+    floats += static_cast<double>(tensor.bytes.size()) / sizeof(float);
+  if (facts.description) check_enough_weights(path, *facts.description, floats);
+  return facts;
+}
+
+void load_weights(Model& model, const std::string& path) {
+  if (is_safetensors_file(path)) {
+    load_safetensors(model, path);
+  } else {
+    model.load(path);
+  }
+}
+
+}  // namespace gossamer

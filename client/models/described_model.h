@@ -1,0 +1,37 @@
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "client/models/model_description.h"
+#include "core/model.h"
+
+// Files that have a model's weights together with its description (docs/model_file.md).
+namespace gossamer {
+
+// Lower-case hexadecimal SHA-256 of the module's floats, which leaves the companions out.
+std::string weights_sha256(const ParameterLayout& layout, std::span<const float> values);
+
+// Adds the roles of the tensors and the checksum of these values.
+void describe_weights(const ParameterLayout& layout, std::span<const float> values,
+                      ModelDescription& description);
+
+// Both throw RunError.
+void write_described_weights(const std::filesystem::path& path, const ParameterLayout& layout,
+                             std::span<const float> values, const ModelDescription& description);
+// Puts the description into a saved TorchScript module, as the extra file gossamer.json.
+void describe_module_file(const std::filesystem::path& path, const ModelDescription& description);
+
+struct ModelFileFacts {
+  bool is_safetensors = false;
+  std::optional<ModelDescription> description;  // a state_dict has none
+};
+// Throws FileError if the file cannot be read, or has a damaged description or too few weights for it.
+ModelFileFacts inspect_model_file(const std::string& path);
+
+// Model::load(), which also takes a safetensors file, with a description or without. Throws FileError.
+void load_weights(Model& model, const std::string& path);
+
+}  // namespace gossamer

@@ -52,6 +52,7 @@ void EnergyMeter::asked(Work work, ClientId client, Round round, Seconds now) {
 }
 
 void EnergyMeter::downloads(Work work, std::size_t bytes, Seconds begin, Seconds here) {
+  if (!work_.contains(work)) return;
   Timeline& line = work_.at(work);
   const Seconds seconds = devices_.radio_seconds(bytes, line.client, line.round, false);
   line.begin = begin;
@@ -60,12 +61,14 @@ void EnergyMeter::downloads(Work work, std::size_t bytes, Seconds begin, Seconds
 }
 
 void EnergyMeter::trains(Work work, std::int64_t samples, Seconds seconds) {
+  if (!work_.contains(work)) return;
   Timeline& line = work_.at(work);
   line.samples = samples;
   line.training.seconds = seconds;
 }
 
 void EnergyMeter::uploads(Work work, std::size_t bytes, Seconds begin) {
+  if (!work_.contains(work)) return;
   Timeline& line = work_.at(work);
   line.upload = {begin, devices_.radio_seconds(bytes, line.client, line.round, true)};
 }

@@ -17,7 +17,7 @@ namespace gossamer {
 // which a resumed run repeats counts once. Not thread-safe.
 class EnergyMeter {
  public:
-  // Names a round of work from asked() until ended().
+  // Names a round of work from asked() until ended(). Other work costs nothing.
   using Work = std::uint32_t;
 
   explicit EnergyMeter(DeviceModel devices) : devices_(std::move(devices)) {}

@@ -161,7 +161,14 @@ void EventLoop::give(const SendModel& send, Parcel model) {
   const Work work = take_slot(std::move(model));
   slots_[work].steps = send.terms.steps;
   slots_[work].trains = send.terms.task == WorkTerms::kTrain;
-  if (meter_) meter_->asked(work, client, send.round, send.since);
+  // Agreeing on a scale costs neither joules nor time: a run from its own config.ini skips a part of that,
+  // and a resumed run repeats one.
+  const bool scales = send.terms.task == WorkTerms::kMeasure || send.terms.task == WorkTerms::kScale;
+  const bool has_scaled = std::exchange(is_scaling_, scales);
+  if (meter_ && !scales) {
+    if (has_scaled) meter_->start_at(now_);
+    meter_->asked(work, client, send.round, send.since);
+  }
   if (meter_ && slots_[work].trains && meter_->is_empty(client)) {
     schedule(send.since, EventKind::empty, work);
   } else if (lines_.limited()) {  // taken in turn, so not before its time

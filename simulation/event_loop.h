@@ -116,6 +116,7 @@ class EventLoop {
   bool lockstep_ = false;
   std::int64_t min_size_ = 1;
   bool has_trained_ = false;  // an update has counted
+  bool is_scaling_ = false;   // the last task belonged to data.standardize = shared
 
   Seconds now_ = 0;
   std::uint64_t order_ = 0;

@@ -78,5 +78,6 @@ def write_inputs(folder):
     speeches = (f"ROLE {turn % SITES}:\n" + " ".join(rng.choices(words, k=40)) for turn in range(16))
     write(folder / "shakespeare/input.txt", "\n\n".join(speeches) + "\n")
     write(folder / "devices.csv", "500\n2000,5,20\n1000\n")
+    write(folder / "batteries.csv", "speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
     subprocess.run([sys.executable, Path(__file__).with_name("modules.py"), folder, str(FEATURES), str(CLASSES)],
                    check=True)

@@ -7,6 +7,7 @@ killed and resumed, under mpirun and over ZeroMQ.
 import argparse
 import collections
 import json
+import math
 import multiprocessing
 import os
 import re
@@ -27,6 +28,9 @@ MOST_FLOATS = 200_000  # larger models are only planned
 MOST_STEPS = 10  # per round; some algorithms have hundreds by default
 MOST_REFUSALS = 8  # per seed
 ALL_WAYS_EVERY = 3  # seeds
+INITIAL_SHARE = 0.1  # of the seeds
+VARIANT_SHARE = 0.5  # of the seeds that run in all ways and suit the variant
+SUMS = ("ring", "all_to_all")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
@@ -61,6 +65,7 @@ def has_virtual_absences(plan):
 class Verdict:
     seed: int
     keys: dict = field(default_factory=dict)
+    variants: dict = field(default_factory=dict)  # keys that ran in one way only
     counts: list = field(default_factory=list)
     remarks: list = field(default_factory=list)
     findings: list = field(default_factory=list)
@@ -73,6 +78,7 @@ class Trial:
         self.become, self.draw, self.verdict = become, draw, verdict
         self.plan = None
         self.words = []
+        self.prefix = ""  # of the runs' folders
 
     def note(self, count, remark=None):
         self.verdict.counts.append(count)
@@ -114,7 +120,7 @@ class Trial:
 
     def open(self, way, name):
         more = [self.draw.pick("ranks", [2, 3])] if way is Cluster else []
-        return way(self.become, self.plan, f"{way.name}-{name}", *more)
+        return way(self.become, self.plan, f"{self.prefix}{way.name}-{name}", *more)
 
     def words_for(self, run):
         has_folder = not isinstance(run, Simulation) and not self.plan.peers and self.draw.has_state_dir
@@ -137,7 +143,7 @@ class Trial:
     def from_its_own_file(self, expected):
         with self.open(Simulation, "again") as run:
             run.start(["simulate-straight/config.ini", "--run.threads", "2"])
-            compare(run.finish(), expected, RESULT + ("epsilon",))
+            compare(run.finish(), expected, RESULT + ("epsilon", "energy_j"))
 
     def elsewhere(self, way, expected):
         summary = self.straight(way)
@@ -183,7 +189,7 @@ class Trial:
             compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed")
         else:
-            compare(end, expected, RESULT)
+            compare(end, expected, RESULT + ("energy_j",))
             if expected["epsilon"] is not None and end.summary["epsilon"] < expected["epsilon"]:
                 raise Finding(f"epsilon is {end.summary['epsilon']}, less than {expected['epsilon']}")
             self.note(f"{way.name} resumed to the same model")
@@ -195,12 +201,32 @@ class Trial:
             self.check(f"{way.name}, {'killed' if killed else 'stopped'} and resumed", self.interrupted, way, killed,
                        expected)
 
+    def begin_with_a_trained_model(self):
+        """model.initial: the model of a first run with another seed."""
+        with self.open(Simulation, "first") as run:
+            run.start(with_key(with_key(self.words, "run.seed", 4711), "run.rounds", 1))
+            if run.finish().code != 0:
+                return
+        self.verdict.keys["model.initial"] = "simulate-first/model.pt"
+        self.words = as_words(self.verdict.keys)
+
+    def variant(self, way, key, value):
+        """A key that only this way knows. Its run has no simulation to equal, but has to resume to its own model."""
+        words, self.words = self.words, with_key(self.words, key, value)
+        self.prefix = f"{key}-"
+        if summary := self.check(f"{way.name} with {key} = {value}", self.straight, way):
+            self.verdict.variants[key] = value
+            self.resumed(way, summary)
+        self.words, self.prefix = words, ""
+
     def run(self, ways):
         self.plan = self.check("--dry-run", self.make_plan)
         if not self.plan:
             return
         if self.plan.floats > MOST_FLOATS:
             return self.note("only planned")
+        if not self.plan.keys["model.file"] and self.draw.rng("model.initial").random() < INITIAL_SHARE:
+            self.check("a run for model.initial", self.begin_with_a_trained_model)
         expected = self.check("simulate", self.straight, Simulation)
         if not expected:
             return
@@ -211,11 +237,23 @@ class Trial:
                 self.resumed(way, summary)
         if {"mpirun compared", "ZeroMQ compared"} <= set(self.verdict.counts):
             self.note("one model in all three ways")
+        if ways and self.plan.keys["data.dataset"] == "csv" and self.draw.rng("data.own").random() < VARIANT_SHARE:
+            self.variant(Fleet, "data.own", "true")
+        if ways and self.plan.keys["topology.name"] in SUMS and self.draw.rng("mpi").random() < VARIANT_SHARE:
+            self.variant(Cluster, "topology.name", "mpi_allreduce")
+
+
+def with_key(words, key, value):
+    return as_words({**{flag[2:]: word for flag, word in zip(words[::2], words[1::2])}, key: value})
 
 
 def differ(summary, expected, fields):
-    differences = [f"{name} is {summary[name]}, not {expected[name]}" for name in fields
-                   if summary[name] != expected[name]]
+    def is_same(name):
+        if name == "energy_j":  # differences of times round otherwise if a clock starts elsewhere
+            return math.isclose(summary.get(name, 0), expected.get(name, 0))
+        return summary[name] == expected[name]
+
+    differences = [f"{name} is {summary.get(name)}, not {expected.get(name)}" for name in fields if not is_same(name)]
     if differences:
         raise Finding(re.sub(r"\b([0-9a-f]{8})[0-9a-f]{56}\b", r"\1", "; ".join(differences)))
 
@@ -307,7 +345,7 @@ def main():
                 report(verdict, arguments)
                 counts.update(verdict.counts + ["with findings"] * bool(verdict.findings))
                 if "simulate ran" in verdict.counts:
-                    ran |= {*verdict.keys, *verdict.keys.items()}
+                    ran |= {*verdict.keys, *verdict.keys.items(), *verdict.variants, *verdict.variants.items()}
     print(f"{len(arguments.seeds)} seeds")
     for name, count in sorted(counts.items()):
         print(f"{count:6} {name}")

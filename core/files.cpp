@@ -155,7 +155,8 @@ AtomicFile::AtomicFile(std::filesystem::path path) : path_(std::move(path)) {
   }
   path_ = target;
   const mode_t mode = exists ? old.st_mode & 0777U : 0666U;
-  file_ = Descriptor(::open(temporary_path(path_).c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
+  file_ = Descriptor(
+      ::open(temporary_path(path_).c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, mode));
   if (file_.get() < 0) cannot_write(path_, errno);
   is_temporary_ = true;
   if (!exists) return;

@@ -2,6 +2,8 @@
 
 #include <string_view>
 
+#include "client/out_of_memory.h"
+
 namespace gossamer {
 namespace {
 
@@ -15,6 +17,7 @@ std::string first_line(std::string_view text) {
 }  // namespace
 
 std::string torch_reason(const std::exception& error) {
+  if (const auto shortage = out_of_memory_line(error)) return *shortage;
   constexpr std::string_view kInterpreter = "failed in the TorchScript interpreter", kKind = "Error: ";
   const std::string_view text = error.what();
   // Tracebacks come first there, then the reason: "RuntimeError: ...".

@@ -1,6 +1,7 @@
 target_sources(gossamer_core PRIVATE ${PROJECT_SOURCE_DIR}/core/input_memory.cpp ${PROJECT_SOURCE_DIR}/core/printable.cpp)
 if(TARGET gossamer_cli)
   target_sources(gossamer_cli PRIVATE ${PROJECT_SOURCE_DIR}/cli/failure.cpp)
+  target_sources(gossamer_client PRIVATE ${PROJECT_SOURCE_DIR}/client/out_of_memory.cpp)
 endif()
 foreach(name picture_folders picture_reader picture_formats/bmp picture_formats/exif picture_formats/formats
              picture_formats/gif picture_formats/jpeg picture_formats/png picture_formats/pnm picture_formats/raster

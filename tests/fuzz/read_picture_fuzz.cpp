@@ -12,7 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const bool is_whole =
         raster.pixels() > 0 && raster.bytes.size() == raster.pixels() * raster.pixel_bytes();
     if (!is_whole || (raster.channels != 1 && raster.channels != 3)) __builtin_trap();
-  } catch (const gossamer::FileError&) {  // refused, as most inputs should be
+  } catch (const gossamer::FileError&) {
+    return 0;  // refused, as most inputs should be
   }
   return 0;
 }

@@ -14,7 +14,6 @@ from fleets import LIMIT_S, PROGRAM, Runs, model_in
 from made_pictures import saved
 
 ONE_ROUND = "--data.clients 1 --run.rounds 1 --run.threads 1".split()
-MEMORY = 300_000_000
 
 
 def table(classes=("no", "yes")):
@@ -30,11 +29,12 @@ class Inputs(Runs):
 
 
 class Memory(Inputs):
-    def refusal(self, dataset, path, *keys, code=4):
+    def refusal(self, dataset, path, *keys, code=4, megabytes=300):
+        limit = (megabytes * 10**6,) * 2
         said = self.gossamer("simulate", "--data.dataset", dataset, "--data.path", path, *ONE_ROUND, "-qq", *keys,
-                             code=code, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (MEMORY, MEMORY)))
+                             code=code, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, limit))
         self.assertEqual(said.stderr.count("\n"), 1, said.stderr)
-        self.assertRegex(said.stderr, r"\d+ MB are free of the 300 MB of ulimit -d")
+        self.assertRegex(said.stderr, rf"( MB are free of|the limit is) the {megabytes} MB of ulimit -d")
         return said.stderr
 
     def photos(self, count):
@@ -68,8 +68,8 @@ class Memory(Inputs):
         self.assertIn("data.pictures.size", self.refusal("pictures", self.photos(4), "--model.name", "mlp", code=2))
 
     def test_a_run_that_outgrows_the_memory(self):
-        said = self.refusal("digits", "", "--model.name", "resnet18", "--data.digits.test_samples", 1, code=3)
-        self.assertIn("the memory ran out", said)
+        said = self.refusal("digits", "", "--model.name", "resnet18", code=3, megabytes=100)
+        self.assertRegex(said, "^gossamer: the memory ran out.*client.batch_size")
 
 
 class Output(Inputs):

@@ -10,7 +10,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::uint32_t kBmpFileHeader = 14, kBmpOldHeader = 12, kBmpInfoHeader = 40, kBmpAlphaHeader = 56;
-enum class BmpCoding : std::uint32_t { plain = 0, runs_of_8 = 1, runs_of_4 = 2, masks = 3, alpha_masks = 6 };
+constexpr std::uint32_t kBmpPlain = 0, kBmpRunsOf8 = 1, kBmpRunsOf4 = 2, kBmpMasks = 3, kBmpAlphaMasks = 6;
 
 // The bits of a mask, repeated or cut to eight.
 std::uint32_t masked_sample(std::uint32_t pixel, std::uint32_t mask) {
@@ -36,22 +36,22 @@ class BmpDecoder {
     is_top_down_ = height < 0;
     height_ = std::abs(height);
     bits_ = file.little_endian(is_old ? 24 : 28, 2);
-    if (!is_old) coding_ = static_cast<BmpCoding>(file.little_endian(30, 4));
+    if (!is_old) coding_ = file.little_endian(30, 4);
     file.check_extents(width_, height_);
   }
 
   Raster decode() {
-    const bool is_plain = coding_ == BmpCoding::plain;
-    const bool has_masks = coding_ == BmpCoding::masks || coding_ == BmpCoding::alpha_masks;
-    if ((coding_ == BmpCoding::runs_of_8 && bits_ == 8) || (coding_ == BmpCoding::runs_of_4 && bits_ == 4)) {
+    const bool is_plain = coding_ == kBmpPlain;
+    const bool has_masks = coding_ == kBmpMasks || coding_ == kBmpAlphaMasks;
+    if ((coding_ == kBmpRunsOf8 && bits_ == 8) || (coding_ == kBmpRunsOf4 && bits_ == 4)) {
       read_runs();
     } else if (is_plain && (bits_ == 1 || bits_ == 2 || bits_ == 4 || bits_ == 8)) {
       read_indices();
     } else if ((is_plain && bits_ == 24) || ((is_plain || has_masks) && (bits_ == 16 || bits_ == 32))) {
       read_colours();
     } else {
-      file_.refuse(std::to_string(bits_) + " bits per pixel with compression " +
-                   std::to_string(static_cast<std::uint32_t>(coding_)) + "; save it as PNG");
+      file_.refuse(std::to_string(bits_) + " bits per pixel with compression " + std::to_string(coding_) +
+                   "; save it as PNG");
     }
     return std::move(raster_);
   }
@@ -117,13 +117,12 @@ class BmpDecoder {
 
   // Red, green, blue and alpha.
   std::array<std::uint32_t, 4> masks() const {
-    if (coding_ == BmpCoding::plain && bits_ == 16) return {0x7C00, 0x3E0, 0x1F, 0};
-    if (coding_ == BmpCoding::plain) return {0xFF0000, 0xFF00, 0xFF, 0};
+    if (coding_ == kBmpPlain && bits_ == 16) return {0x7C00, 0x3E0, 0x1F, 0};
+    if (coding_ == kBmpPlain) return {0xFF0000, 0xFF00, 0xFF, 0};
     const auto mask = [&](std::uint64_t i) {
       return file_.little_endian(kBmpFileHeader + kBmpInfoHeader + 4 * i, 4);
     };
-    return {mask(0), mask(1), mask(2),
-            header_ >= kBmpAlphaHeader || coding_ == BmpCoding::alpha_masks ? mask(3) : 0};
+    return {mask(0), mask(1), mask(2), header_ >= kBmpAlphaHeader || coding_ == kBmpAlphaMasks ? mask(3) : 0};
   }
 
   void read_colours() {
@@ -151,7 +150,7 @@ class BmpDecoder {
   std::int64_t width_ = 0, height_ = 0;
   bool is_top_down_ = false;
   std::uint32_t bits_ = 0;
-  BmpCoding coding_ = BmpCoding::plain;
+  std::uint32_t coding_ = kBmpPlain;
   Raster raster_;
 };
 

@@ -21,7 +21,7 @@ void drop_repeated_bytes(Raster& raster) {
 }
 
 void lay_on_white(Raster& raster) {
-  const auto colours = static_cast<std::size_t>(raster.channels - 1);
+  const auto colours = static_cast<std::size_t>(raster.channels) - 1;
   const std::size_t pixels = raster.pixels();
   const std::uint32_t white = raster.white(), first_alpha = raster.at(colours);
   bool alpha_varies = false, is_all_white = true;

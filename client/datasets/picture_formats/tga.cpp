@@ -29,7 +29,7 @@ Raster decode_tga(const PictureFile& file) {
   if (is_mapped && file.little_endian(3, 2) != 0) file.refuse("its palette does not begin at 0");
   const std::uint32_t width = file.little_endian(12, 2), height = file.little_endian(14, 2);
   const std::uint64_t start =
-      kTgaHeaderBytes + header[0] + (is_mapped ? colours * ((header[7] + 7U) / 8) : 0);
+      kTgaHeaderBytes + header[0] + (is_mapped ? std::uint64_t{colours} * ((header[7] + 7U) / 8) : 0);
   const std::uint64_t pixels = std::uint64_t{width} * height, pixel_bytes = (header[16] + 7U) / 8;
   if ((header[2] & kPacked) != 0) {
     check_tga_packets(file, start, pixels, pixel_bytes);

@@ -164,7 +164,7 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
     read_class_counts(reader, sums, Evaluation::kMostScoredClasses);
     sums.scores.resize(sums.classes.size());
     for (ClassScores& scores : sums.scores) scores = {reader.histogram(), reader.histogram()};
-    reader.require(sums.has_all_scores());
+    reader.require(sums.has_all_scores() && (sums.scores.size() != 2 || sums.scores[0] == ClassScores{}));
   }
   if (!reader.is_valid_and_done()) return malformed("an evaluation whose sums are invalid");
   return report;

@@ -45,8 +45,27 @@ TEST(RoundMetrics, AreOneLineWithTheKeysInOrder) {
       R"("clients":10,"dropped":1,"rejected":2,"bytes_up":1000,"bytes_down":2000,"bytes_control":30,)"
       R"("staleness_mean":0.25,"staleness_max":3,"epsilon":null,"reclipped":null,"clip_norm":null,"samples":600,"consensus_distance":null,)"
       R"("clock":"virtual",)"
-      R"("rss_mb":120.5,"compression":"one_bit","client_accuracy":null,"client_accuracy_spread":null})");
+      R"("rss_mb":120.5,"compression":"one_bit","client_accuracy":null,"client_accuracy_spread":null,)"
+      R"("test_auc":null,"test_average_precision":null,"test_balanced_accuracy":null,"test_f1":null,)"
+      R"("test_r2":null,"test_rmse":null,"test_mae":null,"test_examples":null,"test_classes":null,)"
+      R"("absent_clients":0,"sites":null})");
   EXPECT_EQ(round_from_json(to_json(m)), m);
+}
+
+TEST(RoundMetrics, KeepMeasuresSitesAndEnergy) {
+  RoundMetrics m = round_metrics(2, 0.5);
+  m.measures = {.examples = 30, .classes = 2, .auc = 0.75, .f1 = 0.25};
+  m.sites = {{"north \"1\"", 3, {.examples = 10, .accuracy = 0.5}}, {"east", 4, {.examples = 20, .rmse = 2}}};
+  m.absent_clients = 2;
+  m.energy = Energy{1, 2, 4};
+  EXPECT_THAT(to_json(m), HasSubstr(R"("energy_j":7.0,)"));
+  EXPECT_EQ(round_from_json(to_json(m)), m);
+}
+
+TEST(RoundMetrics, DeepValuesAreRefusedButNotBracketsInText) {
+  const std::string open(100'000, '['), rest = "," + to_json(round_metrics(1)).substr(1);
+  EXPECT_THROW(round_from_json("{\"a\":" + open + std::string(open.size(), ']') + rest), FileError);
+  EXPECT_EQ(round_from_json("{\"a\":\"\\\"" + open + "\"" + rest), round_metrics(1));
 }
 
 TEST(RoundMetrics, WhatIsNotFiniteIsNull) {

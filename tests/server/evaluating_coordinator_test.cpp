@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "core/accuracy_report.h"
 #include "core/error.h"
+#include "core/site_report.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {
@@ -30,8 +30,9 @@ class Evaluating : public testing::Test {
     for (const ClientId client : send.clients)
       actions_ = coordinator_->arrived(update_of(client, send.round, {1}), now);
   }
-  void answer(ClientId client, double correct, double count, Round round = 1) {
+  void answer(ClientId client, double correct, double count, Round round = 1, ByteBuffer payload = {}) {
     CompressedUpdate update;
+    update.content.payload = SharedBytes::of(std::move(payload));
     update.info.client = client;
     update.info.round = round;
     update.info.notes.set(AnswerNote{WorkTerms::kEvaluate});
@@ -63,6 +64,24 @@ TEST_F(Evaluating, EveryClientIsAskedForTheNewModelBeforeTheCommit) {
   actions_ = coordinator_->committed(commit->metrics.test_accuracy, 3);
   EXPECT_EQ(sent().round, 2);
   EXPECT_EQ(sent().terms.task, WorkTerms::kTrain);
+}
+
+TEST_F(Evaluating, SitesKeepTheirNamesApartAndAnInvalidReportDoesNotCount) {
+  start();
+  train(1);
+  const ByteBuffer report = SiteReport{"data\x1b", {2, 3, 4, {{3, 4, 3}, {1, 0, 0}}}}.encode();
+  answer(0, 3, 4, 1, report);
+  answer(1, 4, 4, 1, report);  // its classes add up to 3 correct labels
+  answer(2, 3, 4, 1, report);
+  EXPECT_EQ(std::get<Refuse>(actions_.at(0)).client, 1);
+  ASSERT_NE(commit_in(actions_), nullptr);
+  const RoundMetrics& metrics = commit_in(actions_)->metrics;
+  EXPECT_EQ(metrics.absent_clients, 1);
+  EXPECT_EQ(metrics.test_accuracy, 0.75);
+  EXPECT_EQ(metrics.measures.balanced_accuracy, 0.5);
+  ASSERT_EQ(metrics.sites.size(), 2U);
+  EXPECT_EQ(metrics.sites[0].name, "data\\x1b (0)");
+  EXPECT_EQ(metrics.sites[1].name, "data\\x1b (2)");
 }
 
 TEST_F(Evaluating, ClientsThatVanishAreNotWaitedFor) {

@@ -58,6 +58,7 @@ class Keeper : public ::testing::Test {
       subject_.go_to(subject_.version() + 1);
       Commit commit;
       commit.metrics.round = subject_.version();
+      commit.metrics.absent_clients = absent_[commit.metrics.round];
       keeper_->commit(commit, subject_);
     }
   }
@@ -70,6 +71,7 @@ class Keeper : public ::testing::Test {
   Counted subject_;
   std::vector<double> accuracies_;      // of each version, in percent
   std::map<std::string, Round> saved_;  // name -> version
+  std::map<Round, std::int64_t> absent_;
 };
 
 TEST_F(Keeper, SavesTheBestModelBesideTheLast) {
@@ -104,6 +106,26 @@ TEST_F(Keeper, CountsOnWhereARunIsResumed) {
   start({{"run.patience", "4"}, {"run.resume", "true"}});
   EXPECT_EQ(subject_.version(), 4);
   commit_up_to(8);
+  EXPECT_EQ(subject_.version(), 6);
+}
+
+TEST_F(Keeper, ARoundWithAbsentClientsBeatsNoneThatAllEvaluated) {
+  accuracies_ = {90, 95, 60, 70, 99, 65};
+  absent_ = {{1, 1}, {2, 1}, {5, 2}};
+  start({});
+  commit_up_to(2);
+  EXPECT_EQ(saved_["best_model.pt"], 2);
+  start({{"run.resume", "true"}});
+  commit_up_to(6);
+  EXPECT_EQ(keeper_->finish(subject_, "rounds").best_round, 4);
+  EXPECT_EQ(saved_["best_model.pt"], 4);
+}
+
+TEST_F(Keeper, PatienceLastsWhileRoundsWithAbsentClientsImprove) {
+  accuracies_ = {50, 10, 20, 30, 30, 30, 30};
+  absent_ = {{2, 1}, {3, 1}, {4, 1}, {5, 1}, {6, 1}, {7, 1}};
+  start({{"run.patience", "2"}});
+  commit_up_to(7);
   EXPECT_EQ(subject_.version(), 6);
 }
 

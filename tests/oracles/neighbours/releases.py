@@ -8,7 +8,7 @@ import zipfile
 from array import array
 
 # Measures of the machine, and checksums of values that are compared themselves.
-UNREPEATABLE = re.compile(r"(wall_s|rss_mb|samples_per_s|model_sha256|data\.path|listen|connect|"
+UNREPEATABLE = re.compile(r"(wall_s|rss_mb|samples_per_s|(model|weights)_sha256|data\.path|listen|connect|"
                           r"\.ckpt (history|config))$")
 TOLERANCE = 1e-3
 
@@ -31,6 +31,19 @@ def weights_of(file):
     with zipfile.ZipFile(file) as model:
         names = sorted(name for name in model.namelist() if re.search(r"/data/\d+$", name))
         return array("f", b"".join(model.read(name) for name in names))
+
+
+def parts_of_model(content):
+    """The description of a .safetensors file by its fields, its floats together, and each other tensor."""
+    length = struct.unpack_from("<Q", content)[0]
+    header, data = json.loads(content[8:8 + length]), content[8 + length:]
+    metadata = header.pop("__metadata__")
+    yield from json.loads(metadata.pop("gossamer")).items()
+    yield from metadata.items()
+    yield "tensors", header
+    tensors = {name: data[slice(*tensor["data_offsets"])] for name, tensor in sorted(header.items())}
+    yield "floats", array("f", b"".join(tensors[name] for name in tensors if header[name]["dtype"] == "F32"))
+    yield from ((name, tensors[name]) for name in tensors if header[name]["dtype"] != "F32")
 
 
 def sections_of(checkpoint):
@@ -57,6 +70,8 @@ def releases_of(folder):
             parts = [(f"{line['round']} {key}", value) for line in rounds_of(folder) for key, value in line.items()]
         elif file.suffix == ".ckpt":
             parts = sections_of(file.read_bytes())
+        elif file.suffix == ".safetensors":
+            parts = parts_of_model(file.read_bytes())
         else:
             parts = [("", weights_of(file) if file.suffix == ".pt" else file.read_bytes())]
         values.update((f"{name} {part}".strip(), value) for part, value in parts)

@@ -125,6 +125,9 @@ std::vector<std::string> suspects(const Options& options, Round rounds) {
   suspect("privacy.target_epsilon", is_private && options.changed("privacy.target_epsilon"));
   suspect("privacy.noise_multiplier", is_private && !options.changed("privacy.target_epsilon"));
   suspect("privacy.clip_norm", is_private);
+  const bool is_raw_table =
+      options.text("data.dataset") == "csv" && options.raw("data.standardize") == "false";
+  suspect("data.standardize", is_raw_table && !is_private);
   const bool adds_up = options.text("algorithm.name") == "downpour" && options.real("server.lr") >= 1;
   suspect("server.lr", adds_up);
   suspect("client.lr", options.changed("client.lr") || options.text("client.optimizer") != "sgd");

@@ -167,6 +167,7 @@ class PlainRuns(Init):
         said = self.gossamer(*plain, "--run.rounds", "12")
         self.assertIn("only 1 of the 4 clients; cohort.fraction = 1", said)
         self.assertRegex(said, "warning: a balanced accuracy of 50% .*commonest class.*client.class_weights")
+        self.assertIn("the likely cause is data.standardize = false", said)
         self.assertNotIn("only 1 of", self.gossamer(*plain, "--cohort.size", "1", "--dry-run"))
 
 

@@ -83,6 +83,7 @@ int run_with(const CommandLine& line, bool by_its_state) {
   const auto serve = [&](Transport& transport, const Participant::Reach& reach) {
     federation.initial.reset();  // the server sends its own
     Participant participant(options, *federation.data, std::move(federation.model));
+    participant.ignore_servers_folders();
     ModelInbox inbox(transport);
     if (wakeup) {
       for (const Message& message : wakeup->messages) inbox.note(message);

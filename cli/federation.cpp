@@ -203,6 +203,8 @@ Federation::Federation(const CommandLine& line, DataUser user)
 
 int run_federation(Federation& federation, VersionedModel& subject, RunFolder folder, Place place) {
   announce_choices(federation.options);
+  if (const std::string& out = federation.options.text("model.out"); !out.empty())
+    log_warning("model.out = " + out + ": only gossamer client writes it; this run's model is in its folder");
   ProgressPrinter progress(std::cout, progress_style(federation.verbosity),
                            federation.options.integer("run.rounds"));
   if (are_peers(federation.options)) progress.between_peers();

@@ -183,10 +183,8 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
       case FrameType::welcome:
         if (clients.size() == 1 && clients[0] == kUnassignedClient)
           assigned_ = clients[0] = frame.header.client;
-        // A server on another machine names no folder here.
         if (shard == 0 && frame.header.sequence != kPreliminaryWelcome && !std::exchange(has_resumed, true))
-          resume(frame.header.round, clients,
-                 transport.endpoint().empty() ? decode_text(frame).value_or("") : "");
+          resume(frame.header.round, clients, takes_folders_ ? decode_text(frame).value_or("") : "");
         // Under mpirun nobody waits for others, and nothing has an address.
         if (!std::exchange(greeted, true) && !transport.endpoint().empty())
           log_info("taking part as client " + std::to_string(frame.header.client) + " of the server at " +

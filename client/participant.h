@@ -61,6 +61,9 @@ class Participant {
   std::string serve(Transport& transport, std::vector<ClientId> clients, std::chrono::seconds patience,
                     const std::function<bool()>& stop_requested, const Reach& reach = {});
 
+  // Before serve(), if the coordinator is not of this process's job: a folder that it names is not used.
+  void ignore_servers_folders() noexcept { takes_folders_ = false; }
+
   // The hello that serve() says for this client.
   Hello hello_of(ClientId client);
   // Before serve(): that hello has been said with this attempt, and the server has answered with `messages`.
@@ -139,6 +142,7 @@ class Participant {
   std::set<ClientId> checked_;             // whose data has been compared with that of their earlier rounds
   FloatBuffer first_layers_;  // personal ones of the server's model.initial; empty: there is none
   ClientId assigned_ = kUnassignedClient;
+  bool takes_folders_ = true;
 };
 
 }  // namespace gossamer

@@ -31,7 +31,8 @@ MOST_SECONDS = 120  # per command
 # Folders that a build or a run makes, besides those that .gitignore names.
 MADE = {"build", "runs", ".git"}
 SOURCES = {".cpp", ".h", ".cu", ".sh", ".py", ".md", ".cmake"}
-OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv"}
+OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv",
+               ".safetensors"}
 # Flags of mpirun that a page names alone.
 MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings"}
 

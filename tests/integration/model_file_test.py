@@ -172,6 +172,48 @@ class Quick(ModelFiles):
         self.assertGreater(min(auc["a", "a"], auc["s", "b"]), 0.9, table)
         self.assertLess(max(auc["a", "b"], auc["s", "a"]), 0.3, table)
 
+    def test_private_files_have_no_statistics(self):
+        self.write("site.csv", patients(10))
+        self.write("new.csv", NEW)
+        keys = (f"{TABLE} --data.own true --data.clients 1 --data.columns age,dose,ward=east|north --run.rounds 2 "
+                "--data.classes ill,well --data.standardize true --data.missing mean --server.evaluate never "
+                "--privacy.mechanism gaussian --privacy.placement client --privacy.clip_norm 1 "
+                "--privacy.noise_multiplier 1 --privacy.delta 1e-5")
+        said = self.fleet(keys, "--run.out run", ["--data.path site.csv --model.out site.safetensors"])
+        self.assertIn("site.safetensors has no scale", said)
+        epsilon = json.loads((self.top / "run/summary.json").read_text())["epsilon"]
+        for file in ("site.safetensors", "run/model.safetensors"):
+            description = load(self.top / file)[0]
+            self.assertEqual((description["input"]["scales"], description["input"]["fill"]), ([], []))
+            self.assertEqual([description["privacy"][key] for key in ("epsilon", "delta", "unit")],
+                             [epsilon, 1e-5, "client"])
+        self.assertIn("private run", self.say("predict --model site.safetensors --input new.csv", 2).stderr)
+        rows = self.rows(f"predict --model site.safetensors --input new.csv {keys} --data.path site.csv")
+        self.assertEqual([row["class"] != "" for row in rows], [True] * 3)
+
+    def test_damaged_files_are_refused(self):
+        self.write("rows.csv", patients(12))
+        self.say(f"simulate {TABLE} --data.path rows.csv --data.clients 1 --data.missing mean --run.rounds 1 "
+                 "--run.out r")
+        header, data = parts_of(self.top / "r/model.safetensors")
+        text = header["__metadata__"]["gossamer"]
+
+        def changed(old, new):
+            self.assertIn(old, text)
+            head = json.dumps({**header, "__metadata__": {"gossamer": text.replace(old, new)}}).encode()
+            return struct.pack("<Q", len(head)) + head + data
+
+        whole = changed("", "")
+        for content, reason in ((whole[:-1], "cut short"), (whole[:40], "cut short"), (whole + b"x", "behind its last"),
+                                (b"", "no safetensors"), (changed('"version":1', '"version":2'), "version is 2"),
+                                (changed('"keys":{', '"keys":{"model.file":"net.pt",'), "model.file is no key"),
+                                (changed('hidden":"6"', 'hidden":"90000,90000"'), "fewer weights"),
+                                (changed('"fill":[', '"fill":[1,'), "fill values"),
+                                (changed('"shape":[4]', '"shape":[1e300]'), "input.shape")):
+            with self.subTest(reason):
+                (self.top / "bad.safetensors").write_bytes(content)
+                self.assertIn(reason, self.say("predict --model bad.safetensors --input rows.csv", 4).stderr)
+
 
 class Long(ModelFiles):
     """More processes than continuous integration has time for."""
@@ -237,25 +279,6 @@ class Long(ModelFiles):
                    "--data.path server.csv --run.out run", ["--data.path site.csv --model.out site.safetensors"])
         self.assertEqual(load(self.top / "site.safetensors")[0]["output"]["names"], ["ill", "well"])
 
-    def test_private_files_have_no_statistics(self):
-        self.write("site.csv", patients(10))
-        self.write("new.csv", NEW)
-        keys = (f"{TABLE} --data.own true --data.clients 1 --data.columns age,dose,ward=east|north --run.rounds 2 "
-                "--data.classes ill,well --data.standardize true --data.missing mean --server.evaluate never "
-                "--privacy.mechanism gaussian --privacy.placement client --privacy.clip_norm 1 "
-                "--privacy.noise_multiplier 1 --privacy.delta 1e-5")
-        said = self.fleet(keys, "--run.out run", ["--data.path site.csv --model.out site.safetensors"])
-        self.assertIn("site.safetensors has no scale", said)
-        epsilon = json.loads((self.top / "run/summary.json").read_text())["epsilon"]
-        for file in ("site.safetensors", "run/model.safetensors"):
-            description = load(self.top / file)[0]
-            self.assertEqual((description["input"]["scales"], description["input"]["fill"]), ([], []))
-            self.assertEqual([description["privacy"][key] for key in ("epsilon", "delta", "unit")],
-                             [epsilon, 1e-5, "client"])
-        self.assertIn("private run", self.say("predict --model site.safetensors --input new.csv", 2).stderr)
-        rows = self.rows(f"predict --model site.safetensors --input new.csv {keys} --data.path site.csv")
-        self.assertEqual([row["class"] != "" for row in rows], [True] * 3)
-
     def test_a_torchscript_module_stands_alone(self):
         import torch
         torch.jit.script(torch.nn.Sequential(torch.nn.Linear(4, 2))).save(str(self.top / "net.pt"))
@@ -289,29 +312,6 @@ class Long(ModelFiles):
         one, = self.rows("predict --model run/model.safetensors --input set/light/1.png")
         self.assertEqual(one["class"], "light")
         self.assertIn("test_accuracy 1.0000", self.say("evaluate --model run/model.safetensors --input set").stdout)
-
-    def test_damaged_files_are_refused(self):
-        self.write("rows.csv", patients(12))
-        self.say(f"simulate {TABLE} --data.path rows.csv --data.clients 1 --data.missing mean --run.rounds 1 "
-                 "--run.out r")
-        header, data = parts_of(self.top / "r/model.safetensors")
-        text = header["__metadata__"]["gossamer"]
-
-        def changed(old, new):
-            self.assertIn(old, text)
-            head = json.dumps({**header, "__metadata__": {"gossamer": text.replace(old, new)}}).encode()
-            return struct.pack("<Q", len(head)) + head + data
-
-        whole = changed("", "")
-        for content, reason in ((whole[:-1], "cut short"), (whole[:40], "cut short"), (whole + b"x", "behind its last"),
-                                (b"", "no safetensors"), (changed('"version":1', '"version":2'), "version is 2"),
-                                (changed('"keys":{', '"keys":{"model.file":"net.pt",'), "model.file is no key"),
-                                (changed('hidden":"6"', 'hidden":"90000,90000"'), "fewer weights"),
-                                (changed('"fill":[', '"fill":[1,'), "fill values"),
-                                (changed('"shape":[4]', '"shape":[1e300]'), "input.shape")):
-            with self.subTest(reason):
-                (self.top / "bad.safetensors").write_bytes(content)
-                self.assertIn(reason, self.say("predict --model bad.safetensors --input rows.csv", 4).stderr)
 
 
 if __name__ == "__main__":

@@ -133,7 +133,7 @@ TEST(Program, NothingOfAnEarlierRunIsOverwritten) {
 
 TEST(Program, AFileSizeLimitEndsARunLikeAFullDisk) {
   const TemporaryFolder folder;
-  const Words keys{"--data.clients", "2", "--run.rounds", "100000", "-q"};
+  const Words keys{"--data.clients", "2", "--cohort.size", "1", "--run.rounds", "100000", "-q"};
   struct Case {
     std::string limit, file;
     Words keys;

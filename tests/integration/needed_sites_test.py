@@ -48,8 +48,8 @@ class Sites(Runs):
 
 
 class Restarts(Sites):
-    BOTH = ("--data.clients 2 --cohort.fraction 1 --cohort.min_size 2 --run.rounds 60 "
-            "--network.emulated_latency_ms 3")
+    BOTH = ("--data.clients 2 --cohort.fraction 1 --cohort.min_size 2 --run.rounds 40 "
+            "--network.emulated_latency_ms 20")
 
     def lose_a_site(self, keys):
         server, folder, site = self.serve(keys)
@@ -64,10 +64,12 @@ class Restarts(Sites):
         self.finish(site(1), stays, server)
         self.assertEqual(model_in(folder), self.uninterrupted(self.BOTH))
 
-    def test_without_lockstep_the_other_site_does_not_finish_alone(self):
-        server, folder, _, stays = self.lose_a_site(f"{self.BOTH} --sync.mode async --cohort.wait_s 1")
+    def test_without_lockstep_the_other_site_does_not_go_on_alone(self):
+        server, folder, _, stays = self.lose_a_site(
+            f"{self.BOTH} --sync.mode async --cohort.wait_s 1 --run.rounds 100000")
+        before = len(rounds_in(folder))
         self.assertIn("not back within cohort.wait_s = 1", self.finish(server, stays, code=3))
-        self.assertLess(len(rounds_in(folder)), 60)
+        self.assertEqual(len(rounds_in(folder)), before)
 
 
 class Modules(Sites):

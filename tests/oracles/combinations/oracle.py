@@ -29,8 +29,8 @@ MOST_STEPS = 10  # per round; some algorithms have hundreds by default
 MOST_REFUSALS = 8  # per seed
 ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
-VARIANT_SHARE = 0.5  # of the seeds that run in all ways and suit the variant
-SUMS = ("ring", "all_to_all")
+OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
+SUMS = ("ring", "grouped_ring", "all_to_all")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
@@ -49,7 +49,14 @@ def goes_by_the_clock(plan):
             or plan.keys["compression.up"] == "auto" or plan.keys["sync.local_steps"] == "adaptive")
 
 
+def times_the_scale(plan):
+    """The budget of adaptive steps includes the agreement on a scale, which a later start skips or repeats in part."""
+    return plan.keys.get("sync.local_steps") == "adaptive" and plan.keys["data.standardize"] == "shared"
+
+
 def resumes_exactly(plan, way):
+    if times_the_scale(plan):
+        return False
     if way is not Simulation:
         return not goes_by_the_clock(plan)
     # No checkpoint has the messages between peers, the queue on a server's line, or a client in its training.
@@ -143,7 +150,7 @@ class Trial:
     def from_its_own_file(self, expected):
         with self.open(Simulation, "again") as run:
             run.start(["simulate-straight/config.ini", "--run.threads", "2"])
-            compare(run.finish(), expected, RESULT + ("epsilon", "energy_j"))
+            compare(run.finish(), expected, () if times_the_scale(self.plan) else RESULT + ("epsilon", "energy_j"))
 
     def elsewhere(self, way, expected):
         summary = self.straight(way)
@@ -237,9 +244,9 @@ class Trial:
                 self.resumed(way, summary)
         if {"mpirun compared", "ZeroMQ compared"} <= set(self.verdict.counts):
             self.note("one model in all three ways")
-        if ways and self.plan.keys["data.dataset"] == "csv" and self.draw.rng("data.own").random() < VARIANT_SHARE:
+        if ways and self.plan.keys["data.dataset"] == "csv" and self.draw.rng("data.own").random() < OWN_DATA_SHARE:
             self.variant(Fleet, "data.own", "true")
-        if ways and self.plan.keys["topology.name"] in SUMS and self.draw.rng("mpi").random() < VARIANT_SHARE:
+        if ways and self.plan.keys["topology.name"] in SUMS:
             self.variant(Cluster, "topology.name", "mpi_allreduce")
 
 

@@ -138,7 +138,12 @@ void train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& size
   draft.prefer("client.clip_gradients", "5", "Keeps outliers from derailing the training.");
 }
 
-void train_on_pictures(Draft& draft, const Sizes& sizes) {
+void train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
+  // On pixels from 0 to 1 the first rounds learn next to nothing.
+  if (shape.kind == FeatureKind::pixels && !draft.options().given("data.standardize")) {
+    draft.guess("data.mean", "0.5", "Centres the pixels.");
+    draft.guess("data.deviation", "0.25");
+  }
   choose_model(draft, "lenet");
   draft.prefer("run.rounds", rounds_for(sizes, 600'000, 50));
   draft.prefer("client.batch_size", batch_for(sizes, 20, 4, 32));
@@ -184,7 +189,7 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
     train_on_text(draft);
   } else if (extents.size() > 1 &&
              std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture) {
-    train_on_pictures(draft, sizes);
+    train_on_pictures(draft, shape, sizes);
   } else {
     train_on_vectors(draft, shape, sizes);
   }

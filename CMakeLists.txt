@@ -21,8 +21,3 @@ if(GOSSAMER_BUILD_TESTS)
   enable_testing()
   add_subdirectory(tests)
 endif()
-
-file(GLOB parts ${PROJECT_SOURCE_DIR}/cmake/parts/*.cmake)
-foreach(part IN LISTS parts)
-  include(${part})
-endforeach()

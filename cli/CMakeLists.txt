@@ -2,10 +2,12 @@ if(NOT GOSSAMER_WITH_TORCH)
   return()
 endif()
 
+include(GossamerPage)
+
 # What a configuration may say; tests need it without the program.
 gossamer_library(gossamer_configuration
   SOURCES check_aggregator.cpp check_attack.cpp check_compression.cpp check_privacy.cpp check_sync.cpp check_topology.cpp
-          combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp
+          combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp check_energy.cpp
   LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_simulation)
 
@@ -29,13 +31,47 @@ set(sources
   program.cpp
   seeds.cpp
   simulate.cpp
-  stop_signal.cpp)
+  stop_signal.cpp
+  command_table.cpp
+  failure.cpp
+  model_files.cpp
+  saved_model.cpp
+  test_sets.cpp
+  drawing/figure.cpp
+  drawing/label_text.cpp
+  drawing/panels.cpp
+  drawing/plot_fields.cpp
+  drawing/report_page.cpp
+  init/column_roles.cpp
+  init/command.cpp
+  init/data_settings.cpp
+  init/draft.cpp
+  init/table_profile.cpp
+  init/table_settings.cpp
+  init/training_settings.cpp
+  experiment/catalogue.cpp
+  experiment/checks.cpp
+  experiment/child.cpp
+  experiment/claims.cpp
+  experiment/command.cpp
+  experiment/expression.cpp
+  experiment/file.cpp
+  experiment/measure.cpp
+  experiment/output.cpp
+  experiment/pictures.cpp
+  experiment/plan.cpp
+  experiment/results.cpp
+  experiment/scheduler.cpp
+  experiment/selection.cpp
+  experiment/store.cpp
+  experiment/tables.cpp
+  experiment/words.cpp)
 if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp keygen.cpp many_clients.cpp open_files.cpp security.cpp server.cpp status_page.cpp status_server.cpp
-                      standby.cpp zmq_peers.cpp)
+                      site_model.cpp standby.cpp zmq_peers.cpp)
 endif()
 
 # Benchmarks take as long to compile as all the rest of the program.
@@ -63,7 +99,7 @@ gossamer_library(gossamer_cli SHARED
   LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
         gossamer_configuration ${bench_links}
-  PACKAGES Boost::program_options ${bench_packages})
+  PACKAGES Boost::program_options gossamer_page_files ${bench_packages})
 # Each benchmark has its own words for much the same things.
 set_source_files_properties(bench_aggregation.cpp bench_allreduce.cpp bench_clipping.cpp bench_compression.cpp bench_ddp.cpp
                             bench_privacy.cpp bench_train.cpp bench_transfer.cpp bench_virtual_time.cpp status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

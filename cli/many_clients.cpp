@@ -19,8 +19,8 @@
 #include <string>
 #include <thread>
 
-#include "cli/stop_signal.h"
 #include "cli/failure.h"
+#include "cli/stop_signal.h"
 #include "core/end_process.h"
 #include "core/error.h"
 #include "core/logging.h"

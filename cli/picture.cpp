@@ -11,8 +11,8 @@
 #include <memory>
 #include <system_error>
 
-#include "cli/label_text.h"
-#include "cli/series_style.h"
+#include "cli/drawing/label_text.h"
+#include "cli/drawing/series_style.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/text.h"

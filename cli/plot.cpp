@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "cli/csv_field.h"
-#include "cli/figure.h"
-#include "cli/label_text.h"
-#include "cli/panels.h"
-#include "cli/plot_fields.h"
-#include "cli/report_page.h"
+#include "cli/drawing/figure.h"
+#include "cli/drawing/label_text.h"
+#include "cli/drawing/panels.h"
+#include "cli/drawing/plot_fields.h"
+#include "cli/drawing/report_page.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"

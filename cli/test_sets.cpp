@@ -135,6 +135,7 @@ std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const
     throw ConfigError("--by_site: data.clients = " + std::to_string(data.clients()) + "; expected at most " +
                       std::to_string(kMostListedSites));
   std::vector<std::optional<ClientId>> sites;
+  sites.reserve(static_cast<std::size_t>(data.clients()));
   for (ClientId client = 0; client < data.clients(); ++client) sites.emplace_back(client);
   return sites;
 }

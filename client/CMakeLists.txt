@@ -19,6 +19,7 @@ if(GOSSAMER_WITH_TORCH)
       models/cnn.cpp
       models/convolution_kernels.cpp
       models/depthwise_kernels.cpp
+      models/described_model.cpp
       models/dp_cnn.cpp
       models/easgd_cnn.cpp
       models/layers.cpp
@@ -27,8 +28,10 @@ if(GOSSAMER_WITH_TORCH)
       models/losses.cpp
       models/lstm_kernels.cpp
       models/mlp.cpp
+      models/model_description.cpp
       models/model_file.cpp
       models/model_options.cpp
+      models/module_checksum.cpp
       models/narrow_kernels.cpp
       models/native_model.cpp
       models/norm_kernels.cpp
@@ -53,6 +56,7 @@ if(GOSSAMER_WITH_TORCH)
       optimizers/rmsprop.cpp
       optimizers/selective_decay.cpp
       optimizers/sgd.cpp
+      out_of_memory.cpp
       participant.cpp
       participant_states.cpp
       principal_components.cpp
@@ -64,6 +68,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/augmentation.cpp
       trainers/autograd_gradients.cpp
       trainers/batch_room.cpp
+      trainers/class_weights.cpp
       trainers/client_batches.cpp
       trainers/client_options.cpp
       trainers/client_training.cpp

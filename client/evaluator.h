@@ -48,7 +48,7 @@ class Evaluator {
   std::vector<std::int64_t> indices_;
   at::Tensor features_, labels_;
   Watcher watcher_;
-  std::optional<double> variance_;  // of numbers in place of classes, whose scale may be settled late
+  std::optional<double> variance_;  // for numbers, whose scale may be settled late
 };
 
 // An evaluation on data.test_of(client), or without a client on data.test(), with its errors in the units of

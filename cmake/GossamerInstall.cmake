@@ -37,6 +37,11 @@ if(NOT CMAKE_CROSSCOMPILING)
 endif()
 file(GLOB configurations ${PROJECT_SOURCE_DIR}/experiments/*.ini)
 install(FILES ${configurations} ${PROJECT_SOURCE_DIR}/docker/federation.ini DESTINATION share/gossamer)
+# The program finds its experiments at the same place in a build folder and in an installation.
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/share/gossamer)
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/experiments ${PROJECT_BINARY_DIR}/share/gossamer/experiments SYMBOLIC)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/experiments DESTINATION share/gossamer
+        FILES_MATCHING PATTERN "*.experiment" PATTERN "*.csv" REGEX "/experiments/(bench|cluster|results)$" EXCLUDE)
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/scripts/get_data.sh DESTINATION share/gossamer)
 
 if(NOT PROJECT_IS_TOP_LEVEL)

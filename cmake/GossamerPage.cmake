@@ -1,4 +1,4 @@
-# The library gossamer_page_files (cli/page_files.h): style and script of the HTML page, and Chart.js with its licence
+# The library gossamer_page_files (cli/drawing/page_files.h): style and script of the HTML page, and Chart.js with its licence
 # from the distribution's package. Without that package the program refuses to write pages.
 find_file(GOSSAMER_CHART_JS chart.min.js PATH_SUFFIXES share/javascript/chart.js NO_CMAKE_FIND_ROOT_PATH
           DOC "chart.min.js of Chart.js 3")
@@ -21,9 +21,9 @@ std::string_view gossamer::page_files::${name}() {
 " PARENT_SCOPE)
 endfunction()
 
-set(page_code "#include \"cli/page_files.h\"\n")
-gossamer_embed(style ${PROJECT_SOURCE_DIR}/cli/page/report.css)
-gossamer_embed(script ${PROJECT_SOURCE_DIR}/cli/page/report.js)
+set(page_code "#include \"cli/drawing/page_files.h\"\n")
+gossamer_embed(style ${PROJECT_SOURCE_DIR}/cli/drawing/report.css)
+gossamer_embed(script ${PROJECT_SOURCE_DIR}/cli/drawing/report.js)
 if(GOSSAMER_CHART_JS AND GOSSAMER_CHART_JS_LICENCE)
   gossamer_embed(chart_library ${GOSSAMER_CHART_JS})
   gossamer_embed(chart_licence ${GOSSAMER_CHART_JS_LICENCE})

@@ -53,8 +53,8 @@ function(gossamer_library name)
 endfunction()
 
 # Most of a file's time goes into headers and their inline code: the files of a target are compiled eight at a time, and 32
-# at a time for a build that is made once. So two files of one target must not use one name for different things, not even
-# in anonymous namespaces. At the end of the folder, when it has said which files are compiled alone.
+# at a time for a build that is made once and for libraries under sanitizers. So two files of one target must not use one
+# name for different things, not even in anonymous namespaces. At the end of the folder, when it has said which files are compiled alone.
 function(gossamer_compile_in_groups name)
   cmake_language(EVAL CODE "cmake_language(DEFER CALL gossamer_write_groups ${name})")
 endfunction()
@@ -65,7 +65,8 @@ endfunction()
 function(gossamer_write_groups name)
   get_target_property(sources ${name} SOURCES)
   set(most 8)
-  if(GOSSAMER_BUILD_ONCE)
+  get_target_property(type ${name} TYPE)
+  if(GOSSAMER_BUILD_ONCE OR (GOSSAMER_SANITIZE AND NOT type STREQUAL "EXECUTABLE"))
     set(most 32)
   endif()
   set(compiled "")

@@ -26,7 +26,8 @@ set(comms_sources
   topologies/routes.cpp
   topologies/topology.cpp
   topologies/tree.cpp
-  flood_guard.cpp)
+  flood_guard.cpp
+  final_model.cpp)
 set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND comms_sources admitted_keys.cpp curve_keys.cpp tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
@@ -34,7 +35,7 @@ if(GOSSAMER_HAVE_ZMQ)
   list(APPEND comms_packages PkgConfig::LIBZMQ)
 endif()
 if(GOSSAMER_HAVE_MPI)
-  list(APPEND comms_sources mpi_transport.cpp collectives/mpi_link.cpp)
+  list(APPEND comms_sources mpi_broadcast.cpp mpi_transport.cpp collectives/mpi_link.cpp)
   list(APPEND comms_packages MPI::MPI_C)
 endif()
 

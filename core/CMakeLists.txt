@@ -23,7 +23,17 @@ set(sources
   text.cpp
   tuning.cpp
   folder_lock.cpp
-  not_covered.cpp)
+  not_covered.cpp
+  class_scores.cpp
+  evaluator.cpp
+  event_file.cpp
+  input_memory.cpp
+  measures.cpp
+  printable.cpp
+  run_recorder.cpp
+  safetensors.cpp
+  score_histogram.cpp
+  site_report.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON)

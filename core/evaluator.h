@@ -19,7 +19,7 @@ struct ClassCounts {
 struct NumberSums {
   double count = 0;
   double mean = 0;
-  double squares = 0;  // of the targets' differences from their mean
+  double squares = 0;  // the targets' squared differences from their mean
   double squared_errors = 0;
   double absolute_errors = 0;
 

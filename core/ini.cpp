@@ -145,7 +145,7 @@ std::vector<IniEntry> parse_ini(std::string_view text, const std::string& name) 
 }
 
 std::vector<IniEntry> read_ini(const std::string& path) {
-  constexpr std::uint64_t kCopies = 8;  // of a value, here and in the options
+  constexpr std::uint64_t kCopies = 8;  // per value, here and in the options
   const std::string typed = within_memory(path, [&] {
     return decoded_text(read_text(path, std::min<std::uint64_t>(1U << 29U, memory_room().free / kCopies)));
   });

@@ -18,7 +18,7 @@ struct Evaluation;
 struct Measures {
   std::int64_t examples = 0;
   std::int64_t classes = 0;          // that have test examples; 0 if they were not counted
-  std::optional<double> accuracy{};  // of classes only
+  std::optional<double> accuracy{};  // for classes only
   std::optional<double> loss{};
   std::optional<double> auc{};
   std::optional<double> average_precision{};

@@ -92,7 +92,7 @@ struct RunSummary {
   std::string model_sha256;
   std::string stopped_by;
   std::map<std::string, std::string> not_covered{};  // by epsilon: names of privacy.not_covered, explained
-  Measures final_measures{};  // of the last round that was evaluated, without accuracy: see measures_of()
+  Measures final_measures{};  // from the last evaluation, without accuracy: see measures_of()
   std::vector<SiteMeasures> sites{};  // of the last round that was evaluated by clients
   std::string metric = "accuracy";    // run.metric; r2 in place of accuracy for numbers
   std::optional<Round> best_round{};  // of best_model.pt

@@ -22,7 +22,7 @@ fail() {
   exit 1
 }
 
-for tool in clang-format clang-tidy shellcheck flake8 mypy; do
+for tool in clang-format "$(command -v clang-tidy-22 || echo clang-tidy)" shellcheck flake8 mypy; do
   command -v "$tool" >/dev/null || fail "$tool was not found. Install it with: scripts/install_deps.sh --tests"
 done
 git cat-file -e "$before^{tree}" 2>/dev/null || git fetch --quiet --depth=1 origin "$before" 2>/dev/null ||

@@ -75,12 +75,20 @@ count() {
 build() {
   local preset=$1
   shift
+  flock "$reports/$preset.lock" true
   cmake --preset "$preset" >"$reports/$preset.configure.log" 2>&1 || {
     cat "$reports/$preset.configure.log"
     return 1
   }
   grep -A2 'CMake Warning' "$reports/$preset.configure.log"
   cmake --build --preset "$preset" -j "$jobs" "$@"
+}
+
+# build_ahead PRESET TARGET: the same with the time that tests leave while they wait for sockets and processes. Its
+# errors show when the suite builds.
+build_ahead() {
+  flock "$reports/$1.lock" chrt --idle 0 \
+    sh -c "cmake --preset $1 && cmake --build --preset $1 -j $jobs --target $2" >/dev/null 2>&1
 }
 
 # results PRESET JUNIT: a line for each test of a run of ctest: passed, failed or skipped; seconds; its name. A GoogleTest
@@ -183,14 +191,13 @@ if $chaos; then
 else
   quick=(-LE slow) slow_checks=()
   $all && quick=() slow_checks=(--all)
-  # Many tests wait for sockets and processes: the next build takes the time that they leave. It shows its errors below.
-  (cmake --preset asan && exec chrt --idle 0 cmake --build --preset asan -j "$jobs") >/dev/null 2>&1 &
+  (build_ahead asan all; build_ahead fuzz fuzzers) &
   suite release release all "${quick[@]}"
-  script lint scripts/lint.sh "${slow_checks[@]}"
-  wait
+  suite tsan tsan thread_tests -L threads
   # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only.
   suite asan asan all -LE 'slow|mpi|statistics'
-  suite tsan tsan thread_tests -L threads
+  script lint scripts/lint.sh "${slow_checks[@]}"
+  wait
   if $all; then
     fuzz 600
     suite asan-torch asan-torch all -LE 'slow|mpi'

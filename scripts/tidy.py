@@ -12,6 +12,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,6 +22,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
+# From version 22 on the checks pass over the libraries' headers, in a third of the time.
+CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
 REMEMBERED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gossamer-lint"
 REMEMBERED_SECONDS = 60 * 24 * 3600
 # A quarter of the time, for rare faults.
@@ -72,7 +75,7 @@ class Checker:
         self.options = ["--quiet", "--warnings-as-errors=*", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*"]
         if not everything:
             self.options.append("--checks=" + ",".join("-" + check for check in SLOW_CHECKS))
-        self.version = subprocess.check_output(["clang-tidy", "--version"], text=True)
+        self.version = subprocess.check_output([CLANG_TIDY, "--version"], text=True)
 
     def mark(self, unit: str, flags: tuple[str, ...]) -> Path | None:
         """The file that exists once a group was clean: a hash of the tool, the checks, the flags and all sources."""
@@ -93,7 +96,7 @@ class Checker:
             mark = self.mark(unit.name, build.flags)
             if mark is None or not mark.exists():
                 shown = json.dumps([{"name": "/" + file} for file in self.files])
-                done = subprocess.run(["clang-tidy", *self.options, "--line-filter=" + shown, unit.name, "--",
+                done = subprocess.run([CLANG_TIDY, *self.options, "--line-filter=" + shown, unit.name, "--",
                                        *build.flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
                 if done.returncode != 0:
                     print(done.stdout, flush=True)

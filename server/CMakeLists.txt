@@ -22,4 +22,5 @@ gossamer_library(gossamer_server
     status_board.cpp transport_driver.cpp transport_driver_clients.cpp transport_driver_shards.cpp tree_coordinator.cpp
     transport_driver_frames.cpp coordinator.cpp transport_driver_journal.cpp transport_driver_states.cpp
     privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
+    best_round.cpp changed_keys.cpp site_wait.cpp staleness/stale_statistics.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

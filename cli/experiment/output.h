@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "cli/drawing/report_page.h"
 #include "cli/experiment/claims.h"
-#include "cli/report_page.h"
 
 namespace gossamer::experiment {
 

@@ -2,8 +2,8 @@
 
 #include <optional>
 
+#include "cli/drawing/figure.h"
 #include "cli/experiment/store.h"
-#include "cli/figure.h"
 
 namespace gossamer::experiment {
 

@@ -280,7 +280,7 @@ class SweepPlanner {
   const Section& section_;
   std::vector<Setting> fixed_;
   Options options_;                    // only checks values
-  std::optional<std::int64_t> seeds_;  // of a flag or of [quick]
+  std::optional<std::int64_t> seeds_;  // from a flag or from [quick]
 };
 
 // The names in a list, each of which must be that of a section.

@@ -81,7 +81,7 @@ std::string to_text(const Sample& sample, const Measure& measure) {
   };
   const double mean = sample.mean();
   if (std::isnan(mean)) return "not recorded";
-  const std::string diverged = "diverged" + share(sample.diverged);
+  std::string diverged = "diverged" + share(sample.diverged);
   if (std::isinf(mean)) {
     if (sample.diverged > 0) return diverged;
     const auto missing = std::ranges::count_if(sample.values, [](double value) { return std::isinf(value); });

@@ -40,8 +40,9 @@ ReportTable grid_of(const Sweep& sweep, std::string title, const Row& fields,
   const std::vector<Coordinate> columns = columns_of(sweep);
   for (const Coordinate& column : columns) {
     for (const std::string& field : fields) {
-      const std::string name = number_in(column.label) ? column.axis + " = " + column.label : column.label;
-      table.head.push_back(name.empty() ? field : fields.size() > 1 ? name + ": " + field : name);
+      std::string name = number_in(column.label) ? column.axis + " = " + column.label : column.label;
+      if (name.empty() || fields.size() > 1) name.append(name.empty() ? "" : ": ").append(field);
+      table.head.push_back(std::move(name));
     }
   }
   std::map<Row, std::size_t> rows;  // by values, since labels may repeat

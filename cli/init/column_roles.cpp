@@ -211,7 +211,7 @@ class RoleFinder {
     return i;
   }
 
-  // Of several columns with a fitting name the last one counts.
+  // If several columns have a fitting name, the last one counts.
   std::optional<std::size_t> label_by_name(const std::vector<std::size_t>& candidates) const {
     const auto last_with = [&](const auto& fits) {
       std::optional<std::size_t> last;

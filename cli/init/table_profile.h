@@ -15,7 +15,7 @@ namespace gossamer::init {
 struct ColumnProfile {
   struct Value {
     std::int64_t count = 0;
-    std::size_t order = 0;  // of first appearance
+    std::size_t order = 0;  // by first appearance
     std::optional<double> number{};
   };
   static constexpr std::size_t kMostValues = 300;  // more than a column may have categories

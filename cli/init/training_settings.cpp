@@ -49,8 +49,9 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
     if (const std::string name = data.name_of(client); !name.empty())
       sites.push_back(std::to_string(client) + " = " + name);
   }
-  draft.note("examples", std::to_string(sizes.examples) + " to train on and " +
-                             std::to_string(data.test()->size()) + " to test on, of " +
+  // The split that the configuration gets holds out about that many.
+  draft.note("examples", std::to_string(sizes.examples + data.test()->size()) + ", about " +
+                             std::to_string(data.test()->size()) + " of them to test on, each of " +
                              joined(extents, " x ") + " values");
   const bool natural = loaded.text("data.partition") == "natural";
   draft.note("clients", !sites.empty() ? first_few(sites)

@@ -45,10 +45,12 @@ std::vector<std::int64_t> extents_of(const std::string& text) {
 }  // namespace
 
 bool needs_no_data(const Options& options) {
-  // Personal layers change the default of server.evaluate, but only after the data is read.
-  const bool is_personal = options.schema().find("model.personal") != nullptr &&
-                           !options.text("model.personal").empty() && !options.given("server.evaluate");
-  return options.flag("data.own") && (is_personal || options.text("server.evaluate") != "server");
+  if (!options.flag("data.own")) return false;
+  if (options.text("server.evaluate") != "server") return true;
+  // Personal layers change the default of server.evaluate, but only after the data is read, if there is some.
+  return options.schema().find("model.personal") != nullptr && !options.text("model.personal").empty() &&
+         !options.given("server.evaluate") && options.text("data.path").empty() &&
+         !std::filesystem::exists(data_path(options, options.text("data.dataset")));
 }
 
 std::unique_ptr<FederatedData> make_absent_data(const Options& options) {

@@ -38,7 +38,7 @@ struct CsvTable {
 };
 
 // Whether the first of these rows, after skip_title(), has the names of the columns.
-bool begins_with_names(TableText rows);
+bool begins_with_names(const TableText& rows);
 
 // Reads rows of finite numbers and categories (or nothing, with CsvColumns.may_miss), and an integer label of
 // at least 0 or the name of a class, in any form that TableText reads. A first line with words in columns of

@@ -37,7 +37,7 @@ struct CsvColumns {
   bool more_categories = false;            // than `features` lists may occur, and become features
   std::string merges{};                    // data.merge_classes, in place of `classes`
   std::size_t known_features = 0;          // columns of features in an earlier file; 0: unknown
-  TableForm form{};                        // of an earlier file, if this one has no names to go by
+  TableForm form{};                        // an earlier file's, if this one has no names to go by
   bool may_lack_features = false;          // a listed column that a header lacks has missing values
   bool is_test = false;                    // the file may lack the column of clients, or values in it
   bool is_part = false;           // other files may have further classes, and values of empty columns

@@ -14,7 +14,7 @@ namespace gossamer {
 
 // All that is needed to read new examples for a trained model, without the training files.
 struct DataDescription {
-  // Of the examples as files have them. `names`: the columns with their categories, if they have names or
+  // The examples as files have them. `names`: the columns with their categories, if they have names or
   // categories; `class_names`: empty if classes are numbers; `fill` is unused, see `preparation`.
   ExampleShape shape;
   Preparation preparation{};

@@ -11,7 +11,7 @@ namespace gossamer {
 
 struct NewExamples {
   std::shared_ptr<const ExampleSet> examples;  // not yet prepared()
-  std::vector<std::string> files{};            // of pictures: one per example
+  std::vector<std::string> files{};            // pictures only: one per example
 };
 
 // The examples of a table, an array (.npy), a picture or a folder of pictures, whose classes are not known.

@@ -33,7 +33,7 @@ struct Preparation {
 // The facts about a data set's files.
 struct DataSource {
   std::optional<std::uint64_t>
-      checksum{};                     // of the examples, without noise; not set for drawn or absent ones
+      checksum{};                     // covers the examples, without noise; not set for drawn or absent ones
   bool held_out = false;              // the test examples were taken from the clients' own
   std::optional<FeatureKind> kind{};  // before scaling
   TableForm form{};

@@ -53,7 +53,7 @@ bool is_header(const TableText& text, const Fields& first, const Fields& second)
 
 }  // namespace
 
-bool begins_with_names(TableText rows) {
+bool begins_with_names(const TableText& rows) {
   TableText ahead(rows);
   TableText::Row row;
   if (!ahead.next(row)) return false;
@@ -74,6 +74,7 @@ std::vector<bool> blank_columns(TableText rows) {
   TableText::Row row;
   if (!rows.next(row)) return {};
   std::vector<bool> blank;
+  blank.reserve(row.fields.size());
   for (const std::string_view field : row.fields) blank.push_back(field.empty());
   while (std::ranges::find(blank, true) != blank.end() && rows.next(row)) {
     for (std::size_t i = 0; i < std::min(blank.size(), row.fields.size()); ++i)

@@ -23,12 +23,12 @@ struct PrivacyGuarantee {
 struct ModelDescription {
   static constexpr int kVersion = 1;
 
-  std::map<std::string, std::string> keys;  // of the configuration: the architecture and the kind of data
+  std::map<std::string, std::string> keys;  // the architecture and the kind of data
   bool is_torchscript = false;
   DataDescription data;
   // The run used these, but they were measured at the sites, or without noise.
   bool lacks_scale = false, lacks_fill = false;
-  std::map<std::string, std::string> roles;  // of the tensors: parameter, frozen or buffer
+  std::map<std::string, std::string> roles;  // per tensor: parameter, frozen or buffer
   std::vector<std::string> personal;         // tensors that each client has trained for itself
   bool has_personal_layers = false;          // otherwise those tensors are as the run began
   std::optional<std::string> site;           // whose model this is

@@ -117,6 +117,7 @@ void Augmentation::check(const ExampleShape& shape) const {
 
 std::shared_ptr<const ExampleSet> Augmentation::of(const TrainTask& task) const {
   std::vector<float> fill;
+  fill.reserve(channels_of(task.examples->shape()));
   for (std::size_t channel = 0; channel < channels_of(task.examples->shape()); ++channel)
     fill.push_back(normalisation_.zero(channel));
   return std::make_shared<AugmentedExamples>(

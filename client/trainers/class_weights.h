@@ -21,7 +21,7 @@ class ClassWeights {
   bool is_balanced_;
   bool has_warned_ = false;
   std::vector<float> listed_;
-  std::map<ClientId, std::vector<float>> balanced_;  // of recent clients: counting reads all examples
+  std::map<ClientId, std::vector<float>> balanced_;  // kept for recent clients: counting reads all examples
 };
 
 }  // namespace gossamer

@@ -10,6 +10,7 @@ ListeningSampler::ListeningSampler() : uniform_(make_uniform_sampler()) {}
 
 void ListeningSampler::save(CheckpointWriter& writer) const {
   std::vector<Participation> parts;
+  parts.reserve(last_.size());
   for (const auto& [client, part] : last_) parts.push_back(part);
   writer.add_text("cohort",
                   {reinterpret_cast<const char*>(parts.data()), parts.size() * sizeof(Participation)});

@@ -13,8 +13,11 @@ gossamer_test(cli_plain_tests LABELS unit
           ${PROJECT_SOURCE_DIR}/cli/picture.cpp ${PROJECT_SOURCE_DIR}/cli/plot.cpp
           ${PROJECT_SOURCE_DIR}/cli/seeds.cpp ${PROJECT_SOURCE_DIR}/cli/status_page.cpp
           ${PROJECT_SOURCE_DIR}/cli/status_server.cpp ${PROJECT_SOURCE_DIR}/server/status_board.cpp
-          ${PROJECT_SOURCE_DIR}/cli/stop_signal.cpp
-  LINKS gossamer_core gossamer_comms Boost::program_options)
+          ${PROJECT_SOURCE_DIR}/cli/stop_signal.cpp ${PROJECT_SOURCE_DIR}/cli/command_table.cpp
+          ${PROJECT_SOURCE_DIR}/cli/drawing/figure.cpp ${PROJECT_SOURCE_DIR}/cli/drawing/label_text.cpp
+          ${PROJECT_SOURCE_DIR}/cli/drawing/panels.cpp ${PROJECT_SOURCE_DIR}/cli/drawing/plot_fields.cpp
+          ${PROJECT_SOURCE_DIR}/cli/drawing/report_page.cpp
+  LINKS gossamer_core gossamer_comms gossamer_page_files Boost::program_options)
 
 gossamer_test(reference_tests TORCH LABELS unit
   SOURCES reference_test.cpp

@@ -6,7 +6,7 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "cli/report_page.h"
+#include "cli/drawing/report_page.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/metrics.h"

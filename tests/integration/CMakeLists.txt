@@ -13,16 +13,33 @@ target_link_libraries(test_rank PRIVATE gossamer_flags)
 target_include_directories(test_rank PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 add_dependencies(integration_support test_rank gossamer)
 
+# gossamer_python_test(NAME FILE [SLOW] [CASES classes...]): FILE_test.py, which is told the program.
+function(gossamer_python_test name file)
+  cmake_parse_arguments(ARG "SLOW" "" "CASES" ${ARGN})
+  set(labels integration mpi zmq)
+  if(ARG_SLOW)
+    list(APPEND labels slow)
+  endif()
+  add_test(NAME integration.${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${file}_test.py ${ARG_CASES})
+  set_tests_properties(integration.${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
+    ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1")
+endfunction()
+
 if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   foreach(test failures faults keys many_clients three_ways peers private_examples program released restarts shards sites standby tree)
     gossamer_test(${test}_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
       SOURCES ${test}_test.cpp LINKS integration_support gossamer_core)
   endforeach()
-  foreach(test damaged_lines methods private_files resumed_states schedules)
-    add_test(NAME integration.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${test}_test.py)
-    set_tests_properties(integration.${test} PROPERTIES LABELS "integration;mpi;zmq" TIMEOUT 900
-      ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1")
+  foreach(test damaged_lines energy hospitals init measures methods needed_sites private_files report resumed_states
+               schedules tables tensorboard)
+    gossamer_python_test(${test} ${test})
   endforeach()
+  gossamer_python_test(experiment experiment CASES Quick)
+  gossamer_python_test(model_file model_file CASES Quick)
+  gossamer_python_test(experiment_slow experiment SLOW CASES Slow)
+  gossamer_python_test(model_file_fleets model_file SLOW CASES Long)
+  gossamer_python_test(browser browser SLOW)
+  gossamer_python_test(first_model first_model SLOW)
   # The commands of the README.
   add_test(NAME scripts.readme COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_docs.py --run $<TARGET_FILE:gossamer>)
   set_tests_properties(scripts.readme PROPERTIES LABELS "integration;mpi" TIMEOUT 300 PROCESSORS 2)
@@ -42,9 +59,11 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     endforeach()
   endforeach()
 endif()
-if(NOT GOSSAMER_SANITIZE)  # sanitizers hold freed memory back
+if(NOT GOSSAMER_SANITIZE)  # sanitizers hold freed memory back, and do not start under a limit on it
   gossamer_test(memory_tests JOBS 1 LABELS integration slow TIMEOUT 300
     SOURCES memory_test.cpp LINKS integration_support)
+  gossamer_python_test(inputs inputs)
+  gossamer_python_test(pictures pictures)
 endif()
 
 # Published figures, reproduced: minutes each, with real data where the script says so.
@@ -67,7 +86,7 @@ gossamer_reproduction(digits_logistic
   experiments/reproduce.sh experiments/digits.ini ${out}/digits_logistic 200:<0.93 -- --model.name logistic
   --run.rounds 200)
 gossamer_reproduction(every_method experiments/every_method.py --out ${out}/every_method)
-gossamer_reproduction(fedavg_vs_easgd experiments/fedavg_vs_easgd.sh ${out}/fedavg_vs_easgd)
+gossamer_reproduction(fedavg_vs_easgd experiments/fedavg_vs_easgd.sh ${out}/fedavg_vs_easgd --quick)
 gossamer_reproduction(adaptive_tau experiments/adaptive_tau.sh ${out}/adaptive_tau)
 gossamer_reproduction(easgd_async experiments/easgd_async.sh ${out}/easgd_async)
 gossamer_reproduction(fedsgd_vs_fedavg experiments/fedsgd_vs_fedavg.sh ${out}/fedsgd_vs_fedavg)

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Measures, run.metric, class weights and the binary loss as a user meets them.
 
     GOSSAMER=PROGRAM /usr/bin/python3 measures_test.py [unittest's arguments]

@@ -152,8 +152,13 @@ TEST_F(Released, KilledServerGoesOnFromItsJournal) {
   const nlohmann::json resumed = resume_fleet(stored / "killed", {}, false);
   EXPECT_EQ(resumed.at("rounds"), 30);
   // Rounds that were trained again, from the checkpoint, would have other times.
-  EXPECT_THAT(read_file(out / "metrics.jsonl"),
-              ::testing::StartsWith(read_file(stored / "killed/metrics.jsonl")));
+  std::istringstream old_lines(read_file(stored / "killed/metrics.jsonl"));
+  std::istringstream lines(read_file(out / "metrics.jsonl"));
+  for (std::string old_line, line; std::getline(old_lines, old_line);) {
+    ASSERT_TRUE(std::getline(lines, line));
+    old_line.pop_back();  // newer fields come before the closing brace
+    EXPECT_THAT(line, ::testing::StartsWith(old_line));
+  }
   const nlohmann::json untrained =
       run_to_end(program(stored) + Words{"simulate", "killed/config.ini", "-q"},
                  {"--model.initial", "killed/model-after-30.pt", "--run.rounds", "0"}, folder / "loaded");

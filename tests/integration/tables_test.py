@@ -87,6 +87,13 @@ class Tables(fleets.Runs):
         self.assertIn("the examples have changed", self.finish(by_position, code=2))
         self.assertIn("goes on with the new ones", self.finish(by_site))
 
+    def test_a_server_with_personal_layers_reads_a_file_only_if_it_is_given_one(self):
+        file = self.top / "rows.csv"
+        file.write_text("".join(f"{row / 50},{row % 2}\n" for row in range(40)))
+        keys = "--data.dataset csv --data.own true --data.clients 2 --model.name mlp --model.personal fc3 --dry-run"
+        self.finish(self.start("server", f"{keys} --data.path {file}"),
+                    self.start("server", f"{keys} --data.classes 2 --data.features 1"))
+
     def test_a_site_does_not_come_back_with_other_rows(self):
         file = self.top / "site.csv"
         file.write_text("".join(f"{row / 50},{row % 2}\n" for row in range(40)))

@@ -94,6 +94,7 @@ inline std::vector<FloatBuffer> random_updates(std::size_t ranks, std::uint64_t 
 
 inline std::vector<float> weights_of(std::size_t ranks) {
   std::vector<float> weights;
+  weights.reserve(ranks);
   for (std::size_t rank = 0; rank < ranks; ++rank) weights.push_back(static_cast<float>(100 + 37 * rank));
   return weights;
 }

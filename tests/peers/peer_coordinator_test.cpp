@@ -134,6 +134,7 @@ TEST_F(Peers, AreAskedForModelsOnlyWhereOneIsNeeded) {
   }
   EXPECT_EQ(commits_.size(), 5U);
   std::vector<Round> asked;
+  asked.reserve(shown_.size());
   for (const auto& [round, clients] : shown_) asked.push_back(round);
   EXPECT_THAT(asked, ElementsAre(2, 3, 4, 5));
   EXPECT_EQ(commits_[0].metrics.consensus_distance, std::nullopt);

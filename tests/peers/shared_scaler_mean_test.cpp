@@ -147,6 +147,7 @@ Result<std::monostate> answer_to(std::size_t stage, const std::function<void(Byt
   for (std::size_t rank = 0; rank < kRanks; ++rank) ring.rank(rank).begin(vectors[rank], 1, {1});
   for (std::size_t at = 0;; ++at) {
     std::vector<SharedBytes> sent;
+    sent.reserve(kRanks);
     for (std::size_t rank = 0; rank < kRanks; ++rank)
       sent.push_back(ring.rank(rank).outgoing(at, ring.rank(rank).routes().stages[at].sends[0]));
     for (std::size_t rank = 0; rank < kRanks; ++rank) {

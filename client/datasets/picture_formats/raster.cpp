@@ -46,7 +46,7 @@ void lay_on_white(Raster& raster) {
 void turn_upright(Raster& raster) {
   const int orientation = std::exchange(raster.orientation, 1);
   const bool transposes = orientation >= 5;
-  // Of the stored picture.
+  // The corner at which the stored picture begins.
   const bool starts_right = orientation == 2 || orientation == 3 || orientation == 7 || orientation == 8;
   const bool starts_below = orientation == 3 || orientation == 4 || orientation == 6 || orientation == 7;
   const auto width = static_cast<std::size_t>(raster.width), height = static_cast<std::size_t>(raster.height);

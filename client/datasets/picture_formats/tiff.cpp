@@ -68,7 +68,7 @@ class TiffDecoder {
         [](thandle_t handle) -> toff_t { return TiffSource::of(handle).bytes.size(); }, nullptr, nullptr,
         options.get()));
     if (!tiff_ || source_.is_cut) refuse();
-    source_.fault.front() = '\0';  // of tags that it can do without
+    source_.fault.front() = '\0';  // faults in optional tags do not count
   }
 
   Raster decode() {

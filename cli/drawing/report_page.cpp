@@ -1,6 +1,6 @@
 // All text goes into the page through html_text(), as content or as an attribute. The script reads it from
 // there, so no user's text is ever part of a script.
-#include "cli/report_page.h"
+#include "cli/drawing/report_page.h"
 
 #include <algorithm>
 #include <array>
@@ -8,9 +8,9 @@
 #include <map>
 #include <set>
 
-#include "cli/label_text.h"
-#include "cli/page_files.h"
-#include "cli/series_style.h"
+#include "cli/drawing/label_text.h"
+#include "cli/drawing/page_files.h"
+#include "cli/drawing/series_style.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/text.h"

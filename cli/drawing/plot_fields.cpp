@@ -1,4 +1,4 @@
-#include "cli/plot_fields.h"
+#include "cli/drawing/plot_fields.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "cli/label_text.h"
+#include "cli/drawing/label_text.h"
 
 #include <algorithm>
 

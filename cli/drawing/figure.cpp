@@ -1,11 +1,11 @@
-#include "cli/figure.h"
+#include "cli/drawing/figure.h"
 
 #include <algorithm>
 #include <set>
 #include <utility>
 
-#include "cli/panels.h"
-#include "cli/plot_fields.h"
+#include "cli/drawing/panels.h"
+#include "cli/drawing/plot_fields.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"

@@ -1,8 +1,8 @@
-// Turns each <figure> that cli/report_page.cpp wrote into charts with one legend.
+// Turns each <figure> that cli/drawing/report_page.cpp wrote into charts with one legend.
 "use strict";
 
 const DASHES = [[], [8, 5], [2, 4], [10, 4, 2, 4]];
-// In the order of cli/series_style.h: Chart.js's name, rotation, and the outline for the legend.
+// In the order of cli/drawing/series_style.h: Chart.js's name, rotation, and the outline for the legend.
 const MARKS = [
   ["circle", 0, "M-4 0a4 4 0 1 0 8 0a4 4 0 1 0-8 0"],
   ["rect", 0, "M-4-4h8v8h-8z"],

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/figure.h"
+#include "cli/drawing/figure.h"
 
 namespace gossamer {
 

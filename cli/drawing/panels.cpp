@@ -1,4 +1,4 @@
-#include "cli/panels.h"
+#include "cli/drawing/panels.h"
 
 #include <algorithm>
 #include <cmath>

@@ -14,7 +14,7 @@ namespace gossamer {
 // A run's folder, read for drawing.
 struct PlottedRun {
   std::filesystem::path folder;
-  std::map<std::string, std::string> settings;  // of config.ini, if there is one
+  std::map<std::string, std::string> settings;  // from config.ini, if there is one
   std::vector<RoundMetrics> rounds;             // at least one
 
   // Empty if config.ini lacks the key.

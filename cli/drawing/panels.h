@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "cli/drawing/plot_fields.h"
 #include "cli/picture.h"
-#include "cli/plot_fields.h"
 
 namespace gossamer {
 

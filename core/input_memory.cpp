@@ -58,11 +58,10 @@ MemoryRoom memory_room() {
   const HeldMemory held = held_memory();
   const std::uint64_t usable = usable_memory();
   const auto machine = static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
-  return std::ranges::min(
-      {room_under(usable, held.anonymous, usable < machine ? "the control group" : "the machine"),
-       room_under(soft_limit(RLIMIT_AS), held.mapped, "ulimit -v"),
-       room_under(soft_limit(RLIMIT_DATA), held.data, "ulimit -d")},
-      {}, &MemoryRoom::free);
+  return std::min({room_under(usable, held.anonymous, usable < machine ? "the control group" : "the machine"),
+                   room_under(soft_limit(RLIMIT_AS), held.mapped, "ulimit -v"),
+                   room_under(soft_limit(RLIMIT_DATA), held.data, "ulimit -d")},
+                  [](const MemoryRoom& a, const MemoryRoom& b) { return a.free < b.free; });
 }
 
 std::optional<std::string> memory_shortage(std::uint64_t bytes) {

@@ -117,10 +117,10 @@ std::unique_ptr<FederatedData> make_like_mnist(const Options& options, const std
                  download_hint(name) + ", data.path = DIR names the folder"};
   names.folder = find_folder(names, {"", raw, "raw"});
   auto parts = load_parts(names);
-  constexpr std::int32_t kClasses = 10;
-  const std::int32_t highest = std::max(kClasses - 1, highest_of(parts));
+  constexpr std::int32_t kIdxClasses = 10;
+  const std::int32_t highest = std::max(kIdxClasses - 1, highest_of(parts));
   const std::int64_t classes = count_classes(options, names.folder.string(), highest);
-  if (highest >= kClasses)
+  if (highest >= kIdxClasses)
     log_info(names.folder.string() + ": " + std::to_string(classes) +
              " classes; the pictures of EMNIST are transposed, which data.dataset = emnist puts right");
   return divide_parts(options, name, std::move(parts), classes);

@@ -11,7 +11,8 @@ if(GOSSAMER_HAVE_ZMQ)
       zmq_long_payloads_test.cpp
       zmq_transport_test.cpp ../support/tcp_counters.cpp zmq_session_test.cpp
     LINKS gossamer_comms
-    ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp")
+    ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
+                "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
   # It needs the kernel's tcp.h, which clashes with the C library's.
   set_source_files_properties(../support/tcp_counters.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

@@ -1,4 +1,5 @@
 #include "cli/configuration_checks.h"
+#include "compression/model_codec.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {
@@ -18,6 +19,10 @@ void check_energy(const Options& options, const Topology& topology, RunsIn place
       DeviceModel(options).has_budgets())
     refuse("energy.budget_j, as a key or in devices.trace: " + where +
            " cannot be resumed without some of its clients; use parameter_server, or no budget");
+  if (place == RunsIn::simulation && sends_differences(options) && DeviceModel(options).has_budgets())
+    refuse("energy.budget_j, as a key or in devices.trace: with compression.down = " +
+           options.text("compression.down") +
+           " a resumed run sends whole models, and so empties other devices; use fp16, bf16, int8 or none");
 }
 
 }  // namespace gossamer

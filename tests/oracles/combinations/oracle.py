@@ -256,6 +256,8 @@ def with_key(words, key, value):
 
 def differ(summary, expected, fields):
     def is_same(name):
+        if name == "energy_j" and summary["bytes_down"] > expected["bytes_down"]:  # whole models, not differences
+            return summary.get(name, 0) >= expected.get(name, 0)
         if name == "energy_j":  # differences of times round otherwise if a clock starts elsewhere
             return math.isclose(summary.get(name, 0), expected.get(name, 0))
         return summary[name] == expected[name]

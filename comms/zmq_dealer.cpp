@@ -7,6 +7,7 @@
 
 #include "comms/curve_keys.h"
 #include "comms/zmq_frames.h"
+#include "comms/zmq_greeting.h"
 #include "comms/zmq_socket.h"
 #include "comms/zmq_wire.h"
 #include "core/error.h"
@@ -86,7 +87,6 @@ class DealerWire final : public Wire {
         back_off_ = std::max(settings_.reconnect_min, std::min(2 * back_off_, settings_.reconnect_max));
       } else if (event->kind == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
         connected_ = true;
-        mismatched_.reset();
         first_failure_.reset();
       } else {
         if (event->kind != ZMQ_EVENT_DISCONNECTED && !connected_) handshake_failed(*event);
@@ -135,28 +135,37 @@ class DealerWire final : public Wire {
     }
   }
 
+  // Whether only one side has keys. One mismatch of mechanisms may be a changed bit, so the server is asked.
+  bool is_mismatched(const ZmqEvent& event) {
+    constexpr std::chrono::seconds kPause{1};
+    const auto now = Clock::now();
+    if (!first_failure_) {
+      first_failure_ = now;
+      next_question_ = now + kPause;
+    }
+    const bool is_reported = event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL &&
+                             event.fd == ZMQ_PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH;
+    if (!is_reported && now < next_question_) return false;
+    const std::optional<bool> has_keys = server_has_keys(context_, address_, kPause);
+    next_question_ = Clock::now() + kPause;
+    return has_keys && *has_keys != settings_.keys.has_value();
+  }
+
   void handshake_failed(const ZmqEvent& event) {
     if (event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
       throw ConfigError("refused by the server at " + endpoint_ + ": this process's public key, " +
                         curve_pair_of(settings_.keys->secret_key).public_key +
                         ", is not in its security.clients");
-    // A mismatch of mechanisms may be a changed bit, unless the next connection fails too.
-    if (!mismatched_ && event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL &&
-        event.fd == ZMQ_PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH)
-      mismatched_ = sockets_;
-    if (mismatched_ && *mismatched_ != sockets_)
+    if (is_mismatched(event))
       throw ConfigError("server.connect = " + endpoint_ +
                         (settings_.keys
                              ? ": the server has no keys, and this process has; start it with "
                                "security.key_file and security.clients"
                              : ": the server admits only clients with keys; give security.key_file "
                                "and security.server_key"));
-    // A server without keys may close connections before libzmq has seen that it has none, several times.
     constexpr std::chrono::seconds kTelling{4};
     if (!settings_.keys || warned_) return;
-    const auto now = std::chrono::steady_clock::now();
-    if (!first_failure_) first_failure_ = now;
-    warned_ = now - *first_failure_ > kTelling;
+    warned_ = Clock::now() - *first_failure_ > kTelling;
     if (warned_)
       log_warning("the server at " + endpoint_ +
                   " ended the connection in its handshake; is security.server_key its public key?");
@@ -169,9 +178,9 @@ class DealerWire final : public Wire {
   std::unique_ptr<ZmqMonitor> monitor_;
   TcpWatch watch_;
   std::string endpoint_;
-  std::uint64_t sockets_ = 0;                // made so far
-  std::optional<std::uint64_t> mismatched_;  // which of them met another mechanism
+  std::uint64_t sockets_ = 0;  // made so far
   Clock::time_point next_attempt_{};
+  Clock::time_point next_question_{};
   std::chrono::milliseconds back_off_ = settings_.reconnect_min;
   int fd_ = -1;
   bool is_connecting_ = false;

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "comms/curve_keys.h"
+#include "comms/zmq_greeting.h"
 #include "comms/zmq_transport.h"
 #include "core/error.h"
 #include "tests/comms/transport_conformance.h"
@@ -105,6 +106,20 @@ TEST_F(ZmqKeys, OneSideWithoutKeysIsToldSo) {
     EXPECT_THAT(end_of(*client(*with, std::nullopt)), HasSubstr("admits only clients with keys"));
     EXPECT_THAT(end_of(*client(*without, 0)), HasSubstr("the server has no keys"));
   }
+}
+
+TEST_F(ZmqKeys, AServersGreetingAlwaysTellsWhetherItHasKeys) {
+  zmq::context_t context;
+  const auto asked = [&](const std::string& endpoint, std::chrono::milliseconds patience) {
+    return server_has_keys(context, parse_zmq_address("server.connect", endpoint), patience);
+  };
+  const auto with = server();
+  const auto without = server(false);
+  for (int again = 0; again < 50; ++again) {
+    EXPECT_EQ(asked(with->endpoint(), 20s), true);
+    EXPECT_EQ(asked(without->endpoint(), 20s), false);
+  }
+  EXPECT_EQ(asked("ipc://@gossamer-nobody-listens", 50ms), std::nullopt);
 }
 
 TEST_F(ZmqKeys, AnotherServersKeyGetsNothingAcross) {

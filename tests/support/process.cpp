@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -97,12 +98,25 @@ TemporaryFolder::~TemporaryFolder() {
   std::filesystem::remove_all(path_, ignored);
 }
 
+// A server binds its port some time after the test has chosen it. Meanwhile an abstract socket with the port's
+// name, which lasts as long as this process, keeps other tests from choosing it too.
+static bool reserve_port(int port) {
+  const int descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  sockaddr_un name{};
+  name.sun_family = AF_UNIX;
+  std::snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "gossamer-test-port-%d", port);
+  if (bind(descriptor, reinterpret_cast<sockaddr*>(&name), sizeof name) == 0) return true;
+  close(descriptor);
+  return false;
+}
+
 int free_port() {
   // Below those that the kernel hands out, and beginning elsewhere in each process: tests run side by side.
   constexpr int kFirst = 10'000, kPorts = 20'000, kPerProcess = 16;
   static int next = getpid() * kPerProcess;
   for (int tried = 0; tried < kPorts; ++tried) {
     const int port = kFirst + next++ % kPorts;
+    if (!reserve_port(port)) continue;
     const int descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;

@@ -1,0 +1,17 @@
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <zmq.hpp>
+
+#include "comms/zmq_socket.h"
+
+namespace gossamer {
+
+// Returns whether the server at `address` asks for keys, or nothing if its greeting does not tell within
+// `patience`. libzmq cannot be relied on for this: a server that has read another mechanism closes the
+// connection, often before it has sent its own.
+std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& address,
+                                    std::chrono::milliseconds patience);
+
+}  // namespace gossamer

@@ -3,7 +3,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -11,6 +10,7 @@
 #include <system_error>
 
 #include "client/intervals.h"
+#include "comms/handshake.h"
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -61,37 +61,32 @@ bool stop_is_pending() {
 
 Wakeup wait_for_work(const StandbyOrder& order) {
   using Clock = Transport::Clock;
-  Wakeup wakeup{make_zmq_client(order.connection), order.client, first_attempt(), {}};
+  Handshake handshake({order.client}, order.patience, Clock::now());
+  Wakeup wakeup{make_zmq_client(order.connection), order.client, 0, {}};
   Transport& transport = *wakeup.transport;
-  Clock::time_point last_heard = Clock::now(), last_hello{};
   while (!stop_is_pending()) {
     const Clock::time_point now = Clock::now();
-    const bool is_welcome = !wakeup.messages.empty();
-    if (is_welcome) last_heard = std::max(last_heard, transport.last_heard());
-    if (now - last_heard > order.patience)
-      throw RunError("no word from the server at " + transport.endpoint() + " for " +
-                     std::to_string(order.patience.count()) + " s");
-    if (!is_welcome && now - last_hello > kRegistrationInterval) {
-      static_cast<void>(transport.send(0, encode_hello(0, wakeup.client, order.hello, wakeup.attempt)));
-      last_hello = now;
-    }
+    if (handshake.is_out_of_patience(now, transport.last_heard()))
+      throw RunError(handshake.silence("the server at " + transport.endpoint()));
+    for (const auto& due : handshake.due(now))
+      static_cast<void>(transport.send(due.to, due.frame(order.hello)));
     auto message = transport.receive(now + kPollInterval);
-    if (!message) {
-      if (message.fault().kind != FaultKind::disconnected) continue;
+    const Handshake::News news = handshake.hear(message, Clock::now());
+    if (news == Handshake::News::lost) {
       log_warning("connection to the server lost: " + message.fault().reason);
       wakeup.messages.clear();
-      ++wakeup.attempt;
-      continue;
     }
-    last_heard = Clock::now();
+    if (!message) continue;
     const FrameHeader header = message.value().frame.header;
-    if (header.type == FrameType::heartbeat || (header.type == FrameType::welcome && is_welcome)) continue;
+    const bool is_repeated = header.type == FrameType::welcome && news != Handshake::News::welcome;
+    if (header.type == FrameType::heartbeat || is_repeated) continue;
     wakeup.messages.push_back(std::move(message).value());
     if (header.type != FrameType::welcome) break;
-    wakeup.client = header.client;
     log_info("on standby as client " + std::to_string(header.client) + " of the server at " +
              transport.endpoint());
   }
+  wakeup.client = handshake.clients().front();
+  wakeup.attempt = handshake.attempt();
   return wakeup;
 }
 

@@ -1,9 +1,8 @@
 #include "peers/peer_registration.h"
 
-#include <algorithm>
-
 #include "client/intervals.h"
 #include "comms/codec.h"
+#include "comms/handshake.h"
 #include "comms/peer_codec.h"
 #include "core/agreed_digest.h"
 #include "core/error.h"
@@ -15,35 +14,24 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
                                           const std::string& address, std::chrono::duration<double> patience,
                                           const std::function<bool()>& stop_requested) {
   using Clock = Transport::Clock;
-  const Frame hello = encode_hello(
-      0, client, {agreed_digest(options), layout.fingerprint(), 0, kProtocolVersion}, first_attempt());
-  bool welcome = false;
-  Clock::time_point last_heard = Clock::now();
-  Clock::time_point last_hello{};
+  const Hello hello{agreed_digest(options), layout.fingerprint()};
+  Handshake handshake({client}, patience, Clock::now());
   for (;;) {
     const Clock::time_point now = Clock::now();
     if (stop_requested()) return std::nullopt;
-    if (welcome) last_heard = std::max(last_heard, transport.last_heard());
-    if (now - last_heard > patience) {
-      throw RunError("no word from the server at " + transport.endpoint() + " for " +
-                     std::to_string(patience.count()) + " s");
-    }
-    if (!welcome && now - last_hello > kRegistrationInterval) {
-      static_cast<void>(transport.send(0, hello));
-      last_hello = now;
-    }
-    auto message = transport.receive(now + kPollInterval);
+    if (handshake.is_out_of_patience(now, transport.last_heard()))
+      throw RunError(handshake.silence("the server at " + transport.endpoint()));
+    for (const auto& due : handshake.due(now)) static_cast<void>(transport.send(due.to, due.frame(hello)));
+    const auto message = transport.receive(now + kPollInterval);
+    handshake.hear(message, Clock::now());
     if (!message) {
       if (message.fault().kind == FaultKind::malformed)
         log_warning("dropped a frame: " + message.fault().reason);
-      if (message.fault().kind == FaultKind::disconnected) welcome = false;
       continue;
     }
-    last_heard = Clock::now();
     const Frame& frame = message.value().frame;
     switch (frame.header.type) {
       case FrameType::welcome:
-        welcome = true;
         client = frame.header.client;
         static_cast<void>(
             transport.send(0, encode_text(FrameType::address, frame.header.run_id, client, address)));

@@ -1,13 +1,11 @@
 #include "server/parent_link.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "comms/codec.h"
 #include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "server/intervals.h"
 
 namespace gossamer {
 namespace {
@@ -22,42 +20,29 @@ ParentLink::ParentLink(const Options& options, Transport& transport, EdgeAggrega
       transport_(transport),
       aggregator_(aggregator),
       self_(self),
-      patience_(patience),
-      attempt_(first_attempt()) {}
+      handshake_({self}, patience, Clock::now()) {}
 
 Actions ParentLink::listen(Clock::time_point deadline, Seconds now) {
   const Clock::time_point start = Clock::now();
-  if (welcome_) last_heard_ = std::max(last_heard_, transport_.last_heard());
-  if (start - last_heard_ > patience_) {
+  if (handshake_.is_out_of_patience(start, transport_.last_heard())) {
     over_ = true;
-    return {Finish{false, "no word from the parent at " + transport_.endpoint() + " for " +
-                              std::to_string(std::chrono::ceil<std::chrono::seconds>(patience_).count()) +
-                              " s"}};
+    return {Finish{false, handshake_.silence("the parent at " + transport_.endpoint())}};
   }
-  if (!welcome_ && start - last_hello_ > kDriverRegistration) {
-    const Hello hello{agreed_digest(options_), aggregator_.model()->layout->fingerprint(), 0,
-                      kProtocolVersion};
-    static_cast<void>(transport_.send(0, encode_hello(0, self_, hello, attempt_)));
-    last_hello_ = start;
+  for (const auto& due : handshake_.due(start)) {
+    const Hello hello{agreed_digest(options_), aggregator_.model()->layout->fingerprint()};
+    static_cast<void>(transport_.send(due.to, due.frame(hello)));
   }
   const auto message = transport_.receive(deadline);
-  if (message) {
-    last_heard_ = Clock::now();
-    return take(message.value().frame, now);
-  }
-  if (message.fault().kind == FaultKind::malformed) log_warning("dropped a frame: " + message.fault().reason);
-  if (message.fault().kind == FaultKind::disconnected) {
+  if (handshake_.hear(message, Clock::now()) == Handshake::News::lost)
     log_warning("connection to the parent lost: " + message.fault().reason);
-    welcome_ = false;
-    ++attempt_;
-  }
+  if (message) return take(message.value().frame, now);
+  if (message.fault().kind == FaultKind::malformed) log_warning("dropped a frame: " + message.fault().reason);
   return {};
 }
 
 Actions ParentLink::take(const Frame& frame, Seconds now) {
   switch (frame.header.type) {
     case FrameType::welcome:
-      welcome_ = true;
       if (!first_version_ && frame.header.sequence != kPreliminaryWelcome) {
         first_version_ = frame.header.round;
         checkpoint_dir_ = decode_text(frame).value_or("");
@@ -100,9 +85,7 @@ Actions ParentLink::take(const Frame& frame, Seconds now) {
 void ParentLink::start_anew(const std::string& why) {
   log_warning(why);
   static_cast<void>(transport_.send(0, encode_text(FrameType::leave, 0, self_, why)));
-  welcome_ = false;
-  ++attempt_;
-  last_hello_ = {};
+  handshake_.start_anew(self_);
 }
 
 void ParentLink::answer_show(const std::function<void(Round)>& save) {

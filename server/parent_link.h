@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "comms/handshake.h"
 #include "comms/transport.h"
 #include "server/edge_aggregator.h"
 
@@ -49,14 +50,10 @@ class ParentLink {
   Transport& transport_;
   EdgeAggregator& aggregator_;
   const ClientId self_;
-  const std::chrono::duration<double> patience_;
-  std::uint64_t attempt_;
-  bool welcome_ = false;
+  Handshake handshake_;
   bool over_ = false;
   std::optional<Round> first_version_, to_save_;
   std::string checkpoint_dir_;
-  Clock::time_point last_heard_ = Clock::now();
-  Clock::time_point last_hello_{};
 };
 
 }  // namespace gossamer

@@ -1,0 +1,83 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "comms/codec.h"
+#include "comms/transport.h"
+
+namespace gossamer {
+
+// The registration of a process's clients with a server: hellos, welcomes, attempts and patience. It has no
+// I/O and no clock. A server in several shards has shard s as rank s; most have rank 0 alone.
+//
+//   if (handshake.is_out_of_patience(now, transport.last_heard())) throw RunError(handshake.silence(...));
+//   for (const auto& due : handshake.due(now)) transport.send(due.to, due.frame(hello));
+//   const auto message = transport.receive(deadline);
+//   if (handshake.hear(message, Clock::now()) == Handshake::News::welcome) ...
+class Handshake {
+ public:
+  using Clock = Transport::Clock;
+  static constexpr std::chrono::seconds kHelloInterval{1};
+
+  // A hello to be sent.
+  struct Greeting {
+    Rank to = 0;
+    ClientId client = 0;
+    std::uint64_t attempt = 0;
+
+    Frame frame(const Hello& hello, std::uint64_t run_id = 0) const {
+      return encode_hello(run_id, client, hello, attempt);
+    }
+  };
+
+  enum class News : std::uint8_t {
+    none,
+    welcome,  // the first one for this client from this rank, on this connection
+    lost,     // the connection to a rank of the server
+  };
+
+  // A single kUnassignedClient takes the id of its first welcome. Patience counts from `now`.
+  Handshake(std::vector<ClientId> clients, std::chrono::duration<double> patience, Clock::time_point now,
+            std::uint64_t attempt = first_attempt());
+
+  // One for each client and rank without a welcome: at once, and then every kHelloInterval.
+  std::vector<Greeting> due(Clock::time_point now);
+  // Takes every result of Transport::receive(). Ranks that are not the server's are ignored; a loss without
+  // a rank is that of rank 0. After a loss the clients register with that rank again, in a new attempt.
+  News hear(const Result<Message>& received, Clock::time_point now);
+
+  // `last_bytes` is Transport::last_heard(). Parts of a slow frame count only after a welcome from rank 0.
+  bool is_out_of_patience(Clock::time_point now, Clock::time_point last_bytes);
+  // Patience counts from here, since this process was busy and did not listen.
+  void renew_patience(Clock::time_point now) noexcept { last_heard_ = now; }
+  // "no word from `server` for 60 s"
+  std::string silence(std::string_view server) const;
+
+  // The server has this many ranks, and all can be reached.
+  void reach(std::size_t ranks);
+  // The client registers with all ranks again, as a newcomer, who is sent a whole model.
+  void start_anew(ClientId client);
+  void remove(ClientId client);
+
+  const std::vector<ClientId>& clients() const noexcept { return clients_; }
+  std::size_t ranks() const noexcept { return welcomed_.size(); }
+  bool is_welcome(ClientId client, Rank at = 0) const;
+  std::uint64_t attempt() const noexcept { return attempt_; }
+
+ private:
+  bool is_server(Rank rank) const noexcept { return rank >= 0 && rank < std::ssize(welcomed_); }
+
+  std::vector<ClientId> clients_;
+  std::vector<std::set<ClientId>> welcomed_;  // by rank
+  std::chrono::duration<double> patience_;
+  std::uint64_t attempt_;
+  Clock::time_point last_heard_;
+  Clock::time_point next_hello_;
+};
+
+}  // namespace gossamer

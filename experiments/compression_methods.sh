@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154  # variables of who sources it
-# Sourced: the methods of compression.up by the names that compression.sh and break_even.sh have for them.
+# Sourced: the methods of compression.up by the names that break_even.sh has for them.
 #   keys_of NAME   their keys. $lr: the learning rate; $momentum_lr: that with momentum 0.9 at the server;
 #                  $dgc_lr: that of dgc, which has momentum if an update is one step; $tau: what threshold sends
 # ring-NAME: around a ring. gossip-NAME: compression.down of models, or of their differences (CHOCO-SGD), among neighbours

@@ -80,22 +80,29 @@ void check_plan(const Plan& plan) {
   for (const Section& picture : plan.experiment.pictures) check_picture(plan, picture);
 }
 
+void in_cell(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store& store,
+             const std::function<void()>& work) {
+  const std::string place = plan.experiment.file.string() + ": " + cell_name(sweep, cell) + ": ";
+  try {
+    work();
+  } catch (const ConfigError& error) {
+    throw ConfigError(place + error.what());
+  } catch (const FileError& error) {
+    throw FileError(place + with_whole_command(error.what(), store.options_of(cell.keys)));
+  }
+}
+
 void check_configurations(const Plan& plan, Store& store, const std::function<bool()>& stop_requested) {
   ConfigurationChecker checker(store);
   for (const Sweep& sweep : plan.sweeps) {
     for (const Cell& cell : sweep.cells) {
       if (stop_requested()) return;
-      const std::string place = plan.experiment.file.string() + ": " + cell_name(sweep, cell) + ": ";
-      try {
-        if (!finished_runs(cell, store).empty()) continue;
+      in_cell(plan, sweep, cell, store, [&] {
+        if (!finished_runs(cell, store).empty()) return;
         checker.check(cell.keys);
-        if (!cell.search) continue;
+        if (!cell.search) return;
         for (const Keys& trial : cell.search->trials) checker.check(trial);
-      } catch (const ConfigError& error) {
-        throw ConfigError(place + error.what());
-      } catch (const FileError& error) {
-        throw FileError(place + with_whole_command(error.what(), store.options_of(cell.keys)));
-      }
+      });
     }
   }
 }

@@ -10,6 +10,7 @@
 #include "cli/configuration.h"
 #include "cli/experiment/catalogue.h"
 #include "cli/experiment/checks.h"
+#include "cli/experiment/directions.h"
 #include "cli/experiment/output.h"
 #include "cli/experiment/scheduler.h"
 #include "cli/experiment/tables.h"
@@ -55,12 +56,13 @@ Store store_of(const CommandLine& line) {
 }
 
 // The whole file is checked, also the parts that the flags leave out.
-Plan checked_plan(const Invocation& invocation, const Store& store) {
+Plan checked_plan(const Invocation& invocation, Store& store) {
   const Options defaults = store.options_of({});
   const Experiment experiment = read_experiment(invocation.file, defaults.schema());
   check_plan(make_plan(experiment, {}, defaults));
   Plan plan = make_plan(experiment, invocation.request, defaults);
   check_plan(plan);
+  project_data(plan, store);
   return plan;
 }
 
@@ -141,8 +143,8 @@ int run_experiment(const CommandLine& line, bool reports) {
         "gossamer experiment run: expected one NAME or FILE; gossamer experiment list has the names");
   const Workers workers = workers_of(line, reports);
   Store store = store_of(line);
+  StopSignal stop;  // before libtorch starts threads
   const Plan plan = checked_plan({find_experiment(line.positional[1]), request_of(line)}, store);
-  StopSignal stop;
   check_quietly(line, plan, store, stop);
   if (line.extra.contains("plan") && !stop.requested()) {
     if (reports) print_backlog(backlog_of(plan, store));

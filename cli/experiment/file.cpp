@@ -118,8 +118,8 @@ void check_names(Experiment& experiment, const OptionSchema& schema) {
         experiment.in_braces.push_back(std::move(name));
     }
   }
-  experiment.variables = {"title",   "text",      "label",     "seeds",   "measures",
-                          "columns", "search_by", "search_at", "held_out"};
+  experiment.variables = {"title",     "text",      "label",    "seeds",      "measures",        "columns",
+                          "search_by", "search_at", "held_out", "directions", "directions_noise"};
   experiment.variables.insert(experiment.variables.end(), experiment.in_braces.begin(),
                               experiment.in_braces.end());
   for (const Section& choice : experiment.choices) {

@@ -113,6 +113,25 @@ std::int64_t seed_count(const Setting& setting, const std::string& text) {
   return static_cast<std::int64_t>(*count);
 }
 
+std::optional<Directions> directions_in(Scope& scope) {
+  const Setting* count = scope.find("directions");
+  const Setting* noise = scope.find("directions_noise");
+  if (count == nullptr && noise != nullptr) noise->refuse("the variable directions is not set");
+  if (count == nullptr) return std::nullopt;
+  Directions directions{scope.text("directions"), noise == nullptr ? "0" : scope.text("directions_noise")};
+  const double number = number_in(directions.count).value_or(0);
+  if (number < 1 || directions.count.find_first_not_of("0123456789") != std::string::npos)
+    count->refuse("expected an integer above 0");
+  const double deviation = number_in(directions.noise).value_or(-1);
+  if (noise != nullptr && deviation < 0) noise->refuse("expected a number of at least 0");
+  if (deviation == 0 && scope.find("privacy.mechanism") != nullptr &&
+      scope.text("privacy.mechanism") != "none")
+    count->refuse("epsilon would not cover them; set directions_noise");
+  if (const Setting* earlier = scope.find("privacy.setup_noise"))
+    earlier->refuse("not possible with the variable directions, whose noise it is");
+  return directions;
+}
+
 class SweepPlanner {
  public:
   SweepPlanner(const Experiment& experiment, const Section& section, const std::vector<Setting>& changes,
@@ -248,6 +267,7 @@ class SweepPlanner {
     if (seeds_) cell.seeds = section_.find("seeds") != nullptr ? std::min(cell.seeds, *seeds_) : *seeds_;
     if (std::stoll(cell.keys.at("run.seed")) > std::numeric_limits<std::int64_t>::max() - kMostSeeds)
       scope.find("run.seed")->refuse("too large to count further seeds from");
+    cell.directions = directions_in(scope);
     if (searched == nullptr) return;
 
     const Setting* by = scope.find("search_by");

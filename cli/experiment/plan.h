@@ -39,12 +39,19 @@ struct Search {
   std::vector<Keys> trials{};
 };
 
+// The flags of `gossamer pca`.
+struct Directions {
+  std::string count;
+  std::string noise;
+};
+
 // One configuration of a sweep, run once per seed.
 struct Cell {
   std::vector<Coordinate> coordinates{};
   Keys keys{};  // with the first seed; with a search, its first value
   std::optional<Search> search{};
   std::int64_t seeds = 1;
+  std::optional<Directions> directions{};
 
   // Null if the sweep has no such axis.
   const Coordinate* on(const std::string& axis) const;

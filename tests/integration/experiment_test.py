@@ -196,6 +196,28 @@ class Slow(Experiments):
             self.table(*(["--set", "data.path=b.csv"] if name == "b.csv" else []))
             self.assertEqual(len(self.folders()), runs)
 
+    def test_principal_directions_are_those_of_gossamer_pca_and_count_in_epsilon(self):
+        private = ("--privacy.mechanism gaussian --privacy.placement example --privacy.clip_norm 1 "
+                   "--privacy.noise_multiplier 2 --privacy.insecure_seed 3 --client.batch_size 10 --run.rounds 2 "
+                   "--run.seed 1 --model.name logistic").split()
+        data = "--data.clients 1 --data.digits.samples_per_client 50 --data.digits.test_samples 20".split()
+        words = private + data
+        text = "[sweep.main]\n" + "".join(f"{key[2:]} = {value}\n" for key, value in zip(words[::2], words[1::2]))
+        self.refused(text + "directions = 5\n", "directions = 5", "epsilon would not cover them")
+        self.refused(text + "directions_noise = 4\n", "directions is not set")
+        self.refused(text + "directions = 2.5\n", "expected an integer")
+        text += "directions = 5\ndirections_noise = 4\n"
+        self.refused(text + "privacy.setup_noise = 9\n", "privacy.setup_noise")
+        self.write(text)
+        self.table()
+        for command in (["pca", *data, "--dimensions", "5", "--noise", "4", "--out", "few", "--run.seed", "1",
+                         "--privacy.insecure_seed", "3"],
+                        ["simulate", "few/data.ini", *private, "--run.out", "by_hand"]):
+            subprocess.run([PROGRAM, *command, "-q"], cwd=self.top, check=True, capture_output=True, timeout=LIMIT_S)
+        (folder,) = self.folders()
+        for field in ("model_sha256", "epsilon"):
+            self.assertEqual(summary_in(folder)[field], summary_in(self.top / "by_hand")[field])
+
     def test_a_diverged_run_is_a_result(self):
         self.write(BASE + "[sweep.main]\nmodel.name = mlp\neach.client.lr = 0.1, 1e+38\n"
                    + claim("stable", "main(0.1) > main(1e+38)") + claim("learns", "main(1e+38) >= 1%"))
@@ -260,8 +282,11 @@ class Slow(Experiments):
     def test_included_experiments_lack_only_their_data(self):
         listed = self.call("list").stdout.split("\n\n")[0].splitlines()[1:]
         self.assertIn("fedavg_vs_easgd", [line.split()[0] for line in listed])
-        for name in (line.split()[0] for line in listed):
+        for name, data, *_ in (line.split() for line in listed):
             with self.subTest(name):
+                if data == "digits":
+                    self.assertIn("runs are missing, 0 are done", self.call("run", name, "--quick", "--plan").stdout)
+                    continue
                 self.assertIn("get_data.sh", self.call("run", name, "--quick", code=4).stderr)
         self.assertIn("nearest: fedavg_vs_easgd", self.call("run", "fedavg_easgd", code=2).stderr)
 

@@ -1,0 +1,62 @@
+#include "cli/experiment/directions.h"
+
+#include "cli/commands.h"
+#include "cli/experiment/checks.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/folder_lock.h"
+#include "core/ini.h"
+
+namespace gossamer::experiment {
+namespace {
+
+constexpr std::chrono::hours kOtherRankProjects{1};
+
+// Returns the file with the keys of the projected data.
+std::filesystem::path projection_of(Keys source, const Directions& directions, Store& store) {
+  std::erase_if(source, [](const auto& entry) {
+    return !entry.first.starts_with("data.") && entry.first != "run.seed" &&
+           entry.first != "privacy.insecure_seed";
+  });
+  const std::filesystem::path folder =
+      store.root() / "directions" /
+      (store.folder_of(source).filename().string() + "-" + directions.count + "-" + directions.noise);
+  std::filesystem::path file = folder / "data.ini";  // written last
+  if (std::filesystem::exists(file)) return file;
+  make_folder(folder);
+  const auto lock = lock_folder(folder, kOtherRankProjects);
+  if (!lock) throw RunError(folder.string() + " is in use by another process");
+  if (std::filesystem::exists(file)) return file;
+  CommandLine line{.command = "pca", .options = store.options_of(source), .extra = {}, .positional = {}};
+  line.extra = {{"dimensions", directions.count}, {"noise", directions.noise}, {"out", folder.string()}};
+  line.verbosity = -1;
+  pca_command(line);
+  return file;
+}
+
+void project_cell(Cell& cell, const Directions& directions, Store& store) {
+  const std::filesystem::path file = projection_of(cell.keys, directions, store);
+  const auto change = [&](Keys& keys) {
+    std::erase_if(keys, [](const auto& entry) {
+      return entry.first.starts_with("data.") && entry.first != "data.validation_fraction";
+    });
+    for (const IniEntry& entry : parse_ini(read_text(file), file.string())) keys[entry.key] = entry.value;
+    keys["data.path"] = file.parent_path().string();  // the folder of runs may have been moved
+  };
+  change(cell.keys);
+  if (!cell.search) return;
+  for (Keys& trial : cell.search->trials) change(trial);
+}
+
+}  // namespace
+
+void project_data(Plan& plan, Store& store) {
+  for (Sweep& sweep : plan.sweeps) {
+    for (Cell& cell : sweep.cells) {
+      if (!cell.directions) continue;
+      in_cell(plan, sweep, cell, store, [&] { project_cell(cell, *cell.directions, store); });
+    }
+  }
+}
+
+}  // namespace gossamer::experiment

@@ -4,13 +4,6 @@ endif()
 
 include(GossamerPage)
 
-# What a configuration may say; tests need it without the program.
-gossamer_library(gossamer_configuration
-  SOURCES check_aggregator.cpp check_attack.cpp check_compression.cpp check_privacy.cpp check_sync.cpp check_topology.cpp
-          combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp check_energy.cpp
-  LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
-        gossamer_client gossamer_server gossamer_peers gossamer_simulation)
-
 set(sources
   account.cpp
   bench.cpp
@@ -21,7 +14,6 @@ set(sources
   federation.cpp
   list.cpp
   man_page.cpp
-  method_notices.cpp
   pca.cpp
   peers.cpp
   picture.cpp
@@ -98,7 +90,7 @@ gossamer_library(gossamer_cli SHARED
   SOURCES ${sources}
   LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
-        gossamer_configuration ${bench_links}
+        gossamer_engine ${bench_links}
   PACKAGES Boost::program_options gossamer_page_files ${bench_packages})
 # Each benchmark has its own words for much the same things.
 set_source_files_properties(bench_aggregation.cpp bench_allreduce.cpp bench_clipping.cpp bench_compression.cpp bench_ddp.cpp

@@ -35,14 +35,6 @@ class TensorFloats final : public DeviceFloats {
 
 }  // namespace
 
-void add_device_option(OptionSchema& schema) {
-  schema.add(text_option("run.device", "cpu",
-                         "where clients train and, where there are kernels for compression.up, compress; "
-                         "cuda: with plain averaging (fedavg, fedsgd, local_sgd, fedasync, fedbuff) and "
-                         "client.optimizer = sgd, and a libtorch that has CUDA")
-                 .one_of({"cpu", "cuda"}));
-}
-
 at::Device device_of(const Options& options) {
   if (!on_cuda(options)) return at::kCPU;
   if (!torch::cuda::is_available())

@@ -5,15 +5,13 @@
 #include <cstddef>
 #include <memory>
 
+#include "client/descriptions.h"
 #include "compression/device_encoder.h"
 #include "core/options.h"
 
 namespace gossamer {
 
 // `run.device`: where clients make their steps, and compress what comes of them before it is copied here.
-
-// Adds the key.
-void add_device_option(OptionSchema& schema);
 
 // Throws RunError where this machine, or this libtorch, has no such device.
 at::Device device_of(const Options& options);

@@ -1,6 +1,6 @@
 # One library a folder (two where a part needs libtorch and a part does not), linked only downwards:
 #
-#   core <- compression, privacy, comms <- client, server <- peers <- simulation <- cli
+#   core <- compression, privacy, comms <- client, server <- peers <- simulation <- engine <- cli
 #
 # The table says what each may link; anything else ends the configuration.
 set(GOSSAMER_MAY_LINK_gossamer_core "")
@@ -10,26 +10,33 @@ set(GOSSAMER_MAY_LINK_gossamer_compression_cuda gossamer_core gossamer_compressi
 set(GOSSAMER_MAY_LINK_gossamer_compression_bench gossamer_core gossamer_compression gossamer_compression_cuda)
 set(GOSSAMER_MAY_LINK_gossamer_privacy gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_comms gossamer_core)
-set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core)
+set(GOSSAMER_MAY_LINK_gossamer_descriptions gossamer_core gossamer_compression gossamer_comms)
+set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core gossamer_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_session
+    gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_client
-    gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets)
+    ${GOSSAMER_MAY_LINK_gossamer_session} gossamer_session gossamer_model gossamer_datasets)
 set(GOSSAMER_MAY_LINK_gossamer_server gossamer_core gossamer_compression gossamer_privacy gossamer_comms)
 set(GOSSAMER_MAY_LINK_gossamer_peers ${GOSSAMER_MAY_LINK_gossamer_server} gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_peer_process
     ${GOSSAMER_MAY_LINK_gossamer_client} gossamer_client gossamer_server gossamer_peers)
-set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_process})
-set(GOSSAMER_MAY_LINK_gossamer_configuration
-    ${GOSSAMER_MAY_LINK_gossamer_simulation} gossamer_peer_process gossamer_simulation)
-set(GOSSAMER_MAY_LINK_gossamer_cli
-    ${GOSSAMER_MAY_LINK_gossamer_configuration} gossamer_configuration gossamer_compression_bench)
+set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} gossamer_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_process} gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_engine
+    ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_session gossamer_peers gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation}
+    gossamer_peer_process gossamer_simulation gossamer_engine gossamer_compression_bench)
 set(GOSSAMER_TORCH_TARGETS
-    gossamer_model gossamer_client gossamer_peer_process gossamer_simulation gossamer_configuration gossamer_cli)
+    gossamer_model gossamer_client gossamer_peer_process gossamer_simulation gossamer_cli)
 
 # gossamer_library(NAME [SHARED] SOURCES ... [LINKS our targets ...] [PACKAGES imported targets ...])
 function(gossamer_library name)
   cmake_parse_arguments(ARG "SHARED" "" "SOURCES;LINKS;PACKAGES" ${ARGN})
   if(NOT DEFINED GOSSAMER_MAY_LINK_${name})
     message(FATAL_ERROR "${name} is not in the table of layers (cmake/GossamerTargets.cmake)")
+  endif()
+  if(name STREQUAL "gossamer_client")  # TEMPORARY
+    list(REMOVE_ITEM ARG_SOURCES optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp optimizers/rmsprop.cpp optimizers/sgd.cpp trainers/client_options.cpp trainers/learning_rate.cpp trainers/presets.cpp trainers/training_checks.cpp trainers/vectors.cpp trainers/dc_asgd.cpp trainers/diloco.cpp trainers/fedasync.cpp trainers/fedbuff.cpp trainers/fedsgd.cpp trainers/local_sgd.cpp)
   endif()
   foreach(link IN LISTS ARG_LINKS)
     if(NOT link IN_LIST GOSSAMER_MAY_LINK_${name})

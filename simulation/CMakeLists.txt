@@ -1,7 +1,11 @@
+# The virtual clock, devices and links, whoever trains.
+gossamer_library(gossamer_virtual_time
+  SOURCES device_model.cpp energy_meter.cpp energy_profile.cpp event_loop.cpp peer_wires.cpp shared_line.cpp
+  LINKS gossamer_core gossamer_comms gossamer_descriptions gossamer_server)
+
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_simulation
-    SOURCES device_model.cpp event_loop.cpp peer_simulation.cpp peer_wires.cpp pool_evaluator.cpp shared_line.cpp simulation.cpp
-            trainer_pool.cpp energy_meter.cpp energy_profile.cpp
+    SOURCES peer_simulation.cpp pool_evaluator.cpp simulation.cpp trainer_pool.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
-          gossamer_client gossamer_server gossamer_peers)
+          gossamer_client gossamer_server gossamer_peers gossamer_virtual_time)
 endif()

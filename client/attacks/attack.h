@@ -3,6 +3,7 @@
 #include <memory>
 #include <span>
 
+#include "client/descriptions.h"
 #include "client/trainers/trainer.h"
 #include "core/registry.h"
 #include "core/rng.h"
@@ -38,7 +39,5 @@ const Registry<Attack>& attacks();
 // that of `honest`. `data` outlives the trainer.
 std::unique_ptr<LocalTrainer> with_attack(const Options& options, const FederatedData& data,
                                           std::unique_ptr<LocalTrainer> honest);
-
-void add_attack_options(OptionSchema& schema);
 
 }  // namespace gossamer

@@ -56,16 +56,6 @@ bool resumes_by_position(const Options& options) {
 
 }  // namespace
 
-void add_split_option(OptionSchema& schema) {
-  schema.add(text_option(kSplitKey, "auto",
-                         "decides which examples are held out and which client gets them: position (exact "
-                         "sizes); in private runs content (each example by itself); site (each example by "
-                         "itself, and a simulated site is split, filled and scaled as in a fleet); auto: "
-                         "content in a private run, else position")
-                 .one_of({"auto", "position", "content", "site"})
-                 .newer());
-}
-
 void settle_split(Options& options) {
   const std::string& name = options.text("data.dataset");
   const bool has_rows = name != "digits" && name != "shakespeare";
@@ -81,19 +71,6 @@ void settle_split(Options& options) {
     options.set_default(kSplitKey, "position");  // and so no part of the digest, as in stored runs
     options.set(kSplitKey, "position");
   }
-}
-
-bool splits_by_content(const Options& options) {
-  return (options.schema().find(kSplitKey) != nullptr && options.text(kSplitKey) == "content") ||
-         (splits_by_site(options) && is_private_run(options));
-}
-
-bool splits_by_site(const Options& options) {
-  return options.schema().find(kSplitKey) != nullptr && options.text(kSplitKey) == "site";
-}
-
-bool is_private_run(const Options& options) {
-  return options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none";
 }
 
 std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_owner, std::uint64_t seed,

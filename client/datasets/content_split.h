@@ -11,7 +11,6 @@ namespace gossamer {
 // data.split = content: an example's own values decide whether it is held out and which client gets it. So a
 // file with one example more gives the same shares but for this example, as epsilon assumes.
 
-void add_split_option(OptionSchema& schema);
 // Settles data.split = auto in a private run. Throws ConfigError if the data set cannot be split by content.
 void settle_split(Options& options);
 // True for data.split = site too, if the run is private.

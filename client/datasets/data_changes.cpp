@@ -82,14 +82,6 @@ void object_to_change(const Options& options, bool held_out, const std::string& 
 
 }  // namespace
 
-void add_checksum_option(OptionSchema& schema) {
-  schema.add(text_option(kChecksumKey, "",
-                         "written into the config.ini of a run without privacy, so that it is not resumed "
-                         "with other examples; new: with data.split = site, go on after rows were added or "
-                         "removed")
-                 .local());
-}
-
 std::uint64_t checksum_of_examples(const LabelledExamples& train, const ExampleSet* test) {
   std::uint64_t sum = 0;
   mix_in(sum, train.labels);

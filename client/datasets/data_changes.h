@@ -10,8 +10,6 @@ namespace gossamer {
 
 // data.checksum: a run that goes on with other examples might be tested on those that it was trained on.
 
-void add_checksum_option(OptionSchema& schema);
-
 // Covers the number of examples, their labels and owners, and the features of all or, if these are very
 // many, of evenly spaced ones.
 std::uint64_t checksum_of_examples(const LabelledExamples& train, const ExampleSet* test);

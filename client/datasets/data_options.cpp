@@ -31,8 +31,6 @@
 namespace gossamer {
 namespace {
 
-constexpr double kTestFraction = 0.2;
-
 // Whether the data says who made which examples.
 bool has_natural_clients(const Options& options) {
   const std::string& name = options.text("data.dataset");
@@ -112,80 +110,6 @@ void check_target(Options& options) {
 }
 
 }  // namespace
-
-void add_data_options(OptionSchema& schema) {
-  schema.add(
-      text_option("data.path", "",
-                  "folder (csv, npy, shakespeare: or file) of the data; empty: $GOSSAMER_DATA/<dataset>, "
-                  "else ./data/<dataset>"));
-  schema.add(text_option("data.test_path", "",
-                         "csv, pictures: the test examples, in place of a held-out part; a folder of tables "
-                         "has one per site, named like its training file")
-                 .local());
-  schema.add(integer_option("data.clients", 100,
-                            "number of clients (left alone with shakespeare under natural: all its roles)")
-                 .at_least(1)
-                 .at_most(1e12));
-  schema.add(
-      flag_option("data.own", false,
-                  "gossamer client: the data at data.path is this client's own, and it trains on all of "
-                  "it but the held-out part, in place of its share")
-          .newer());
-  schema.add(real_option("data.test_fraction", kTestFraction,
-                         "part of the examples held out for testing, where the data has no test examples")
-                 .above(0)
-                 .at_most(0.9)
-                 .newer());
-  schema.add(real_option("data.validation_fraction", 0,
-                         "part of the training examples that is held out and evaluated in place of the test "
-                         "examples, to choose settings by; digits: those of further writers")
-                 .at_least(0)
-                 .at_most(0.9)
-                 .newer());
-  schema.add(
-      flag_option(
-          "data.standardize", false,
-          "scales each feature to mean 0 and standard deviation 1 over the training examples; with "
-          "data.own each site by its own, or, if shared, all by those of all together, which the server "
-          "adds up from sums before the first round")
-          .one_of({"shared"})
-          .newer());
-  schema.add(flag_option("data.standardize_target", false,
-                         "with data.target = number: scales the number likewise for training, by all sites "
-                         "together if data.standardize = shared; measures and predictions keep the "
-                         "file's unit")
-                 .newer());
-  add_shared_scale_options(schema);
-  add_checksum_option(schema);
-  add_split_option(schema);
-  add_missing_options(schema);
-  schema.add(text_option("data.target", "class",
-                         "what is learnt from csv and npy data: the class of an example, or a number")
-                 .one_of({"class", "number"})
-                 .newer());
-  schema.add(
-      text_option("data.classes", "",
-                  "number of classes, or their names in the order of their numbers, separated by commas; "
-                  "empty: the largest label + 1")
-          .newer());
-  schema.add(
-      text_option("data.features", "",
-                  "gossamer server with data.own, if it evaluates nothing itself and so has no data: the "
-                  "number of features, or channels,height,width")
-          .local());
-  add_methods(schema, partitions().describe());
-  OptionSpec shards = integer_option("data.shards_per_client", 2, "shards per client").at_least(1);
-  shards.choosers = {"data.partition"};
-  shards.method = "shards";
-  schema.add(std::move(shards));
-  schema.add(
-      real_option("data.alpha", 0.5, "Dirichlet parameter of dirichlet and quantity_skew; smaller: more skew")
-          .at_least(0.001)
-          .at_most(1e6));
-  add_shared_data_options(schema);
-  add_tested_classes_option(schema);
-  add_normalisation_options(schema);
-}
 
 bool has_numbers(const Options& options) { return options.text("data.target") == "number"; }
 

@@ -12,6 +12,7 @@
 
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
+#include "client/datasets/emnist_splits.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/idx.h"
 #include "client/datasets/labelled_data.h"
@@ -126,18 +127,6 @@ std::unique_ptr<FederatedData> make_like_mnist(const Options& options, const std
   return divide_parts(options, name, std::move(parts), classes);
 }
 
-struct EmnistSplit {
-  std::string_view name;
-  std::int64_t classes;
-  std::int32_t first_label;
-};
-constexpr std::array<EmnistSplit, 6> kSplits{{{"balanced", 47, 0},
-                                              {"byclass", 62, 0},
-                                              {"bymerge", 47, 0},
-                                              {"letters", 26, 1},
-                                              {"digits", 10, 0},
-                                              {"mnist", 10, 0}}};
-
 // EMNIST stores images column by column.
 void transpose(IdxPart& part) {
   const auto height = static_cast<std::size_t>(part.shape.features[1]);
@@ -155,13 +144,6 @@ void transpose(IdxPart& part) {
 
 }  // namespace
 
-std::vector<std::string> emnist_splits() {
-  std::vector<std::string> names;
-  names.reserve(kSplits.size());
-  for (const EmnistSplit& split : kSplits) names.emplace_back(split.name);
-  return names;
-}
-
 std::unique_ptr<FederatedData> make_mnist(const Options& options) {
   return make_like_mnist(options, "mnist", "MNIST/raw");
 }
@@ -172,7 +154,7 @@ std::unique_ptr<FederatedData> make_fashion_mnist(const Options& options) {
 
 std::unique_ptr<FederatedData> make_emnist(const Options& options) {
   const std::string& chosen = options.text("data.emnist.split");
-  const EmnistSplit& split = *std::ranges::find(kSplits, chosen, &EmnistSplit::name);
+  const EmnistSplit& split = *std::ranges::find(kEmnistSplits, chosen, &EmnistSplit::name);
   const std::string begin = "emnist-" + chosen + "-";
   IdxNames names{
       data_path(options, "emnist"), begin + "train", begin + "test",

@@ -74,20 +74,6 @@ MissingRule missing_rule(const Options& options) {
   return rule == "mean" ? MissingRule::mean : rule == "drop" ? MissingRule::drop : MissingRule::refuse;
 }
 
-void add_missing_options(OptionSchema& schema) {
-  schema.add(
-      text_option(kMissing, "refuse",
-                  "missing values of csv and npy data: refuse the file; replace them by the mean of their "
-                  "feature over the training examples; or drop their examples")
-          .one_of({"refuse", "mean", "drop"})
-          .newer());
-  schema.add(
-      text_option(kFill, "",
-                  "with data.missing = mean: replaces missing values, one number or one for each feature "
-                  "with commas between them; empty: the means, which the run's config.ini then has")
-          .local());
-}
-
 void check_missing(const Options& options) {
   const std::string& name = options.text("data.dataset");
   const std::string given = std::string(kMissing) + " = " + options.text(kMissing) + ": ";

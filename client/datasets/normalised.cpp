@@ -112,14 +112,6 @@ std::size_t channels_of(const ExampleShape& shape) {
   return shape.features.size() == 2 ? 1 : static_cast<std::size_t>(shape.features.front());
 }
 
-void add_normalisation_options(OptionSchema& schema) {
-  schema.add(text_option(kMean, "0",
-                         "subtracted from the values of examples, of which pixels lie between 0 and 1: one "
-                         "number, or one for each channel or column with commas between them")
-                 .newer());
-  schema.add(text_option(kDeviation, "1", "divides them after that; given like data.mean").newer());
-}
-
 std::unique_ptr<FederatedData> normalised(const Options& options, std::unique_ptr<FederatedData> data) {
   Normalisation by(options);
   if (by.is_identity()) return data;

@@ -71,13 +71,6 @@ class SharedData final : public WrappedData {
 
 }  // namespace
 
-void add_shared_data_options(OptionSchema& schema) {
-  schema.add(real_option(kFraction, 0, "part of each client's training examples that all clients have")
-                 .at_least(0)
-                 .at_most(1)
-                 .newer());
-}
-
 std::unique_ptr<FederatedData> with_shared_examples(const Options& options,
                                                     std::unique_ptr<FederatedData> data) {
   const double fraction = options.real(kFraction);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <cmath>
 #include <mutex>
 #include <utility>
@@ -158,17 +157,6 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
 
 }  // namespace
 
-void add_shared_scale_options(OptionSchema& schema) {
-  schema.add(
-      text_option(kScale, "",
-                  "with data.standardize = shared: mean/deviation of each feature and, with "
-                  "data.standardize_target, of the number, separated by commas, in place of what the clients "
-                  "measure; the run's config.ini has them")
-          .local());
-}
-
-bool scales_together(const Options& options) { return options.raw("data.standardize") == "shared"; }
-
 bool fills_together(const Options& options) {
   return scales_together(options) && splits_by_site(options) && missing_rule(options) == MissingRule::mean &&
          options.text("data.fill").empty();
@@ -182,37 +170,6 @@ void check_settled(const Options& options) {
   if (scales_together(options) && options.text(kScale).empty())
     throw ConfigError(std::string("data.standardize = shared: ") + kScale +
                       " is not set; use the config.ini of a run, which has it from the first round on");
-}
-
-std::vector<float> given_scale(const Options& options) {
-  const std::string& text = options.text(kScale);
-  std::vector<float> means, deviations;
-  const auto refuse = [&](const std::string& word) {
-    throw ConfigError(std::string(kScale) + " = " + text + ": '" + word + "'; expected MEAN/DEVIATION");
-  };
-  for (const std::string& word : text.empty() ? std::vector<std::string>{} : split(text)) {
-    float mean = 0, deviation = 0;
-    const char* const end = word.data() + word.size();
-    const auto first = std::from_chars(word.data(), end, mean);
-    const bool has_second = first.ec == std::errc{} && first.ptr != end && *first.ptr == '/';
-    const auto second = has_second ? std::from_chars(first.ptr + 1, end, deviation) : first;
-    if (!has_second || second.ec != std::errc{} || second.ptr != end || !std::isfinite(mean) ||
-        !std::isfinite(deviation) || deviation < 0)
-      refuse(word);
-    means.push_back(mean);
-    deviations.push_back(deviation);
-  }
-  means.insert(means.end(), deviations.begin(), deviations.end());
-  return means;
-}
-
-std::string scale_text(std::span<const float> scale) {
-  std::vector<std::string> words;
-  const std::size_t features = scale.size() / 2;
-  words.reserve(features);
-  for (std::size_t f = 0; f < features; ++f)
-    words.push_back(shortest_float(scale[f]) + '/' + shortest_float(scale[features + f]));
-  return joined(words, ",");
 }
 
 std::unique_ptr<FederatedData> with_shared_scale(const Options& options,

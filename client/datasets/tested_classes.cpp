@@ -50,15 +50,6 @@ class TestedClasses final : public WrappedData {
 
 }  // namespace
 
-void add_tested_classes_option(OptionSchema& schema) {
-  schema.add(
-      text_option(kKey, "all",
-                  "server.evaluate = clients: a client's test examples: its part of all, or, of that part, "
-                  "those of the classes that it trains on")
-          .one_of({"all", "classes"})
-          .newer());
-}
-
 std::unique_ptr<FederatedData> with_tested_classes(const Options& options,
                                                    std::unique_ptr<FederatedData> data) {
   if (options.text(kKey) == "all") return data;

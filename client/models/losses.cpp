@@ -103,12 +103,6 @@ at::Tensor class_logits(const at::Tensor& outputs, std::int64_t classes) {
 
 at::Tensor numbers_in(const at::Tensor& labels) { return labels.to(at::kInt).view(at::kFloat); }
 
-std::vector<std::string> loss_names() {
-  std::vector<std::string> names;
-  for (const NamedLoss& loss : kLosses) names.emplace_back(loss.name);
-  return names;
-}
-
 Loss find_loss(const std::string& name) { return named_loss(name).compute; }
 
 }  // namespace gossamer

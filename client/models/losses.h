@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "client/descriptions.h"
 #include "core/options.h"
 
 namespace gossamer {
@@ -39,10 +40,6 @@ at::Tensor class_logits(const at::Tensor& outputs, std::int64_t classes);
 // Labels that are numbers (data.target = number), as floats. They travel as the bits of these.
 at::Tensor numbers_in(const at::Tensor& labels);
 
-// What `model.loss` accepts: cross_entropy (of logits), nll (of log-probabilities), mse (against one-hot
-// labels, mean over labels and classes), squared_error (against numbers), binary_cross_entropy (of one
-// logit).
-std::vector<std::string> loss_names();
 // Requires a name of loss_names().
 Loss find_loss(const std::string& name);
 

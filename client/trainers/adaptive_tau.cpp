@@ -94,35 +94,8 @@ class AdaptiveTauTrainer final : public LocalTrainer {
   FloatBuffer here_, there_;  // gradients
 };
 
-class AdaptiveTauAlgorithm final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    preset_whole_cohort(options, "adaptive_tau");
-    options.preset("sync.mode", "bsp", "adaptive_tau");
-    options.preset("sync.local_steps", "adaptive", "adaptive_tau");
-    preset_plain_steps(options, "adaptive_tau");
-    preset_constant_rate(options, "adaptive_tau");
-    preset_plain_sum(options, "adaptive_tau");
-    // What a step is planned to be, before the server says how many there are.
-    options.preset("client.local_steps", "1", "adaptive_tau");
-  }
-  AlgorithmTraits traits() const override {
-    return {.needs = AlgorithmTraits::Needs::server,
-            .sync_modes = {"bsp"},
-            .why = "its rule is for rounds in which all train from the same model",
-            .client_state = true,
-            .reports_on_tau = true};
-  }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<AdaptiveTauTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_adaptive_tau(const Options&) {
-  return std::make_unique<AdaptiveTauAlgorithm>();
-}
+std::unique_ptr<Algorithm> make_adaptive_tau(const Options&) { return make_algorithm<AdaptiveTauTrainer>("adaptive_tau"); }
 
 }  // namespace gossamer

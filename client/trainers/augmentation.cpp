@@ -126,13 +126,4 @@ std::shared_ptr<const ExampleSet> Augmentation::of(const TrainTask& task) const 
                                                  std::move(fill), by_content_});
 }
 
-void add_augmentation_options(OptionSchema& schema) {
-  schema.add(integer_option(kCrop, 0,
-                            "training images are moved at random by up to so many pixels along each axis: a "
-                            "crop of the image with a black border of that width; 0: not")
-                 .at_least(0)
-                 .newer());
-  schema.add(flag_option(kFlip, false, "every other training image, drawn at random, is mirrored").newer());
-}
-
 }  // namespace gossamer

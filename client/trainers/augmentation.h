@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "client/datasets/normalised.h"
+#include "client/trainers/client_options.h"
 #include "client/trainers/trainer.h"
 
 namespace gossamer {
@@ -29,7 +30,5 @@ class Augmentation {
   bool by_content_;
   Normalisation normalisation_;
 };
-
-void add_augmentation_options(OptionSchema& schema);
 
 }  // namespace gossamer

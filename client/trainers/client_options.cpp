@@ -1,7 +1,7 @@
 #include "client/trainers/client_options.h"
 
+#include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/augmentation.h"
 #include "client/trainers/learning_rate.h"
 
 namespace gossamer {
@@ -41,6 +41,24 @@ void add_client_options(OptionSchema& schema) {
   schema.add(
       integer_option("client.local_steps", 0, "steps per round; 0: client.local_epochs decides").at_least(0));
   add_augmentation_options(schema);
+}
+
+void add_augmentation_options(OptionSchema& schema) {
+  schema.add(integer_option("client.random_crop", 0,
+                            "training images are moved at random by up to so many pixels along each axis: a "
+                            "crop of the image with a black border of that width; 0: not")
+                 .at_least(0)
+                 .newer());
+  schema.add(flag_option("client.random_flip", false, "every other training image, drawn at random, is mirrored")
+                 .newer());
+}
+
+void add_device_option(OptionSchema& schema) {
+  schema.add(text_option("run.device", "cpu",
+                         "where clients train and, where there are kernels for compression.up, compress; "
+                         "cuda: with plain averaging (fedavg, fedsgd, local_sgd, fedasync, fedbuff) and "
+                         "client.optimizer = sgd, and a libtorch that has CUDA")
+                 .one_of({"cpu", "cuda"}));
 }
 
 }  // namespace gossamer

@@ -94,30 +94,10 @@ class CodistillationTrainer final : public LocalTrainer {
   float weight_;
 };
 
-class Codistillation final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    const std::string& loss = options.text("model.loss");
-    if (loss != "cross_entropy" && loss != "nll")
-      throw ConfigError("model.loss = " + loss +
-                        ": algorithm.name = codistillation compares probabilities of classes; use "
-                        "model.loss = cross_entropy or nll");
-    if (options.text("privacy.placement") == "example")
-      throw ConfigError(
-          "privacy.placement = example: algorithm.name = codistillation has a loss whose gradients are not "
-          "clipped for single examples; use privacy.placement = client");
-    if (options.text("topology.name") == "gossip")
-      options.preset("topology.gossip.method", "codistillation", "algorithm.name = codistillation");
-  }
-  AlgorithmTraits traits() const override { return {.needs = AlgorithmTraits::Needs::neighbours}; }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<CodistillationTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_codistillation(const Options&) { return std::make_unique<Codistillation>(); }
+std::unique_ptr<Algorithm> make_codistillation(const Options&) {
+  return make_algorithm<CodistillationTrainer>("codistillation");
+}
 
 }  // namespace gossamer

@@ -40,28 +40,9 @@ class DownpourTrainer final : public LocalTrainer {
   LocalWork work_;
 };
 
-class Downpour final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    options.preset("sync.mode", "async", "downpour");
-    options.preset("sync.correction", "none", "downpour");
-    preset_plain_steps(options, "downpour");
-    preset_local_steps(options, "downpour");
-  }
-  AlgorithmTraits traits() const override {
-    return {.needs = AlgorithmTraits::Needs::server,
-            .sync_modes = {"async"},
-            .why = "its rule is for updates that arrive one by one",
-            .adds_up = true};
-  }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<DownpourTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_downpour(const Options&) { return std::make_unique<Downpour>(); }
+std::unique_ptr<Algorithm> make_downpour(const Options&) { return make_algorithm<DownpourTrainer>("downpour"); }
+std::unique_ptr<Algorithm> make_dc_asgd(const Options&) { return make_algorithm<DownpourTrainer>("dc_asgd"); }
 
 }  // namespace gossamer

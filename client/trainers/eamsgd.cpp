@@ -1,8 +1,5 @@
 // EAMSGD (elastic.h): EASGD whose clients have Nesterov's momentum delta, v <- delta v - lr g(x + delta v),
 // x <- x + v, and keep v from one exchange to the next.
-#include <algorithm>
-#include <string>
-
 #include "client/trainers/elastic.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/vectors.h"
@@ -32,23 +29,8 @@ class MomentumElasticTrainer final : public ElasticTrainer {
   float momentum_;
 };
 
-class Eamsgd final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    preset_elastic(options, "eamsgd");
-    // Momentum makes steps 1 / (1 - delta) times as long; at this rate they are as long as easgd's.
-    const double share = std::max(0.001, 1 - options.real("algorithm.eamsgd.momentum"));
-    options.set_default("client.lr", std::to_string(0.1 * share));
-  }
-  AlgorithmTraits traits() const override { return elastic_traits(); }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<MomentumElasticTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_eamsgd(const Options&) { return std::make_unique<Eamsgd>(); }
+std::unique_ptr<Algorithm> make_eamsgd(const Options&) { return make_algorithm<MomentumElasticTrainer>("eamsgd"); }
 
 }  // namespace gossamer

@@ -15,18 +15,8 @@ class PlainElasticTrainer final : public ElasticTrainer {
   void step(TrainingState&) override { work_.step(); }
 };
 
-class Easgd final : public Algorithm {
- public:
-  void preset(Options& options) const override { preset_elastic(options, "easgd"); }
-  AlgorithmTraits traits() const override { return elastic_traits(); }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<PlainElasticTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_easgd(const Options&) { return std::make_unique<Easgd>(); }
+std::unique_ptr<Algorithm> make_easgd(const Options&) { return make_algorithm<PlainElasticTrainer>("easgd"); }
 
 }  // namespace gossamer

@@ -4,63 +4,14 @@
 #include <stdexcept>
 
 #include "client/trainers/foreign_state.h"
-#include "client/trainers/methods.h"
 #include "client/trainers/vectors.h"
-#include "core/text.h"
 
 namespace gossamer {
 namespace {
 
 constexpr std::size_t kSaid = 2;  // samples and loss of the last training
 
-std::string key_of(const std::string& method, const char* key) { return "algorithm." + method + '.' + key; }
-
 }  // namespace
-
-std::vector<OptionSpec> elastic_options(const std::string& method) {
-  return {real_option(key_of(method, "beta"), 0.9, "moving rate of the centre, alpha times data.clients")
-              .above(0)
-              .at_most(1),
-          real_option(key_of(method, "alpha"), 0, "moving rate of one client; 0 = beta / data.clients")
-              .at_least(0)};
-}
-
-double elastic_alpha(const Options& options, const std::string& method) {
-  const double alpha = options.real(key_of(method, "alpha"));
-  if (alpha > 0) return alpha;
-  return options.real(key_of(method, "beta")) / static_cast<double>(options.integer("data.clients"));
-}
-
-AlgorithmTraits elastic_traits() {
-  return {.needs = AlgorithmTraits::Needs::server,
-          .sync_modes = {"bsp", "async"},
-          .why = "clients keep models of their own, and move in step or each by itself",
-          .client_state = true,
-          .exchanges_on_request = true};
-}
-
-void preset_elastic(Options& options, const std::string& method) {
-  preset_whole_cohort(options, method);
-  preset_local_steps(options, method);
-  const double alpha = options.real(key_of(method, "alpha"));
-  const double clients = static_cast<double>(options.integer("data.clients"));
-  const double beta = alpha > 0 ? alpha * clients : options.real(key_of(method, "beta"));
-  if (beta > 1) {
-    throw ConfigError(key_of(method, "alpha") + " = " + shortest(alpha) +
-                      ": times data.clients this is above 1, " +
-                      "where the centre overshoots; give at most " + shortest(1 / clients));
-  }
-  const bool async = options.text("sync.mode") == "async";
-  if (async) {
-    options.preset("sync.pull", "on_request", method);
-    options.preset("sync.staleness_weight", "constant", method);
-    options.preset("sync.correction", "none", method);
-  }
-  options.preset("server.optimizer", "sgd", method);
-  options.preset("server.lr", async ? "1" : shortest(beta), method);
-  options.preset("server.weighting", "uniform", method);
-  preset_plain_steps(options, method);
-}
 
 ElasticTrainer::ElasticTrainer(const Options& options, std::unique_ptr<Model> model,
                                const std::string& method, std::vector<std::size_t> more)

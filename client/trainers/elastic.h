@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "client/trainers/local_work.h"
+#include "client/trainers/presets.h"
 
 namespace gossamer {
 
@@ -18,15 +19,6 @@ namespace gossamer {
 // Asynchronous (sync.mode = async): each client asks for the centre when it has made its steps, returns
 // alpha (x_i - centre) at once, and trains on; the server adds that as it comes in. `method` is easgd or
 // eamsgd.
-
-// The keys of either method.
-std::vector<OptionSpec> elastic_options(const std::string& method);
-// algorithm.<method>.alpha, or where that is 0 algorithm.<method>.beta / data.clients.
-double elastic_alpha(const Options& options, const std::string& method);
-// What both need.
-AlgorithmTraits elastic_traits();
-// What the method fixes on the server and on the clients. Throws ConfigError where beta comes out above 1.
-void preset_elastic(Options& options, const std::string& method);
 
 // The work of a client of either method, which says what a step is. A client keeps x_i, then `more` floats of
 // the method's own, and where it exchanges on request alpha (x_i - centre) and what its last training came

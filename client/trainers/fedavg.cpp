@@ -28,15 +28,6 @@ class AveragingTrainer final : public LocalTrainer {
   LocalWork work_;
 };
 
-class FedAvg final : public Algorithm {
- public:
-  AlgorithmTraits traits() const override { return {.trains_on_device = true}; }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return make_averaging_trainer(options, std::move(model));
-  }
-};
-
 }  // namespace
 
 std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std::unique_ptr<Model> model) {
@@ -45,6 +36,11 @@ std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std
   return std::make_unique<AveragingTrainer>(options, std::move(model));
 }
 
-std::unique_ptr<Algorithm> make_fedavg(const Options&) { return std::make_unique<FedAvg>(); }
+std::unique_ptr<Algorithm> make_fedavg(const Options&) { return make_algorithm("fedavg", make_averaging_trainer); }
+std::unique_ptr<Algorithm> make_fedsgd(const Options&) { return make_algorithm("fedsgd", make_averaging_trainer); }
+std::unique_ptr<Algorithm> make_local_sgd(const Options&) { return make_algorithm("local_sgd", make_averaging_trainer); }
+std::unique_ptr<Algorithm> make_fedasync(const Options&) { return make_algorithm("fedasync", make_averaging_trainer); }
+std::unique_ptr<Algorithm> make_fedbuff(const Options&) { return make_algorithm("fedbuff", make_averaging_trainer); }
+std::unique_ptr<Algorithm> make_diloco(const Options&) { return make_algorithm("diloco", make_averaging_trainer); }
 
 }  // namespace gossamer

@@ -9,7 +9,6 @@
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "core/cohort_size.h"
-#include "core/error.h"
 
 namespace gossamer {
 namespace {
@@ -54,42 +53,8 @@ class DynamicTrainer final : public LocalTrainer {
   FloatBuffer anchor_;
 };
 
-class FedDyn final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    if (options.text("privacy.placement") != "none")
-      throw ConfigError(
-          "privacy.placement = " + options.text("privacy.placement") +
-          ": algorithm.name = feddyn sends sums of earlier updates, which no noise protects; use "
-          "algorithm.name = fedavg");
-    options.preset("sync.mode", "bsp", "feddyn");
-    options.preset("server.weighting", "uniform", "feddyn");
-    // The common sum has to stay the mean of the clients' own.
-    options.preset("server.aggregator", "mean", "feddyn");
-    options.preset("client.optimizer_state", "reset", "feddyn");
-    preset_plain_sum(options, "feddyn");
-  }
-  AlgorithmTraits traits() const override {
-    return {.needs = AlgorithmTraits::Needs::server,
-            .sync_modes = {"bsp"},
-            .why = "its correction is that of whole rounds",
-            .client_state = true};
-  }
-  std::vector<TensorSpec> companions(const ParameterLayout& model) const override {
-    return {{"feddyn.correction",
-             {static_cast<std::int64_t>(model.parameter_count())},
-             0,
-             0,
-             TensorRole::companion}};
-  }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<DynamicTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_feddyn(const Options&) { return std::make_unique<FedDyn>(); }
+std::unique_ptr<Algorithm> make_feddyn(const Options&) { return make_algorithm<DynamicTrainer>("feddyn"); }
 
 }  // namespace gossamer

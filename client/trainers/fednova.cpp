@@ -8,7 +8,6 @@
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/partial_work.h"
-#include "core/error.h"
 #include "core/step_report.h"
 
 namespace gossamer {
@@ -54,32 +53,10 @@ class NormalisedTrainer final : public LocalTrainer {
   bool reports_steps_;
 };
 
-class FedNova final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    if (options.text("privacy.placement") != "none")
-      throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
-                        ": algorithm.name = fednova tells how many examples and steps stand behind each "
-                        "update; use algorithm.name = fedavg");
-    options.preset("client.optimizer", "sgd", "fednova");
-    options.preset("client.optimizer_state", "reset", "fednova");
-    options.preset("server.weighting", "examples", "fednova");
-    options.preset("server.aggregator", "mean", "fednova");
-  }
-  AlgorithmTraits traits() const override {
-    return {.needs = AlgorithmTraits::Needs::server,
-            .sync_modes = {"bsp"},
-            .why = "it weighs the updates of a round",
-            .keeps_partial_work = true};
-  }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<NormalisedTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_fednova(const Options&) { return std::make_unique<FedNova>(); }
+std::unique_ptr<Algorithm> make_fednova(const Options&) {
+  return make_algorithm<NormalisedTrainer>("fednova");
+}
 
 }  // namespace gossamer

@@ -32,17 +32,8 @@ class ProximalTrainer final : public LocalTrainer {
   PartialWork partial_;
 };
 
-class FedProx final : public Algorithm {
- public:
-  AlgorithmTraits traits() const override { return {.keeps_partial_work = true}; }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<ProximalTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_fedprox(const Options&) { return std::make_unique<FedProx>(); }
+std::unique_ptr<Algorithm> make_fedprox(const Options&) { return make_algorithm<ProximalTrainer>("fedprox"); }
 
 }  // namespace gossamer

@@ -28,10 +28,6 @@ ParameterLayout layout_of(const TensorSpec& tensor, std::size_t count) {
 
 }  // namespace
 
-bool compresses_gradients(const Options& options) {
-  return options.text("compression.up") != "none" && algorithms().make(options)->traits().exchanges_gradients;
-}
-
 GradientCompression::GradientCompression(const Options& options, const Model& model,
                                          const FactorRule& factors, std::size_t longest)
     : seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),

@@ -7,15 +7,13 @@
 #include <vector>
 
 #include "client/trainers/factor_rule.h"
+#include "client/trainers/training_rules.h"
 #include "client/trainers/training_state.h"
 #include "compression/compressor.h"
 #include "core/model.h"
 #include "core/options.h"
 
 namespace gossamer {
-
-// Whether peers exchange the gradients of each step by the method compression.up.
-bool compresses_gradients(const Options& options);
 
 // One peer's gradients as messages of fixed length, one for each part of at most `longest` floats that the
 // backward pass gives away (GradientFlow::cut()). What the method leaves out of a message goes into the

@@ -2,7 +2,9 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "client/trainers/presets.h"
 #include "client/trainers/trainer.h"
 
 namespace gossamer {
@@ -28,16 +30,17 @@ std::unique_ptr<Algorithm> make_codistillation(const Options&);
 // The trainer of fedavg and of what is a preset of it: local steps from the global model, and the difference.
 std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std::unique_ptr<Model> model);
 
-// Every client takes part in every round. Throws ConfigError, naming `algorithm`, where the user asked for a
-// part of them.
-void preset_whole_cohort(Options& options, const std::string& algorithm);
-// A number of local steps, 10 where the user gave none.
-void preset_local_steps(Options& options, const std::string& algorithm);
-// Clients make steps of plain SGD.
-void preset_plain_steps(Options& options, const std::string& algorithm);
-// The learning rate is the same in every round.
-void preset_constant_rate(Options& options, const std::string& algorithm);
-// The server adds updates as they come to it.
-void preset_plain_sum(Options& options, const std::string& algorithm);
+using TrainerFactory = std::unique_ptr<LocalTrainer> (*)(const Options&, std::unique_ptr<Model>);
+
+// The algorithm that descriptions.cpp has under this name, with its trainer.
+std::unique_ptr<Algorithm> make_algorithm(const std::string& name, TrainerFactory trainer);
+
+template <class Trainer>
+std::unique_ptr<Algorithm> make_algorithm(const std::string& name) {
+  return make_algorithm(
+      name, [](const Options& options, std::unique_ptr<Model> model) -> std::unique_ptr<LocalTrainer> {
+        return std::make_unique<Trainer>(options, std::move(model));
+      });
+}
 
 }  // namespace gossamer

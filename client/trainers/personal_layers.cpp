@@ -7,8 +7,6 @@
 #include <utility>
 
 #include "client/trainers/foreign_state.h"
-#include "comms/topologies/topology.h"
-#include "compression/model_codec.h"
 #include "core/checksum.h"
 
 namespace gossamer {
@@ -106,28 +104,6 @@ std::unique_ptr<LocalTrainer> with_personal_layers(const PersonalLayers& layers,
                                                    std::unique_ptr<LocalTrainer> trainer) {
   if (layers.none()) return trainer;
   return std::make_unique<PersonalTrainer>(layers, std::move(trainer));
-}
-
-void check_personal_layers(Options& options, const Algorithm& algorithm) {
-  if (options.text("model.personal").empty()) return;
-  const std::string chosen = "model.personal = " + options.text("model.personal");
-  const auto refuse = [&](const std::string& why) { throw ConfigError(chosen + ": " + why); };
-  if (algorithm.traits().client_state)
-    refuse("algorithm.name = " + options.text("algorithm.name") +
-           " keeps vectors of its own on every client; use fedavg, fedprox or fednova");
-  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
-    refuse("peers exchange whole models; use a topology with a server");
-  if (options.text("privacy.placement") == "central")
-    refuse("privacy.placement = central has noise for the whole model; use privacy.placement = client");
-  if (sends_differences(options))
-    refuse("compression.down = " + options.text("compression.down") +
-           " sends differences of whole models; use fp16, bf16, int8 or none");
-  const bool can_ask = options.text("privacy.placement") == "none" &&
-                       options.text("topology.name") == "parameter_server" &&
-                       options.integer("server.shards") == 1;
-  options.set_default("server.evaluate", can_ask ? "clients" : "never");
-  if (options.text("server.evaluate") == "server")
-    refuse("server.evaluate = server: the server has no client's layers; use clients or never");
 }
 
 }  // namespace gossamer

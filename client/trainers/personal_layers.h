@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/trainers/trainer.h"
+#include "client/trainers/training_rules.h"
 
 namespace gossamer {
 
@@ -43,6 +44,8 @@ std::unique_ptr<LocalTrainer> with_personal_layers(const PersonalLayers& layers,
                                                    std::unique_ptr<LocalTrainer> trainer);
 
 // What model.personal asks of the rest.
-void check_personal_layers(Options& options, const Algorithm& algorithm);
+inline void check_personal_layers(Options& options, const Algorithm& algorithm) {
+  check_personal_layers(options, algorithm.traits());
+}
 
 }  // namespace gossamer

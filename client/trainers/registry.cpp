@@ -1,137 +1,63 @@
-#include "client/trainers/elastic.h"
+#include <stdexcept>
+#include <utility>
+
+#include "client/descriptions.h"
 #include "client/trainers/methods.h"
+#include "core/described_registry.h"
 
 namespace gossamer {
 namespace {
 
-const char* const kFedAvg =
-    "McMahan, Moore, Ramage, Hampson, Aguera y Arcas: Communication-efficient learning of deep networks from "
-    "decentralized data, 2017";
-const char* const kElastic = "Zhang, Choromanska, LeCun: Deep learning with elastic averaging SGD, 2015";
+class DescribedAlgorithm final : public Algorithm {
+ public:
+  DescribedAlgorithm(const AlgorithmRules& rules, TrainerFactory trainer)
+      : rules_(rules), trainer_(trainer) {}
 
-std::vector<OptionSpec> eamsgd_options() {
-  std::vector<OptionSpec> options = elastic_options("eamsgd");
-  options.push_back(real_option("algorithm.eamsgd.momentum", 0.99, "delta, Nesterov momentum of the clients")
-                        .at_least(0)
-                        .at_most(1));
-  return options;
-}
+  void preset(Options& options) const override { rules_.preset(options); }
+  AlgorithmTraits traits() const override { return rules_.traits; }
+  std::vector<TensorSpec> companions(const ParameterLayout& model) const override {
+    return rules_.companions(model);
+  }
+  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
+                                             std::unique_ptr<Model> model) const override {
+    return trainer_(options, std::move(model));
+  }
+
+ private:
+  const AlgorithmRules& rules_;
+  TrainerFactory trainer_;
+};
 
 }  // namespace
 
+std::unique_ptr<Algorithm> make_algorithm(const std::string& name, TrainerFactory trainer) {
+  const AlgorithmRules& rules = rules_of_algorithm(name);
+  if (rules.plain_training != (trainer == make_averaging_trainer))
+    throw std::logic_error("plain_training of " + name + " does not fit its trainer");
+  return std::make_unique<DescribedAlgorithm>(rules, trainer);
+}
+
 const Registry<Algorithm>& algorithms() {
-  static const Registry<Algorithm> table{
-      "algorithms",
-      "algorithm.name",
-      "fedavg",
-      "how clients train and what they exchange",
-      {
-          {{"fedavg", "epochs of local SGD, models averaged by examples", kFedAvg, {}}, make_fedavg},
-          {{"fedsgd", "one full-batch gradient step a round", kFedAvg, {}}, make_fedsgd},
-          {{"fedprox",
-            "fedavg with a proximal term; partial work of stragglers is kept",
-            "Li, Sahu, Zaheer, Sanjabi, Talwalkar, Smith: Federated optimization in heterogeneous networks, "
-            "2020",
-            {real_option("algorithm.fedprox.mu", 1, "weight of the proximal term").at_least(0)}},
-           make_fedprox},
-          {{"scaffold",
-            "fedavg whose clients correct their steps by control variates, for data that differs among them",
-            "Karimireddy, Kale, Mohri, Reddi, Stich, Suresh: SCAFFOLD: stochastic controlled averaging for "
-            "federated learning, 2020",
-            {}},
-           make_scaffold},
-          {{"fednova",
-            "fedavg in which clients that make more steps do not pull harder; partial work of stragglers is "
-            "kept",
-            "Wang, Liu, Liang, Joshi, Poor: Tackling the objective inconsistency problem in heterogeneous "
-            "federated optimization, 2020",
-            {text_option("algorithm.fednova.effective_steps", "mean",
-                         "steps that a round stands for: the mean of the clients' steps, weighted by "
-                         "examples, as published; or the harmonic one, which never goes beyond their models")
-                 .one_of({"mean", "harmonic"})
-                 .newer()}},
-           make_fednova},
-          {{"feddyn",
-            "fedavg whose clients' losses get terms that bring their optima together, for data that differs "
-            "among them",
-            "Acar, Zhao, Matas, Mattina, Whatmough, Saligrama: Federated learning based on dynamic "
-            "regularization, 2021",
-            {real_option("algorithm.feddyn.alpha", 0.1, "weight of the proximal term").above(0).newer()}},
-           make_feddyn},
-          {{"diloco",
-            "workers that exchange every few hundred AdamW steps, and a server with Nesterov momentum",
-            "Douillard et al.: DiLoCo: distributed low-communication training of language models, 2023",
-            {}},
-           make_diloco},
-          {{"local_sgd",
-            "client.local_steps steps on every worker, then the plain mean",
-            "Stich: Local SGD converges fast and communicates little, 2019",
-            {}},
-           make_local_sgd},
-          {{"easgd", "clients with models of their own, tied elastically to a centre", kElastic,
-            elastic_options("easgd")},
-           make_easgd},
-          {{"eamsgd", "easgd with Nesterov momentum on the clients", kElastic, eamsgd_options()},
-           make_eamsgd},
-          {{"downpour",
-            "asynchronous workers push the sums of their plain steps",
-            "Dean et al.: Large scale distributed deep networks, 2012",
-            {}},
-           make_downpour},
-          {{"fedasync",
-            "asynchronous fedavg: each client's model is mixed in as it comes in",
-            "Xie, Koyejo, Gupta: Asynchronous federated optimization, 2019",
-            {}},
-           make_fedasync},
-          {{"fedbuff",
-            "asynchronous fedavg: every sync.buffer updates make a new model",
-            "Nguyen, Malik, Zhan, Yousefpour, Rabbat, Malek, Huba: Federated learning with buffered "
-            "asynchronous "
-            "aggregation, 2022",
-            {}},
-           make_fedbuff},
-          {{"dc_asgd",
-            "asynchronous SGD with delay compensation",
-            "Zheng, Meng, Wang, Chen, Yu, Ma, Liu: Asynchronous stochastic gradient descent with delay "
-            "compensation, 2017",
-            {}},
-           make_dc_asgd},
-          {{"adaptive_tau",
-            "local SGD whose number of local steps the server chooses under a budget of time (sync.budget_s)",
-            "Wang, Tuor, Salonidis, Leung, Makaya, He, Chan: Adaptive federated learning in resource "
-            "constrained edge computing systems, 2019",
-            {}},
-           make_adaptive_tau},
-          {{"sync_sgd",
-            "synchronous data-parallel SGD: peers step by their mean gradient, summed during the backward "
-            "pass",
-            "Li et al.: PyTorch Distributed: experiences on accelerating data parallel training, 2020",
-            {integer_option("algorithm.sync_sgd.bucket_kb", 256, "gradients that are summed together, in KiB")
-                 .at_least(1)
-                 .at_most(1 << 20),
-             text_option(
-                 "algorithm.sync_sgd.factors", "auto",
-                 "when a dense layer's gradient travels as its factors: auto, for fast networks, where "
-                 "these are less than an eighth of it, and every peer multiplies all of them (on machines "
-                 "of one kind), or less than half, and every peer makes some rows of the weights for all; "
-                 "shorter, for slow ones, wherever they are shorter, and every peer multiplies all; never")
-                 .one_of({"auto", "shorter", "never"})}},
-           make_sync_sgd},
-          {{"codistillation",
-            "peers with a model each, which learn from their neighbours' predictions in place of averaging",
-            "Anil, Pereyra, Passos, Ormandi, Dahl, Hinton: Large scale distributed neural network training "
-            "through online distillation, 2018",
-            {real_option("algorithm.codistillation.weight", 1,
-                         "weight of the loss towards the mean of the neighbours' predictions; 0: each peer "
-                         "trains alone")
-                 .at_least(0)
-                 .newer(),
-             integer_option("algorithm.codistillation.burn_in_rounds", 5,
-                            "first rounds, in which each peer trains alone")
-                 .at_least(0)
-                 .newer()}},
-           make_codistillation},
-      }};
+  static const auto table =
+      with_factories<Algorithm>(algorithm_descriptions(), {
+                                                              {"fedavg", make_fedavg},
+                                                              {"fedsgd", make_fedsgd},
+                                                              {"fedprox", make_fedprox},
+                                                              {"scaffold", make_scaffold},
+                                                              {"fednova", make_fednova},
+                                                              {"feddyn", make_feddyn},
+                                                              {"diloco", make_diloco},
+                                                              {"local_sgd", make_local_sgd},
+                                                              {"easgd", make_easgd},
+                                                              {"eamsgd", make_eamsgd},
+                                                              {"downpour", make_downpour},
+                                                              {"fedasync", make_fedasync},
+                                                              {"fedbuff", make_fedbuff},
+                                                              {"dc_asgd", make_dc_asgd},
+                                                              {"adaptive_tau", make_adaptive_tau},
+                                                              {"sync_sgd", make_sync_sgd},
+                                                              {"codistillation", make_codistillation},
+                                                          });
   return table;
 }
 

@@ -9,7 +9,6 @@
 #include "client/trainers/methods.h"
 #include "client/trainers/vectors.h"
 #include "core/cohort_size.h"
-#include "core/error.h"
 
 namespace gossamer {
 namespace {
@@ -61,40 +60,10 @@ class ScaffoldTrainer final : public LocalTrainer {
   FloatBuffer correction_;
 };
 
-class Scaffold final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    if (options.text("privacy.placement") != "none")
-      throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
-                        ": algorithm.name = scaffold sends control variates, which no noise protects; use "
-                        "algorithm.name = fedavg");
-    options.preset("sync.mode", "bsp", "scaffold");
-    options.preset("server.weighting", "uniform", "scaffold");
-    // The common variate has to stay the mean of the clients' own.
-    options.preset("server.aggregator", "mean", "scaffold");
-    preset_plain_steps(options, "scaffold");
-  }
-  AlgorithmTraits traits() const override {
-    return {.needs = AlgorithmTraits::Needs::server,
-            .sync_modes = {"bsp"},
-            .why = "its control variates are those of whole rounds",
-            .client_state = true};
-  }
-  std::vector<TensorSpec> companions(const ParameterLayout& model) const override {
-    return {{"scaffold.control",
-             {static_cast<std::int64_t>(model.parameter_count())},
-             0,
-             0,
-             TensorRole::companion}};
-  }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<ScaffoldTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_scaffold(const Options&) { return std::make_unique<Scaffold>(); }
+std::unique_ptr<Algorithm> make_scaffold(const Options&) {
+  return make_algorithm<ScaffoldTrainer>("scaffold");
+}
 
 }  // namespace gossamer

@@ -70,29 +70,8 @@ class SyncSgdTrainer final : public LocalTrainer {
   std::int64_t steps_;
 };
 
-class SyncSgd final : public Algorithm {
- public:
-  void preset(Options& options) const override {
-    preset_whole_cohort(options, "sync_sgd");
-    preset_local_steps(options, "sync_sgd");
-    // A round ends when models are evaluated, which does not concern the optimizer.
-    options.preset("client.optimizer_state", "keep", "sync_sgd");
-    options.preset("compression.down", "none", "sync_sgd");  // models do not travel
-  }
-  AlgorithmTraits traits() const override {
-    return {.needs = AlgorithmTraits::Needs::summing_peers,
-            .sync_modes = {"bsp"},
-            .why = "all make each step together",
-            .exchanges_gradients = true};
-  }
-  std::unique_ptr<LocalTrainer> make_trainer(const Options& options,
-                                             std::unique_ptr<Model> model) const override {
-    return std::make_unique<SyncSgdTrainer>(options, std::move(model));
-  }
-};
-
 }  // namespace
 
-std::unique_ptr<Algorithm> make_sync_sgd(const Options&) { return std::make_unique<SyncSgd>(); }
+std::unique_ptr<Algorithm> make_sync_sgd(const Options&) { return make_algorithm<SyncSgdTrainer>("sync_sgd"); }
 
 }  // namespace gossamer

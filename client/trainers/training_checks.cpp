@@ -1,10 +1,9 @@
-#include "client/trainers/training_checks.h"
-
 #include <string>
 
-#include "client/trainers/gradient_compression.h"
 #include "client/trainers/learning_rate.h"
+#include "client/trainers/training_rules.h"
 #include "comms/topologies/topology.h"
+#include "compression/compressor.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/kept_momentum.h"
@@ -25,7 +24,7 @@ void check_rate(const Options& options) {
 }
 
 // A client's kept state belongs to successive rounds of this client alone.
-void check_momentum(const Options& options, const Algorithm& algorithm) {
+void check_momentum(const Options& options, const AlgorithmTraits& algorithm) {
   if (!keeps_momentum(options)) return;
   const char* const key = "client.optimizer_state";
   const std::string instead = "; use client.optimizer_state = reset";
@@ -39,7 +38,7 @@ void check_momentum(const Options& options, const Algorithm& algorithm) {
   const std::string peers = "with topology.name = " + options.text("topology.name") + " ";
   if (options.text("privacy.mechanism") != "none")
     refuse(options, key, peers + "checkpoints would have it from the peers without noise" + instead);
-  if (algorithm.traits().exchanges_gradients) return;
+  if (algorithm.exchanges_gradients) return;
   if (options.text("compression.up") != "none" || sends_differences(options))
     refuse(options, key, peers + "peers keep either that or what compression leaves out" + instead);
 }
@@ -57,13 +56,13 @@ void check_step_compression(const Options& options) {
            "with " + name + " messages have a fixed length; use one_bit, int8, fp16, qsgd or powersgd");
 }
 
-void check_clipping(const Options& options, const Algorithm& algorithm) {
+void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {
   const char* const key = "client.clip_gradients";
   if (options.real(key) == 0) return;
   const std::string name = "algorithm.name = " + options.text("algorithm.name");
-  if (algorithm.traits().exchanges_gradients)
+  if (algorithm.exchanges_gradients)
     refuse(options, key, name + " makes steps before the whole gradient is known; leave it out");
-  if (algorithm.traits().reports_on_tau)
+  if (algorithm.reports_on_tau)
     refuse(options, key, name + " has a rule for gradients as they are; leave it out");
   if (options.text("privacy.placement") == "example" && options.text("privacy.mechanism") != "none")
     refuse(options, key,
@@ -71,8 +70,8 @@ void check_clipping(const Options& options, const Algorithm& algorithm) {
            "use privacy.clip_norm");
 }
 
-void check_augmentation(const Options& options, const Algorithm& algorithm) {
-  if (!algorithm.traits().reports_on_tau) return;
+void check_augmentation(const Options& options, const AlgorithmTraits& algorithm) {
+  if (!algorithm.reports_on_tau) return;
   for (const char* key : {"client.random_crop", "client.random_flip"}) {
     if (options.changed(key))
       refuse(options, key,
@@ -83,17 +82,35 @@ void check_augmentation(const Options& options, const Algorithm& algorithm) {
 
 }  // namespace
 
-bool trainer_keeps_state(const Options& options) {
-  return algorithms().make(options)->traits().client_state || keeps_momentum(options) ||
-         !options.text("model.personal").empty();
-}
-
-void check_training(const Options& options, const Algorithm& algorithm) {
+void check_training(const Options& options, const AlgorithmTraits& algorithm) {
   check_rate(options);
   check_clipping(options, algorithm);
   check_momentum(options, algorithm);
   check_step_compression(options);
   check_augmentation(options, algorithm);
+}
+
+void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
+  if (options.text("model.personal").empty()) return;
+  const std::string chosen = "model.personal = " + options.text("model.personal");
+  const auto refuse_personal = [&](const std::string& why) { throw ConfigError(chosen + ": " + why); };
+  if (algorithm.client_state)
+    refuse_personal("algorithm.name = " + options.text("algorithm.name") +
+                    " keeps vectors of its own on every client; use fedavg, fedprox or fednova");
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
+    refuse_personal("peers exchange whole models; use a topology with a server");
+  if (options.text("privacy.placement") == "central")
+    refuse_personal(
+        "privacy.placement = central has noise for the whole model; use privacy.placement = client");
+  if (sends_differences(options))
+    refuse_personal("compression.down = " + options.text("compression.down") +
+                    " sends differences of whole models; use fp16, bf16, int8 or none");
+  const bool can_ask = options.text("privacy.placement") == "none" &&
+                       options.text("topology.name") == "parameter_server" &&
+                       options.integer("server.shards") == 1;
+  options.set_default("server.evaluate", can_ask ? "clients" : "never");
+  if (options.text("server.evaluate") == "server")
+    refuse_personal("server.evaluate = server: the server has no client's layers; use clients or never");
 }
 
 }  // namespace gossamer

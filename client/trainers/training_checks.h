@@ -1,15 +1,13 @@
 #pragma once
 
 #include "client/trainers/trainer.h"
+#include "client/trainers/training_rules.h"
 #include "core/options.h"
 
 namespace gossamer {
 
-// Whether trainers keep something of a client from round to round: for the algorithm, or momentum.
-bool trainer_keeps_state(const Options& options);
-
-// Refuses keys of local training that cannot work with the rest of the configuration. Call after the
-// algorithm's preset(). Throws ConfigError.
-void check_training(const Options& options, const Algorithm& algorithm);
+inline void check_training(const Options& options, const Algorithm& algorithm) {
+  check_training(options, algorithm.traits());
+}
 
 }  // namespace gossamer

@@ -19,7 +19,7 @@ gossamer_test(cli_plain_tests LABELS unit
           ${PROJECT_SOURCE_DIR}/cli/drawing/report_page.cpp
   LINKS gossamer_core gossamer_comms gossamer_page_files Boost::program_options)
 
-gossamer_test(reference_tests TORCH LABELS unit
+gossamer_test(reference_tests LABELS unit
   SOURCES reference_test.cpp
           ${PROJECT_SOURCE_DIR}/cli/list.cpp
-  LINKS gossamer_configuration)
+  LINKS gossamer_engine)

@@ -5,9 +5,9 @@
 #include <set>
 #include <sstream>
 
-#include "cli/configuration.h"
 #include "cli/list.h"
 #include "core/files.h"
+#include "engine/configuration.h"
 #include "tests/support/folders.h"
 
 namespace gossamer {

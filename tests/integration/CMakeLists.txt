@@ -53,7 +53,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
         list(APPEND labels slow)
       endif()
       gossamer_test(${name} JOBS 3 LABELS ${labels} TIMEOUT 600
-        SOURCES ${walk}_test.cpp ${PROJECT_SOURCE_DIR}/cli/combinations.cpp
+        SOURCES ${walk}_test.cpp ${PROJECT_SOURCE_DIR}/engine/combinations.cpp
         LINKS integration_support gossamer_core gossamer_comms gossamer_server)
       target_compile_definitions(${name} PRIVATE GOSSAMER_OTHERS=${others})
     endforeach()

@@ -4,8 +4,8 @@
 
 #include <filesystem>
 
-#include "cli/combinations.h"
 #include "comms/topologies/topology.h"
+#include "engine/combinations.h"
 #include "integration/fleet.h"
 #include "server/sync/sync_policy.h"
 #include "tests/support/folders.h"

@@ -3,5 +3,5 @@ gossamer_test(peer_tests LABELS unit
           public_copies_test.cpp shared_scaler_mean_test.cpp meeting_point_test.cpp
   LINKS gossamer_peers)
 if(GOSSAMER_WITH_TORCH)
-  gossamer_test(peer_process_tests TORCH LABELS unit SOURCES peer_process_test.cpp LINKS gossamer_configuration gossamer_peer_process)
+  gossamer_test(peer_process_tests TORCH LABELS unit SOURCES peer_process_test.cpp LINKS gossamer_engine gossamer_peer_process)
 endif()

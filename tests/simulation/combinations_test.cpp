@@ -4,9 +4,9 @@
 
 #include <filesystem>
 
-#include "cli/combinations.h"
 #include "core/error.h"
 #include "core/ini.h"
+#include "engine/combinations.h"
 #include "tests/simulation/simulated_peers.h"
 #include "tests/support/folders.h"
 

@@ -5,10 +5,10 @@
 #include <cmath>
 #include <sstream>
 
-#include "cli/configuration.h"
 #include "client/datasets/data_options.h"
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
+#include "engine/configuration.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/tree_coordinator.h"
 #include "simulation/shared_line.h"

@@ -1,7 +1,7 @@
-#include "cli/compression_notices.h"
-#include "cli/configuration_checks.h"
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
+#include "engine/compression_notices.h"
+#include "engine/configuration_checks.h"
 #include "server/edge_aggregator.h"
 
 namespace gossamer {

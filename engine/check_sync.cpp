@@ -1,8 +1,8 @@
-#include "cli/configuration_checks.h"
-#include "client/trainers/methods.h"
+#include "client/trainers/presets.h"
 #include "core/cohort_size.h"
 #include "core/kept_momentum.h"
 #include "core/text.h"
+#include "engine/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -17,7 +17,7 @@ std::int64_t at_work(const Options& options, const TreePlan* tree) {
 
 std::string key_of_client_state(const Options& options) {
   const char* key = "algorithm.name";
-  if (!algorithms().make(options)->traits().client_state) {
+  if (!rules_of_algorithm(options).traits.client_state) {
     if (keeps_momentum(options) && options.changed("client.optimizer_state")) key = "client.optimizer_state";
     if (!options.text("model.personal").empty()) key = "model.personal";
   }

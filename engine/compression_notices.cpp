@@ -1,8 +1,8 @@
-#include "cli/compression_notices.h"
+#include "engine/compression_notices.h"
 
 #include <string>
 
-#include "client/trainers/trainer.h"
+#include "client/descriptions.h"
 #include "core/logging.h"
 
 namespace gossamer {
@@ -20,7 +20,7 @@ void announce_dgc_momentum(const Options& options) {
 // The server's copy has to stay the exact mean of the clients' states.
 void announce_companions(const Options& options) {
   const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
-  const auto companions = algorithms().make(options)->companions(any_model);
+  const auto companions = rules_of_algorithm(options).companions(any_model);
   if (companions.empty()) return;
   for (const char* key : {"compression.up", "compression.down"}) {
     if (options.text(key) == "none") continue;

@@ -1,12 +1,10 @@
-#include "cli/configuration_checks.h"
-#include "client/attacks/attack.h"
+#include "engine/configuration_checks.h"
 
 namespace gossamer {
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place) {
   const std::string clients = "attack.clients = " + options.raw("attack.clients");
-  const auto attack = attacks().make(options);
-  if (!attack) {
+  if (options.text("attack.name") == "none") {
     if (options.changed("attack.clients")) refuse(clients + ": only used with attack.name; give one");
     return;
   }
@@ -19,7 +17,7 @@ void check_attack(const Options& options, const AlgorithmTraits& algorithm, Runs
     refuse(chosen +
            ": changes a round's update, and with algorithm.name = " + options.text("algorithm.name") +
            " peers exchange gradients; use algorithm.name = " + algorithm.alternative);
-  if (!attack->estimates()) return;
+  if (!attack_estimates(options.text("attack.name"))) return;
   const std::string others = "; use attack.name = sign_flip, gaussian or label_flip";
   if (place == RunsIn::zmq)
     refuse(chosen + ": bad clients train on the data of all of them, which no process of a fleet has" +

@@ -1,4 +1,4 @@
-#include "cli/method_notices.h"
+#include "engine/method_notices.h"
 
 #include <algorithm>
 #include <cmath>
@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "cli/combinations.h"
-#include "cli/compression_notices.h"
 #include "compression/compressor.h"
 #include "core/cohort_size.h"
 #include "core/logging.h"
 #include "core/measures.h"
 #include "core/text.h"
+#include "engine/combinations.h"
+#include "engine/compression_notices.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {

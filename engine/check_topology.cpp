@@ -1,5 +1,5 @@
-#include "cli/configuration_checks.h"
-#include "client/trainers/methods.h"
+#include "client/trainers/presets.h"
+#include "engine/configuration_checks.h"
 #include "server/edge_aggregator.h"
 #include "server/sharded_coordinator.h"
 

@@ -1,5 +1,5 @@
-#include "cli/configuration_checks.h"
 #include "compression/model_codec.h"
+#include "engine/configuration_checks.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
-#include "cli/combinations.h"
-#include "cli/configuration_checks.h"
+#include "engine/combinations.h"
+#include "engine/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -14,14 +14,6 @@ MethodNames names_of(const std::vector<MethodGroup>& groups, const std::string& 
     for (const MethodInfo& method : group.methods) names.push_back(method.name);
   }
   return names;
-}
-
-template <class Registry, class Trait>
-std::string enumerated_with(const Registry& registry, Trait trait, const std::string& last) {
-  MethodNames names = registry.names();
-  std::erase_if(names,
-                [&](const std::string& name) { return !(registry.make_default(name)->traits().*trait); });
-  return enumerated(names, last);
 }
 
 // "`a`, `b`"; "-" where there is none.
@@ -54,17 +46,23 @@ std::string table_of_aggregators(const std::vector<MethodGroup>& groups) {
 }  // namespace
 
 std::string algorithms_with(bool AlgorithmTraits::*trait, const std::string& last) {
-  return enumerated_with(algorithms(), trait, last);
+  MethodNames names;
+  for (const AlgorithmRules& rules : algorithm_rules()) {
+    if (rules.traits.*trait) names.push_back(rules.info.name);
+  }
+  return enumerated(names, last);
 }
 
 std::string aggregators_with(bool AggregatorTraits::*trait) {
-  return enumerated_with(aggregators(), trait, "or");
+  MethodNames names = aggregators().names();
+  std::erase_if(
+      names, [&](const std::string& name) { return !(aggregators().make_default(name)->traits().*trait); });
+  return enumerated(names);
 }
 
 std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
                                                   const std::string& algorithm, RunsIn place) {
-  return refusal_of_combination(topology, mode, algorithm, algorithms().make_default(algorithm)->traits(),
-                                place);
+  return refusal_of_combination(topology, mode, algorithm, rules_of_algorithm(algorithm).traits, place);
 }
 
 std::string combinations_page(const std::vector<MethodGroup>& groups) {

@@ -1,10 +1,8 @@
-#include "cli/configuration_checks.h"
-#include "cli/privacy_checks.h"
-#include "client/client_states.h"
 #include "client/datasets/content_split.h"
-#include "client/trainers/training_checks.h"
+#include "client/trainers/training_rules.h"
 #include "compression/compressor.h"
 #include "core/not_covered.h"
+#include "engine/configuration_checks.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/edge_aggregator.h"
 #include "server/run_privacy.h"
@@ -102,7 +100,7 @@ void check_private_states(Options& options, RunsIn place) {
   const bool in_folder =
       place == RunsIn::simulation || (place == RunsIn::mpi && options.text("client.state_dir").empty());
   const bool stored = without_noise && in_folder && options.integer("server.checkpoint_every") > 0 &&
-                      saves_client_state(options, place == RunsIn::simulation);
+                      options.text("sync.pull") == "with_work";
   if (stored && place == RunsIn::mpi && placement == Placement::client && !options.flag("run.resume"))
     refuse(
         "client.state_dir is missing: with privacy.placement = client the coordinator is not trusted, and "

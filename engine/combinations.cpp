@@ -1,4 +1,4 @@
-#include "cli/combinations.h"
+#include "engine/combinations.h"
 
 #include <algorithm>
 #include <vector>

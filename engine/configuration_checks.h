@@ -5,10 +5,11 @@
 #include <string>
 #include <vector>
 
-#include "cli/combinations.h"
-#include "client/trainers/trainer.h"
+#include "client/descriptions.h"
 #include "comms/topologies/topology.h"
+#include "core/error.h"
 #include "core/options.h"
+#include "engine/combinations.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {
@@ -45,6 +46,10 @@ void check_poisson_cohorts(const Options& options);
 void check_listening_cohorts(const Options& options);
 void check_privacy(Options& options, const Topology& topology, const AlgorithmTraits& algorithm,
                    double examples_a_client);
+
+// Clients' states without noise in the checkpoints of a private run: listed in privacy.not_covered, or
+// refused if the folder belongs to a coordinator that is not trusted. To be called after check_privacy().
+void check_private_states(Options& options, RunsIn place);
 
 void check_energy(const Options& options, const Topology& topology, RunsIn place);
 

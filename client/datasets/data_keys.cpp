@@ -1,0 +1,169 @@
+// The keys that data sets share, apart from the readers, which a configuration does not need.
+#include "client/datasets/content_split.h"
+#include "client/datasets/data_options.h"
+#include "client/datasets/missing.h"
+#include "client/datasets/normalised.h"
+#include "client/datasets/partition.h"
+#include "client/datasets/shared_examples.h"
+#include "client/datasets/shared_scale.h"
+#include "client/datasets/tested_classes.h"
+
+namespace gossamer {
+namespace {
+
+void add_checksum_option(OptionSchema& schema) {
+  schema.add(text_option("data.checksum", "",
+                         "written into the config.ini of a run without privacy, so that it is not resumed "
+                         "with other examples; new: with data.split = site, go on after rows were added or "
+                         "removed")
+                 .local());
+}
+
+void add_split_option(OptionSchema& schema) {
+  schema.add(text_option("data.split", "auto",
+                         "decides which examples are held out and which client gets them: position (exact "
+                         "sizes); in private runs content (each example by itself); site (each example by "
+                         "itself, and a simulated site is split, filled and scaled as in a fleet); auto: "
+                         "content in a private run, else position")
+                 .one_of({"auto", "position", "content", "site"})
+                 .newer());
+}
+
+}  // namespace
+
+void add_shared_scale_options(OptionSchema& schema) {
+  schema.add(
+      text_option("data.shared_scale", "",
+                  "with data.standardize = shared: mean/deviation of each feature and, with "
+                  "data.standardize_target, of the number, separated by commas, in place of what the clients "
+                  "measure; the run's config.ini has them")
+          .local());
+}
+
+void add_missing_options(OptionSchema& schema) {
+  schema.add(
+      text_option("data.missing", "refuse",
+                  "missing values of csv and npy data: refuse the file; replace them by the mean of their "
+                  "feature over the training examples; or drop their examples")
+          .one_of({"refuse", "mean", "drop"})
+          .newer());
+  schema.add(
+      text_option("data.fill", "",
+                  "with data.missing = mean: replaces missing values, one number or one for each feature "
+                  "with commas between them; empty: the means, which the run's config.ini then has")
+          .local());
+}
+
+void add_shared_data_options(OptionSchema& schema) {
+  schema.add(
+      real_option("data.shared_fraction", 0, "part of each client's training examples that all clients have")
+          .at_least(0)
+          .at_most(1)
+          .newer());
+}
+
+void add_tested_classes_option(OptionSchema& schema) {
+  schema.add(
+      text_option("data.client_test", "all",
+                  "server.evaluate = clients: a client's test examples: its part of all, or, of that part, "
+                  "those of the classes that it trains on")
+          .one_of({"all", "classes"})
+          .newer());
+}
+
+void add_normalisation_options(OptionSchema& schema) {
+  schema.add(text_option("data.mean", "0",
+                         "subtracted from the values of examples, of which pixels lie between 0 and 1: one "
+                         "number, or one for each channel or column with commas between them")
+                 .newer());
+  schema.add(text_option("data.deviation", "1", "divides them after that; given like data.mean").newer());
+}
+
+void add_data_options(OptionSchema& schema) {
+  schema.add(
+      text_option("data.path", "",
+                  "folder (csv, npy, shakespeare: or file) of the data; empty: $GOSSAMER_DATA/<dataset>, "
+                  "else ./data/<dataset>"));
+  schema.add(text_option("data.test_path", "",
+                         "csv, pictures: the test examples, in place of a held-out part; a folder of tables "
+                         "has one per site, named like its training file")
+                 .local());
+  schema.add(integer_option("data.clients", 100,
+                            "number of clients (left alone with shakespeare under natural: all its roles)")
+                 .at_least(1)
+                 .at_most(1e12));
+  schema.add(
+      flag_option("data.own", false,
+                  "gossamer client: the data at data.path is this client's own, and it trains on all of "
+                  "it but the held-out part, in place of its share")
+          .newer());
+  schema.add(real_option("data.test_fraction", 0.2,
+                         "part of the examples held out for testing, where the data has no test examples")
+                 .above(0)
+                 .at_most(0.9)
+                 .newer());
+  schema.add(real_option("data.validation_fraction", 0,
+                         "part of the training examples that is held out and evaluated in place of the test "
+                         "examples, to choose settings by; digits: those of further writers")
+                 .at_least(0)
+                 .at_most(0.9)
+                 .newer());
+  schema.add(
+      flag_option(
+          "data.standardize", false,
+          "scales each feature to mean 0 and standard deviation 1 over the training examples; with "
+          "data.own each site by its own, or, if shared, all by those of all together, which the server "
+          "adds up from sums before the first round")
+          .one_of({"shared"})
+          .newer());
+  schema.add(flag_option("data.standardize_target", false,
+                         "with data.target = number: scales the number likewise for training, by all sites "
+                         "together if data.standardize = shared; measures and predictions keep the "
+                         "file's unit")
+                 .newer());
+  add_shared_scale_options(schema);
+  add_checksum_option(schema);
+  add_split_option(schema);
+  add_missing_options(schema);
+  schema.add(text_option("data.target", "class",
+                         "what is learnt from csv and npy data: the class of an example, or a number")
+                 .one_of({"class", "number"})
+                 .newer());
+  schema.add(
+      text_option("data.classes", "",
+                  "number of classes, or their names in the order of their numbers, separated by commas; "
+                  "empty: the largest label + 1")
+          .newer());
+  schema.add(
+      text_option("data.features", "",
+                  "gossamer server with data.own, if it evaluates nothing itself and so has no data: the "
+                  "number of features, or channels,height,width")
+          .local());
+  add_methods(schema, partitions().describe());
+  OptionSpec shards = integer_option("data.shards_per_client", 2, "shards per client").at_least(1);
+  shards.choosers = {"data.partition"};
+  shards.method = "shards";
+  schema.add(std::move(shards));
+  schema.add(
+      real_option("data.alpha", 0.5, "Dirichlet parameter of dirichlet and quantity_skew; smaller: more skew")
+          .at_least(0.001)
+          .at_most(1e6));
+  add_shared_data_options(schema);
+  add_tested_classes_option(schema);
+  add_normalisation_options(schema);
+}
+
+bool splits_by_content(const Options& options) {
+  return (options.schema().find("data.split") != nullptr && options.text("data.split") == "content") ||
+         (splits_by_site(options) && is_private_run(options));
+}
+
+bool splits_by_site(const Options& options) {
+  return options.schema().find("data.split") != nullptr && options.text("data.split") == "site";
+}
+
+bool is_private_run(const Options& options) {
+  return options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none";
+}
+
+}  // namespace gossamer

@@ -1,0 +1,108 @@
+#include "client/descriptions.h"
+#include "client/datasets/emnist_splits.h"
+#include "client/datasets/methods.h"
+
+namespace gossamer {
+
+std::vector<std::string> emnist_splits() {
+  std::vector<std::string> names;
+  names.reserve(kEmnistSplits.size());
+  for (const EmnistSplit& split : kEmnistSplits) names.emplace_back(split.name);
+  return names;
+}
+
+MethodGroup dataset_descriptions() {
+  return {
+      "datasets",
+      "data.dataset",
+      "digits",
+      "what is learnt from",
+      {
+          {"digits",
+           "28 x 28 handwritten-like digits, drawn on demand; a client is a writer under natural",
+           "",
+           {integer_option("data.digits.samples_per_client", 60, "training digits of a client (on average)")
+                .at_least(1)
+                .at_most(1'000'000),
+            integer_option("data.digits.test_samples", 2000, "test digits, by writers who are no clients")
+                .at_least(1)
+                .at_most(1'000'000)}},
+          {"mnist",
+           "28 x 28 handwritten digits, IDX files (plain or .gz)",
+           "LeCun, Bottou, Bengio, Haffner, Gradient-based learning applied to document recognition, 1998",
+           {}},
+          {"fashion_mnist",
+           "28 x 28 pictures of clothing, IDX files (plain or .gz)",
+           "Xiao, Rasul, Vollgraf, Fashion-MNIST, 2017",
+           {}},
+          {"emnist",
+           "28 x 28 handwritten letters and digits, IDX files (plain or .gz)",
+           "Cohen, Afshar, Tapson, van Schaik, EMNIST: extending MNIST to handwritten letters, 2017",
+           {text_option("data.emnist.split", "balanced",
+                        "which of the data set's divisions: 47, 62, 47, 26, 10 and 10 classes")
+                .one_of(emnist_splits())
+                .newer()}},
+          {"cifar10",
+           "32 x 32 colour photographs of 10 things, binary batches",
+           "Krizhevsky, Learning multiple layers of features from tiny images, 2009",
+           {}},
+          {"shakespeare",
+           "next-character prediction on plays; a client is a speaking role under natural",
+           "McMahan et al., Communication-efficient learning of deep networks from decentralized data, 2017",
+           {integer_option("data.shakespeare.window", 80, "characters in a training example")
+                .at_least(1)
+                .at_most(10'000)}},
+          {"csv",
+           "rows of numbers and categories, and a class",
+           "",
+           {real_option("data.csv.test_fraction", 0.2, "another name of data.test_fraction")
+                .above(0)
+                .at_most(0.9),
+            text_option(
+                "data.label", "",
+                "column of the class: its name, or its number from 1; empty: the one named label, class "
+                "or target, else the last one that data.drop and data.client_column leave")
+                .local(),
+            text_option("data.merge_classes", "",
+                        "classes that are made of the labels in the files, in place of data.classes: "
+                        "healthy=0,disease=1+2+3+4")
+                .newer(),
+            text_option("data.columns", "",
+                        "columns with features in their order, separated by commas: NAME, or "
+                        "NAME=CATEGORY|CATEGORY for one feature per category; empty: all other columns (with "
+                        "data.own in the order of their names) and their categories")
+                .newer(),
+            text_option("data.categorical", "",
+                        "columns of categories among those that look like numbers, or have very many texts: "
+                        "names or numbers, separated by commas; columns of words are found")
+                .local(),
+            text_option("data.client_column", "",
+                        "column that says whose a row is, for data.partition = natural: its name or number")
+                .local(),
+            text_option(
+                "data.drop", "",
+                "columns that are no features: names or numbers, separated by commas; one of row numbers, "
+                "without a name, is left out by itself")
+                .local()}},
+          {"npy", "NumPy arrays x_train, y_train, x_test and y_test, in .npy files or one .npz", "", {}},
+          {"leaf",
+           "JSON files of LEAF in the folders train and test: numbers (FEMNIST, synthetic) or text "
+           "(Shakespeare); a client is a user under natural",
+           "Caldas et al., LEAF: a benchmark for federated settings, 2018",
+           {}},
+          {"pictures",
+           "pictures in a folder for each class; in the folders train and test, if there are such",
+           "",
+           {integer_option("data.pictures.size", 0,
+                           "all are scaled to so many pixels each way; 0: they have one size")
+                .at_least(0)
+                .at_most(4096)
+                .newer(),
+            text_option("data.pictures.channels", "auto",
+                        "1: grey; 3: colour; auto: colour if any training picture has it")
+                .one_of({"auto", "1", "3"})
+                .local()}},
+      }};
+}
+
+}  // namespace gossamer

@@ -1,0 +1,84 @@
+#include "client/descriptions.h"
+#include "client/models/model_options.h"
+
+namespace gossamer {
+namespace {
+
+const char* const kFedAvgModels =
+    "McMahan, Moore, Ramage, Hampson, Aguera y Arcas: Communication-efficient learning of deep networks from "
+    "decentralized data, 2017";
+const char* const kLeNet =
+    "LeCun, Bottou, Bengio, Haffner: Gradient-based learning applied to document recognition, 1998";
+const char* const kTemperedSigmoids =
+    "Papernot, Thakurta, Song, Chien, Erlingsson: Tempered sigmoid activations for deep learning with "
+    "differential privacy, 2021";
+const char* const kEasgd = "Zhang, Choromanska, LeCun: Deep learning with elastic averaging SGD, 2015";
+const char* const kResNet = "He, Zhang, Ren, Sun: Deep residual learning for image recognition, 2016";
+
+}  // namespace
+
+MethodGroup model_descriptions() {
+  return {"models",
+          "model.name",
+          "lenet",
+          "what is trained",
+          {
+              {"logistic", "logistic regression: one dense layer", "", {}},
+              {"mlp",
+               "hidden layers, as published two of 200 (199,210 parameters on 28x28)",
+               kFedAvgModels,
+               {text_option("model.mlp.hidden", "200,200", "units of each hidden layer")}},
+              {"cnn", "two 5x5 convolutions, dense 512 (1,663,370 parameters on 28x28)", kFedAvgModels, {}},
+              {"lenet", "two 5x5 convolutions (6 and 16 channels), dense 120 and 84", kLeNet, {}},
+              {"dp_cnn",
+               "two convolutions of stride 2 (16 and 32 channels), dense 32 (26,010 parameters on 28x28)",
+               kTemperedSigmoids,
+               {text_option("model.dp_cnn.activation", "relu", "after each layer but the last")
+                    .one_of({"relu", "tanh"})}},
+              {"easgd_cnn", "the 7-layer CIFAR-10 network of the EASGD paper", kEasgd, {}},
+              {"char_lstm", "embedding of 8, two LSTM layers of 256; text", kFedAvgModels, {}},
+              {"resnet18", "18 layers with batch norm, for small images", kResNet, {}},
+          }};
+}
+
+std::vector<std::string> loss_names() {
+  return {"cross_entropy", "mse", "nll", "squared_error", "binary_cross_entropy"};
+}
+
+void add_model_options(OptionSchema& schema) {
+  schema.add(text_option("model.file", "", "a TorchScript module to train in place of model.name"));
+  schema.add(flag_option("model.fast_layers", true,
+                         "convolutions and batch norms of model.file run on Gossamer's layers; false: on "
+                         "libtorch's, which add in another order")
+                 .local());
+  schema.add(
+      text_option("model.initial", "",
+                  "a model.safetensors or model.pt of another run, or a state_dict of PyTorch, from which "
+                  "model.name starts; "
+                  "empty: random weights")
+          .local());
+  schema.add(text_option("model.loss", "cross_entropy", "loss of the model's output").one_of(loss_names()));
+  schema.add(real_option("model.label_smoothing", 0,
+                         "share of each label that is spread evenly over all classes in training, with "
+                         "model.loss = cross_entropy")
+                 .at_least(0)
+                 .at_most(0.999999)
+                 .newer());
+  schema.add(text_option(
+                 "model.personal", "",
+                 "layers that never leave a client: beginnings of their tensors' names, or of parts behind a "
+                 "dot, separated by commas, such as fc3 (FedPer) or bn (FedBN); empty: all are shared")
+                 .newer());
+  schema.add(text_option("model.send", "sites",
+                         "the clients that get the final model as a file: sites have data of their own or "
+                         "personal layers; a simulation writes only models that differ, and more than 100 "
+                         "only with all")
+                 .one_of({"sites", "all", "none"})
+                 .local());
+  schema.add(text_option("model.out", "",
+                         "`gossamer client`: the .safetensors file for the final model; empty: "
+                         "runs/<name>-client-<id>/model.safetensors, or client-<id>.safetensors in run.out")
+                 .local());
+}
+
+}  // namespace gossamer

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <map>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/registry.h"
+
+namespace gossamer {
+
+// A registry whose descriptions live in a library that cannot link its factories. Throws std::logic_error
+// unless each method has a factory and each factory a method.
+template <class Interface, class... Context>
+Registry<Interface, Context...> with_factories(
+    const MethodGroup& group,
+    const std::map<std::string, typename Registry<Interface, Context...>::Factory>& factories) {
+  std::vector<typename Registry<Interface, Context...>::Entry> entries;
+  entries.reserve(group.methods.size());
+  for (const MethodInfo& method : group.methods) {
+    const auto found = factories.find(method.name);
+    if (found == factories.end())
+      throw std::logic_error(group.chooser + " = " + method.name + " has no factory");
+    entries.push_back({method, found->second});
+  }
+  if (entries.size() != factories.size())
+    throw std::logic_error("a factory of " + group.chooser + " has no description");
+  return {group.kind, group.chooser, group.default_name, group.help, std::move(entries), group.is_new};
+}
+
+}  // namespace gossamer

@@ -1,0 +1,54 @@
+#include "engine/privacy_notices.h"
+
+#include <unistd.h>
+#include <algorithm>
+
+#include "core/logging.h"
+#include "privacy/privacy_plan.h"
+#include "server/privacy_limits.h"
+
+namespace gossamer {
+namespace {
+
+bool has_running_statistics(const ParameterLayout& layout) {
+  return std::ranges::any_of(layout.tensors(), [](const TensorSpec& tensor) {
+    return tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean");
+  });
+}
+
+}  // namespace
+
+std::string chosen_model_of(const Options& options) {
+  const char* key = options.text("model.file").empty() ? "model.name" : "model.file";
+  if (options.flag("server.tensors_only")) key = "model.initial";
+  return std::string(key) + " = " + options.text(key) + ": ";
+}
+
+void announce_privacy(const Options& options, const ParameterLayout& layout, std::int64_t most_examples) {
+  const PrivacyPlan plan = privacy_plan(options);
+  if (!plan.is_private()) return;
+  const std::int64_t records =
+      plan.placement == Placement::example ? most_examples : options.integer("data.clients");
+  if (plan.delta * static_cast<double>(records) >= 1)
+    log_warning("privacy.delta = " + options.raw("privacy.delta") + ": not below 1 / " +
+                std::to_string(records) + (plan.placement == Placement::example ? " examples" : " clients") +
+                ", so that publishing one of them whole would count as private; give less");
+  if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
+  for (const auto& [name, line] : privacy_limits(options)) {
+    // Every private run has records, and no key changes that.
+    (name == "records" ? log_info : log_warning)(line);
+  }
+  if (has_running_statistics(layout) && plan.placement != Placement::example)
+    log_warning(chosen_model_of(options) +
+                "its statistics (batch norm) stay with the clients, and are what they were in the model that "
+                "is evaluated and saved");
+  if (plan.insecure_seed) {
+    const bool terminal = ::isatty(STDERR_FILENO) == 1;
+    log_warning(std::string(terminal ? "\x1b[31m" : "") +
+                "privacy.insecure_seed: whoever knows the seed takes the noise off again. This run protects "
+                "nobody" +
+                (terminal ? "\x1b[0m" : ""));
+  }
+}
+
+}  // namespace gossamer

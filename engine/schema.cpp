@@ -1,0 +1,147 @@
+#include "client/datasets/data_options.h"
+#include "client/datasets/partition.h"
+#include "client/descriptions.h"
+#include "client/models/model_options.h"
+#include "client/optimizers/client_optimizer.h"
+#include "client/trainers/client_options.h"
+#include "comms/topologies/topology.h"
+#include "compression/compressor.h"
+#include "engine/configuration.h"
+#include "privacy/clipper.h"
+#include "privacy/mechanism.h"
+#include "privacy/privacy_plan.h"
+#include "server/aggregators/aggregator.h"
+#include "server/cohort/cohort_sampler.h"
+#include "server/filters/update_filter.h"
+#include "server/optimizers/server_optimizer.h"
+#include "server/server_options.h"
+#include "server/staleness/correction.h"
+#include "server/staleness/staleness_weight.h"
+#include "server/sync/sync_policy.h"
+#include "simulation/device_model.h"
+
+namespace gossamer {
+namespace {
+
+// Where and how a run happens.
+void add_run_options(OptionSchema& schema) {
+  schema.add(text_option("run.name", "run", "names the folder runs/<name>"));
+  schema.add(integer_option("run.seed", 1, "seed of every random stream").at_least(0));
+  schema.add(
+      integer_option("run.seeds", 1,
+                     "`gossamer simulate`: so many runs, with the seeds run.seed, run.seed + 1, ..., each "
+                     "in a folder whose name ends in -seed and its seed")
+          .at_least(1)
+          .at_most(1000)
+          .local());
+  schema.add(text_option("run.out", "", "the run's folder; empty: runs/<name> with the next free suffix"));
+  schema.add(integer_option("run.threads", 0,
+                            "trainer threads of a simulation, of which 256 run at most; 0: one per core "
+                            "that it may use")
+                 .at_least(0)
+                 .at_most(1024));
+  add_device_option(schema);
+  schema.add(real_option("run.client_state_mb", 4000,
+                         "in a simulation, the most memory for what clients keep between rounds, in 10^6 "
+                         "bytes; what is beyond lies in a file in the run's folder; 0: no limit")
+                 .at_least(0));
+  schema.add(flag_option("run.overwrite", false, "replace what is in run.out"));
+  schema.add(flag_option("run.resume", false, "go on from the newest checkpoint in run.out"));
+  schema.add(
+      flag_option("run.timestamps", false, "log lines and round lines begin with the time (UTC)").local());
+}
+
+void add_place_options(OptionSchema& schema) {
+  schema.add(
+      integer_option("client.id", -1, "this client's id, 0 .. data.clients - 1; -1: assigned by the server")
+          .at_least(-1));
+  schema.add(
+      integer_option("client.processes", 1,
+                     "`gossamer client`: so many clients at once, numbered from client.id on, that share the "
+                     "program's memory")
+          .at_least(1)
+          .at_most(10'000)
+          .local());
+  schema.add(flag_option("client.standby", false,
+                         "`gossamer client`: wait for the first model without libtorch and the data in "
+                         "memory; both are loaded when it arrives")
+                 .local());
+  schema.add(
+      integer_option(
+          "server.id", -1,
+          "which aggregator of a tree `gossamer server` is, level by level, or which of server.shards; -1: "
+          "the root, or the first")
+          .at_least(-1));
+  schema.add(flag_option("server.tensors_only", false,
+                         "`gossamer server` knows the model only as the named tensors of model.initial, and "
+                         "reads no data; the default if model.initial is a safetensors file without a "
+                         "built-in architecture, and neither a model nor data is named")
+                 .local());
+  schema.add(text_option("client.listen", "tcp://127.0.0.1:*",
+                         "address on which a peer listens for the other peers (ZeroMQ); port *: a free one"));
+  schema.add(text_option(
+      "client.state_dir", "",
+      "a folder for the states of this process's clients (residuals, the algorithm's states, personal "
+      "layers), written after each round, from which they go on when they are started again; empty: in "
+      "memory, and under mpirun in the checkpoints; a ZeroMQ client that is started again without it loses "
+      "its state; not for simulations and peers, whose checkpoints have all of it"));
+  schema.add(real_option("client.server_timeout_s", 60,
+                         "seconds without a byte from the server after which a client gives up")
+                 .above(0));
+  schema.add(
+      flag_option("train.coordinator_trains", true, "under mpirun: rank 0 coordinates and trains too"));
+  schema.add(flag_option(
+      "train.aggregator_ranks", false,
+      "under mpirun, topology.name = tree: rank 0 is the root, the next ranks an aggregator each, "
+      "and clients live on the others; otherwise all aggregators live on rank 0"));
+  schema.add(flag_option("security.insecure", false, "let the server bind beyond loopback, without keys"));
+  schema.add(text_option("security.key_file", "",
+                         "file with this process's secret key, as `gossamer keygen` writes it; for a client "
+                         "also the folder with its K.key; empty: no keys")
+                 .local());
+  schema.add(text_option("security.clients", "",
+                         "for a server with a key: the folder with the public keys of its clients, K.pub for "
+                         "client K; followed as it changes")
+                 .local());
+  schema.add(text_option("security.server_key", "",
+                         "for a client with a key: the server's public key, or the file that has it")
+                 .local());
+}
+
+}  // namespace
+
+std::vector<MethodGroup> all_methods() {
+  return {dataset_descriptions(),         partitions().describe(),        model_descriptions(),
+          algorithm_descriptions(),       client_optimizers().describe(), attack_descriptions(),
+          aggregators().describe(),       server_optimizers().describe(), cohort_samplers().describe(),
+          topologies().describe(),        update_filters().describe(),    sync_policies().describe(),
+          staleness_weights().describe(), corrections().describe(),       up_compressors().describe(),
+          down_compressors().describe(),  clippers().describe(),          privacy_mechanisms().describe(),
+          accountants().describe()};
+}
+
+std::shared_ptr<const OptionSchema> full_schema() {
+  auto schema = std::make_shared<OptionSchema>();
+  add_run_options(*schema);
+  add_methods(*schema, dataset_descriptions());
+  add_data_options(*schema);
+  add_methods(*schema, model_descriptions());
+  add_model_options(*schema);
+  schema->add(text_option("model.file_checksum", "",
+                          "set by the program: the checksum of the code of model.file, which the processes "
+                          "of a run compare in place of its path")
+                  .local());
+  add_methods(*schema, algorithm_descriptions());
+  add_client_options(*schema);
+  add_attack_options(*schema);
+  add_place_options(*schema);
+  add_methods(*schema, topologies().describe());
+  add_methods(*schema, update_filters().describe(), "topology.name", "tree");
+  add_server_options(*schema);
+  add_compression_options(*schema);
+  add_privacy_options(*schema);
+  add_device_options(*schema);
+  return schema;
+}
+
+}  // namespace gossamer

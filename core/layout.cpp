@@ -39,6 +39,8 @@ ParameterLayout::ParameterLayout(std::vector<TensorSpec> tensors, FloatBuffer fr
       tensor.size *= static_cast<std::size_t>(extent);
       description += ' ' + std::to_string(extent);
     }
+    // Stored runs have fingerprints without types.
+    if (tensor.type != TensorType::f32) description += ' ' + std::string(name_of(tensor.type));
     description += '\n';
     tensor.offset = size_;
     size_ += tensor.size;

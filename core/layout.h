@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/buffers.h"
+#include "core/tensor_type.h"
 
 namespace gossamer {
 
@@ -24,6 +25,7 @@ struct TensorSpec {
   std::size_t size;                 // in floats
   TensorRole role;
   bool personal = false;  // each client has its own, which does not travel
+  TensorType type = TensorType::f32;  // at its owner; the flat vector holds float32
 
   bool travels() const noexcept { return role != TensorRole::frozen && !personal; }
 };
@@ -41,7 +43,7 @@ class ParameterLayout {
   std::size_t size() const noexcept { return size_; }                        // with buffers and companions
   // The values of the frozen tensors, which follow the parameters.
   std::span<const float> frozen() const noexcept { return frozen_; }
-  // Equal for equal names, shapes, roles and frozen values; peers compare it before they exchange anything.
+  // Equal for equal names, shapes, roles, types and frozen values; peers compare it before any exchange.
   std::uint64_t fingerprint() const noexcept { return fingerprint_; }
 
  private:

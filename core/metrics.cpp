@@ -178,6 +178,21 @@ std::optional<Energy> read_energy(const Json& object) {
                 number_or_nan(object, "energy_waiting_j")};
 }
 
+// In an object of their own, so that no name replaces a field of the run.
+void write_named(Json& object, const NamedMetrics& named) {
+  for (const auto& [name, metric] : named) object["metrics"][name] = number(metric.mean());
+}
+
+NamedMetrics read_named(const Json& object) {
+  NamedMetrics named;
+  const auto found = object.find("metrics");
+  if (found == object.end() || found->is_null()) return named;
+  for (const auto& [name, mean] : found->get_ref<const Json::object_t&>()) {
+    if (!mean.is_null()) named[name] = {mean.get<double>(), 1};
+  }
+  return named;
+}
+
 Json object_of(const RunSummary& summary) {
   Json object{{"rounds", summary.rounds},
               {"final_test_accuracy", number(summary.final_test_accuracy)},
@@ -205,6 +220,7 @@ Json object_of(const RunSummary& summary) {
   object["best_round"] = whole(summary.best_round);
   object["best_metric"] = number(summary.best_metric);
   write_energy(object, summary.energy);
+  if (!summary.advisory_keys.empty()) object["advisory_keys"] = summary.advisory_keys;
   object["sites"] = object_of(summary.sites);
   return object;
 }
@@ -238,6 +254,8 @@ RunSummary summary_of(const Json& object) {
   summary.best_metric = optional_number(object, "best_metric");
   summary.energy = read_energy(object);
   summary.sites = read_sites(object);
+  if (const auto keys = object.find("advisory_keys"); keys != object.end() && !keys->is_null())
+    summary.advisory_keys = keys->get<std::vector<std::string>>();
   return summary;
 }
 
@@ -326,6 +344,9 @@ std::string to_json(const RoundMetrics& m) {
   write_measures(object, "test_", m.measures, beyond_loss());
   object["absent_clients"] = m.absent_clients;
   write_energy(object, m.energy);
+  if (m.gradient_max) object["gradient_max"] = number(m.gradient_max);
+  if (m.exchanges) object["exchanges"] = *m.exchanges;
+  write_named(object, m.named);
   object["sites"] = m.sites.size() <= RoundMetrics::kMostWrittenSites ? object_of(m.sites) : Json(nullptr);
   return dumped(object);
 }
@@ -361,6 +382,9 @@ RoundMetrics round_from_json(std::string_view json) {
     m.measures = read_measures(object, "test_", beyond_loss());
     m.absent_clients = integer_or_zero<std::int64_t>(object, "absent_clients");
     m.energy = read_energy(object);
+    m.gradient_max = optional_number(object, "gradient_max");
+    m.exchanges = optional_integer(object, "exchanges");
+    m.named = read_named(object);
     m.sites = read_sites(object);
     return m;
   });

@@ -10,6 +10,7 @@
 
 #include "core/files.h"
 #include "core/measures.h"
+#include "core/named_metrics.h"
 #include "core/types.h"
 
 namespace gossamer {
@@ -53,6 +54,11 @@ struct RoundMetrics {
   std::vector<SiteMeasures> sites{};  // with server.evaluate = clients; in JSON only up to kMostWrittenSites
   std::int64_t absent_clients = 0;    // that should have evaluated the model, and did not
   std::optional<Energy> energy{};
+  NamedMetrics named{};  // reported with the updates; JSON has the means, which are read back with weight 1
+  // lbfgs and conjugate_gradient: the largest magnitude in the mean gradient at the round's new model, and the
+  // round's exchanges, those of its line search included.
+  std::optional<double> gradient_max{};
+  std::optional<std::int64_t> exchanges{};
 
   static constexpr std::size_t kMostWrittenSites = 32;
 
@@ -98,6 +104,7 @@ struct RunSummary {
   std::optional<Round> best_round{};  // of best_model.pt
   std::optional<double> best_metric{};
   std::optional<Energy> energy{};
+  std::vector<std::string> advisory_keys{};  // of local training, which a foreign loop need not have followed
 
   static constexpr std::size_t kMostFaults = 100;
 

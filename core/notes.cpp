@@ -6,6 +6,7 @@
 
 #include "core/accuracy_report.h"
 #include "core/clip_report.h"
+#include "core/named_metrics.h"
 #include "core/step_report.h"
 #include "core/subtree_report.h"
 #include "core/tau_report.h"
@@ -28,6 +29,7 @@ Head head_of(std::span<const std::byte> bytes) {
 
 template <Note... T>
 bool is_sane(NoteKind kind, const Notes& notes) {
+  if (kind == NoteKind::named_metrics) return decode_named_metrics(notes.find(kind)).has_value();
   const auto fits = [&]<class One>(std::type_identity<One>) {
     if (kind != One::kKind) return false;
     const auto note = notes.get<One>();

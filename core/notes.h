@@ -22,6 +22,7 @@ enum class NoteKind : std::uint16_t {
   accuracy = 5,
   answer = 6,
   steps = 7,
+  named_metrics = 8,  // of variable length: core/named_metrics.h
 };
 
 // A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.
@@ -63,10 +64,11 @@ class Notes {
 
   bool operator==(const Notes& other) const noexcept;
 
- private:
+  // For notes of variable length. write() replaces the note of the same kind; find() is empty without one.
   void write(NoteKind kind, std::span<const std::byte> note);
   std::span<const std::byte> find(NoteKind kind) const noexcept;
 
+ private:
   std::shared_ptr<const std::vector<std::byte>> bytes_;
 };
 

@@ -14,16 +14,21 @@ struct WorkTerms {
 
   // kMeasure: sums over the client's features. kScale: examples are scaled by what the model's place holds.
   static constexpr std::int64_t kTrain = 0, kEvaluate = 1, kMeasure = 2, kScale = 3;
+  static constexpr std::int64_t kTrial = 4;    // loss and gradient at a trial point of a line search
   static constexpr std::int64_t kTasks = 256;  // below it: room for further ones
 
   std::int64_t task = kTrain;
-  std::int64_t steps = 0;  // local steps
+  // Local steps. In a question: the number of its poll within the phase, which the answer repeats as its
+  // sequence.
+  std::int64_t steps = 0;
   std::size_t method = 0;  // by which the update is to travel (MessageContext::method)
   double clip_norm = 0;    // of the round (privacy.clipping = adaptive)
   // The round of the run that schedules follow, if it is not the frame's round: that one counts the client's
   // own work outside of lockstep, and its aggregator's rounds in a tree.
   std::int64_t model_round = 0;
 
+  // Whether the client passes over its training examples, which takes a device time and energy.
+  bool computes_gradients() const { return task == kTrain || task == kTrial; }
   bool is_sane() const {
     return task >= 0 && task < kTasks && steps >= 0 && std::isfinite(clip_norm) && clip_norm >= 0 &&
            model_round >= 0;

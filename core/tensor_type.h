@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace gossamer {
+
+// The type of a tensor in its owner's framework. The engine holds every tensor as float32 and converts at its
+// edge. The numbers travel.
+enum class TensorType : std::uint8_t { f32, bf16, f16, f64, i8, i16, i32, i64, u8, u16, u32, u64, boolean };
+inline constexpr std::uint8_t kTensorTypes = 13;
+
+// As in safetensors: "F32", "BF16", "I64", "BOOL".
+std::string_view name_of(TensorType type) noexcept;
+std::optional<TensorType> tensor_type_named(std::string_view name) noexcept;
+std::size_t element_bytes(TensorType type) noexcept;
+// Booleans count as integers.
+constexpr bool is_integer(TensorType type) noexcept { return type >= TensorType::i8; }
+
+// In the next two, `elements` are little-endian and need not be aligned. They throw std::invalid_argument
+// unless there is one element per float.
+
+// Exact, except that f64 is rounded to 24 bits. Returns why the elements are refused, to follow the tensor's
+// name: "has the integer 16777216; ...". Integers are refused from 2^24 on, and so is a finite f64 beyond the
+// largest float. NaN and infinities pass.
+[[nodiscard]] std::optional<std::string> to_floats(TensorType type, std::span<const std::byte> elements,
+                                                   std::span<float> values);
+// Rounds to the nearest, ties to even. A finite value beyond the range of the type becomes the end of that
+// range; integers stay below 2^24, so that to_floats() accepts them. NaN becomes the integer 0.
+void from_floats(TensorType type, std::span<const float> values, std::span<std::byte> elements);
+
+// from_floats() and back, in place: the values that a loop receives. Its update is its result minus these, or
+// else the rounding would return as an update.
+void round_to(TensorType type, std::span<float> values) noexcept;
+
+}  // namespace gossamer

@@ -7,8 +7,10 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <memory>
 
+#include "core/log_sink.h"
 #include "core/printable.h"
 
 namespace gossamer {
@@ -22,6 +24,15 @@ spdlog::logger& logger() {
 }
 
 constexpr const char* kTimePattern = "%Y-%m-%dT%H:%M:%S.%eZ ";
+
+std::atomic<LogSink> log_sink = nullptr;
+
+void log_line(LogLevel level, const std::string& message) {
+  constexpr std::array kLevels{spdlog::level::debug, spdlog::level::info, spdlog::level::warn,
+                               spdlog::level::err};
+  if (const LogSink sink = log_sink) return sink(level, printable(message));
+  logger().log(kLevels[static_cast<std::size_t>(level)], "{}", printable(message));
+}
 
 }  // namespace
 
@@ -45,9 +56,11 @@ void set_up_logging(int verbosity, bool timestamps) {
   spdlog::set_default_logger(std::move(logger));
 }
 
-void log_error(const std::string& message) { logger().error("{}", printable(message)); }
-void log_warning(const std::string& message) { logger().warn("{}", printable(message)); }
-void log_debug(const std::string& message) { logger().debug("{}", printable(message)); }
-void log_info(const std::string& message) { logger().info("{}", printable(message)); }
+void redirect_log(LogSink sink) noexcept { log_sink = sink; }
+
+void log_error(const std::string& message) { log_line(LogLevel::error, message); }
+void log_warning(const std::string& message) { log_line(LogLevel::warning, message); }
+void log_debug(const std::string& message) { log_line(LogLevel::debug, message); }
+void log_info(const std::string& message) { log_line(LogLevel::info, message); }
 
 }  // namespace gossamer

@@ -23,7 +23,6 @@
 #include "cli/bench_gloo.h"
 #include "cli/bench_job.h"
 #include "cli/bench_sockets.h"
-#include "cli/configuration.h"
 #include "comms/collectives/mpi_link.h"
 #ifdef GOSSAMER_HAVE_ZMQ
 #include "comms/collectives/zmq_link.h"
@@ -31,6 +30,7 @@
 #include "comms/topologies/topology.h"
 #include "core/buffers.h"
 #include "core/error.h"
+#include "engine/configuration.h"
 
 namespace gossamer {
 namespace {

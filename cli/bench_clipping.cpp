@@ -13,7 +13,6 @@
 #include <string>
 #include <vector>
 
-#include "cli/configuration.h"
 #include "client/models/models.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/clipped_gradients.h"
@@ -21,6 +20,7 @@
 #include "client/trainers/gradients.h"
 #include "core/error.h"
 #include "core/rng.h"
+#include "engine/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -13,7 +13,6 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/bench_job.h"
-#include "cli/configuration.h"
 #include "client/datasets/example_sets.h"
 #include "client/models/models.h"
 #include "client/models/native_model.h"
@@ -22,6 +21,7 @@
 #include "comms/collectives/mpi_link.h"
 #include "comms/collectives/paced_link.h"
 #include "core/error.h"
+#include "engine/configuration.h"
 
 namespace gossamer {
 namespace {

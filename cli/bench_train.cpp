@@ -20,12 +20,12 @@
 #include <vector>
 
 #include "cli/bench_clipping.h"
-#include "cli/configuration.h"
 #include "client/datasets/example_sets.h"
 #include "client/models/models.h"
 #include "client/trainers/trainer.h"
 #include "core/error.h"
 #include "core/rng.h"
+#include "engine/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "cli/bench_server_parts.h"
-#include "cli/configuration.h"
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/error.h"
+#include "engine/configuration.h"
 #include "server/run_keeper.h"
 #include "simulation/event_loop.h"
 

@@ -8,7 +8,6 @@
 #include <string>
 
 #include "cli/commands.h"
-#include "cli/configuration.h"
 #include "cli/init/data_settings.h"
 #include "cli/init/training_settings.h"
 #include "client/datasets/data_options.h"
@@ -16,6 +15,7 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/printable.h"
+#include "engine/configuration.h"
 
 namespace gossamer::init {
 namespace {

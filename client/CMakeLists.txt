@@ -1,5 +1,12 @@
 add_subdirectory(datasets)
 
+# A client without its training loop, and without libtorch.
+gossamer_library(gossamer_session
+  SOURCES
+    answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
+    saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp
+  LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
+
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_client
     SOURCES
@@ -11,7 +18,6 @@ if(GOSSAMER_WITH_TORCH)
       attacks/registry.cpp
       attacks/sign_flip.cpp
       client.cpp
-      client_states.cpp
       confusion_matrix.cpp
       device.cpp
       evaluator.cpp
@@ -49,58 +55,43 @@ if(GOSSAMER_WITH_TORCH)
       models/separable_convolution.cpp
       models/state_dict.cpp
       models/torch_reason.cpp
-      optimizers/adagrad.cpp
-      optimizers/adam.cpp
-      optimizers/adamw.cpp
-      optimizers/registry.cpp
-      optimizers/rmsprop.cpp
       optimizers/selective_decay.cpp
-      optimizers/sgd.cpp
       out_of_memory.cpp
       participant.cpp
-      participant_states.cpp
+      phase_handlers.cpp
       principal_components.cpp
-      received_models.cpp
-      saved_states.cpp
-      state_folder.cpp
-      state_spill.cpp
+      replica.cpp
       trainers/adaptive_tau.cpp
       trainers/augmentation.cpp
       trainers/autograd_gradients.cpp
       trainers/batch_room.cpp
       trainers/class_weights.cpp
       trainers/client_batches.cpp
-      trainers/client_options.cpp
       trainers/client_training.cpp
       trainers/clipped_gradients.cpp
       trainers/clipped_lot.cpp
       trainers/codistillation.cpp
-      trainers/dc_asgd.cpp trainers/downpour.cpp trainers/eamsgd.cpp
+      trainers/downpour.cpp trainers/eamsgd.cpp
       trainers/device_trainer.cpp
-      trainers/diloco.cpp
       trainers/dp_sgd.cpp
       trainers/easgd.cpp
       trainers/elastic.cpp
       trainers/example_kernels.cpp
       trainers/factor_rule.cpp
-      trainers/fedasync.cpp trainers/fedavg.cpp trainers/fedbuff.cpp
+      trainers/fedavg.cpp
       trainers/federated_model.cpp
       trainers/feddyn.cpp
       trainers/fednova.cpp
       trainers/fedprox.cpp
-      trainers/fedsgd.cpp
       trainers/gradient_compression.cpp
       trainers/gradient_exchange.cpp
       trainers/layer_products.cpp
       trainers/layer_tracer.cpp
-      trainers/learning_rate.cpp
-      trainers/local_sgd.cpp
       trainers/local_work.cpp
       trainers/minibatches.cpp
       trainers/one_by_one_gradients.cpp
       trainers/personal_layers.cpp
       trainers/poisson_lots.cpp
-      trainers/presets.cpp
       trainers/private_steps.cpp
       trainers/registry.cpp
       trainers/scaffold.cpp
@@ -108,9 +99,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/stack_kernels.cpp
       trainers/stack_pass.cpp
       trainers/sync_sgd.cpp
-      trainers/training_checks.cpp
-      trainers/vectors.cpp
-    LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
+    LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)
     target_link_libraries(gossamer_client PRIVATE gossamer_compression_cuda)

@@ -5,7 +5,7 @@
 #include <set>
 #include <system_error>
 
-#include "client/trainers/training_checks.h"
+#include "client/trainers/training_rules.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
 

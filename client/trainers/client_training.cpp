@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/datasets/content_split.h"
+#include "client/journey.h"
 #include "client/models/torch_reason.h"
 #include "core/checksum.h"
 #include "core/logging.h"
@@ -39,16 +40,20 @@ std::uint64_t ClientTraining::stream_of(ClientId client, const FederatedData& da
   return streams_by_content_ ? fingerprint_of(*data.client(client)) : static_cast<std::uint64_t>(client);
 }
 
-Result<Update> ClientTraining::train(std::span<const float> global, const TrainTask& task) {
+Result<Update> ClientTraining::attempt(std::span<const float> global, const TrainTask& task) {
   Update update;
   const auto fault = run(task, [&] {
     update = trainer_->train(global, prepared(task));
     if (!is_private_) check_finite(task, update);  // clipping makes zeros of it
   });
-  if (!fault) return update;
-  if (!is_private_) return *fault;
-  log_warning(fault->reason);
-  update = {{{}, FloatBuffer(global.size(), 0.0F)}};
+  if (fault) return *fault;
+  return update;
+}
+
+Result<Update> ClientTraining::train(std::span<const float> global, const TrainTask& task) {
+  auto trained = attempt(global, task);
+  if (trained || !is_private_) return trained;
+  Update update = zeros_for(trained.fault(), global.size());
   update.info.client = task.client;
   update.info.round = task.round;
   update.info.weight = static_cast<double>(task.examples->size());

@@ -15,15 +15,15 @@ namespace gossamer {
 // not finite, comes out as a Fault with one line that names client, round and cause. Only errors of the whole
 // run pass as exceptions: WorkCalledOff, ExchangeBroken and every other Error but TrainingError. Not
 // thread-safe.
-//
-// In a private run there is no such fault, since whether a client can train tells something of its data: the
-// line goes to this process's log, and an update of zeros takes the usual way, through clipping and noise.
 class ClientTraining {
  public:
   ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer);
 
+  // For Journey::close(), which keeps the fault of a private run from the server.
+  Result<Update> attempt(std::span<const float> global, const TrainTask& task);
+  // For callers without a journey: in a private run, zeros_for() the fault.
   Result<Update> train(std::span<const float> global, const TrainTask& task);
-  // The fault, if there is one.
+  // The fault, if there is one; in a private run it is only logged.
   std::optional<Fault> go_on(const TrainTask& task);
 
   // The key of a client's random streams: its number, or a checksum of its examples if the server adds the

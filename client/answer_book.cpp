@@ -1,0 +1,81 @@
+#include "client/answer_book.h"
+
+#include <array>
+
+#include "comms/codec.h"
+
+namespace gossamer {
+namespace {
+
+std::int64_t task_asked_by(const Parcel& request) {
+  return request.header().notes.get_or_default<WorkTerms>().task;
+}
+
+std::vector<std::uint64_t> marks_of_frames(const Parcel& question) {
+  std::vector<std::uint64_t> marks;
+  marks.reserve(2 * question.frames());
+  for (std::size_t s = 0; s < question.frames(); ++s) {
+    marks.push_back(base_of(question[s].header));
+    marks.push_back(question[s].header.payload_checksum);
+  }
+  return marks;
+}
+
+}  // namespace
+
+AnswerBook::AnswerBook(const Options& options) : lockstep_(options.text("sync.mode") == "bsp") {
+  const Placement placement = privacy_plan(options).placement;
+  if (placement == Placement::client || placement == Placement::example)
+    ledger_.emplace(options, CountingPlan{});
+}
+
+const Parcel* AnswerBook::find(const Parcel& request) const {
+  const FrameHeader& header = request.header();
+  const std::int64_t task = task_asked_by(request);
+  if (task == WorkTerms::kTrain) return update_of(header.client, header.round);
+  const auto found = phases_.find({header.client, task});
+  if (found == phases_.end()) return nullptr;
+  const PhaseEntry& entry = found->second;
+  if (!entry.answer || entry.round != header.round || entry.notes != header.notes) return nullptr;
+  return entry.marks == marks_of_frames(request) ? &*entry.answer : nullptr;
+}
+
+const Parcel* AnswerBook::update_of(ClientId client) const {
+  const auto found = updates_.find(client);
+  return found == updates_.end() ? nullptr : &found->second;
+}
+
+const Parcel* AnswerBook::update_of(ClientId client, Round round) const {
+  const Parcel* const last = update_of(client);
+  return last != nullptr && last->header().round == round ? last : nullptr;
+}
+
+bool AnswerBook::begin_update(ClientId client, Round round) {
+  if (lockstep_)
+    std::erase_if(updates_, [&](const auto& kept) { return kept.second.header().round != round; });
+  // Answers to phases may rest on the state that this training changes.
+  std::erase_if(phases_,
+                [&](const auto& kept) { return kept.first.first == client || kept.second.round != round; });
+  if (!ledger_) return true;
+  const std::array asked{client};
+  if (!ledger_->allows(asked)) return false;
+  static_cast<void>(ledger_->spend(round, asked));
+  return true;
+}
+
+void AnswerBook::begin_answer(const Parcel& question) {
+  const FrameHeader& header = question.header();
+  phases_[{header.client, task_asked_by(question)}] = {header.round, header.notes, marks_of_frames(question),
+                                                       std::nullopt};
+}
+
+void AnswerBook::record(const Parcel& answer) {
+  const FrameHeader& header = answer.header();
+  if (const auto note = header.notes.get<AnswerNote>()) {
+    phases_.at({header.client, note->task}).answer = answer;
+  } else {
+    updates_[header.client] = answer;
+  }
+}
+
+}  // namespace gossamer

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "comms/parcel.h"
+#include "core/options.h"
+#include "privacy/privacy_ledger.h"
+
+namespace gossamer {
+
+// The last answer of each client to each task, and the privacy budget that these have cost. Answers share
+// their payloads with the frames that were sent. Not thread-safe.
+class AnswerBook {
+ public:
+  explicit AnswerBook(const Options& options);
+
+  // The answer to this request; null if it has none. A client trains once per round, whatever the model. A
+  // phase may ask several questions in one round, so its answer is only that of the very same question.
+  const Parcel* find(const Parcel& request) const;
+  // The client's last update; null if there is none.
+  const Parcel* update_of(ClientId client) const;
+  // The same if it is of this round.
+  const Parcel* update_of(ClientId client, Round round) const;
+
+  // Call before a client trains. With privacy.placement = client or example it pays for the release, and
+  // returns false if that is beyond privacy.target_epsilon: its budget does not rest on an honest server.
+  bool begin_update(ClientId client, Round round);
+  // Call before a phase's question is answered.
+  void begin_answer(const Parcel& question);
+  // The answer to the client's last begin_update() or begin_answer() for its task.
+  void record(const Parcel& answer);
+
+ private:
+  struct PhaseEntry {
+    Round round = 0;
+    Notes notes;
+    std::vector<std::uint64_t> marks;  // base and payload of each frame
+    std::optional<Parcel> answer;
+  };
+
+  bool lockstep_;
+  std::optional<PrivacyLedger> ledger_;  // since this process began
+  std::map<ClientId, Parcel> updates_;
+  std::map<std::pair<ClientId, std::int64_t>, PhaseEntry> phases_;  // by client and task
+};
+
+}  // namespace gossamer

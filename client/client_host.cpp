@@ -1,0 +1,81 @@
+#include "client/client_host.h"
+
+#include <string>
+#include <utility>
+
+#include "core/agreed_digest.h"
+#include "core/memory.h"
+#include "core/processors.h"
+
+namespace gossamer {
+
+ClientHost::ClientHost(const Options& options, Journey& journey, HostedData data)
+    : options_(options),
+      journey_(journey),
+      data_(std::move(data)),
+      on_request_(options.text("sync.pull") == "on_request"),
+      lockstep_(options.text("sync.mode") == "bsp"),
+      processors_(usable_threads()),
+      memory_bytes_(usable_memory()),
+      answers_(options),
+      states_(options, journey.keeps_state()) {}
+
+Result<Opened> ClientHost::open(const Parcel& models) {
+  const ClientId client = models.header().client;
+  const Round round = models.header().round;
+  if (data_.check && checked_.insert(client).second) data_.check(client, round);
+  if (const Parcel* const given = answers_.find(models)) return Opened(*given);
+  const std::int64_t task = models.header().notes.get_or_default<WorkTerms>().task;
+  if (task != WorkTerms::kTrain) return open_phase(models, task);
+
+  const Parcel* const last = answers_.update_of(client);
+  const bool went_back = last != nullptr && last->header().round > round;
+  if (!answers_.begin_update(client, round))
+    return malformed("client " + std::to_string(client) +
+                     " is asked for more than privacy.target_epsilon allows");
+  if (lockstep_) journey_.rewind(client, round);
+  auto opened = journey_.open(models, states_.before_training(client, round, went_back));
+  if (!opened) states_.after_training(client, round, false);
+  return opened;
+}
+
+Result<Opened> ClientHost::open_phase(const Parcel& question, std::int64_t task) {
+  const ClientId client = question.header().client;
+  const PhaseHandler* const phase = journey_.handler(task);
+  const bool reads_state = phase != nullptr && phase->reads_state;
+  answers_.begin_answer(question);
+  auto opened = journey_.open(
+      question, reads_state ? states_.after(client, question.header().round) : states_.current(client));
+  if (const Parcel* const answer = opened ? std::get_if<Parcel>(&opened.value()) : nullptr)
+    answers_.record(*answer);
+  return opened;
+}
+
+Result<Parcel> ClientHost::close(const Assignment& work, Result<Update> update) {
+  auto answer = journey_.close(work, std::move(update));
+  states_.after_training(work.client, work.round, answer.ok());
+  if (answer) answers_.record(answer.value());
+  return answer;
+}
+
+Result<Parcel> ClientHost::reply(const Assignment& question, Result<CompressedUpdate> answer) {
+  auto encoded = Journey::reply(question, std::move(answer));
+  if (encoded) answers_.record(encoded.value());
+  return encoded;
+}
+
+Hello ClientHost::hello_of(ClientId client) const {
+  Hello hello{agreed_digest(options_), journey_.layout().fingerprint(), 0, kProtocolVersion,
+              static_cast<std::int64_t>(journey_.shards().shards())};
+  if (!journey_.is_private()) {
+    hello.processors = processors_;
+    hello.memory_bytes = memory_bytes_;
+    if (data_.examples) hello.examples = data_.examples(client);
+  }
+  // So that it need not be sent the model again if only the update was lost.
+  const Parcel* const last = answers_.update_of(client);
+  if (last != nullptr && !on_request_ && hello.shards == 1) hello.held = last->header().round;
+  return hello;
+}
+
+}  // namespace gossamer

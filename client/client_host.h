@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+
+#include "client/answer_book.h"
+#include "client/journey.h"
+#include "client/state_keeper.h"
+#include "comms/codec.h"
+
+namespace gossamer {
+
+// The host's only knowledge of the clients' data. Both functions may be empty.
+struct HostedData {
+  // The number of examples for a hello; 0: not known. The client may be kUnassignedClient.
+  std::function<double(ClientId)> examples{};
+  // Called before a client's first request in this process; may throw.
+  std::function<void(ClientId, Round)> check{};
+};
+
+// The clients that live in one process: a journey whose answers and states are remembered. No network; a
+// session adds that, and the clients in a coordinator's own process do without. Used by one thread.
+class ClientHost {
+ public:
+  // `options` and `journey` outlive the host. Throws like StateKeeper's constructor.
+  ClientHost(const Options& options, Journey& journey, HostedData data = {});
+
+  // As Journey's, with the client's state. A request that has been answered gets the same bytes again, and a
+  // coordinator that went back to its checkpoint is followed there. A request beyond privacy.target_epsilon
+  // is the coordinator's fault. An assignment that is called off is simply not closed.
+  Result<Opened> open(const Parcel& models);
+  Result<Parcel> close(const Assignment& work, Result<Update> update);
+  Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
+
+  Hello hello_of(ClientId client) const;
+
+  const Journey& journey() const noexcept { return journey_; }
+  const AnswerBook& answers() const noexcept { return answers_; }
+  StateKeeper& states() noexcept { return states_; }
+  // sync.pull = on_request: clients train between their exchanges, and ask for each model.
+  bool on_request() const noexcept { return on_request_; }
+
+ private:
+  Result<Opened> open_phase(const Parcel& question, std::int64_t task);
+
+  const Options& options_;
+  Journey& journey_;
+  HostedData data_;
+  bool on_request_;
+  bool lockstep_;
+  double processors_;
+  std::uint64_t memory_bytes_;
+  AnswerBook answers_;
+  StateKeeper states_;
+  std::set<ClientId> checked_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,218 @@
+#include "client/client_session.h"
+
+#include <algorithm>
+
+#include "client/intervals.h"
+#include "comms/final_model.h"
+#include "comms/peer_codec.h"
+#include "core/logging.h"
+#include "core/run_ended.h"
+
+namespace gossamer {
+namespace {
+
+FloatBuffer first_layers_in(const Frame& frame, const ParameterLayout& layout) {
+  std::size_t floats = 0;
+  for (const TensorSpec& tensor : layout.tensors()) floats += tensor.personal ? tensor.size : 0;
+  FloatBuffer layers(floats);
+  if (const auto read = read_floats(frame, layers); !read)
+    throw RunError("the server's personal layers of model.initial are invalid: " + read.fault().reason);
+  return layers;
+}
+
+}  // namespace
+
+ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSettings settings)
+    : host_(host),
+      transport_(transport),
+      reach_(std::move(settings.reach)),
+      takes_folders_(settings.takes_folders),
+      // Under mpirun nobody waits for others, and nothing has an address.
+      has_greeted_(!settings.heard.empty() || transport.endpoint().empty()),
+      handshake_(std::move(settings.clients), settings.patience, Clock::now(), settings.attempt),
+      mailbox_(transport, std::move(settings.heard)),
+      models_(host.journey().shards().shards()) {
+  // Under mpirun no client outlives its coordinator.
+  if (!transport.endpoint().empty()) host_.states().expect_returns();
+}
+
+std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
+  // The work took its time; the server was not asked to speak meanwhile.
+  if (std::exchange(work_, Work::none) != Work::none) handshake_.renew_patience(Clock::now());
+  while (!end_) {
+    if (auto work = step(std::min(deadline, Clock::now() + kPollInterval))) {
+      work_ = Work::open;
+      return work;
+    }
+    if (Clock::now() >= deadline) break;
+  }
+  return std::nullopt;
+}
+
+bool ClientSession::called_off(const Assignment& work) {
+  if (work_ != Work::called_off && (end_ || mailbox_.calls_off(work.client, work.round)))
+    work_ = Work::called_off;
+  return work_ == Work::called_off;
+}
+
+bool ClientSession::submit(const Assignment& work, Result<Update> update) {
+  if (work_ != Work::open || end_) return false;
+  if (host_.on_request()) served_.insert(work.client);
+  const auto answer = host_.close(work, std::move(update));
+  work_ = Work::closed;
+  return deliver(work.client, answer);
+}
+
+bool ClientSession::reply(const Assignment& question, Result<CompressedUpdate> answer) {
+  if (work_ != Work::open || end_) return false;
+  const auto encoded = host_.reply(question, std::move(answer));
+  work_ = Work::closed;
+  return deliver(question.client, encoded);
+}
+
+void ClientSession::request_model(ClientId client) { send(encode_signal(FrameType::ready, 0, client)); }
+
+void ClientSession::leave(const std::string& reason) {
+  if (end_) return;
+  for (const ClientId client : clients()) send(encode_text(FrameType::leave, 0, client, reason));
+  static_cast<void>(transport_.flush(Clock::now() + kFlushTime));
+  end_ = reason;
+}
+
+// Takes in one message, if one comes.
+std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
+  for (const auto& due : handshake_.due(Clock::now())) send(due.frame(host_.hello_of(due.client)), due.to);
+  const Result<Message> received = mailbox_.receive(deadline);
+  const Handshake::News news = handshake_.hear(received, Clock::now());
+  if (handshake_.is_out_of_patience(Clock::now(), transport_.last_heard()))
+    throw RunError(handshake_.silence("the server at " + transport_.endpoint()));
+  if (!received) {
+    const Fault& fault = received.fault();
+    if (fault.kind == FaultKind::malformed) log_warning("dropped a frame: " + fault.reason);
+    if (fault.kind == FaultKind::disconnected) {
+      log_warning("connection to the server lost: " + fault.reason);
+      models_.clear();
+    }
+    return std::nullopt;
+  }
+  const Message& message = received.value();
+  const auto shard = static_cast<std::size_t>(message.from);
+  if (shard >= host_.journey().shards().shards()) return std::nullopt;  // nobody that serves
+  const FrameHeader& header = message.frame.header;
+  if (header.type == FrameType::welcome) {
+    take_welcome(message, news == Handshake::News::welcome);
+  } else if (header.type != FrameType::model) {
+    take_notice(message);
+  } else if (handshake_.is_welcome(header.client, message.from)) {
+    if (const auto models = models_.add(shard, message.frame)) return take_model(*models);
+  }
+  return std::nullopt;
+}
+
+void ClientSession::take_welcome(const Message& message, bool is_first) {
+  const FrameHeader& header = message.frame.header;
+  if (message.from == 0 && header.sequence != kPreliminaryWelcome && !std::exchange(has_resumed_, true))
+    host_.states().resume(header.round, clients(),
+                          takes_folders_ ? decode_text(message.frame).value_or("") : "");
+  if (!std::exchange(has_greeted_, true))
+    log_info("taking part as client " + std::to_string(header.client) + " of the server at " +
+             transport_.endpoint() + "; waiting for its first model");
+  if (!is_first) return;
+  served_.erase(header.client);
+  // A server in several shards knows who wants the model once all have heard of it.
+  if (host_.on_request() && host_.journey().shards().shards() == 1) request_model(header.client);
+}
+
+void ClientSession::take_roster(const Frame& frame) {
+  const std::size_t shards = host_.journey().shards().shards();
+  if (handshake_.ranks() == shards) return;
+  const auto addresses = decode_roster(frame);
+  if (!addresses || addresses.value().size() != shards)
+    throw RunError("the server's list of its shards is not one of " + std::to_string(shards));
+  if (reach_) reach_(frame.header.client, addresses.value());
+  handshake_.reach(shards);
+}
+
+std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
+  const ClientId client = models.header().client;
+  auto opened = host_.open(models);
+  handshake_.renew_patience(Clock::now());  // a phase's handler may have taken its time
+  if (!opened) {
+    // After a delta that makes no model here the client comes back, and is given a whole one.
+    give_up(client, opened.fault(),
+            base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed);
+  } else if (auto* const work = std::get_if<Assignment>(&opened.value())) {
+    return std::move(*work);
+  } else {
+    deliver(client, std::get<Parcel>(std::move(opened).value()));
+    // A repeated update has used up the request of a new connection. On an old one the next is under way.
+    if (host_.on_request() && served_.insert(client).second) request_model(client);
+  }
+  return std::nullopt;
+}
+
+void ClientSession::take_notice(const Message& message) {
+  const Frame& frame = message.frame;
+  const ClientId client = frame.header.client;
+  const Round round = frame.header.round;
+  const auto reason = [&] { return decode_text(frame).value_or("no reason"); };
+  switch (frame.header.type) {
+    case FrameType::roster:
+      return take_roster(frame);
+    case FrameType::state:
+      if (message.from == 0 && is_first_layers(frame.header))
+        host_.states().begin_with(first_layers_in(frame, host_.journey().layout()));
+      return;
+    case FrameType::repeat:
+      if (!handshake_.is_welcome(client, message.from)) return;
+      if (const Parcel* const update = host_.answers().update_of(client, round)) return send(update->first);
+      return handshake_.start_anew(client);
+    case FrameType::show:
+      host_.states().save(round, clients());
+      return send(encode_saved(0, client, round));
+    case FrameType::rejected:
+      log_error((round > 0 ? "round " + std::to_string(round) + ": " : std::string()) +
+                "the server refuses what client " + std::to_string(client) + " has sent: " + reason());
+      if (gossamer::is_out(frame)) remove(client);
+      return;
+    case FrameType::cancel:
+      return models_.drop(client, round);
+    case FrameType::refuse:
+      throw RefusedByServer(reason(), {});
+    case FrameType::finish:
+      end_ = reason();
+      if (is_failure(frame)) throw RunEnded(*end_);
+      return;
+    default:
+      return;
+  }
+}
+
+bool ClientSession::deliver(ClientId client, const Result<Parcel>& answer) {
+  if (!answer) {
+    give_up(client, answer.fault(), false);
+    return false;
+  }
+  for (std::size_t s = 0; s < answer.value().frames(); ++s) send(answer.value()[s], static_cast<Rank>(s));
+  return true;
+}
+
+void ClientSession::give_up(ClientId client, const Fault& fault, bool comes_back) {
+  log_error(fault.reason);
+  send(encode_text(FrameType::leave, 0, client, fault.reason));
+  if (comes_back) return handshake_.start_anew(client);
+  remove(client);
+}
+
+// A frame that cannot be sent is made up for after the next hello.
+void ClientSession::send(const Frame& frame, Rank to) { static_cast<void>(transport_.send(to, frame)); }
+
+// The other clients of this process go on.
+void ClientSession::remove(ClientId client) {
+  handshake_.remove(client);
+  if (!is_out()) return;
+  static_cast<void>(transport_.flush(Clock::now() + kFlushTime));
+  end_ = "out of the run";
+}
+
+}  // namespace gossamer

@@ -1,0 +1,115 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "client/client_state.h"
+#include "client/received_models.h"
+#include "comms/parcel.h"
+#include "compression/compressor.h"
+#include "compression/device_encoder.h"
+#include "core/shard_plan.h"
+#include "privacy/clipper.h"
+#include "privacy/mechanism.h"
+
+namespace gossamer {
+
+// One request of a server to one client: to train, or the question of a phase (terms.task).
+struct Assignment {
+  ClientId client = 0;
+  Round round = 0;
+  WorkTerms terms{};
+  SharedFloats model{};          // the whole layout; valid until the next open()
+  SharedBytes content{};         // in place of the model, if a phase takes no model; untrusted, not aligned
+  Notes notes{};                 // of the request
+  ClientState* state = nullptr;  // the caller's; null if the client keeps no state
+  std::uint64_t run_id = 0;
+
+  // Schedules, such as the learning rate's, follow this round.
+  Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
+};
+
+// The client's half of a phase. Its answer is neither clipped nor noised, so private runs refuse it.
+struct PhaseHandler {
+  std::string subject;       // for messages: "an evaluation"
+  bool takes_model = true;   // otherwise Assignment::content
+  bool reads_state = false;  // as it is after the assignment's round, for personal layers
+  // Fills content, notes and weight; the journey adds client, round, sequence and AnswerNote. If it is empty,
+  // open() returns the assignment, and its caller answers with reply().
+  std::function<Result<CompressedUpdate>(const Assignment&)> answer{};
+};
+
+struct JourneySetup {
+  bool trainer_keeps_state = false;
+  // The base models of this process, if deltas are sent; null: the journey has its own.
+  std::shared_ptr<ReceivedModels> received{};
+  std::unique_ptr<DeviceEncoder> encoder{};  // for updates on another device
+  // The key of a client's random streams; empty: its number.
+  std::function<std::uint64_t(ClientId)> stream_of{};
+};
+
+// Work for the caller, or the answer to send.
+using Opened = std::variant<Assignment, Parcel>;
+
+// A client's half of the journey of an update, before and after training. Serves any number of client ids one
+// after another; one instance per thread.
+class Journey {
+ public:
+  Journey(const Options& options, std::shared_ptr<const ParameterLayout> layout, JourneySetup setup = {});
+
+  // Registers a phase, for a task other than WorkTerms::kTrain.
+  void handle(std::int64_t task, PhaseHandler handler);
+  // Null if the task has no handler.
+  const PhaseHandler* handler(std::int64_t task) const;
+
+  // Decodes `model` frames, one per shard. `state` is the client's if keeps_state(), and lives until close().
+  // Invalid frames and unknown tasks are faults of the sender.
+  Result<Opened> open(const Parcel& models, ClientState* state);
+  // Clips, noises, compresses and encodes: one `update` frame per shard. The caller sets the values (result
+  // minus model), weight, loss, samples and notes. A failure is returned as it is, but not in a private run
+  // (see zeros_for()). Throws RunError if the update has another length than the model, or is not finite in a
+  // run without privacy.
+  Result<Parcel> close(const Assignment& work, Result<Update> update);
+  // The first half of close(): all of it for a peer, whose exchange does the compressing.
+  Result<PrivateUpdate> privatize(const Assignment& work, Result<Update> update);
+  // Encodes the answer to a phase's question.
+  static Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
+
+  // The client's server has gone back to this round: base models of later rounds are forgotten.
+  void rewind(ClientId client, Round round);
+
+  bool keeps_state() const noexcept { return setup_.trainer_keeps_state || residual_floats_ > 0; }
+  bool is_private() const noexcept { return is_private_; }
+  const ParameterLayout& layout() const noexcept { return *layout_; }
+  const ShardPlan& shards() const noexcept { return plan_; }
+  // Null unless deltas are sent.
+  const std::shared_ptr<ReceivedModels>& received() const noexcept { return setup_.received; }
+
+ private:
+  Result<SharedFloats> receive(const Parcel& models);
+  std::span<float> residuals(ClientState* state) const;
+
+  std::shared_ptr<const ParameterLayout> layout_;
+  JourneySetup setup_;
+  bool is_private_;
+  std::uint64_t seed_;
+  std::unique_ptr<Clipper> clipper_;
+  std::unique_ptr<PrivacyMechanism> mechanism_;
+  ShardPlan plan_;
+  std::vector<std::unique_ptr<Compressor>> up_, down_;  // one per shard
+  std::size_t residual_floats_ = 0;                     // of all of up_
+  FloatBuffer decoded_;
+  std::map<std::int64_t, PhaseHandler> handlers_;
+};
+
+// Whether a client can train tells something of its data. So in a private run the failure goes to this
+// process's log alone, and this update of zeros takes the usual way, through clipping and noise.
+Update zeros_for(const Fault& failure, std::size_t floats);
+
+}  // namespace gossamer

@@ -1,0 +1,62 @@
+#include "client/replica.h"
+
+#include <utility>
+
+#include "client/attacks/attack.h"
+#include "client/evaluator.h"
+
+namespace gossamer {
+namespace {
+
+// Without the examples.
+TrainTask task_of(const Assignment& work, std::function<bool()> called_off) {
+  TrainTask task;
+  task.client = work.client;
+  task.round = work.round;
+  task.state = work.state == nullptr ? nullptr : &work.state->training;
+  task.called_off = std::move(called_off);
+  task.steps = work.terms.steps;
+  task.model_round = work.terms.model_round;
+  return task;
+}
+
+}  // namespace
+
+Replica::Replica(const Options& options, const FederatedData& data, std::unique_ptr<Model> model)
+    : data_(data),
+      model_(*model),
+      personal_(model_),
+      training_(options, with_personal_layers(personal_, with_attack(options, data,
+                                                                     algorithms().make(options)->make_trainer(
+                                                                         options, std::move(model))))),
+      class_weights_(options, data.shape()) {}
+
+Result<Update> Replica::train(const Assignment& work, std::function<bool()> called_off) {
+  return train(work.model.values, task_of(work, std::move(called_off)));
+}
+
+Result<Update> Replica::train(std::span<const float> model, TrainTask task) {
+  load_examples(task);
+  return training_.attempt(model, task);
+}
+
+void Replica::go_on(const Assignment& work, std::function<bool()> called_off) {
+  TrainTask task = task_of(work, std::move(called_off));
+  load_examples(task);
+  const auto failure = training_.go_on(task);
+  if (failure && work.state != nullptr) work.state->failure = failure->reason;
+}
+
+SiteReport Replica::evaluate(const Assignment& work) {
+  Evaluator evaluator(model_, data_.test_of(work.client));
+  evaluator.load(work.model.values);
+  personal_.put(work.state == nullptr ? nullptr : &work.state->training, work.client, model_.values());
+  return {data_.name_of(work.client), in_units(evaluator.evaluate(), data_, work.client)};
+}
+
+void Replica::load_examples(TrainTask& task) {
+  task.examples = data_.client(task.client);
+  model_.set_class_weights(class_weights_.of(task.client, *task.examples));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,144 @@
+#include "client/state_keeper.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/saved_states.h"
+#include "comms/topologies/tree.h"
+#include "compression/compressor.h"
+#include "core/error.h"
+#include "core/logging.h"
+
+namespace gossamer {
+namespace {
+
+Round client_rounds_per_version(const Options& options) {
+  if (options.text("topology.name") != "tree") return 1;
+  const TreePlan plan(options.integer("data.clients"), tree_fanout(options));
+  Round rounds = 1;
+  for (std::int64_t level = 0; level < plan.levels(); ++level) {
+    // No run comes as far as a product that overflows.
+    if (__builtin_mul_overflow(rounds, options.integer("topology.tree.rounds"), &rounds))
+      return std::numeric_limits<Round>::max();
+  }
+  return rounds;
+}
+
+}  // namespace
+
+StateKeeper::StateKeeper(const Options& options, bool keeps_state)
+    : options_(options),
+      keeps_state_(keeps_state),
+      in_checkpoints_((keeps_state || gossamer::keeps_state(options)) &&
+                      options.text("sync.pull") == "with_work"),
+      schedule_(options),
+      rounds_per_version_(client_rounds_per_version(options)) {
+  const std::string& folder = options.text("client.state_dir");
+  if (folder.empty()) return;
+  if (options.text("sync.pull") == "on_request")
+    throw ConfigError(
+        "client.state_dir = " + folder +
+        ": with sync.pull = on_request clients are in the middle of their training at any time; "
+        "leave it out");
+  if (keeps_state) folder_.emplace(options, folder, rounds_per_version_);
+  in_checkpoints_ = false;
+}
+
+ClientState* StateKeeper::current(ClientId client) {
+  return keeps_state_ ? &states_.borrow(client) : nullptr;
+}
+
+ClientState* StateKeeper::before_training(ClientId client, Round round, bool went_back) {
+  if (folder_) {
+    look_back(client, round);
+  } else if (went_back && keeps_state_ && !rewind_to(round - 1)) {
+    log_warning("the server went back to round " + std::to_string(round) + "; client " +
+                std::to_string(client) +
+                " goes on with its state of a later round, which changes the result (see run.resume)");
+  }
+  if (expects_returns_) keep_before(round);
+  return with_first_layers(current(client));
+}
+
+void StateKeeper::after_training(ClientId client, Round round, bool has_update) {
+  if (has_update && folder_) folder_->save(client, round, states_.borrow(client));
+  trained_ = round;
+}
+
+ClientState* StateKeeper::after(ClientId client, Round round) {
+  if (folder_ && !looked_back_.contains(client) && round < std::numeric_limits<Round>::max()) {
+    if (auto state = folder_->before(round + 1, client)) states_.put(client, std::move(*state));
+  }
+  return with_first_layers(current(client));
+}
+
+void StateKeeper::resume(Round version, std::span<const ClientId> clients,
+                         const std::filesystem::path& checkpoints) {
+  if (in_checkpoints_ && !checkpoints.empty()) checkpoint_dir_ = checkpoints;
+  if (version == 0 || !keeps_state_) return;
+  std::vector<ClientId> missing(clients.begin(), clients.end());
+  if (!checkpoint_dir_.empty()) missing = restore_states(checkpoint_dir_, version, clients, states_);
+  if (folder_) std::erase_if(missing, [&](ClientId client) { return folder_->has(client); });
+  if (!missing.empty()) warn_of_lost_states(options_, missing.front(), missing.size() - 1);
+}
+
+void StateKeeper::save(Round version, std::span<const ClientId> clients) {
+  // In a tree, several aggregators may ask one rank.
+  if (checkpoint_dir_.empty() || clients.empty() || std::exchange(saved_, version) == version) return;
+  save_rank_states(checkpoint_dir_, version, clients, states_);
+}
+
+void StateKeeper::expect_returns() {
+  expects_returns_ = in_checkpoints_ && options_.text("sync.mode") == "bsp";
+}
+
+ClientState* StateKeeper::with_first_layers(ClientState* state) const {
+  if (state != nullptr && state->training.empty() && !first_layers_.empty())
+    state->training.push_back(first_layers_);
+  return state;
+}
+
+// The present states hold from round trained_ until `round` is trained.
+void StateKeeper::keep_before(Round round) {
+  if (trained_ >= round) return;
+  std::vector<Round> points = return_points(schedule_, rounds_per_version_, round);
+  // The answer of the round before is repeated from the AnswerBook.
+  if (rounds_per_version_ == 1) points.erase(points.begin());
+  const auto is_needed = [&](Round from, Round until) {
+    return std::ranges::any_of(points, [&](Round point) { return from <= point && point < until; });
+  };
+  std::erase_if(kept_, [&](const auto& kept) { return !is_needed(kept.first, kept.second.until); });
+  if (!is_needed(trained_, round)) return;
+  CheckpointWriter writer;
+  states_.save(writer);
+  kept_[trained_] = {round, writer.encode()};
+}
+
+bool StateKeeper::rewind_to(Round round) {
+  kept_.erase(kept_.upper_bound(round), kept_.end());
+  if (kept_.empty() || kept_.rbegin()->second.until <= round) return false;
+  const auto& [after, kept] = *kept_.rbegin();
+  states_.load(CheckpointReader(kept.states, "the clients' states of round " + std::to_string(after)));
+  trained_ = after;
+  return true;
+}
+
+// A client that has just begun goes on from its last run, and one whose coordinator went back goes back too.
+void StateKeeper::look_back(ClientId client, Round round) {
+  const auto last = looked_back_.find(client);
+  const bool began = last == looked_back_.end();
+  const bool back = !began && last->second >= round;
+  looked_back_[client] = round;
+  if (!began && !back) return;
+  folder_->resumes_after(client, round - 1);
+  if (auto state = folder_->before(round, client)) {
+    states_.put(client, std::move(*state));
+  } else if (back) {
+    states_.put(client, {});
+  }
+}
+
+}  // namespace gossamer

@@ -1,12 +1,12 @@
 #include "cli/experiment/checks.h"
 
-#include "cli/configuration.h"
 #include "cli/experiment/claims.h"
 #include "cli/experiment/pictures.h"
 #include "cli/experiment/results.h"
 #include "cli/federation.h"
 #include "client/datasets/data_options.h"
 #include "core/error.h"
+#include "engine/configuration.h"
 
 namespace gossamer::experiment {
 namespace {

@@ -7,7 +7,6 @@
 #include <thread>
 
 #include "cli/commands.h"
-#include "cli/configuration.h"
 #include "cli/experiment/catalogue.h"
 #include "cli/experiment/checks.h"
 #include "cli/experiment/directions.h"
@@ -22,6 +21,7 @@
 #include "core/printable.h"
 #include "core/processors.h"
 #include "core/text.h"
+#include "engine/configuration.h"
 
 namespace gossamer::experiment {
 namespace {

@@ -1,5 +1,21 @@
 add_subdirectory(datasets)
 
+# Keys and rules of the clients' methods, and the code that these call. Neither libtorch nor a reader of data sets.
+gossamer_library(gossamer_descriptions
+  SOURCES attacks/descriptions.cpp models/descriptions.cpp
+          datasets/data_keys.cpp datasets/descriptions.cpp datasets/scale_text.cpp datasets/table_text.cpp
+          datasets/partition.cpp datasets/partition_dirichlet.cpp datasets/partition_iid.cpp
+          datasets/partition_natural.cpp datasets/partition_quantity_skew.cpp datasets/partition_shards.cpp
+          optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
+          optimizers/rmsprop.cpp optimizers/sgd.cpp
+          trainers/algorithm_rules.cpp trainers/client_options.cpp trainers/descriptions.cpp
+          trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/presets.cpp
+          trainers/training_checks.cpp trainers/vectors.cpp
+  LINKS gossamer_core gossamer_compression gossamer_comms)
+# Loops over floats: roots that need not set errno can be vectorised.
+set_source_files_properties(optimizers/adagrad.cpp optimizers/adam.cpp optimizers/rmsprop.cpp
+  optimizers/sgd.cpp trainers/vectors.cpp PROPERTIES COMPILE_OPTIONS -fno-math-errno)
+
 # A client without its training loop, and without libtorch.
 gossamer_library(gossamer_session
   SOURCES
@@ -107,8 +123,7 @@ if(GOSSAMER_WITH_TORCH)
   endif()
   # Loops over floats, without torch: roots that need not set errno can be vectorised.
   set_source_files_properties(
-    optimizers/adagrad.cpp optimizers/adam.cpp optimizers/rmsprop.cpp optimizers/sgd.cpp trainers/example_kernels.cpp
-    trainers/stack_kernels.cpp trainers/vectors.cpp
+    trainers/example_kernels.cpp trainers/stack_kernels.cpp
     PROPERTIES COMPILE_OPTIONS -fno-math-errno SKIP_PRECOMPILE_HEADERS ON)
   # Compiled once for each kind of processor.
   set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp

@@ -1,3 +1,4 @@
+#include "client/client_states.h"
 #include "client/datasets/content_split.h"
 #include "client/trainers/training_rules.h"
 #include "compression/compressor.h"
@@ -100,7 +101,7 @@ void check_private_states(Options& options, RunsIn place) {
   const bool in_folder =
       place == RunsIn::simulation || (place == RunsIn::mpi && options.text("client.state_dir").empty());
   const bool stored = without_noise && in_folder && options.integer("server.checkpoint_every") > 0 &&
-                      options.text("sync.pull") == "with_work";
+                      saves_client_state(options, place == RunsIn::simulation);
   if (stored && place == RunsIn::mpi && placement == Placement::client && !options.flag("run.resume"))
     refuse(
         "client.state_dir is missing: with privacy.placement = client the coordinator is not trusted, and "

@@ -5,12 +5,9 @@
 #include <optional>
 #include <string>
 
-#include "comms/flood_guard.h"
-#include "comms/throttled_warning.h"
 #include "comms/transport.h"
 #include "peers/peer_recorder.h"
-#include "server/claims.h"
-#include "server/lobby.h"
+#include "server/connections.h"
 
 namespace gossamer {
 
@@ -27,28 +24,20 @@ class MeetingPoint {
 
  private:
   using Clock = Transport::Clock;
-  struct Guest : Claims::Holder {
-    std::string address;  // empty until it has said so
-  };
 
-  void handle(const Message& message);
-  bool is_flood(const Message& message);
-  void admit(const Message& message);
-  void introduce();
-  void lose(Rank rank, const std::string& reason);
+  void take(Result<Message> received);
+  void admit(const Connections::Applicant& applicant);
+  void note_address(const Frame& frame);
+  void lose(const Connections::Lost& lost);
   void ping();
-  ClientId id_for(const Message& message) const;
 
   const Options& options_;
   Transport& transport_;
   std::uint64_t run_id_;
-  Claims claims_;
-  FloodGuard flood_;
-  ThrottledWarning dropped_, refused_{ThrottledWarning::kManyLines};
-  Lobby lobby_;
   PeerCoordinator* coordinator_ = nullptr;
+  std::optional<Connections> connections_;
   std::optional<PeerRecorder> recorder_;
-  std::map<ClientId, Guest> guests_;
+  std::map<ClientId, std::string> addresses_;  // of those who are here and have said theirs
   bool introduced_ = false;
   Clock::time_point last_ping_{};
 };

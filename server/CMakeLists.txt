@@ -19,8 +19,10 @@ gossamer_library(gossamer_server
     sync/async.cpp sync/bsp.cpp sync/buffered.cpp sync/registry.cpp sync/ssp.cpp
     terms/adaptive_tau.cpp terms/clip_norm.cpp terms/compression_method.cpp terms/local_steps.cpp terms/method_choice.cpp
     terms/registry.cpp
-    status_board.cpp transport_driver.cpp transport_driver_clients.cpp transport_driver_shards.cpp tree_coordinator.cpp
-    transport_driver_frames.cpp coordinator.cpp transport_driver_journal.cpp transport_driver_states.cpp
+    status_board.cpp tree_coordinator.cpp
+    coordinator.cpp
     privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     best_round.cpp changed_keys.cpp site_wait.cpp staleness/stale_statistics.cpp
+    client_actions.cpp client_events.cpp connections.cpp journaled_run.cpp local_queue.cpp remote_states.cpp
+    shard_relay.cpp transport_driver.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

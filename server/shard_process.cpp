@@ -1,15 +1,13 @@
 #include "server/shard_process.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "comms/codec.h"
 #include "core/agreed_digest.h"
 #include "core/error.h"
-#include "core/logging.h"
+#include "core/overloaded.h"
 #include "core/run_ended.h"
-#include "server/admission.h"
 #include "server/intervals.h"
 #include "server/remote_shards.h"
 
@@ -23,17 +21,19 @@ ShardProcess::ShardProcess(const Options& options, const Parameters& initial, st
       id_(id_of_shard(options, shard)),
       number_(shard),
       transport_(transport),
-      claims_(transport),
+      connections_(options, layout_, transport,
+                   {.population = options.integer("data.clients"),
+                    .assigns_ids = false,
+                    .guards_floods = !transport.endpoint().empty(),  // a rank of mpirun has no address
+                    .answers = {FrameType::update}}),
       shard_(options, ShardPlan(layout_, options.integer("server.shards")).part(initial, shard)) {}
 
 std::string ShardProcess::run(const std::string& address, std::chrono::duration<double> patience,
                               const std::function<bool()>& stop_requested) {
-  address_ = address;
   const Hello hello{agreed_digest(options_), layout_.fingerprint(), 0, kProtocolVersion,
                     options_.integer("server.shards")};
-  const Frame registration = encode_hello(run_id_, id_, hello, first_attempt());
-  Clock::time_point last_heard = Clock::now();
-  Clock::time_point last_hello{};
+  if (!handshake_) handshake_.emplace(std::vector<ClientId>{id_}, patience, Clock::now());
+  handshake_->renew_patience(Clock::now());
   while (!end_) {
     const Clock::time_point now = Clock::now();
     if (stop_requested()) {
@@ -42,57 +42,39 @@ std::string ShardProcess::run(const std::string& address, std::chrono::duration<
       static_cast<void>(transport_.flush(now + kDriverFlush));
       return "signal";
     }
-    if (welcome_) last_heard = std::max(last_heard, transport_.last_heard());
-    if (now - last_heard > patience) {
-      throw RunError("no word from shard 0 for " +
-                     std::to_string(std::chrono::ceil<std::chrono::seconds>(patience).count()) + " s");
-    }
-    if (!welcome_ && now - last_hello > kDriverRegistration) {
-      static_cast<void>(transport_.send(0, registration));
-      last_hello = now;
-    }
-    const auto message = transport_.receive(now + kDriverPoll);
-    if (message) {
-      if (message.value().from == 0) last_heard = Clock::now();
-      handle(message.value());
-    } else if (message.fault().kind == FaultKind::malformed) {
-      dropped_.warn("dropped a frame: " + message.fault().reason);
-    } else if (message.fault().kind == FaultKind::disconnected) {
-      // Orders may have been lost with the connection.
-      if (message.fault().peer == 0 && welcome_) throw RunError("shard 0 is lost: " + message.fault().reason);
-      flood_.forget(message.fault().peer);
-      lose(message.fault().peer);
-    }
+    if (handshake_->is_out_of_patience(now, transport_.last_heard()))
+      throw RunError(handshake_->silence("shard 0"));
+    for (const Handshake::Greeting& greeting : handshake_->due(now))
+      static_cast<void>(transport_.send(greeting.to, greeting.frame(hello, run_id_)));
+    auto received = transport_.receive(now + kDriverPoll);
+    const bool was_welcome = handshake_->is_welcome(id_);
+    const Handshake::News news = handshake_->hear(received, Clock::now());
+    if (news == Handshake::News::welcome) tell(encode_text(FrameType::address, run_id_, id_, address));
+    // Orders may have been lost with the connection.
+    if (news == Handshake::News::lost && was_welcome)
+      throw RunError("shard 0 is lost: " + received.fault().reason);
+    take(std::move(received));
   }
   return *end_;
 }
 
-bool ShardProcess::is_flood(const Message& message) {
-  // A rank of mpirun, which has no address, speaks for any number of clients.
-  if (message.from == 0 || transport_.endpoint().empty()) return false;
-  const FrameHeader& header = message.frame.header;
-  const auto sender = clients_.find(header.client);
-  if (header.type == FrameType::update && sender != clients_.end() && sender->second.rank == message.from)
-    return !flood_.admits_answer(header.client);
-  return !flood_.admits_other(message.from, header.payload_bytes, message.arrived);
-}
-
-void ShardProcess::handle(const Message& message) {
-  if (is_flood(message)) {
-    dropped_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
-    transport_.disconnect(message.from);
-    return lose(message.from);
+void ShardProcess::take(Result<Message> received) {
+  if (received && received.value().from == 0) {
+    // Under mpirun rank 0 also has clients.
+    const FrameType type = received.value().frame.header.type;
+    if (type != FrameType::hello && !is_from_member(type)) return obey(received.value().frame);
   }
-  switch (message.frame.header.type) {
-    case FrameType::hello:
-      return admit(message);
-    case FrameType::update:
-      return take(message);
-    case FrameType::leave:
-      return lose(message.from);
-    default:
-      if (message.from == 0) obey(message.frame);
-  }
+  std::visit(Overloaded{
+                 [](std::monostate) {},
+                 [&](const Connections::Applicant& applicant) { admit(applicant); },
+                 [&](const Frame& frame) {
+                   if (frame.header.type == FrameType::update) take_part(frame);
+                   if (frame.header.type == FrameType::leave) lose({frame.header.client});
+                 },
+                 [&](const Connections::Lost& lost) { lose(lost.clients); },
+                 [](const Connections::Garbled&) {},  // only shard 0 expels
+             },
+             connections_.take(std::move(received)));
 }
 
 void ShardProcess::obey(const Frame& frame) {
@@ -101,10 +83,6 @@ void ShardProcess::obey(const Frame& frame) {
     return std::move(result).value();
   };
   switch (frame.header.type) {
-    case FrameType::welcome:
-      if (frame.header.client == id_ && !std::exchange(welcome_, true))
-        tell(encode_text(FrameType::address, run_id_, id_, address_));
-      break;
     case FrameType::order:
       for (const ShardOrder& order : accept(decode_orders(frame))) {
         shard_.carry_out(
@@ -126,40 +104,17 @@ void ShardProcess::obey(const Frame& frame) {
   }
 }
 
-void ShardProcess::admit(const Message& message) {
-  const ClientId client = message.frame.header.client;
-  const std::uint64_t attempt = message.frame.header.sequence;
-  const auto refuse = [&](const std::string& reason) {
-    refused_.warn("refused a client: " + reason);
-    static_cast<void>(transport_.send(message.from, encode_text(FrameType::refuse, run_id_, 0, reason)));
-  };
-  const auto hello = decode_hello(message.frame);
-  if (!hello) return refuse(hello.fault().reason);
-  if (const auto reason = refusal_of(hello.value(), options_, layout_)) return refuse(*reason);
-  if (const auto reason = refusal_of_id(client, options_.integer("data.clients"))) return refuse(*reason);
-  const auto known = clients_.find(client);
-  if (known != clients_.end() && known->second.rank != message.from) {
-    const Claims::Answer answer = claims_.judge(known->second, message);
-    if (answer == Claims::Answer::waits) return;
-    if (answer == Claims::Answer::is_refused)
-      return refuse("client.id = " + std::to_string(client) + " is taken by another client");
-  }
-  const bool again = known != clients_.end() && known->second.attempt == attempt;
-  clients_[client] = {message.from, attempt};
-  static_cast<void>(transport_.send(message.from, encode_text(FrameType::welcome, run_id_, client, "")));
-  if (!again) tell(encode_signal(FrameType::linked, run_id_, client));
+void ShardProcess::admit(const Connections::Applicant& applicant) {
+  const Connections::Seat seat = connections_.seat(applicant);
+  if (seat == Connections::Seat::none) return;
+  connections_.send(applicant.client, encode_text(FrameType::welcome, run_id_, applicant.client, ""));
+  if (seat == Connections::Seat::fresh) tell(encode_signal(FrameType::linked, run_id_, applicant.client));
 }
 
-void ShardProcess::take(const Message& message) {
-  const FrameHeader& header = message.frame.header;
-  const auto sender = clients_.find(header.client);
-  if (sender == clients_.end() || sender->second.rank != message.from) {
-    dropped_.warn("dropped a frame in the name of client " + std::to_string(header.client) +
-                  " from somebody else");
-    return;
-  }
-  bytes_up_ += message.frame.wire_bytes();
-  const auto part = decode_update(message.frame);
+void ShardProcess::take_part(const Frame& frame) {
+  const FrameHeader& header = frame.header;
+  bytes_up_ += frame.wire_bytes();
+  const auto part = decode_update(frame);
   const auto serving = part ? shard_.take(part.value()) : std::nullopt;
   tell(encode_part(run_id_, {header.client, header.round, serving.has_value(), bytes_down_, bytes_up_,
                              serving.value_or(0)}));
@@ -174,20 +129,15 @@ void ShardProcess::send_model(const Shard::Model& model) {
     model_.header.shard = static_cast<std::uint8_t>(number_);
   }
   bytes_down_ += model_.wire_bytes();
-  const auto client = clients_.find(model.client);
-  if (client == clients_.end()) return;  // shard 0 has been told
-  flood_.ask(model.client, 1);
-  static_cast<void>(transport_.send(client->second.rank, readdress(model_, model.client)));
+  if (!connections_.has(model.client)) return;  // shard 0 has been told
+  connections_.ask(model.client, 1);
+  connections_.send(model.client, readdress(model_, model.client));
 }
 
-void ShardProcess::lose(Rank rank) {
-  for (auto client = clients_.begin(); client != clients_.end();) {
-    if (client->second.rank != rank) {
-      ++client;
-      continue;
-    }
-    tell(encode_signal(FrameType::lost, run_id_, client->first));
-    client = clients_.erase(client);
+void ShardProcess::lose(const std::vector<ClientId>& clients) {
+  for (const ClientId client : clients) {
+    connections_.remove(client);
+    tell(encode_signal(FrameType::lost, run_id_, client));
   }
 }
 

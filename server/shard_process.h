@@ -2,14 +2,13 @@
 
 #include <chrono>
 #include <functional>
-#include <map>
+#include <optional>
 #include <string>
 
-#include "comms/flood_guard.h"
-#include "comms/throttled_warning.h"
+#include "comms/handshake.h"
 #include "comms/transport.h"
 #include "core/shard_plan.h"
-#include "server/claims.h"
+#include "server/connections.h"
 #include "server/shard.h"
 
 namespace gossamer {
@@ -30,13 +29,12 @@ class ShardProcess {
  private:
   using Clock = Transport::Clock;
 
-  void handle(const Message& message);
+  void take(Result<Message> received);
   void obey(const Frame& frame);
-  bool is_flood(const Message& message);
-  void admit(const Message& message);
-  void take(const Message& message);
+  void admit(const Connections::Applicant& applicant);
+  void take_part(const Frame& frame);
   void send_model(const Shard::Model& model);
-  void lose(Rank rank);
+  void lose(const std::vector<ClientId>& clients);
   void tell(const Frame& frame);
 
   const Options& options_;
@@ -45,15 +43,11 @@ class ShardProcess {
   const ClientId id_;
   const std::size_t number_;
   Transport& transport_;
-  Claims claims_;
-  FloodGuard flood_;
-  ThrottledWarning dropped_, refused_{ThrottledWarning::kManyLines};
+  Connections connections_;
   Shard shard_;
-  std::string address_;
-  std::map<ClientId, Claims::Holder> clients_;
-  Frame model_;  // the last one that was sent: often the next one's too
+  std::optional<Handshake> handshake_;  // with shard 0; from the first run() on
+  Frame model_;                         // the last one that was sent: often the next one's too
   std::uint64_t bytes_down_ = 0, bytes_up_ = 0;
-  bool welcome_ = false;
   std::optional<std::string> end_;
 };
 

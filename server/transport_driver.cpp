@@ -1,272 +1,217 @@
 #include "server/transport_driver.h"
 
 #include <algorithm>
-#include <set>
+#include <utility>
 
-#include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/overloaded.h"
 #include "core/run_ended.h"
 #include "server/intervals.h"
 
 namespace gossamer {
-namespace {
-
-constexpr std::chrono::milliseconds kLookInterval{10};  // how often children at rest are heard
-
-// Who wants no deadline may give one beyond what a clock counts to.
-std::chrono::duration<double> seconds(Seconds s) {
-  constexpr Seconds kLongest = 1e9;
-  return std::chrono::duration<double>(std::min(s, kLongest));
-}
-
-}  // namespace
 
 TransportDriver::TransportDriver(const Options& options, Transport& transport, LocalClients local,
                                  TransportDriverSettings settings)
     : options_(options),
       transport_(transport),
-      local_(std::move(local)),
       settings_(std::move(settings)),
-      run_id_(options.digest()),
-      on_request_(options.text("sync.pull") == "on_request"),
-      encoder_(run_id_),
-      claims_(transport),
-      wait_(options, settings_.farewell.has_value()),
-      local_models_(static_cast<std::size_t>(options.integer("server.shards"))) {
-  if (settings_.shards != nullptr) gate_.emplace(static_cast<std::size_t>(options.integer("server.shards")));
-}
+      local_(std::move(local), static_cast<std::size_t>(options.integer("server.shards"))),
+      wait_(options, settings_.farewell.has_value()) {}
+
 std::string TransportDriver::run(Coordinator& coordinator, RunKeeper& keeper,
                                  const std::function<bool()>& stop_requested, Journal* journal) {
-  coordinator_ = &coordinator;
-  keeper_ = &keeper;
-  time_offset_ = keeper.time_offset();
-  first_version_ = coordinator.version();
+  assemble(coordinator, &keeper);
   if (journal != nullptr) take_up(*journal);
-  start_ = Clock::now();
-  for (const ClientId client : local_.clients) join(client);
-  for (const ClientId client : local_.clients) {
-    if (local_.go_on && !gate_) perform(tell(Ready{client}));
+  clock_.restart();
+  for (const ClientId client : local_.clients()) join(client);
+  for (const ClientId client : local_.clients()) {
+    if (local_.trains_on() && settings_.shards == nullptr) hear({Ready{client}});
   }
   return drive(stop_requested);
 }
+
 std::string TransportDriver::run(EdgeAggregator& aggregator, ParentLink& parent,
                                  const std::function<bool()>& stop_requested) {
-  coordinator_ = &aggregator;
   parent_ = &parent;
-  start_ = Clock::now();
+  assemble(aggregator, nullptr);
   return drive(stop_requested);
 }
+
+void TransportDriver::assemble(Coordinator& coordinator, RunKeeper* keeper) {
+  const bool under_mpirun = !settings_.farewell;
+  run_.emplace(coordinator, keeper, clock_);
+  connections_.emplace(options_, coordinator.layout(), transport_,
+                       Connections::Rules{.children = coordinator.children(),
+                                          .population = coordinator.population(),
+                                          .guards_floods = !under_mpirun,
+                                          .answers = {FrameType::update, FrameType::ready},
+                                          .board = settings_.board});
+  states_.emplace(
+      options_, transport_, settings_.shards, *connections_,
+      RemoteStates::Origin{coordinator.version(), settings_.shared_checkpoint_dir, under_mpirun, parent_});
+  relay_.emplace(options_, transport_, settings_.shards, *connections_, *run_, local_);
+  events_.emplace(options_, *connections_, *run_, *relay_, settings_.board);
+  actions_.emplace(options_, *connections_, *run_, *relay_, local_, settings_.board);
+}
+
+// An earlier process may have been killed in the middle of a round.
+void TransportDriver::take_up(Journal& journal) {
+  Actions undone = run_->take_up(journal);
+  const std::vector<ClientId> present = run_->coordinator().present();
+  if (run_->has_begun()) connections_->returning().expect({present.begin(), present.end()});
+  perform(std::move(undone));
+  if (run_->has_begun() && !finish_)
+    log_info("going on inside round " + std::to_string(run_->coordinator().progress().round) + " with " +
+             std::to_string(present.size()) + " clients, once they are back");
+}
+
 std::string TransportDriver::drive(const std::function<bool()>& stop_requested) {
   try {
-    return drive_to_end(stop_requested);
+    while (!finish_ && !stop_requested()) step();
   } catch (const RunError& error) {
     if (!finish_) say_goodbye({false, error.what()});  // a shard was lost in the middle of something
     throw;
   }
+  if (!finish_ && !settings_.end_clients) connections_->remove_all();
+  const Finish end = finish_.value_or(Finish{true, "signal"});
+  if (!end.success) run_->give_up();
+  say_goodbye(end);
+  if (!end.success && parent_ != nullptr && parent_->is_over()) throw RunEnded(end.reason);
+  if (!end.success) throw RunError(end.reason);
+  return end.reason;
 }
-std::string TransportDriver::drive_to_end(const std::function<bool()>& stop_requested) {
-  while (!finish_) {
-    if (stop_requested()) {
-      if (!settings_.end_clients) peers_.clear();
-      say_goodbye({true, "signal"});
-      return "signal";
-    }
-    hear_all(wait_.due(now()));
-    if (finish_) break;
-    // A client that returns has the whole deadline.
-    if (deadline_ && wait_.is_on()) deadline_->second = now() + options_.real("cohort.deadline_s");
-    if (deadline_ && now() >= deadline_->second) {
-      const Round round = deadline_->first;
-      deadline_.reset();
-      perform(tell(Deadline{round}));
-      continue;
-    }
-    for (const ClientId client : returning_.lost(Clock::now())) {
-      log_warning(coordinator_->children().name_of(client) + " has not come back");
-      note(client, coordinator_->progress().round, "lost: it has not come back");
-      leave(client, "it has not come back");
-    }
-    Clock::time_point wake = Clock::now() + (has_local_work() ? std::chrono::milliseconds{0} : kDriverPoll);
-    if (deadline_)
-      wake = std::min(wake,
-                      Clock::now() + std::chrono::ceil<Clock::duration>(seconds(deadline_->second - now())));
-    if (parent_ != nullptr) {
-      listen_to_parent(wake);
-      if (finish_) break;
-    }
-    if (!begun_ && settings_.farewell) wait_in_the_lobby();  // mpirun starts all ranks at once
-    auto message = next(wake);
-    count_control();
-    if (message) {
-      handle(message.value());
-    } else if (message.fault().kind == FaultKind::disconnected) {
-      flood_.forget(message.fault().peer);
-      lose_rank(message.fault().peer, message.fault().reason);
-    } else if (message.fault().kind == FaultKind::malformed) {
-      drop("dropped a frame: " + message.fault().reason);
-      expel_rank(message.fault().peer, message.fault().reason);
-    } else if (has_local_work()) {
-      do_local_work();
-    }
-  }
-  // Who starts a run again that has failed wants another outcome.
-  if (journal_ != nullptr && !finish_->success) journal_->end();
-  say_goodbye(*finish_);
-  if (!finish_->success && parent_ != nullptr && parent_->is_over()) throw RunEnded(finish_->reason);
-  if (!finish_->success) throw RunError(finish_->reason);
-  return finish_->reason;
+
+void TransportDriver::step() {
+  tell(wait_.due(clock_.now()));
+  if (finish_) return;
+  // A client that returns has the whole deadline.
+  if (wait_.is_on()) clock_.renew_deadline(options_.real("cohort.deadline_s"));
+  if (const auto round = clock_.take_passed_deadline()) return tell({Deadline{*round}});
+  for (const ClientId client : connections_->returning().lost(Clock::now())) hear(events_->give_up(client));
+  Clock::time_point wake = clock_.wake(local_.has_work() ? std::chrono::milliseconds{0} : kDriverPoll);
+  if (parent_ != nullptr) listen_to_parent(wake);
+  if (finish_) return;
+  if (!run_->has_begun() && settings_.farewell)  // mpirun starts all ranks at once
+    connections_->wait_in_lobby(settings_.start_clients,
+                                [&](ClientId client) { return run_->coordinator().is_present(client); });
+  take(states_->receive(wake));
 }
-void TransportDriver::perform(const Actions& first) {
-  Actions actions = first;
-  while (!actions.empty()) {
-    Actions following;
-    for (const Action& action : actions) {
-      if (const auto* send = std::get_if<SendModel>(&action)) start(*send);
-      if (const auto* abandon = std::get_if<Abandon>(&action)) call_off(*abandon);
-      if (const auto* refusal = std::get_if<Refuse>(&action)) refuse(*refusal);
-      if (const auto* commit = std::get_if<Commit>(&action)) following = record(*commit);
-      if (const auto* report = std::get_if<Report>(&action)) parent_->send(report->update);
-      if (const auto* scaled = std::get_if<Scaled>(&action)) keeper_->note(*scaled);
-      if (const auto* finish = std::get_if<Finish>(&action)) finish_ = *finish;
-    }
-    actions = std::move(following);
-  }
-}
-// Who speaks next is known: the parent where the children rest, and otherwise a child.
+
+// Who speaks next is known: the parent if the children rest, and otherwise a child.
 void TransportDriver::listen_to_parent(Clock::time_point& wake) {
+  constexpr std::chrono::milliseconds kLookInterval{10};  // how often children at rest are heard
   const bool rests = parent_->is_awaited();
   const bool was_welcome = parent_->first_version().has_value();
-  perform(parent_->listen(rests ? std::min(wake, Clock::now() + kLookInterval) : Clock::now(), now()));
+  perform(parent_->listen(rests ? std::min(wake, Clock::now() + kLookInterval) : Clock::now(), clock_.now()));
   if (rests) wake = Clock::now();
   if (!was_welcome && parent_->first_version()) {
-    for (const auto& [client, peer] : peers_)
-      static_cast<void>(transport_.send(peer.rank, welcome_for(client)));
+    for (const ClientId child : connections_->clients())
+      states_->welcome(child, run_->coordinator().version());
   }
-  parent_->answer_show([this](Round version) { save_remote_states(version); });
+  parent_->answer_show([this](Round version) { states_->save(version); });
 }
-// The payload is hashed once; each client gets it with a header of its own.
+
+void TransportDriver::take(Result<Message> received) {
+  run_->count_control(transport_.traffic(), received);
+  if (!received && received.fault().kind == FaultKind::timeout && local_.has_work())
+    return hear(events_->take(local_.work()));
+  if (auto events = relay_->take(received)) return hear(std::move(*events));
+  std::visit(Overloaded{
+                 [](std::monostate) {},
+                 [&](const Connections::Applicant& applicant) { admit(applicant); },
+                 [&](const Frame& frame) { hear(events_->take(frame)); },
+                 [&](const Connections::Lost& lost) {
+                   for (const ClientId client : lost.clients) hear(events_->lose(client, lost.reason));
+                 },
+                 [&](const Connections::Garbled& bad) {
+                   for (const ClientId client : bad.clients) hear(events_->expel(client, 0, bad.reason));
+                 },
+             },
+             connections_->take(std::move(received)));
+}
+
+void TransportDriver::admit(const Connections::Applicant& applicant) {
+  const Coordinator& coordinator = run_->coordinator();
+  const ClientId client = applicant.client;
+  const bool is_present = coordinator.is_present(client);
+  // With shards, the holder of the id may still be waiting for its other connections.
+  const Connections::Seat seat = connections_->seat(applicant, is_present || settings_.shards != nullptr);
+  if (seat == Connections::Seat::none) return;
+  actions_->note_held_update(client, applicant.hello.held);
+  states_->welcome(client, coordinator.version());
+  if (seat == Connections::Seat::same && is_present) return;
+  events_->registered(client, applicant.hello);
+  join(client);
+  const std::int64_t enough = settings_.start_clients;
+  if (!run_->has_begun() && enough > 0 && std::ssize(coordinator.present()) >= enough) hear({Begin{}});
+}
+
+void TransportDriver::join(ClientId client) {
+  clock_.resume();
+  actions_->count_models(!connections_->returning().comes(client, Clock::now()));
+  hear(events_->join(client));
+  actions_->count_models(true);
+}
+
+void TransportDriver::hear(std::vector<Event> events) {
+  for (Event& event : events) {
+    if (!run_->has_begun()) {
+      perform(run_->tell(std::move(event)));
+      continue;
+    }
+    const bool waited = wait_.is_on();
+    std::vector<Event> due = wait_.hear(std::move(event), run_->coordinator(), clock_.now());
+    if (wait_.is_on() && !waited) log_warning(wait_.describe(run_->coordinator().children()));
+    tell(std::move(due));
+  }
+}
+
+void TransportDriver::tell(std::vector<Event> events) {
+  for (Event& event : events) {
+    if (!finish_) perform(run_->tell(std::move(event)));
+  }
+}
+
+void TransportDriver::perform(Actions actions) {
+  Actions following;
+  const Overloaded carry_out{
+      [&](const SendModel& send) { start(send); },
+      [&](const Abandon& abandon) { actions_->call_off(abandon); },
+      [&](const Refuse& refusal) { actions_->refuse(refusal); },
+      [&](const Commit& commit) { following = record(commit); },
+      [&](const Report& report) { parent_->send(report.update); },
+      [&](const Scaled& scaled) { run_->note(scaled); },
+      [&](const Finish& finish) { finish_ = finish; },
+      [](const Wake&) {},  // only for virtual clocks
+  };
+  for (; !actions.empty(); actions = std::exchange(following, {})) {
+    for (const Action& action : actions) std::visit(carry_out, action);
+  }
+}
+
 void TransportDriver::start(const SendModel& send) {
-  if (keeper_ != nullptr && !keeper_->spend(send)) {
+  if (!run_->begin_work(send)) {
     finish_ = {true, RunKeeper::kOutOfBudget};
     return;
   }
-  // A client that is ahead of what the disk has could not be followed after a power failure.
-  if (journal_ != nullptr) journal_->sync();
-  if (!std::exchange(begun_, true) && keeper_ != nullptr) keeper_->work_begins();
-  if (send.deadline) deadline_ = {send.round, *send.deadline};
-  const Frame& model =
-      encoder_.encode(send.round, send.clients.front(), send.model, {}, send.terms, send.bases).first;
-  for (const ClientId client : send.clients) {
-    if (gate_) gate_->served(client, send.round);
-    const auto held = held_.extract(client);
-    const bool has_answer = held && held.mapped() == send.round && send.terms.task == WorkTerms::kTrain;
-    const Frame frame =
-        has_answer ? encode_signal(FrameType::repeat, run_id_, client, send.round) : readdress(model, client);
-    if (keeper_ != nullptr && counts_models_) keeper_->count_down(frame.wire_bytes());
-    if (const auto peer = peers_.find(client); peer != peers_.end()) {
-      flood_.ask(client, on_request_ ? 2 : 1);
-      if (settings_.board != nullptr) settings_.board->asked(client, now());
-      static_cast<void>(transport_.send(peer->second.rank, frame));  // a lost peer is reported by receive()
-    } else if (local_.answer && !returning_.is_missing(client)) {
-      if (auto models = local_models_.add(0, frame)) local_work_.push_back(std::move(*models));
-    }
-  }
+  actions_->send(send);
   // Before this process trains: a transport without a thread of its own sends only while it is called.
-  if (!local_work_.empty()) static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
+  if (local_.has_models()) static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
 }
-void TransportDriver::call_off(const Abandon& abandon) {
-  for (const ClientId client : abandon.clients) {
-    std::erase_if(local_work_, [&](const Parcel& work) {
-      return work.header().client == client && work.header().round == abandon.round;
-    });
-    local_models_.drop(client, abandon.round);
-    if (const auto peer = peers_.find(client); peer != peers_.end()) {
-      static_cast<void>(transport_.send(peer->second.rank,
-                                        encode_signal(FrameType::cancel, run_id_, client, abandon.round)));
-    }
-  }
+
+Actions TransportDriver::record(const Commit& commit) {
+  actions_->release_model();
+  states_->save_if_due(commit.metrics.round);
+  return run_->record(commit);
 }
-void TransportDriver::refuse(const Refuse& refusal) {
-  log_warning(describe(refusal, coordinator_->children()));
-  note(refusal.client, refusal.round, refusal.reason);
-  if (settings_.board != nullptr) settings_.board->refused(refusal.client, refusal.reason);
-  if (const auto peer = peers_.find(refusal.client); peer != peers_.end())
-    static_cast<void>(transport_.send(
-        peer->second.rank, encode_rejection(run_id_, refusal.client, refusal.round, refusal.reason, false)));
-}
-void TransportDriver::note(ClientId client, Round round, const std::string& reason) {
-  if (keeper_ != nullptr) keeper_->note({coordinator_->children().name_of(client), round, reason});
-}
-void TransportDriver::expel(ClientId client, Round round, const std::string& reason) {
-  log_warning(coordinator_->children().name_of(client) + " is out of the run: " + reason);
-  note(client, round > 0 ? round : coordinator_->progress().round, reason);
-  if (const auto peer = peers_.find(client); peer != peers_.end()) {
-    static_cast<void>(
-        transport_.send(peer->second.rank, encode_rejection(run_id_, client, round, reason, true)));
-    peers_.erase(peer);
-  }
-  leave(client, reason);
-}
-void TransportDriver::expel_rank(Rank rank, const std::string& reason) {
-  for (const ClientId client : clients_of(rank)) expel(client, 0, reason);
-}
-void TransportDriver::wait_in_the_lobby() {
-  const std::int64_t population = coordinator_->population();
-  const std::int64_t needed =
-      settings_.start_clients > 0 ? std::min(settings_.start_clients, population) : population;
-  const auto is_here = [&](ClientId client) { return coordinator_->is_present(client); };
-  if (const auto news = lobby_.news(coordinator_->children(), population, needed, is_here, Clock::now()))
-    log_info(*news);
-}
-// One client's; the others' frames are looked at in between. Answers come before training that nobody waits
-// for.
-void TransportDriver::do_local_work() {
-  if (local_work_.empty()) {
-    const FrameHeader model = local_training_.front();
-    local_training_.pop_front();
-    local_.go_on(model);
-    return ready(model.client);
-  }
-  const Parcel models = std::move(local_work_.front());
-  local_work_.erase(local_work_.begin());
-  auto received = pass_through(models);
-  auto update = received ? local_.answer(received.value()) : std::move(received);
-  if (update) update = pass_through(update.value());
-  if (!update) return expel(models.header().client, models.header().round, update.fault().reason);
-  if (local_.go_on) local_training_.push_back(models.header());
-  for (std::size_t s = 1; s < update.value().frames(); ++s)
-    static_cast<void>(transport_.send(settings_.shards->rank_of(s), update.value()[s]));
-  handle_update(update.value().first);
-}
-void TransportDriver::take_in(const CompressedUpdate& update) {
-  if (wait_.is_on()) {
-    hear(Arrived{update});
-  } else {
-    const Actions actions = tell(Arrived{update});
-    if (keeper_ != nullptr) keeper_->show(coordinator_->progress());
-    perform(actions);
-  }
-  if (asked_.erase(update.info.client) > 0) ready(update.info.client);
-}
-// Where parts of its update are still on their way, it asks once they are here.
-void TransportDriver::ready(ClientId client) {
-  if (gate_ && gate_->is_open(client)) {
-    asked_.insert(client);
-  } else {
-    hear(Ready{client});
-  }
-}
-// Both directions: what this side sent, by the transport's own count, and what it received.
-void TransportDriver::count_control() {
-  if (keeper_ == nullptr) return;
-  const std::uint64_t sent = transport_.traffic().control_bytes;
-  keeper_->count_control(sent - control_counted_);
-  control_counted_ = sent;
-}
-Seconds TransportDriver::now() const {
-  if (returning_.nobody_yet()) return time_offset_;
-  return time_offset_ + std::chrono::duration<double>(Clock::now() - start_).count();
+
+void TransportDriver::say_goodbye(const Finish& end) {
+  if (parent_ != nullptr) parent_->say_goodbye(end.reason);
+  if (settings_.shards != nullptr) settings_.shards->ended(end);  // the model may still be asked for
+  events_->log_update_counts();
+  const std::uint64_t read = connections_->say_goodbye(end, settings_.farewell, finish_.has_value());
+  run_->count_control(transport_.traffic(), read);
 }
 
 }  // namespace gossamer

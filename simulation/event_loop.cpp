@@ -9,6 +9,7 @@
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/overloaded.h"
 #include "core/tau_report.h"
 #include "core/text.h"
 #include "core/work_terms.h"
@@ -106,18 +107,20 @@ void EventLoop::perform(const Actions& first, Coordinator& coordinator, RunKeepe
   Actions next;
   while (!actions->empty()) {
     Actions after;
-    for (const Action& action : *actions) {
-      if (const auto* send = std::get_if<SendModel>(&action)) start(*send, keeper);
-      if (const auto* abandon = std::get_if<Abandon>(&action)) call_off(*abandon);
-      if (const auto* refusal = std::get_if<Refuse>(&action)) {
-        log_warning(describe(*refusal, coordinator.children()));
-        keeper.note({coordinator.children().name_of(refusal->client), refusal->round, refusal->reason});
-      }
-      if (const auto* commit = std::get_if<Commit>(&action)) after = next_after(*commit, coordinator, keeper);
-      if (const auto* scaled = std::get_if<Scaled>(&action)) keeper.note(*scaled);
-      if (const auto* finish = std::get_if<Finish>(&action)) finish_ = *finish;
-      if (const auto* wake = std::get_if<Wake>(&action)) remind(wake->token, wake->at);
-    }
+    const Overloaded carry_out{
+        [&](const SendModel& send) { start(send, keeper); },
+        [&](const Abandon& abandon) { call_off(abandon); },
+        [&](const Refuse& refusal) {
+          log_warning(describe(refusal, coordinator.children()));
+          keeper.note({coordinator.children().name_of(refusal.client), refusal.round, refusal.reason});
+        },
+        [&](const Commit& commit) { after = next_after(commit, coordinator, keeper); },
+        [&](const Scaled& scaled) { keeper.note(scaled); },
+        [&](const Finish& finish) { finish_ = finish; },
+        [&](const Wake& wake) { remind(wake.token, wake.at); },
+        [](const Report&) {},  // the root has no parent
+    };
+    for (const Action& action : *actions) std::visit(carry_out, action);
     next = std::move(after);
     actions = &next;
   }
@@ -159,8 +162,8 @@ void EventLoop::give(const SendModel& send, Parcel model) {
   if (busy_until_) begin = std::max(begin, (*busy_until_)[client]);
   begin += devices_.waiting_seconds(client, begin);
   const Work work = take_slot(std::move(model));
-  slots_[work].steps = send.terms.steps;
-  slots_[work].trains = send.terms.task == WorkTerms::kTrain;
+  slots_[work].steps = send.terms.task == WorkTerms::kTrain ? send.terms.steps : 0;
+  slots_[work].trains = send.terms.computes_gradients();
   // Agreeing on a scale costs neither joules nor time: a run from its own config.ini skips a part of that,
   // and a resumed run repeats one.
   const bool scales = send.terms.task == WorkTerms::kMeasure || send.terms.task == WorkTerms::kScale;

@@ -1,0 +1,105 @@
+#include "server/client_events.h"
+
+#include <utility>
+
+#include "comms/codec.h"
+#include "core/logging.h"
+#include "core/overloaded.h"
+#include "server/admission.h"
+
+namespace gossamer {
+
+ClientEvents::ClientEvents(const Options& options, Connections& connections, JournaledRun& run,
+                           ShardRelay& relay, StatusBoard* board)
+    : connections_(connections),
+      run_(run),
+      relay_(relay),
+      board_(board),
+      run_id_(options.digest()),
+      on_request_(options.text("sync.pull") == "on_request") {}
+
+void ClientEvents::registered(ClientId client, const Hello& hello) {
+  if (on_request_) connections_.ask(client, 1);
+  if (board_ != nullptr) board_->registered(client, {hello.examples, hello.processors, hello.memory_bytes});
+  log_debug(run_.name_of(client) + " has joined");
+}
+
+std::vector<Event> ClientEvents::join(ClientId client) {
+  if (board_ != nullptr) board_->joined(client);
+  return relay_.link(client);
+}
+
+std::vector<Event> ClientEvents::take(const Frame& frame) {
+  const FrameHeader& header = frame.header;
+  if (!is_from_member(header.type))
+    connections_.drop("dropped a frame of type " + std::to_string(static_cast<int>(header.type)) +
+                      ", which no client sends");
+  if (header.type == FrameType::update) return take_update(frame);
+  if (header.type == FrameType::ready && !is_saved(header)) return relay_.ready(header.client);
+  if (header.type != FrameType::leave) return {};
+  const std::string reason = decode_text(frame).value_or("no reason given");
+  log_warning(run_.name_of(header.client) + " leaves: " + reason);
+  run_.note(header.client, "left: " + reason);
+  return leave(header.client, reason);
+}
+
+std::vector<Event> ClientEvents::take(const LocalQueue::Outcome& outcome) {
+  return std::visit(Overloaded{
+                        [&](const Parcel& update) {
+                          relay_.pass_on(update);
+                          return take_update(update.first);
+                        },
+                        [&](const Ready& ready) { return relay_.ready(ready.client); },
+                        [&](const LocalQueue::Failure& failed) {
+                          return expel(failed.client, failed.round, failed.reason);
+                        },
+                    },
+                    outcome);
+}
+
+std::vector<Event> ClientEvents::take_update(const Frame& frame) {
+  const FrameHeader& header = frame.header;
+  run_.count_up(frame.wire_bytes());
+  ++updates_[header.client];
+  auto update = decode_update(frame);
+  if (!update) return expel(header.client, header.round, update.fault().reason);
+  if (const auto reason = refusal_of_claims(update.value().info);
+      reason && !run_.coordinator().children().are_aggregators)
+    return expel(header.client, header.round, *reason);
+  if (board_ != nullptr)
+    board_->answered(header.client, {header.round, frame.wire_bytes(), header.samples}, run_.now());
+  return relay_.part(std::move(update).value());
+}
+
+std::vector<Event> ClientEvents::lose(ClientId client, const std::string& reason) {
+  log_warning(run_.name_of(client) + " is lost: " + reason);
+  run_.note(client, "lost: " + reason);
+  return leave(client, reason);
+}
+
+std::vector<Event> ClientEvents::give_up(ClientId client) {
+  log_warning(run_.name_of(client) + " has not come back");
+  run_.note(client, "lost: it has not come back");
+  return leave(client, "it has not come back");
+}
+
+std::vector<Event> ClientEvents::expel(ClientId client, Round round, const std::string& reason) {
+  log_warning(run_.name_of(client) + " is out of the run: " + reason);
+  run_.note(client, reason, round);
+  connections_.send(client, encode_rejection(run_id_, client, round, reason, true));
+  return leave(client, reason);
+}
+
+std::vector<Event> ClientEvents::leave(ClientId client, const std::string& reason) {
+  connections_.remove(client);
+  if (board_ != nullptr) board_->left(client, reason);
+  relay_.unlink(client);
+  return {Left{client, reason}};
+}
+
+void ClientEvents::log_update_counts() const {
+  for (const auto& [client, count] : updates_)
+    log_debug(run_.name_of(client) + ": " + std::to_string(count) + " updates");
+}
+
+}  // namespace gossamer

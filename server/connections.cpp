@@ -1,0 +1,190 @@
+#include "server/connections.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "core/agreed_digest.h"
+#include "core/logging.h"
+#include "server/admission.h"
+#include "server/intervals.h"
+
+namespace gossamer {
+
+Connections::Connections(const Options& options, const ParameterLayout& layout, Transport& transport,
+                         Rules rules)
+    : options_(options),
+      layout_(layout),
+      transport_(transport),
+      rules_(std::move(rules)),
+      run_id_(options.digest()),
+      claims_(transport) {}
+
+Connections::News Connections::take(Result<Message> received) {
+  if (!received) {
+    const Fault& fault = received.fault();
+    if (fault.kind == FaultKind::disconnected) {
+      flood_.forget(fault.peer);
+      return Lost{clients_of(fault.peer), fault.reason};
+    }
+    if (fault.kind != FaultKind::malformed) return {};
+    drop("dropped a frame: " + fault.reason);
+    return Garbled{clients_of(fault.peer), fault.reason};
+  }
+  Message& message = received.value();
+  const FrameHeader& header = message.frame.header;
+  const bool is_admitted = rank_of(header.client) == message.from;
+  if (is_flood(message, is_admitted)) {
+    drop(std::string("ended a connection: ") + FloodGuard::kReason);
+    transport_.disconnect(message.from);
+    return Lost{clients_of(message.from), FloodGuard::kReason};
+  }
+  if (header.type == FrameType::hello) return check_hello(std::move(message));
+  if (is_admitted) return std::move(message.frame);
+  drop("dropped a frame in the name of client " + std::to_string(header.client) + " from somebody else");
+  return {};
+}
+
+bool Connections::is_flood(const Message& message, bool is_admitted) {
+  if (!rules_.guards_floods) return false;
+  const FrameHeader& header = message.frame.header;
+  if (is_admitted && std::ranges::find(rules_.answers, header.type) != rules_.answers.end())
+    return !flood_.admits_answer(header.client);
+  if (is_admitted && header.type == rules_.once_per_round && flood_.is_of_new_round(header)) {
+    flood_.ask(header.client, 1);
+    return false;
+  }
+  return !flood_.admits_other(message.from, header.payload_bytes, message.arrived);
+}
+
+Connections::News Connections::check_hello(Message message) {
+  const auto refused = [&](const std::string& reason) {
+    refuse(message.from, reason);
+    return News{};
+  };
+  const auto hello = decode_hello(message.frame);
+  if (!hello) return refused(hello.fault().reason);
+  if (const auto reason = refusal_of(hello.value(), options_, layout_)) return refused(*reason);
+  ClientId client = message.frame.header.client;
+  if (client == kUnassignedClient && rules_.assigns_ids) {
+    client = id_for(message.from);
+    if (client == kUnassignedClient)
+      return refused("all data.clients = " + std::to_string(rules_.population) + " ids are taken");
+  }
+  if (const auto reason = refusal_of_id(client, rules_.population, rules_.children)) return refused(*reason);
+  return Applicant{client, hello.value(), std::move(message)};
+}
+
+// A client that asks again has its id already.
+ClientId Connections::id_for(Rank rank) const {
+  if (const std::vector<ClientId> known = clients_of(rank); !known.empty()) return known.front();
+  const ClientId first = rules_.children.first;
+  for (ClientId client = first; client < first + rules_.population; ++client) {
+    if (!has(client) && !returning_.is_missing(client)) return client;
+  }
+  return kUnassignedClient;
+}
+
+Connections::Seat Connections::seat(const Applicant& applicant, bool contested) {
+  const Claims::Holder newcomer{applicant.message.from, applicant.message.frame.header.sequence};
+  const auto [entry, is_first] = seats_.try_emplace(applicant.client, newcomer);
+  if (is_first) return Seat::fresh;
+  Claims::Holder& holder = entry->second;
+  // A server that was busy finds the hellos of a client that kept asking.
+  if (holder.rank == newcomer.rank && holder.attempt == newcomer.attempt) return Seat::same;
+  if (holder.rank != newcomer.rank && contested) {
+    const Claims::Answer answer = claims_.judge(holder, applicant.message);
+    if (answer == Claims::Answer::is_refused)
+      refuse(newcomer.rank,
+             "client.id = " + std::to_string(applicant.client) + " is taken by another client");
+    if (answer != Claims::Answer::takes_over) return Seat::none;
+  }
+  holder = newcomer;
+  return Seat::fresh;
+}
+
+void Connections::refuse(Rank rank, const std::string& reason) {
+  refused_.warn("refused a client: " + reason);
+  if (rules_.board != nullptr) rules_.board->dropped_frame();
+  static_cast<void>(transport_.send(rank, encode_text(FrameType::refuse, run_id_, 0, reason)));
+}
+
+void Connections::drop(const std::string& warning) {
+  dropped_.warn(warning);
+  if (rules_.board != nullptr) rules_.board->dropped_frame();
+}
+
+void Connections::send(ClientId client, const Frame& frame) {
+  if (const auto rank = rank_of(client)) static_cast<void>(transport_.send(*rank, frame));
+}
+
+std::optional<Rank> Connections::rank_of(ClientId client) const {
+  const auto found = seats_.find(client);
+  return found == seats_.end() ? std::nullopt : std::optional(found->second.rank);
+}
+
+std::vector<ClientId> Connections::clients() const {
+  std::vector<ClientId> all;
+  all.reserve(seats_.size());
+  for (const auto& entry : seats_) all.push_back(entry.first);
+  return all;
+}
+
+std::vector<ClientId> Connections::clients_of(Rank rank) const {
+  std::vector<ClientId> found;
+  for (const auto& [client, holder] : seats_) {
+    if (holder.rank == rank) found.push_back(client);
+  }
+  return found;
+}
+
+void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_here) {
+  const std::int64_t all = rules_.population;
+  const auto line =
+      lobby_.news(rules_.children, all, needed > 0 ? std::min(needed, all) : all, is_here, Clock::now());
+  if (line) log_info(*line);
+}
+
+std::uint64_t Connections::say_goodbye(const Finish& end,
+                                       std::optional<std::chrono::duration<double>> patience,
+                                       bool awaits_returning) {
+  for (const ClientId client : clients())
+    send(client, encode_finish(run_id_, client, end.reason, end.success));
+  if (patience)
+    return wait_for_departures(end, Clock::now() + std::chrono::ceil<Clock::duration>(*patience),
+                               awaits_returning);
+  static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
+  return 0;
+}
+
+// A connection that is closed with bytes unread is reset, and then the other side may lose what it has not
+// read yet: the end of the run.
+std::uint64_t Connections::wait_for_departures(const Finish& end, Clock::time_point deadline,
+                                               bool awaits_returning) {
+  std::set<Rank> here;
+  for (const auto& entry : seats_) here.insert(entry.second.rank);
+  // After a restart the run may end before all clients are back.
+  const auto has_to_tell = [&] { return awaits_returning && returning_.misses_anybody(); };
+  if (has_to_tell()) log_info("the run is over; waiting for its clients, to tell them");
+  std::uint64_t bytes = 0;
+  while (!here.empty() || has_to_tell()) {
+    const auto received = transport_.receive(deadline);
+    if (!received) {
+      if (received.fault().kind == FaultKind::timeout) break;
+      if (received.fault().kind == FaultKind::disconnected) here.erase(received.fault().peer);
+      continue;
+    }
+    const Message& message = received.value();
+    const ClientId client = message.frame.header.client;
+    bytes += message.frame.wire_bytes();
+    // One that comes, or comes back, is told too, unless it waits for the next run.
+    const auto hello = decode_hello(message.frame);
+    if (!hello || hello.value().config_digest != agreed_digest(options_)) continue;
+    here.insert(message.from);
+    returning_.comes(client, Clock::now());
+    static_cast<void>(transport_.send(message.from, encode_finish(run_id_, client, end.reason, end.success)));
+  }
+  return bytes;
+}
+
+}  // namespace gossamer

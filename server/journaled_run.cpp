@@ -1,0 +1,102 @@
+#include "server/journaled_run.h"
+
+#include <utility>
+
+#include "compression/model_codec.h"
+#include "server/replay.h"
+
+namespace gossamer {
+
+JournaledRun::JournaledRun(Coordinator& coordinator, RunKeeper* keeper, RunClock& clock)
+    : coordinator_(coordinator), keeper_(keeper), clock_(clock) {
+  clock_.restart(keeper != nullptr ? keeper->time_offset() : 0);
+}
+
+Actions JournaledRun::take_up(Journal& journal) {
+  Replayed before = replay(journal, coordinator_, *keeper_);
+  journal_ = &journal;
+  begun_ = before.begun;
+  clock_.restart(before.now);
+  if (before.deadline) clock_.set_deadline(before.deadline->first, before.deadline->second);
+  const std::vector<ClientId> present = coordinator_.present();
+  if (!begun_) {
+    for (const ClientId client : present) tell(Left{client, "the server was started again"});
+  } else if (!present.empty()) {
+    clock_.pause();
+  }
+  return std::move(before.left);
+}
+
+Actions JournaledRun::tell(Event event) {
+  const Seconds at = now();
+  if (journal_ != nullptr) {
+    renew_key(at);
+    journal_->add(event, at);
+  }
+  const bool is_answer = std::holds_alternative<Arrived>(event);
+  Actions actions = coordinator_.handle(std::move(event), at);
+  if (is_answer && keeper_ != nullptr) keeper_->show(coordinator_.progress());
+  return actions;
+}
+
+// One key per event: if the journal loses its end, another sum gets other noise.
+void JournaledRun::renew_key(Seconds at) {
+  if (!journal_->ledger_origin()) return;
+  const Keyed keyed{make_noise_key()};
+  journal_->add(keyed, at);
+  coordinator_.handle(keyed, at);
+}
+
+bool JournaledRun::begin_work(const SendModel& send) {
+  if (keeper_ != nullptr && !keeper_->spend(send)) return false;
+  // A client that is ahead of what the disk has could not be followed after a power failure.
+  if (journal_ != nullptr) journal_->sync();
+  if (!std::exchange(begun_, true) && keeper_ != nullptr) keeper_->work_begins();
+  if (send.deadline) clock_.set_deadline(send.round, *send.deadline);
+  return true;
+}
+
+Actions JournaledRun::record(const Commit& commit) {
+  clock_.clear_deadline();
+  // The accuracy of a noisy model is a release, so its key has to survive a power failure.
+  if (journal_ != nullptr && journal_->ledger_origin()) journal_->sync();
+  const auto accuracy = keeper_->commit(commit, coordinator_);
+  // Without an entry, a replay repeats this commit and ends here too.
+  if (keeper_->end() != nullptr) return {Finish{true, keeper_->end()}};
+  const Seconds at = now();  // the next round begins after the evaluation
+  if (journal_ != nullptr) {
+    renew_key(at);
+    journal_->committed(keeper_->last(), coordinator_.roll_call(), at, mark_of(coordinator_.model()->values));
+  }
+  return coordinator_.committed(accuracy, at);
+}
+
+void JournaledRun::give_up() {
+  if (journal_ != nullptr) journal_->end();
+}
+
+void JournaledRun::note(ClientId client, const std::string& reason, Round round) {
+  if (keeper_ != nullptr)
+    keeper_->note({name_of(client), round > 0 ? round : coordinator_.progress().round, reason});
+}
+
+void JournaledRun::count_up(std::uint64_t bytes) {
+  if (keeper_ != nullptr) keeper_->count_up(bytes);
+}
+
+void JournaledRun::count_down(std::uint64_t bytes) {
+  if (keeper_ != nullptr) keeper_->count_down(bytes);
+}
+
+void JournaledRun::count_control(const Traffic& sent, std::uint64_t received_bytes) {
+  const std::uint64_t before = std::exchange(sent_control_, sent.control_bytes);
+  if (keeper_ != nullptr) keeper_->count_control(sent.control_bytes - before + received_bytes);
+}
+
+void JournaledRun::count_control(const Traffic& sent, const Result<Message>& received) {
+  const FrameType type = received ? received.value().frame.header.type : FrameType::heartbeat;
+  const bool is_control = received && type != FrameType::update && type != FrameType::model;
+  count_control(sent, is_control ? received.value().frame.wire_bytes() : std::uint64_t{0});
+}
+
+}  // namespace gossamer

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "comms/transport.h"
+#include "server/coordinator.h"
+#include "server/journal.h"
+#include "server/run_clock.h"
+#include "server/run_keeper.h"
+
+namespace gossamer {
+
+// A coordinator with its journal and its keeper, and the order in which the three hear of events, work and
+// commits. That order lets a killed server go on, and keeps a private one from releasing a round twice.
+// One thread.
+class JournaledRun {
+ public:
+  // All outlive it. `keeper` is null for an aggregator, whose parent keeps the run.
+  JournaledRun(Coordinator& coordinator, RunKeeper* keeper, RunClock& clock);
+
+  // Replays the journal, and writes to it from now on. Returns the actions that the earlier process had left
+  // undone. If work had begun, the clock stands still while none of its clients is back.
+  Actions take_up(Journal& journal);
+  // Each event goes this way, and into the journal first.
+  Actions tell(Event event);
+  // Before a model leaves. Returns false if that would pass privacy.target_epsilon.
+  bool begin_work(const SendModel& send);
+  // Records the round and returns what follows it.
+  Actions record(const Commit& commit);
+  // A run that has failed is not replayed: whoever starts it again wants another outcome.
+  void give_up();
+
+  const Coordinator& coordinator() const noexcept { return coordinator_; }
+  // Whether a model has been sent, by this process or an earlier one.
+  bool has_begun() const noexcept { return begun_; }
+  Seconds now() const { return clock_.now(); }
+  std::string name_of(ClientId client) const { return coordinator_.children().name_of(client); }
+
+  // For the summary. Round 0 is the one under way.
+  void note(ClientId client, const std::string& reason, Round round = 0);
+  void note(const Scaled& scaled) const { keeper_->note(scaled); }
+  void count_up(std::uint64_t bytes);
+  void count_down(std::uint64_t bytes);
+  // Both directions: what the transport has sent since the last call, and what was received.
+  void count_control(const Traffic& sent, std::uint64_t received_bytes);
+  void count_control(const Traffic& sent, const Result<Message>& received);
+
+ private:
+  void renew_key(Seconds at);
+
+  Coordinator& coordinator_;
+  RunKeeper* keeper_;
+  RunClock& clock_;
+  Journal* journal_ = nullptr;
+  bool begun_ = false;
+  std::uint64_t sent_control_ = 0;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,77 @@
+#include "server/remote_states.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "comms/codec.h"
+#include "core/checkpoint.h"
+#include "server/intervals.h"
+
+namespace gossamer {
+
+RemoteStates::RemoteStates(const Options& options, Transport& transport, RemoteShards* shards,
+                           Connections& connections, Origin origin)
+    : transport_(transport),
+      shards_(shards),
+      connections_(connections),
+      origin_(std::move(origin)),
+      run_id_(options.digest()),
+      schedule_(options) {}
+
+void RemoteStates::welcome(ClientId client, Round version) {
+  const ParentLink* parent = origin_.parent;
+  const std::string& folder = parent != nullptr ? parent->checkpoint_dir() : origin_.folder;
+  const Round first = parent != nullptr ? parent->first_version().value_or(0) : origin_.version;
+  Frame frame = encode_text(FrameType::welcome, run_id_, client, folder);
+  frame.header.round = origin_.started_together || !folder.empty() ? first : std::max(first, version);
+  if (parent != nullptr && !parent->first_version()) frame.header.sequence = kPreliminaryWelcome;
+  connections_.send(client, frame);
+}
+
+void RemoteStates::save_if_due(Round round) {
+  if (origin_.folder.empty() || !schedule_.due(round)) return;
+  remove_checkpoint(origin_.folder, round);  // an earlier job may have left files of it, with other ranks
+  save(round);
+}
+
+// Every rank is asked, also one that had no work.
+void RemoteStates::save(Round version) {
+  std::set<Rank> asked;
+  std::set<ClientId> awaited;
+  for (const ClientId client : connections_.clients()) {
+    awaited.insert(client);
+    if (asked.insert(*connections_.rank_of(client)).second)
+      connections_.send(client, encode_signal(FrameType::show, run_id_, client, version));
+  }
+  const auto excuse = [&](Rank rank) {
+    for (const ClientId client : connections_.clients_of(rank)) awaited.erase(client);
+  };
+  const auto note_departure = [&](const Result<Message>& item) {
+    if (!item) return excuse(item.fault().peer);
+    if (item.value().frame.header.type == FrameType::leave) awaited.erase(item.value().frame.header.client);
+  };
+  for (const Result<Message>& item : set_aside_) note_departure(item);
+  while (!awaited.empty()) {
+    auto item = receive_new(Transport::Clock::now() + kDriverPoll);
+    if (item && is_saved(item.value().frame.header)) {
+      if (item.value().frame.header.round == version) excuse(item.value().from);
+    } else if (item || item.fault().kind != FaultKind::timeout) {
+      note_departure(item);
+      set_aside_.push_back(std::move(item));
+    }
+  }
+}
+
+Result<Message> RemoteStates::receive(Transport::Clock::time_point deadline) {
+  if (set_aside_.empty()) return receive_new(deadline);
+  Result<Message> first = std::move(set_aside_.front());
+  set_aside_.pop_front();
+  return first;
+}
+
+Result<Message> RemoteStates::receive_new(Transport::Clock::time_point deadline) {
+  return shards_ != nullptr ? shards_->receive(deadline) : transport_.receive(deadline);
+}
+
+}  // namespace gossamer

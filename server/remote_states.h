@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <string>
+
+#include "core/checkpoint_schedule.h"
+#include "server/connections.h"
+#include "server/parent_link.h"
+#include "server/remote_shards.h"
+
+namespace gossamer {
+
+// Keeps the states of clients in other processes in step with the run's checkpoints. A welcome names the
+// version to resume from and the shared folder, if any; ranks save there before the coordinator does.
+// One thread.
+class RemoteStates {
+ public:
+  struct Origin {
+    Round version = 0;     // from which this process goes on
+    std::string folder{};  // empty if none is shared
+    // mpirun starts all ranks together, even if the run is under way before one of them is heard.
+    bool started_together = false;
+    const ParentLink* parent = nullptr;  // an aggregator has version and folder from there
+  };
+
+  // All outlive it. `shards` may be null.
+  RemoteStates(const Options& options, Transport& transport, RemoteShards* shards, Connections& connections,
+               Origin origin);
+
+  // `version`: the coordinator's.
+  void welcome(ClientId client, Round version);
+  // Has every rank save its clients' states, and waits until each has answered or is gone.
+  void save(Round version);
+  // The same if a folder is shared and the round ends in a checkpoint.
+  void save_if_due(Round round);
+  // What arrived while save() waited, in order, and then what arrives.
+  Result<Message> receive(Transport::Clock::time_point deadline);
+
+ private:
+  Result<Message> receive_new(Transport::Clock::time_point deadline);
+
+  Transport& transport_;
+  RemoteShards* shards_;
+  Connections& connections_;
+  Origin origin_;
+  std::uint64_t run_id_;
+  CheckpointSchedule schedule_;
+  std::deque<Result<Message>> set_aside_;
+};
+
+}  // namespace gossamer

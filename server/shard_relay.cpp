@@ -1,0 +1,135 @@
+#include "server/shard_relay.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "comms/codec.h"
+#include "comms/peer_codec.h"
+#include "core/agreed_digest.h"
+#include "core/error.h"
+
+namespace gossamer {
+
+ShardRelay::ShardRelay(const Options& options, Transport& transport, RemoteShards* shards,
+                       Connections& connections, JournaledRun& run, LocalQueue& local)
+    : options_(options),
+      transport_(transport),
+      shards_(shards),
+      connections_(connections),
+      run_(run),
+      local_(local),
+      run_id_(options.digest()),
+      gate_(static_cast<std::size_t>(options.integer("server.shards"))) {}
+
+std::optional<std::vector<Event>> ShardRelay::take(const Result<Message>& received) {
+  if (shards_ == nullptr) return std::nullopt;
+  if (!received) {
+    const Fault& fault = received.fault();
+    const auto shard = shards_->shard_at(fault.peer);
+    if (shard && fault.kind == FaultKind::disconnected) throw RunError(shards_->lost(*shard, fault.reason));
+    return std::nullopt;
+  }
+  const Message& message = received.value();
+  const FrameHeader& header = message.frame.header;
+  if (header.type == FrameType::hello && shards_->is_id(header.client)) {
+    shards_->admit(message);
+    return std::vector<Event>();
+  }
+  const auto shard = shards_->shard_at(message.from);
+  if (!shard) return std::nullopt;
+  return take_from(*shard, message);
+}
+
+// What a shard says of itself and of the clients; or its range of a model, for a client of this process.
+std::vector<Event> ShardRelay::take_from(std::size_t shard, const Message& message) {
+  const FrameType type = message.frame.header.type;
+  const ClientId client = message.frame.header.client;
+  if (type == FrameType::leave)
+    throw RunError(shards_->lost(shard, decode_text(message.frame).value_or("no reason given")));
+  if (type == FrameType::address) {
+    shards_->meet(shard, decode_text(message.frame).value_or(""));
+    if (shards_->are_complete()) introduce();
+    return {};
+  }
+  if (client >= run_.coordinator().population()) return {};
+  if (type == FrameType::linked && gate_.link(client, shard)) return begin(client);
+  if (type == FrameType::lost && gate_.unlink(client, shard))
+    return {Left{client, "shard " + std::to_string(shard) + " has lost it"}};
+  if (type == FrameType::part) return take_notice(shard, message.frame);
+  if (type == FrameType::model && std::ranges::find(local_.clients(), client) != local_.clients().end())
+    local_.add(shard, message.frame);
+  return {};
+}
+
+std::vector<Event> ShardRelay::take_notice(std::size_t shard, const Frame& frame) {
+  const auto notice = decode_part(frame);
+  if (!notice) return {};
+  const RemoteShards::Moved moved = shards_->count(shard, notice.value());
+  run_.count_down(moved.down);
+  run_.count_up(moved.up);
+  if (!shards_->is_current(notice.value())) return {};
+  return arrive(gate_.part(shard, frame.header.client, frame.header.round, notice.value().well));
+}
+
+std::vector<Event> ShardRelay::link(ClientId client) {
+  if (shards_ == nullptr) return {Joined{client}};
+  if (shards_->are_complete()) send_roster(client);
+  return gate_.link(client, 0) ? begin(client) : std::vector<Event>();
+}
+
+void ShardRelay::unlink(ClientId client) {
+  if (shards_ != nullptr) gate_.unlink(client, 0);
+}
+
+void ShardRelay::served(ClientId client, Round round) { gate_.served(client, round); }
+
+std::vector<Event> ShardRelay::part(CompressedUpdate update) {
+  if (shards_ == nullptr) return arrive(std::move(update));
+  return arrive(gate_.part(update));
+}
+
+std::vector<Event> ShardRelay::ready(ClientId client) {
+  if (!gate_.is_open(client)) return {Ready{client}};
+  early_.insert(client);
+  return {};
+}
+
+void ShardRelay::pass_on(const Parcel& update) {
+  for (std::size_t s = 1; s < update.frames(); ++s)
+    static_cast<void>(transport_.send(shards_->rank_of(s), update[s]));
+}
+
+// It has connections to all shards, and perhaps lost what it had.
+std::vector<Event> ShardRelay::begin(ClientId client) {
+  gate_.forget(client);
+  early_.erase(client);
+  if (options_.text("sync.pull") == "on_request") return {Joined{client}, Ready{client}};
+  return {Joined{client}};
+}
+
+std::vector<Event> ShardRelay::arrive(std::optional<CompressedUpdate> whole) {
+  std::vector<Event> events;
+  if (!whole) return events;
+  const ClientId client = whole->info.client;
+  events.emplace_back(Arrived{std::move(*whole)});
+  if (early_.erase(client) > 0) events.emplace_back(Ready{client});
+  return events;
+}
+
+void ShardRelay::send_roster(ClientId client) {
+  connections_.send(client, encode_roster(run_id_, client, shards_->addresses()));
+}
+
+// All shards are here: clients are told where, and the local ones are registered there.
+void ShardRelay::introduce() {
+  for (const ClientId client : connections_.clients()) send_roster(client);
+  const std::int64_t count = options_.integer("server.shards");
+  const Hello hello{agreed_digest(options_), run_.coordinator().layout().fingerprint(), 0, kProtocolVersion,
+                    count};
+  for (const ClientId client : local_.clients()) {
+    for (std::size_t s = 1; s < static_cast<std::size_t>(count); ++s)
+      static_cast<void>(transport_.send(shards_->rank_of(s), encode_hello(run_id_, client, hello)));
+  }
+}
+
+}  // namespace gossamer

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "server/connections.h"
+#include "server/journaled_run.h"
+#include "server/local_queue.h"
+#include "server/remote_shards.h"
+#include "server/shard_gate.h"
+
+namespace gossamer {
+
+// Makes the shards of a server look like one to its coordinator. A client joins once it has a connection to
+// each shard, and its update arrives with its last part. With a single shard every event passes at once.
+// Functions return the events for the coordinator, in order. One thread.
+class ShardRelay {
+ public:
+  // All outlive it. `shards` is null if there is only one.
+  ShardRelay(const Options& options, Transport& transport, RemoteShards* shards, Connections& connections,
+             JournaledRun& run, LocalQueue& local);
+
+  // Not set if the message is not from a further shard. Throws RunError if one is lost.
+  std::optional<std::vector<Event>> take(const Result<Message>& received);
+
+  // What happens at shard 0.
+  std::vector<Event> link(ClientId client);
+  void unlink(ClientId client);
+  void served(ClientId client, Round round);
+  std::vector<Event> part(CompressedUpdate update);
+  // Waits if parts of the client's update are still on their way.
+  std::vector<Event> ready(ClientId client);
+  // Sends the further parts of a local client's update to their shards.
+  void pass_on(const Parcel& update);
+
+ private:
+  std::vector<Event> take_from(std::size_t shard, const Message& message);
+  std::vector<Event> take_notice(std::size_t shard, const Frame& frame);
+  std::vector<Event> begin(ClientId client);
+  std::vector<Event> arrive(std::optional<CompressedUpdate> whole);
+  void send_roster(ClientId client);
+  void introduce();
+
+  const Options& options_;
+  Transport& transport_;
+  RemoteShards* shards_;
+  Connections& connections_;
+  JournaledRun& run_;
+  LocalQueue& local_;
+  std::uint64_t run_id_;
+  ShardGate gate_;
+  std::set<ClientId> early_;  // ready before their update is whole
+};
+
+}  // namespace gossamer

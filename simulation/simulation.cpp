@@ -11,6 +11,7 @@
 #include "core/clip_report.h"
 #include "core/step_report.h"
 #include "core/tau_report.h"
+#include "server/phases/registry.h"
 
 namespace gossamer {
 namespace {
@@ -18,7 +19,7 @@ namespace {
 // Of the frames of every update, where all of them are known before training.
 EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan) {
   // Answers are of several kinds.
-  if (options.text("server.evaluate") == "clients" || options.raw("data.standardize") == "shared") return {};
+  if (has_round_phases(options)) return {};
   EventLoop::Lengths lengths;
   for (const auto& up : one_a_shard(up_compressors(), options, plan)) {
     const auto payload = up->payload_bytes();

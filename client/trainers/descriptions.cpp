@@ -1,4 +1,5 @@
 #include "client/descriptions.h"
+#include "client/trainers/line_search_rules.h"
 #include "client/trainers/presets.h"
 
 namespace gossamer {
@@ -189,6 +190,8 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                  .newer()}},
        .traits = {.needs = Needs::neighbours},
        .preset = preset_codistillation},
+      lbfgs_rules(),
+      conjugate_gradient_rules(),
   };
   return table;
 }

@@ -3,8 +3,10 @@
 #include "client/models/described_model.h"
 #include "client/trainers/augmentation.h"
 #include "client/trainers/class_weights.h"
+#include "client/trainers/fixed_loss.h"
 #include "client/trainers/trainer.h"
 #include "core/error.h"
+#include "core/line_search.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -15,6 +17,7 @@ std::unique_ptr<Model> make_federated_model(const Options& options, const Exampl
     throw ConfigError("model.loss = squared_error: is for data.target = number; use mse for classes");
   static_cast<void>(ClassWeights(options, shape));  // refuses before the run begins
   auto model = make_model(options, shape);
+  if (has_line_search(options)) require_fixed_loss(options, *model, shape);
   if (auto companions = algorithms().make(options)->companions(*model->layout()); !companions.empty())
     model->add_companions(std::move(companions));
   if (const std::string& personal = options.text("model.personal"); !personal.empty())

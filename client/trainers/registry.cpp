@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "client/descriptions.h"
+#include "client/trainers/full_gradient.h"
 #include "client/trainers/methods.h"
 #include "core/described_registry.h"
 
@@ -57,6 +58,8 @@ const Registry<Algorithm>& algorithms() {
                                                               {"adaptive_tau", make_adaptive_tau},
                                                               {"sync_sgd", make_sync_sgd},
                                                               {"codistillation", make_codistillation},
+                                                              {"lbfgs", make_lbfgs},
+                                                              {"conjugate_gradient", make_conjugate_gradient},
                                                           });
   return table;
 }

@@ -43,6 +43,8 @@ class EveryAlgorithm : public ::testing::TestWithParam<std::string> {};
 INSTANTIATE_TEST_SUITE_P(Algorithms, EveryAlgorithm, ::testing::ValuesIn([] {
                            std::vector<std::string> names = algorithms().names();
                            std::erase(names, "sync_sgd");  // its peers have an exchange (sync_sgd_test.cpp)
+                           std::erase(names, "lbfgs");     // both refuse batch norm
+                           std::erase(names, "conjugate_gradient");
                            return names;
                          }()),
                          [](const auto& test) { return test.param; });

@@ -1,0 +1,65 @@
+#include "client/phase_handlers.h"
+
+#include <cstring>
+#include <utility>
+#include <vector>
+
+#include "client/datasets/shared_scale.h"
+#include "core/line_search.h"
+
+namespace gossamer {
+namespace {
+
+// server.evaluate = clients
+CompressedUpdate report_evaluation(Replica& replica, const Assignment& work) {
+  const SiteReport report = replica.evaluate(work);
+  CompressedUpdate answer;
+  answer.info.notes.set(AccuracyReport::of(report.evaluation));
+  answer.content.payload = SharedBytes::of(report.encode());
+  return answer;
+}
+
+// data.standardize = shared: the sums of the client's features, and then the scale that follows from all.
+Result<CompressedUpdate> agree_on_scale(const SharedScale* scale, const Assignment& question) {
+  if (scale == nullptr) return malformed("asked for a scale of features, which are not scaled together here");
+  CompressedUpdate answer;
+  if (question.terms.task == WorkTerms::kMeasure) {
+    answer.content = scale->measure(question.client).encode();
+    return answer;
+  }
+  std::vector<float> values(question.content.size() / sizeof(float));
+  if (!values.empty())
+    std::memcpy(values.data(), question.content.bytes.data(), values.size() * sizeof(float));
+  if (!scale->settle(values)) return malformed("a scale that does not fit the features here");
+  return answer;
+}
+
+// lbfgs and conjugate_gradient. A step that is too long may overflow, which is no fault of the client.
+CompressedUpdate answer_trial(Replica& replica, Assignment trial) {
+  trial.terms.steps = 0;  // the number of the poll
+  auto update = replica.train(trial);
+  if (!update) return {};
+  return {update.value().info, as_they_are(SharedFloats::of(std::move(update.value().values)))};
+}
+
+}  // namespace
+
+void add_phase_handlers(Journey& journey, const Options& options, Replica& replica) {
+  journey.handle(WorkTerms::kEvaluate,
+                 {.subject = "an evaluation",
+                  .reads_state = true,
+                  .answer = [&replica](const Assignment& work) { return report_evaluation(replica, work); }});
+  for (const std::int64_t task : {WorkTerms::kMeasure, WorkTerms::kScale}) {
+    journey.handle(task, {.subject = "a scale of features",
+                          .takes_model = false,
+                          .answer = [&replica](const Assignment& question) {
+                            return agree_on_scale(replica.data().shared_scale(), question);
+                          }});
+  }
+  if (!has_line_search(options)) return;
+  journey.handle(WorkTerms::kTrial,
+                 {.subject = "a trial point",
+                  .answer = [&replica](const Assignment& trial) { return answer_trial(replica, trial); }});
+}
+
+}  // namespace gossamer

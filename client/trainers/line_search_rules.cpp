@@ -1,0 +1,101 @@
+#include "client/trainers/line_search_rules.h"
+
+#include <initializer_list>
+#include <string>
+#include <vector>
+
+#include "client/trainers/presets.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+// A program that uses the library may have a schema of the clients' keys only.
+bool has_key(const Options& options, const char* key) { return options.schema().find(key) != nullptr; }
+
+// Names all of the keys that are changed, since a configuration for another algorithm has several.
+void refuse_changed_keys(const Options& options, std::initializer_list<const char*> keys,
+                         const std::string& why) {
+  std::vector<std::string> changed;
+  for (const char* key : keys) {
+    if (has_key(options, key) && options.changed(key))
+      changed.push_back(std::string(key) + " = " + options.raw(key));
+  }
+  if (changed.empty()) return;
+  throw ConfigError(joined(changed) + ": algorithm.name = " + options.text("algorithm.name") + ' ' + why +
+                    (changed.size() == 1 ? "; leave it out" : "; leave them out") +
+                    ", or use algorithm.name = fedavg");
+}
+
+void preset_line_search(Options& options) {
+  const std::string name = options.text("algorithm.name");
+  refuse_changed_keys(options, {"privacy.mechanism"},
+                      "sends exact losses and gradients, several per round, which no epsilon counts");
+  if (options.integer("client.batch_size") == 0 || !options.given("client.batch_size"))
+    options.preset("client.batch_size", "0", name);
+  refuse_changed_keys(
+      options,
+      {"client.batch_size", "client.local_epochs", "client.local_steps", "client.optimizer",
+       "client.optimizer_state", "client.momentum", "client.nesterov", "client.lr", "client.lr_schedule",
+       "client.warmup_rounds", "client.clip_gradients", "sync.local_steps", "server.optimizer", "server.lr"},
+      "takes gradients over all examples and finds its own steps");
+  refuse_changed_keys(options, {"client.random_crop", "client.random_flip"},
+                      "compares losses on the same examples");
+  refuse_changed_keys(
+      options,
+      {"compression.up", "compression.down", "server.aggregator", "server.neighbour_mixing", "attack.name"},
+      "needs the exact mean of the gradients at the exact model");
+  refuse_changed_keys(options, {"cohort.sampler", "sync.backup_workers", "devices.dropout"},
+                      "needs all clients in every round");
+  // Slow stragglers do all their work; others are dropped.
+  if (options.real("devices.straggler_slowdown") <= 1)
+    refuse_changed_keys(options, {"devices.straggler_fraction"}, "needs all clients in every round");
+  refuse_changed_keys(options, {"server.shards", "model.personal"}, "needs the whole gradient at one server");
+  preset_whole_cohort(options, name);
+  // At the minimum the clients' gradients cancel, and a small site's may be far longer than the others.
+  if (has_key(options, "server.outlier_factor")) options.preset("server.outlier_factor", "0", name);
+}
+
+OptionSpec gradient_tolerance(const std::string& algorithm) {
+  return real_option("algorithm." + algorithm + ".tolerance", 1e-6,
+                     "the run has converged if no element of the mean gradient is larger")
+      .at_least(0)
+      .newer();
+}
+
+AlgorithmTraits line_search_traits() {
+  return {.needs = AlgorithmTraits::Needs::server,
+          .sync_modes = {"bsp"},
+          .why = "its line search compares the losses of all clients at one model",
+          .alternative = "fedsgd"};
+}
+
+}  // namespace
+
+AlgorithmRules lbfgs_rules() {
+  return {
+      .info = {"lbfgs",
+               "the minimum of the pooled loss, by quasi-Newton directions from full gradients and a line "
+               "search",
+               "Liu, Nocedal: On the limited memory BFGS method for large scale optimization, 1989",
+               {integer_option("algorithm.lbfgs.memory", 10,
+                               "steps that the server remembers, at 16 bytes per parameter each")
+                    .at_least(1)
+                    .at_most(1000)
+                    .newer(),
+                gradient_tolerance("lbfgs")}},
+      .traits = line_search_traits(),
+      .preset = preset_line_search};
+}
+
+AlgorithmRules conjugate_gradient_rules() {
+  return {.info = {"conjugate_gradient",
+                   "as lbfgs, with the memory of one step and more exchanges",
+                   "Hestenes, Stiefel: Methods of conjugate gradients for solving linear systems, 1952",
+                   {gradient_tolerance("conjugate_gradient")}},
+          .traits = line_search_traits(),
+          .preset = preset_line_search};
+}
+
+}  // namespace gossamer

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <span>
+#include <vector>
+
+#include "core/checkpoint.h"
+
+namespace gossamer {
+
+double inner_product(std::span<const double> a, std::span<const double> b) noexcept;
+
+// A direction of descent, and the terms of a StepSearch along it.
+struct SearchLine {
+  std::vector<double> direction;
+  double slope = 0;  // of the loss along it: negative, unless the gradient is 0
+  double first_step = 1;
+  double flatness = 0;
+};
+
+// Makes directions from a gradient and the latest steps. Both ends of a remembered step have gradients of the
+// same clients, so the memory stays valid if clients come and go.
+class SearchDirections {
+ public:
+  // Liu and Nocedal: On the limited memory BFGS method for large scale optimization, 1989.
+  static SearchDirections lbfgs(std::size_t memory) { return {false, memory}; }
+  // Hestenes and Stiefel: Methods of conjugate gradients for solving linear systems, 1952; restarted if its
+  // coefficient is negative.
+  static SearchDirections conjugate_gradient() { return {true, 1}; }
+
+  // Steepest descent if nothing is remembered, or if the method's direction does not descend.
+  SearchLine line(std::span<const double> gradient) const;
+  // A step was taken, and has changed the gradient by `change`. One without positive curvature clears the
+  // memory.
+  void remember(std::vector<double> step, std::vector<double> change);
+  void forget() noexcept { pairs_.clear(); }
+  bool remembers() const noexcept { return !pairs_.empty(); }
+
+  // The writer gets views of the memory.
+  void save(CheckpointWriter& writer) const;
+  // Throws FileError unless the vectors have `size` elements.
+  void restore(const CheckpointReader& reader, std::size_t size);
+
+ private:
+  struct Pair {
+    std::vector<double> step, change;
+    double curvature;  // their inner product
+  };
+
+  SearchDirections(bool conjugate, std::size_t memory) : conjugate_(conjugate), memory_(memory) {}
+  void apply_inverse_hessian(std::span<double> vector) const;
+
+  bool conjugate_;
+  std::size_t memory_;
+  std::deque<Pair> pairs_;  // the oldest first
+};
+
+}  // namespace gossamer

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <optional>
+
+namespace gossamer {
+
+// The loss and its derivative along a line, at one step length.
+struct LinePoint {
+  double step = 0, loss = 0, slope = 0;
+};
+
+// Finds a step length that meets the strong Wolfe conditions, by bracketing and interpolation (Nocedal and
+// Wright: Numerical optimization, 2006, section 3.5). Near a minimum float32 losses differ by less than their
+// rounding while slopes still have digits, so there the slopes decide (Hager and Zhang: A new conjugate
+// gradient method with guaranteed descent and an efficient line search, 2005).
+class StepSearch {
+ public:
+  static constexpr int kMostTrials = 20;
+  enum class Outcome { accepted, try_again, failed };
+
+  // Requires slope < 0 and first_step > 0. `flatness`: the share of the slope that may be left, 0 .. 1.
+  StepSearch(double loss, double slope, double first_step, double flatness);
+
+  // The step length to try.
+  double step() const noexcept { return step_; }
+  // The result at step(). A loss that is not finite means that the step was too long. After kMostTrials the
+  // best step that lowered the loss is tried once more and accepted; without one the search has failed.
+  Outcome hear(double loss, double slope);
+
+ private:
+  double longer_step(const LinePoint& before) const;
+  double step_in_bracket() const;
+
+  LinePoint origin_;
+  double flatness_;
+  double rounding_;  // of a loss
+  double step_;
+  int trials_ = 0;
+  // An acceptable step lies between them: the loss falls at low_, and rises or is too high at high_.
+  LinePoint low_;
+  std::optional<LinePoint> high_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,63 @@
+#include "server/phases/registry.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/error.h"
+#include "core/feature_sums.h"
+#include "core/line_search.h"
+#include "core/site_report.h"
+#include "core/text.h"
+#include "server/phases/answer_bundle.h"
+#include "server/phases/evaluation.h"
+#include "server/phases/line_search.h"
+#include "server/phases/scaling.h"
+
+namespace gossamer {
+namespace {
+
+bool has_scaling_phase(const Options& options) {
+  return options.schema().find("data.standardize") != nullptr && options.raw("data.standardize") == "shared";
+}
+bool has_evaluation_phase(const Options& options) { return options.text("server.evaluate") == "clients"; }
+
+}  // namespace
+
+RoundPhases make_round_phases(const Options& options, const ParameterLayout& layout, PhaseInputs inputs) {
+  RoundPhases phases;
+  if (inputs.features > 0 && has_scaling_phase(options))
+    phases.push_back(make_scaling_phase(inputs.features, std::move(inputs.scale)));
+  if (has_line_search(options)) phases.push_back(make_line_search_phase(options, layout));
+  if (has_evaluation_phase(options)) phases.push_back(make_evaluation_phase(options, layout));
+  return phases;
+}
+
+bool has_round_phases(const Options& options) {
+  return has_scaling_phase(options) || has_line_search(options) || has_evaluation_phase(options);
+}
+
+std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes) {
+  if (!has_round_phases(options)) return 0;
+  std::uint64_t most = 256;  // a few numbers
+  if (has_scaling_phase(options)) most = std::max<std::uint64_t>(most, FeatureSums::most_bytes(features));
+  if (has_evaluation_phase(options)) most = std::max<std::uint64_t>(most, SiteReport::most_bytes(classes));
+  if (options.text("topology.name") != "tree") return most;
+  return most_bundle_bytes(options.integer("data.clients"), most);
+}
+
+void check_round_phase(const Options& options, const std::string& setting) {
+  const auto refuse = [&](const std::string& why) { throw ConfigError(setting + ": " + why); };
+  const auto require_lockstep = [&](const std::string& key) {
+    const std::string& modes = options.text(key);
+    if (!std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; }))
+      refuse("with " + key + " = " + modes + " no round begins and ends for all; use " + key + " = bsp");
+  };
+  require_lockstep("sync.mode");
+  const std::string& topology = options.text("topology.name");
+  if ((topology != "parameter_server" && topology != "tree") || options.integer("server.shards") > 1)
+    refuse(
+        "one server asks the clients; use topology.name = parameter_server or tree, with server.shards = 1");
+  if (topology == "tree") require_lockstep("topology.tree.sync");
+}
+
+}  // namespace gossamer

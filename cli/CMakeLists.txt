@@ -9,9 +9,10 @@ set(sources
   bench.cpp
   command_line.cpp
   completion.cpp
-  emulated_network.cpp
+  dry_run.cpp
   evaluate.cpp
   federation.cpp
+  initial_model.cpp
   list.cpp
   man_page.cpp
   pca.cpp
@@ -21,6 +22,7 @@ set(sources
   predict.cpp
   privacy_notices.cpp
   program.cpp
+  program_run.cpp
   seeds.cpp
   simulate.cpp
   stop_signal.cpp
@@ -62,7 +64,7 @@ if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources client.cpp keygen.cpp many_clients.cpp open_files.cpp security.cpp server.cpp status_page.cpp status_server.cpp
+  list(APPEND sources client.cpp keygen.cpp many_clients.cpp server.cpp status_page.cpp status_server.cpp
                       site_model.cpp standby.cpp zmq_peers.cpp)
 endif()
 

@@ -31,6 +31,12 @@ bool trains_personal_layers_without_noise(const Options& options) {
   return !options.text("model.personal").empty() && privacy_plan(options).placement == Placement::client;
 }
 
+void save_module(Model& model, const Parameters& version, const std::filesystem::path& path) {
+  model.show(version.values);
+  model.save(path.string());
+  model.view_into(model.values());
+}
+
 bool clients_prepare_otherwise(const Federation& federation) {
   if (!federation.options.flag("data.own") || privacy_plan(federation.options).is_private()) return false;
   ModelDescription first = describe_model(federation, 0);
@@ -65,7 +71,9 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
       description.keys[spec.key] = options.raw(spec.key);
   }
   description.data = describe_data(options, *federation.data, client);
-  const Preparation& preparation = description.data.preparation;
+  Preparation& preparation = description.data.preparation;
+  if (!federation.has_data && federation.is_fill_given && description.data.missing == MissingRule::mean)
+    preparation.fill = fill_of(options, "data.fill", *federation.data->test());
   const bool is_unsettled = scales_together(options) && preparation.scales.empty();
   if (is_unsettled || (!federation.has_data && measures_own_scale(options))) leave_out_scale(description);
   description.lacks_fill = description.data.missing == MissingRule::mean && preparation.fill.empty();
@@ -118,7 +126,7 @@ void save_run_model(Federation& federation, const Parameters& version, const std
                     std::optional<double> epsilon) {
   ModelDescription description = for_release(federation, describe_model(federation), epsilon);
   describe_weights(*version.layout, version.values, description);
-  save_model(*federation.model, version, path);
+  save_module(*federation.model, version, path);
   if (description.is_torchscript) describe_module_file(path, description);
   write_described_weights(RunFolder::described(path), *version.layout, version.values, description);
 }
@@ -133,7 +141,7 @@ void save_client_model(const Federation& federation, Model& model, const FinalMo
   describe_weights(*version.layout, version.values, description);
   if (description.is_torchscript) {
     const auto module = std::filesystem::path(path).replace_extension(".pt");
-    save_model(model, version, module);
+    save_module(model, version, module);
     describe_module_file(module, description);
   }
   write_described_weights(path, *version.layout, version.values, description);
@@ -157,36 +165,18 @@ bool writes_client_models(const Federation& federation, const ParameterLayout& l
   return reason.empty();
 }
 
-void save_client_models(const Federation& federation, Model& model, std::span<const ClientId> clients,
-                        const PersonalOf& personal_of) {
+void save_client_models(const Federation& federation, Model& model, const RunResult& result,
+                        std::span<const ClientId> clients, const PersonalOf& personal_of) {
   if (clients.empty()) return;
   const std::string& state_dir = federation.options.text("client.state_dir");
-  const RunFolder folder(state_dir.empty() ? federation.outcome->folder : std::filesystem::path(state_dir));
+  const RunFolder folder(state_dir.empty() ? result.folder : std::filesystem::path(state_dir));
   make_folder(folder.path());
   for (const ClientId client : clients) {
-    save_client_model(federation, model, federation.outcome->model, client, personal_of(client),
+    save_client_model(federation, model, result.model, client, personal_of(client),
                       folder.client_model(client));
   }
   if (clients.front() == 0)
     log_info("each client's own model: " + folder.client_model(0).string() + " and the following");
-}
-
-void load_initial_model(const Options& options, const FederatedData& data, Model& model) {
-  const std::string& file = options.text("model.initial");
-  load_weights(model, file);
-  const std::optional<ModelDescription> description = inspect_model_file(file).description;
-  if (!description) return;
-  const ExampleShape then = description->data.shape, now = describe_data(options, data).shape;
-  const auto differ = [](const std::vector<std::string>& one, const std::vector<std::string>& other) {
-    return !one.empty() && !other.empty() && one != other;
-  };
-  const std::string chosen = "model.initial = " + file + ": it was trained on other ";
-  if (differ(then.names, now.names))
-    log_warning(chosen + "columns, or in another order; data.columns = " + joined(then.names, ",") +
-                " has its own");
-  if (differ(then.class_names, now.class_names))
-    log_warning(chosen + "classes, or in another order; data.classes = " + joined(then.class_names, ",") +
-                " has its own");
 }
 
 }  // namespace gossamer

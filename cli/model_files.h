@@ -40,10 +40,7 @@ void save_client_model(const Federation& federation, Model& model, const FinalMo
 bool writes_client_models(const Federation& federation, const ParameterLayout& layout, bool tells_why_not);
 // Writes those of `clients` into the run's folder, or into client.state_dir. Throws RunError.
 using PersonalOf = std::function<std::optional<FloatBuffer>(ClientId)>;
-void save_client_models(const Federation& federation, Model& model, std::span<const ClientId> clients,
-                        const PersonalOf& personal_of);
-
-// Loads model.initial, and warns if its description has other columns or classes than the data.
-void load_initial_model(const Options& options, const FederatedData& data, Model& model);
+void save_client_models(const Federation& federation, Model& model, const RunResult& result,
+                        std::span<const ClientId> clients, const PersonalOf& personal_of);
 
 }  // namespace gossamer

@@ -11,22 +11,20 @@
 
 namespace gossamer {
 
-bool are_peers(const Options& options) { return topologies().make(options)->kind() != TopologyKind::server; }
-
-int simulate_peers(Federation& federation) {
+void simulate_peers(Federation& federation) {
   const Options& options = federation.options;
   RunFolder folder = RunFolder::create(options);
   TrainerPool pool(options, *federation.data, threads_for_peers(options, trainer_threads(options)));
   PeerSimulation simulation(options, *federation.data, pool);
 
   PeerCoordinator coordinator(options, federation.initial);
-  Place place;
-  place.clock = "virtual";
-  place.services.evaluate = [&](const Parameters& model) { return simulation.evaluate(model); };
-  place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
-    return simulation.run(coordinator, keeper, stop_requested);
+  federation.evaluate_by([&](const Parameters& model) { return simulation.evaluate(model); });
+  Driving driving;
+  driving.clock = "virtual";
+  driving.drive = [&](RunKeeper& keeper) {
+    return simulation.run(coordinator, keeper, federation.stop_requested);
   };
-  return run_federation(federation, coordinator, std::move(folder), std::move(place));
+  federation.report(run_to_end(federation, coordinator, std::move(folder), std::move(driving)));
 }
 
 namespace {

@@ -2,18 +2,16 @@
 
 #include "cli/federation.h"
 #include "comms/transport.h"
+#include "engine/coordinators.h"
 
 namespace gossamer {
 
 class MpiSession;
 
-// Whether this run's participants are peers without a server (topology.name).
-bool are_peers(const Options& options);
-
-// The same commands for peers: each runs to the end and returns the exit code.
-int simulate_peers(Federation& federation);
-int train_peers(Federation& federation, MpiSession& session);
-int introduce_peers(Federation& federation, Transport& transport, RunFolder folder);
+// The same commands for peers: each runs to the end.
+void simulate_peers(Federation& federation);
+void train_peers(Federation& federation, MpiSession& session);
+// Returns the exit code.
 int run_peer(Federation& federation, Transport& transport, ClientId client);
 
 // What peers send in a round, all together, and how long their exchange takes on virtual links.

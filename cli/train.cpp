@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "cli/commands.h"
-#include "cli/emulated_network.h"
+#include "cli/dry_run.h"
 #include "cli/failure.h"
 #include "cli/federation.h"
 #include "cli/model_files.h"
@@ -24,10 +24,11 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_ended.h"
+#include "engine/coordinators.h"
+#include "engine/emulated_network.h"
+#include "engine/limits.h"
 #include "server/shard_process.h"
-#include "server/sharded_coordinator.h"
 #include "server/transport_driver.h"
-#include "server/tree_coordinator.h"
 
 namespace gossamer {
 namespace {
@@ -105,7 +106,7 @@ void keep_layers(Participant& participant, const std::vector<ClientId>& clients,
 }
 
 // Rank 0 gives the final model and its folder to all ranks, and each writes the models of its clients.
-void save_models_of_rank(Federation& federation, const MpiSession& session,
+void save_models_of_rank(Federation& federation, const MpiSession& session, RunResult result,
                          const std::map<ClientId, std::optional<FloatBuffer>>& layers) {
   const auto model = make_federated_model(federation.options, federation.data->shape());
   const auto share = [&](auto& values) {
@@ -114,25 +115,25 @@ void save_models_of_rank(Federation& federation, const MpiSession& session,
   FloatBuffer values(model->layout()->size());
   std::string folder;
   std::array<double, 2> head{};  // the length of the folder's name, and epsilon or -1
-  if (const auto& outcome = federation.outcome) {
-    std::ranges::copy(outcome->model.values.values, values.begin());
-    folder = outcome->folder.string();
-    head = {static_cast<double>(folder.size()), outcome->model.epsilon.value_or(-1)};
+  if (session.rank() == 0) {
+    std::ranges::copy(result.model.values.values, values.begin());
+    folder = result.folder.string();
+    head = {static_cast<double>(folder.size()), result.model.epsilon.value_or(-1)};
   }
   share(head);
   folder.resize(static_cast<std::size_t>(head[0]));
   share(folder);
   share(values);
-  FinalModel final_model{SharedFloats::of(std::move(values))};
-  if (head[1] >= 0) final_model.epsilon = head[1];
-  federation.outcome = Federation::Outcome{std::move(final_model), folder};
+  result.model = FinalModel{SharedFloats::of(std::move(values))};
+  if (head[1] >= 0) result.model.epsilon = head[1];
+  result.folder = folder;
   std::vector<ClientId> clients;
   clients.reserve(layers.size());
   for (const auto& entry : layers) clients.push_back(entry.first);
-  save_client_models(federation, *model, clients, [&](ClientId client) { return layers.at(client); });
+  save_client_models(federation, *model, result, clients, [&](ClientId client) { return layers.at(client); });
 }
 
-int coordinate(Federation& federation, Transport& transport, const Seats& seats, KeptLayers& kept) {
+RunResult coordinate(Federation& federation, Transport& transport, const Seats& seats, KeptLayers& kept) {
   const Options& options = federation.options;
   RunFolder folder = RunFolder::create(options);
   Participant participant(options, *federation.data);
@@ -146,34 +147,27 @@ int coordinate(Federation& federation, Transport& transport, const Seats& seats,
   const std::string checkpoints =
       checkpoints_hold_states(options) ? std::filesystem::absolute(folder.checkpoint_dir()).string() : "";
   TransportDriver driver(options, transport, std::move(local), {std::nullopt, checkpoints, shards.get()});
-  std::unique_ptr<Coordinator> coordinator;
-  if (seats.plan() != nullptr) {
-    coordinator = make_node_coordinator(options, *seats.plan(), seats.plan()->root(), federation.initial);
-  } else if (shards) {
-    coordinator = std::make_unique<ShardedCoordinator>(options, federation.initial, shards);
-  } else {
-    coordinator = settling_data(federation, make_coordinator(options, federation.initial));
-  }
-  federation.hand_over();
-  Place place;
-  place.clock = "wall";
-  place.services.evaluate = [&](const Parameters& model) { return evaluator.evaluate(model.values); };
+  const auto coordinator =
+      choose_coordinator(federation, {.aggregators_apart = seats.plan() != nullptr, .shards = shards});
+  federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
   const std::vector<ClientId> own = seats.clients_on(0);
+  Driving driving;
   if (!checkpoints.empty())
-    place.services.save_clients = [&](CheckpointWriter&) {
+    driving.services.save_clients = [&](CheckpointWriter&) {
       participant.save_states(coordinator->version(), own);
     };
-  place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
+  driving.drive = [&](RunKeeper& keeper) {
     participant.resume(coordinator->version(), own, checkpoints);
-    return driver.run(*coordinator, keeper, stop_requested);
+    return driver.run(*coordinator, keeper, federation.stop_requested);
   };
-  const int code = run_federation(federation, *coordinator, std::move(folder), std::move(place));
+  RunResult result = run_to_end(federation, *coordinator, std::move(folder), std::move(driving));
+  federation.report(result);
   keep_layers(participant, own, kept);
-  return code;
+  return result;
 }
 
-int follow(Federation& federation, std::unique_ptr<Transport> transport, const Seats& seats, Rank rank,
-           KeptLayers& kept) {
+void follow(Federation& federation, std::unique_ptr<Transport> transport, const Seats& seats, Rank rank,
+            KeptLayers& kept) {
   const Options& options = federation.options;
   const TreePlan* plan = seats.plan();
   SplitTransport sides;
@@ -184,15 +178,15 @@ int follow(Federation& federation, std::unique_ptr<Transport> transport, const S
   Transport& above = plan != nullptr ? *sides.above : *transport;
   // mpirun passes a signal on to every rank. Rank 0 then ends the run for all of them; a rank that left first
   // would be one that it lost.
-  const auto stop_requested = [&] { return federation.stop.requested_since(kGrace); };
+  const auto stop_requested = after_grace(federation.stop_requested, kGrace);
   if (seats.is_shard(rank)) {
     ShardProcess process(options, *federation.initial, static_cast<std::size_t>(rank), *transport);
     process.run("", kRankPatience, stop_requested);
   } else if (const auto node = seats.node_on(rank)) {
-    EdgeAggregator aggregator(options, *plan, *node, federation.initial);
-    ParentLink parent(options, above, aggregator, node->id, kRankPatience);
+    const auto aggregator = make_edge_aggregator(federation, *plan, *node);
+    ParentLink parent(options, above, *aggregator, node->id, kRankPatience);
     TransportDriver driver(options, *sides.below, {}, {std::nullopt, ""});
-    driver.run(aggregator, parent, stop_requested);
+    driver.run(*aggregator, parent, stop_requested);
   } else if (const auto clients = seats.clients_on(rank); !clients.empty()) {
     federation.initial.reset();
     federation.model.reset();
@@ -203,7 +197,6 @@ int follow(Federation& federation, std::unique_ptr<Transport> transport, const S
     // Nobody would tell it of the end.
     log_warning("rank " + std::to_string(rank) + " has no clients: there are more ranks than clients");
   }
-  return 0;
 }
 
 int run_rank(const CommandLine& line, MpiSession& session) {
@@ -214,18 +207,24 @@ int run_rank(const CommandLine& line, MpiSession& session) {
         "with gossamer client");
   Federation federation(line);
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;
-  if (are_peers(federation.options)) return train_peers(federation, session);
+  if (are_peers(federation.options)) {
+    train_peers(federation, session);
+    return 0;
+  }
   const Seats seats(federation.options, session.world_size());
   auto transport =
       at_a_distance(federation.options, make_mpi_transport(session, max_payload_bytes(federation)));
   KeptLayers kept;
   if (writes_client_models(federation, *federation.initial->layout, session.rank() == 0)) kept.emplace();
-  const int code = session.rank() == 0
-                       ? coordinate(federation, *transport, seats, kept)
-                       : follow(federation, std::move(transport), seats, session.rank(), kept);
+  RunResult result;
+  if (session.rank() == 0) {
+    result = coordinate(federation, *transport, seats, kept);
+  } else {
+    follow(federation, std::move(transport), seats, session.rank(), kept);
+  }
   transport.reset();  // all ranks do that together
-  if (kept) save_models_of_rank(federation, session, *kept);
-  return code;
+  if (kept) save_models_of_rank(federation, session, std::move(result), *kept);
+  return 0;
 }
 
 }  // namespace

@@ -1,11 +1,12 @@
 // gossamer train where the ranks are peers: client k lives on rank k mod N; rank 0 keeps the run too.
-#include "cli/emulated_network.h"
 #include "cli/peers.h"
 #include "client/evaluator.h"
 #include "comms/codec.h"
 #include "comms/collectives/mpi_link.h"
 #include "comms/mpi_transport.h"
 #include "core/error.h"
+#include "engine/emulated_network.h"
+#include "engine/limits.h"
 #include "peers/peer_process.h"
 #include "peers/peer_recorder.h"
 
@@ -32,7 +33,7 @@ void check_ranks(const Options& options, const Topology& topology, int ranks) {
 
 }  // namespace
 
-int train_peers(Federation& federation, MpiSession& session) {
+void train_peers(Federation& federation, MpiSession& session) {
   const Options& options = federation.options;
   const auto topology = topologies().make(options);
   check_ranks(options, *topology, session.world_size());
@@ -51,16 +52,15 @@ int train_peers(Federation& federation, MpiSession& session) {
   if (topology->kind() == TopologyKind::library_all_reduce) peers.all_reduce = make_mpi_all_reduce(session);
   if (session.rank() != 0) {
     process.run(std::move(peers));
-    return 0;
+    return;
   }
 
   RunFolder folder = RunFolder::create(options);
   Evaluator evaluator(process.model(), federation.data->test());
   PeerCoordinator coordinator(options, federation.initial);
-  Place place;
-  place.clock = "wall";
-  place.services.evaluate = [&](const Parameters& model) { return evaluator.evaluate(model.values); };
-  place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
+  federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
+  Driving driving;
+  driving.drive = [&](RunKeeper& keeper) {
     const auto start = std::chrono::steady_clock::now();
     const Seconds offset = keeper.time_offset();
     PeerRecorder recorder(
@@ -78,13 +78,13 @@ int train_peers(Federation& federation, MpiSession& session) {
                                           decode_text(frame).value_or("no reason given") + ")");
     };
     peers.stop_requested = [&] {
-      if (stop_requested()) recorder.stop();
+      if (federation.stop_requested()) recorder.stop();
       return false;  // this rank goes on until all can stop
     };
     for (ClientId client = 0; client < options.integer("data.clients"); ++client) recorder.join(client);
     return process.run(std::move(peers));
   };
-  return run_federation(federation, coordinator, std::move(folder), std::move(place));
+  federation.report(run_to_end(federation, coordinator, std::move(folder), std::move(driving)));
 }
 
 }  // namespace gossamer

@@ -1,20 +1,18 @@
-// gossamer server and gossamer client where the clients are peers.
+// gossamer client, if the clients are peers.
 #include "comms/zmq_peers.h"
 
 #include <deque>
 
-#include "cli/emulated_network.h"
 #include "cli/peers.h"
-#include "cli/security.h"
-#include "cli/zmq_limits.h"
-#include "client/evaluator.h"
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "comms/collectives/zmq_link.h"
 #include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/run_ended.h"
-#include "peers/meeting_point.h"
+#include "engine/emulated_network.h"
+#include "engine/limits.h"
+#include "engine/security.h"
 #include "peers/peer_process.h"
 #include "peers/peer_registration.h"
 
@@ -84,20 +82,6 @@ std::unique_ptr<Link> link_to_peers(const Options& options, const Topology& topo
 
 }  // namespace
 
-int introduce_peers(Federation& federation, Transport& transport, RunFolder folder) {
-  const Options& options = federation.options;
-  Evaluator evaluator(*federation.model, federation.data->test());
-  MeetingPoint meeting_point(options, transport);
-  PeerCoordinator coordinator(options, federation.initial);
-  Place place;
-  place.clock = "wall";
-  place.services.evaluate = [&](const Parameters& model) { return evaluator.evaluate(model.values); };
-  place.drive = [&](RunKeeper& keeper, const std::function<bool()>& stop_requested) {
-    return meeting_point.run(coordinator, keeper, stop_requested);
-  };
-  return run_federation(federation, coordinator, std::move(folder), std::move(place));
-}
-
 int run_peer(Federation& federation, Transport& transport, ClientId client) {
   const Options& options = federation.options;
   const auto topology = topologies().make(options);
@@ -107,7 +91,6 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   const ZmqLimits limits = zmq_limits(federation);
   const auto keys = peer_keys(options);
   const auto timeout = patience(options, "client.server_timeout_s");
-  const auto stop_requested = [&] { return federation.stop.requested(); };
 
   ServerLine server(transport);
   std::optional<ZmqEndpoint> endpoint;
@@ -133,7 +116,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   PeerProcess process(options, *federation.data);
   const auto introduction =
       register_peer(transport, options, *federation.initial->layout, client,
-                    plan ? inbox->endpoint() : endpoint->address(), timeout, stop_requested);
+                    plan ? inbox->endpoint() : endpoint->address(), timeout, federation.stop_requested);
   if (!introduction) return 0;
   if (std::ssize(introduction->addresses) != options.integer("data.clients"))
     throw RunError("the server's list of peers: not one address a client");
@@ -157,7 +140,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
                                       {introduction->client, agreed_digest(options), limits, keys});
   place.network = network.get();
   place.clients = {introduction->client};
-  place.stop_requested = stop_requested;
+  place.stop_requested = federation.stop_requested;
   process.run(std::move(place));
   return 0;
 }

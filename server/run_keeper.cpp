@@ -141,6 +141,7 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   if (const auto seed = privacy_plan(options_).insecure_seed)
     summary.insecure_seed = static_cast<std::int64_t>(*seed);
   summary.not_covered = privacy_limits(options_);
+  summary.advisory_keys = services_.advisory_keys;
   if (services_.spilled_bytes) summary.spilled_mb = static_cast<double>(services_.spilled_bytes()) * 1e-6;
   write_atomically(folder_.summary(), to_json(summary) + "\n");
   return summary;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "core/checkpoint_schedule.h"
 #include "core/evaluator.h"
@@ -35,6 +36,7 @@ struct RunServices {
   std::function<void(std::span<const float>)> scaled;
   // Bytes of clients' states that have been written to a file for want of memory; empty where none can be.
   std::function<std::uint64_t()> spilled_bytes;
+  std::vector<std::string> advisory_keys{};  // for the summary
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,

@@ -1,4 +1,4 @@
-#include "cli/security.h"
+#include "engine/security.h"
 
 #include "comms/curve_keys.h"
 #include "core/error.h"

@@ -1,4 +1,4 @@
-#include "cli/emulated_network.h"
+#include "engine/emulated_network.h"
 
 #include <chrono>
 #include <limits>

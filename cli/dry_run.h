@@ -1,0 +1,14 @@
+#pragma once
+
+#include <cstdint>
+
+#include "cli/federation.h"
+#include "engine/plan.h"
+
+namespace gossamer {
+
+// --dry-run: prints the resolved configuration and the cost of a round, and returns the exit code.
+// `state_budget`: see plan_of_round().
+int print_plan(const Federation& federation, std::uint64_t state_budget = kNoStateBudget);
+
+}  // namespace gossamer

@@ -1,0 +1,171 @@
+#include "cli/initial_model.h"
+
+#include <algorithm>
+
+#include "cli/model_files.h"
+#include "client/datasets/normalised.h"
+#include "client/datasets/shared_scale.h"
+#include "client/models/described_model.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+bool gives_any_of(const Options& options, std::initializer_list<const char*> keys) {
+  return std::ranges::any_of(keys, [&](const char* key) { return options.given(key); });
+}
+
+bool names_data(const Options& options) {
+  return gives_any_of(options,
+                      {"data.dataset", "data.path", "data.test_path", "data.columns", "data.features"});
+}
+
+void take_unless_given(Options& options, const std::string& key, const std::string& value) {
+  if (!options.given(key)) options.set(key, value);
+}
+
+void take_described_keys(const ModelDescription& description, std::string_view section, Options& options) {
+  for (const auto& [key, value] : description.keys) {
+    const OptionSpec* const spec = options.schema().find(key);
+    if (spec == nullptr || !is_key_of_model_file(*spec))
+      throw ConfigError(key + " is no key of a model file for this program");
+    if (key.starts_with(section)) take_unless_given(options, key, value);
+  }
+}
+
+// The file's scales as one, with `entries` means and then as many deviations; 0 for a constant feature.
+std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries) {
+  std::vector<float> combined(2 * entries);
+  for (std::size_t i = 0; i < entries; ++i) {
+    double mean = 0, factor = 1;
+    for (const FeatureScale& scale : preparation.scales) {
+      const std::size_t own = i / (entries / scale.mean.size());
+      if (factor != 0) mean += scale.mean[own] / factor;
+      factor *= scale.inverse_deviation[own];
+    }
+    combined[i] = static_cast<float>(mean);
+    combined[entries + i] = factor != 0 ? static_cast<float>(1 / factor) : 0;
+  }
+  return combined;
+}
+
+// The weights fit only examples that are scaled as in the file's run.
+void take_described_scale(const ModelDescription& description, Options& options) {
+  if (gives_any_of(options, {"data.standardize", "data.standardize_target", "data.mean", "data.deviation"}))
+    return;
+  if (description.lacks_scale)
+    throw ConfigError("its run scaled the features, but it has no scale; give that run's data.standardize");
+  const Preparation& preparation = description.data.preparation;
+  const std::size_t channels = channels_of(description.data.shape);
+  const bool is_by_channel = std::ranges::all_of(
+      preparation.scales, [&](const FeatureScale& scale) { return channels % scale.mean.size() == 0; });
+  const bool scales_target = !preparation.target.is_identity();
+  if (!is_by_channel || scales_target) {
+    const std::int64_t features = description.data.shape.feature_count();
+    std::vector<float> scale = combined_scale(preparation, static_cast<std::size_t>(features));
+    if (scales_target) {
+      scale.insert(scale.begin() + features, preparation.target.mean);
+      scale.push_back(preparation.target.deviation);
+      options.set("data.standardize_target", "true");
+    }
+    options.set("data.standardize", "shared");
+    take_unless_given(options, "data.shared_scale", scale_text(scale));
+  } else if (!preparation.scales.empty()) {
+    constexpr float kVast = 1e30F;  // makes a feature 0 that was constant
+    const std::vector<float> scale = combined_scale(preparation, channels);
+    std::vector<std::string> means(channels), deviations(channels);
+    for (std::size_t c = 0; c < channels; ++c) {
+      means[c] = shortest_float(scale[c]);
+      deviations[c] = shortest_float(scale[channels + c] > 0 ? scale[channels + c] : kVast);
+    }
+    options.set("data.mean", joined(means, ","));
+    options.set("data.deviation", joined(deviations, ","));
+  }
+}
+
+// For a server whose sites have files of their own.
+void take_described_examples(const DataDescription& data, Options& options) {
+  take_unless_given(options, "data.own", "true");
+  take_unless_given(options, "server.evaluate", "never");
+  const bool is_table = options.text("data.dataset") == "csv";
+  if (is_table && !data.shape.names.empty()) {
+    options.set("data.columns", joined(data.shape.names, ","));
+  } else {
+    std::vector<std::string> extents;
+    extents.reserve(data.shape.features.size());
+    for (const std::int64_t extent : data.shape.features) extents.push_back(std::to_string(extent));
+    options.set("data.features", joined(extents, ","));
+  }
+  if (is_table) take_unless_given(options, "data.label", data.label);
+  if (is_table && !data.merges.empty()) {
+    take_unless_given(options, "data.merge_classes", data.merges);
+  } else if (!data.shape.has_numbers()) {
+    const std::vector<std::string>& names = data.shape.class_names;
+    take_unless_given(options, "data.classes",
+                      names.empty() ? std::to_string(data.shape.classes) : joined(names, ","));
+  }
+  if (options.given("data.missing") || data.missing == MissingRule::refuse) return;
+  options.set("data.missing", data.missing == MissingRule::mean ? "mean" : "drop");
+  if (!data.preparation.fill.empty())
+    take_unless_given(options, "data.fill", fill_text(data.preparation.fill));
+}
+
+std::optional<ModelDescription> description_of_initial(const Options& options) {
+  const std::string& file = options.text("model.initial");
+  return file.empty() ? std::nullopt : inspect_model_file(file).description;
+}
+
+}  // namespace
+
+bool serves_bare_tensors(const Options& options) {
+  if (options.given("server.tensors_only")) return options.flag("server.tensors_only");
+  if (!options.text("model.initial").ends_with(".safetensors") || names_data(options) ||
+      gives_any_of(options, {"model.name", "model.file"}))
+    return false;
+  const std::optional<ModelDescription> description = description_of_initial(options);
+  return !description || description->is_torchscript;
+}
+
+void take_keys_of_initial_model(Options& options, DataUser user) {
+  if (options.flag("server.tensors_only") && user == DataUser::all_clients)
+    throw ConfigError("server.tensors_only = true: only gossamer server does without a module; leave it out");
+  const bool lacks_data = user == DataUser::server && !names_data(options);
+  if (options.given("model.name") && !lacks_data) return;
+  const std::optional<ModelDescription> description = description_of_initial(options);
+  if (!description) return;
+  try {
+    if (!options.given("model.name") && description->is_torchscript != options.text("model.file").empty())
+      take_described_keys(*description, "model.", options);
+    if (!lacks_data) return;
+    take_described_keys(*description, "data.", options);
+    take_described_scale(*description, options);
+    // The other data sets are found by their names.
+    if (const std::string& kind = options.text("data.dataset");
+        kind == "csv" || kind == "npy" || kind == "pictures")
+      take_described_examples(description->data, options);
+  } catch (const ConfigError& error) {
+    throw ConfigError("model.initial = " + options.text("model.initial") + ": " + error.what());
+  }
+}
+
+void load_initial_model(const Options& options, const FederatedData& data, Model& model) {
+  const std::string& file = options.text("model.initial");
+  load_weights(model, file);
+  const std::optional<ModelDescription> description = inspect_model_file(file).description;
+  if (!description) return;
+  const ExampleShape then = description->data.shape, now = describe_data(options, data).shape;
+  const auto differ = [](const std::vector<std::string>& one, const std::vector<std::string>& other) {
+    return !one.empty() && !other.empty() && one != other;
+  };
+  const std::string chosen = "model.initial = " + file + ": it was trained on other ";
+  if (differ(then.names, now.names))
+    log_warning(chosen + "columns, or in another order; data.columns = " + joined(then.names, ",") +
+                " has its own");
+  if (differ(then.class_names, now.class_names))
+    log_warning(chosen + "classes, or in another order; data.classes = " + joined(then.class_names, ",") +
+                " has its own");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,22 @@
+#pragma once
+
+#include "client/datasets/data_options.h"
+#include "core/model.h"
+#include "core/options.h"
+
+// model.initial: the file from which a run begins (docs/model_file.md).
+namespace gossamer {
+
+// Returns server.tensors_only, or if that is not given: whether model.initial is a safetensors file without a
+// built-in architecture, and the configuration names neither a model nor data. Throws FileError.
+bool serves_bare_tensors(const Options& options);
+
+// Unless model.name is given, sets the keys of the model that model.initial describes. A server that names no
+// data also takes the kind of data, the columns, classes and scale. Given keys stay. Throws ConfigError and
+// FileError.
+void take_keys_of_initial_model(Options& options, DataUser user);
+
+// Loads model.initial, and warns if its description has other columns or classes than the data.
+void load_initial_model(const Options& options, const FederatedData& data, Model& model);
+
+}  // namespace gossamer

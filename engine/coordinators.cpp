@@ -1,0 +1,29 @@
+#include "engine/coordinators.h"
+
+#include <utility>
+
+#include "comms/topologies/topology.h"
+#include "server/phases/registry.h"
+#include "server/sharded_coordinator.h"
+
+namespace gossamer {
+
+bool are_peers(const Options& options) { return topologies().make(options)->kind() != TopologyKind::server; }
+
+std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts) {
+  const Options& options = setup.options;
+  if (parts.shards) return std::make_unique<ShardedCoordinator>(options, setup.initial, parts.shards);
+  RoundPhases phases = make_round_phases(options, *setup.initial->layout,
+                                         {setup.examples.scale_width, setup.examples.given_scale});
+  const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
+  if (tree && parts.aggregators_apart)
+    return make_node_coordinator(options, *tree, tree->root(), setup.initial, std::move(phases));
+  return make_coordinator(options, setup.initial, std::move(parts.link_times), std::move(phases));
+}
+
+std::unique_ptr<EdgeAggregator> make_edge_aggregator(const RunSetup& setup, const TreePlan& plan,
+                                                     const TreeNode& node) {
+  return std::make_unique<EdgeAggregator>(setup.options, plan, node, setup.initial);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,79 @@
+#include "engine/limits.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/memory.h"
+#include "engine/coordinators.h"
+#include "peers/peer_coordinator.h"
+#include "server/phases/registry.h"
+
+namespace gossamer {
+
+std::chrono::duration<double> patience(const Options& options, const std::string& key) {
+  constexpr double kLongest = 1e9;
+  return std::chrono::duration<double>(std::min(options.real(key), kLongest));
+}
+
+std::function<bool()> after_grace(std::function<bool()> stop_requested, std::chrono::seconds grace) {
+  using Clock = std::chrono::steady_clock;
+  return
+      [requested = std::move(stop_requested), grace, since = std::optional<Clock::time_point>()]() mutable {
+        if (!requested()) return false;
+        if (!since) since = Clock::now();
+        return Clock::now() - *since >= grace;
+      };
+}
+
+std::uint64_t max_payload_bytes(const RunSetup& setup) {
+  constexpr std::uint64_t kSlack = 1 << 16;  // for the bytes that a compressor may add to a small model
+  const Options& options = setup.options;
+  // With every float sent by its index, too: two bits a float at most (compression/sparse_indices.h). Peers
+  // show more than their models.
+  const std::uint64_t floats = setup.initial->values.size();
+  const bool shows_more = are_peers(options) && peers_show_more(options);
+  const std::uint64_t model =
+      (shows_more ? kMostPeerVectors : 1) * floats * sizeof(float) + floats / 4 + kSlack;
+  return std::max(model, most_answer_bytes(options, setup.examples.scale_width, setup.examples.classes));
+}
+
+ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
+  using std::chrono::milliseconds;
+  const auto timeout = std::chrono::ceil<milliseconds>(patience(options, "server.client_timeout_s"));
+  ZmqLimits limits;
+  limits.max_payload_bytes = max_payload;
+  limits.incoming_bytes = usable_memory() / 2;
+  limits.heartbeat_timeout = timeout;
+  limits.heartbeat_interval = std::min<milliseconds>(timeout / 4, std::chrono::seconds(1));
+  limits.crawl_timeout = std::chrono::ceil<milliseconds>(patience(options, "server.crawl_timeout_s"));
+  // A killed process looks like a broken connection, so it is missed this much later.
+  limits.resume_timeout = std::min<milliseconds>(timeout / 4, std::chrono::seconds(10));
+  return limits;
+}
+
+void check_reachable(const std::string& key, const std::string& listen, const std::string& whom) {
+  if (listen.starts_with("tcp://0.0.0.0:") || listen.starts_with("tcp://*:") ||
+      listen.starts_with("tcp://[::]:"))
+    throw ConfigError(key + " = " + listen + ": " + whom +
+                      " are told this address; give that of one network, like tcp://10.0.0.5:*");
+}
+
+void allow_connections(std::int64_t connections) {
+  constexpr std::int64_t kOthers = 100;  // libraries, the run's own files
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  if (setrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  if (limit.rlim_max == RLIM_INFINITY || std::cmp_greater_equal(limit.rlim_max, connections + kOthers))
+    return;
+  log_warning("this process may open " + std::to_string(limit.rlim_max) + " files, too few for " +
+              std::to_string(connections) +
+              " connections; raise its limit (ulimit -Hn, LimitNOFILE of systemd)");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,81 @@
+#include "engine/run.h"
+
+#include <cmath>
+#include <exception>
+#include <ostream>
+#include <utility>
+
+#include "core/error.h"
+#include "core/logging.h"
+#include "engine/method_notices.h"
+#include "server/phases/scaling.h"
+
+namespace gossamer {
+namespace {
+
+RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& keeper) {
+  services.evaluate = setup.evaluate;
+  services.recorded = [&setup, driver = std::move(services.recorded)](const RoundMetrics& metrics) {
+    if (driver) driver(metrics);
+    if (setup.recorded) setup.recorded(metrics);
+  };
+  services.advisory_keys = setup.advisory_keys;
+  services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {
+    setup.save_model(version, path, keeper.epsilon());
+  };
+  services.scaled = [&](std::span<const float> scale) {
+    if (setup.scaled) setup.scaled(scale, keeper.folder());
+    log_info("all examples are scaled by what the clients' features have together (data.shared_scale in " +
+             keeper.folder().config().string() + ")");
+  };
+  return services;
+}
+
+}  // namespace
+
+FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
+  const std::shared_ptr<const Parameters> model = subject.model();
+  std::optional<double> epsilon = keeper.epsilon();
+  if (epsilon && !std::isfinite(*epsilon)) epsilon.reset();
+  return {{model, model->values}, subject.version(), epsilon};
+}
+
+RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {
+  const Options& options = setup.options;
+  setup.initial.reset();
+  if (setup.began) setup.began();
+  announce_choices(options);
+  if (const std::string& out = options.text("model.out"); !out.empty())
+    log_warning("model.out = " + out + ": only gossamer client writes it; this run's model is in its folder");
+  std::ostream nowhere(nullptr);
+  ProgressPrinter silent(nowhere, ProgressStyle::quiet, options.integer("run.rounds"));
+  RunKeeper keeper(options, std::move(folder), driving.clock,
+                   setup.progress != nullptr ? *setup.progress : silent);
+  if (const auto checkpoint = keeper.resume(subject, driving.journaled)) {
+    if (setup.scaled && checkpoint->has(kScaleSection))
+      setup.scaled(checkpoint->floats(kScaleSection), keeper.folder());
+    if (driving.restore_clients) driving.restore_clients(*checkpoint);
+  }
+  keeper.set_services(with_host(std::move(driving.services), setup, keeper));
+
+  std::string stopped_by;
+  std::exception_ptr failure;
+  try {
+    stopped_by = driving.drive(keeper);
+  } catch (const RunError& error) {
+    // The model so far is kept, and the reason goes into the summary too.
+    failure = std::current_exception();
+    stopped_by = error.what();
+  }
+  RunSummary summary;
+  try {
+    summary = keeper.finish(subject, stopped_by);
+    if (setup.written) setup.written(keeper.folder());
+  } catch (const Error&) {
+    if (!failure) throw;  // else the first one says more
+  }
+  if (failure) std::rethrow_exception(failure);
+  return {std::move(summary), current_model(subject, keeper), keeper.folder().path()};
+}
+
+}  // namespace gossamer

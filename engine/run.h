@@ -1,0 +1,38 @@
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <string>
+
+#include "comms/final_model.h"
+#include "core/versioned_model.h"
+#include "engine/run_setup.h"
+#include "server/run_keeper.h"
+
+namespace gossamer {
+
+// The part of a run that differs between a simulation, mpirun and a fleet.
+struct Driving {
+  std::string clock = "wall";  // or "virtual"
+  // Trains, and returns the reason for the end.
+  std::function<std::string(RunKeeper&)> drive;
+  // Only save_clients, recorded, saved and spilled_bytes; the others come from the RunSetup.
+  RunServices services;
+  std::function<void(const CheckpointReader&)> restore_clients;  // empty if this process holds no clients
+  bool journaled = false;                                        // see RunKeeper::resume()
+};
+
+struct RunResult {
+  RunSummary summary;
+  FinalModel model;
+  std::filesystem::path folder;
+};
+
+// The course of every run: resumes `subject`, drives it to its end, and writes the results into the folder.
+// Releases `setup.initial`. If the run fails, it writes the results so far and throws the RunError.
+RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving);
+
+// The newest model, with the epsilon that it has cost. Throws like VersionedModel::model().
+FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper);
+
+}  // namespace gossamer

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "core/evaluator.h"
+#include "core/layout.h"
+#include "core/metrics.h"
+#include "core/options.h"
+#include "core/run_folder.h"
+
+namespace gossamer {
+
+class ProgressPrinter;
+
+// All that the engine knows of the examples. The defaults suit a model that it does not know.
+struct ExampleFacts {
+  std::int64_t classes = 0;
+  std::size_t scale_width = 0;       // the number of means that clients agree on; 0 without a shared scale
+  std::vector<float> given_scale{};  // data.shared_scale: means, then deviations
+};
+
+// The input of a run. The functions are its host's, and are called on the thread that runs it.
+struct RunSetup {
+  Options options;                              // resolved
+  std::shared_ptr<const Parameters> initial{};  // released when the run begins
+  ExampleFacts examples{};
+  // Keys of local training that the clients' loops may or may not follow; the summary lists them.
+  std::vector<std::string> advisory_keys{};
+
+  // Required. Writes a model version; `path` ends with .pt, and RunFolder::described() names the file beside
+  // it. `epsilon`: spent so far, in a private run. Throws RunError.
+  std::function<void(const Parameters&, const std::filesystem::path& path, std::optional<double> epsilon)>
+      save_model{};
+  // Required with server.evaluate = server.
+  std::function<Evaluation(const Parameters&)> evaluate{};
+
+  // The following are optional.
+  std::function<bool()> stop_requested = [] { return false; };
+  ProgressPrinter* progress = nullptr;
+  // The coordinator has the initial values, so the host may free its own.
+  std::function<void()> began{};
+  // The clients have agreed on this scale (data.standardize = shared), now or before a checkpoint.
+  std::function<void(std::span<const float>, const RunFolder&)> scaled{};
+  std::function<void(const RoundMetrics&)> recorded{};
+  // Summary and models are in this folder, also after a failure.
+  std::function<void(const RunFolder&)> written{};
+};
+
+}  // namespace gossamer

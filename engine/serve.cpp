@@ -1,0 +1,209 @@
+#include "engine/serve.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "comms/codec.h"
+#include "comms/describing.h"
+#include "comms/topologies/topology.h"
+#include "comms/zmq_hub.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "engine/adoption.h"
+#include "engine/coordinators.h"
+#include "engine/emulated_network.h"
+#include "engine/limits.h"
+#include "engine/security.h"
+#include "peers/meeting_point.h"
+#include "server/journal.h"
+#include "server/parent_link.h"
+#include "server/shard_process.h"
+#include "server/transport_driver.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::chrono::seconds kFarewell{20};  // for clients that hang; others go as soon as they know
+// By then shard 0 has saved its copy of the others' ranges.
+constexpr std::chrono::seconds kShardGrace{kFarewell + std::chrono::seconds{10}};
+
+ZmqServerSettings listener_settings(const RunSetup& setup) {
+  ZmqServerSettings settings;
+  settings.listen = setup.options.text("server.listen");
+  settings.insecure = setup.options.flag("security.insecure");
+  settings.keys = server_keys(setup.options);
+  settings.limits = zmq_limits(setup);
+  return settings;
+}
+
+// For the connection to the parent, or to shard 0.
+ZmqClientSettings upward_settings(const RunSetup& setup) {
+  ZmqClientSettings settings;
+  settings.connect = setup.options.text("server.connect");
+  settings.keys = keys_between_servers(setup.options);
+  settings.limits = zmq_limits(setup);
+  return settings;
+}
+
+std::unique_ptr<Transport> listen_for(const RunSetup& setup, std::int64_t children) {
+  allow_connections(children);
+  return describing(at_a_distance(setup.options, make_zmq_server(listener_settings(setup))),
+                    describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup)));
+}
+
+bool wants_final_model_sent(const Options& options) {
+  const std::string& whom = options.text("model.send");
+  return whom == "all" ||
+         (whom == "sites" && (options.flag("data.own") || !options.text("model.personal").empty()));
+}
+
+// The time that final models may take to reach all clients over a slow line.
+std::chrono::seconds time_to_send_models(const RunSetup& setup) {
+  constexpr double kSlowLine = 125'000;  // bytes per second
+  constexpr double kLongest = 600;
+  if (!wants_final_model_sent(setup.options)) return {};
+  const double bytes = static_cast<double>(setup.options.integer("data.clients")) *
+                       static_cast<double>(setup.initial->values.size() * sizeof(float));
+  return std::chrono::seconds(static_cast<std::int64_t>(std::min(bytes / kSlowLine, kLongest)));
+}
+
+// Personal layers never travel with a model, so those of model.initial are sent once.
+std::optional<Frame> first_layers_of(const RunSetup& setup) {
+  if (setup.options.text("model.initial").empty() || setup.options.text("model.personal").empty())
+    return std::nullopt;
+  FloatBuffer layers;
+  for (const TensorSpec& tensor : setup.initial->layout->tensors()) {
+    const float* const first = setup.initial->values.data() + tensor.offset;
+    if (tensor.personal) layers.insert(layers.end(), first, first + tensor.size);
+  }
+  return encode_first_layers(setup.options.digest(), SharedFloats::of(std::move(layers)));
+}
+
+// The root's side of model.send. `model` is set once the run is driven.
+ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
+                        const std::function<FinalModel()>& model) {
+  const auto final_model = [&options = setup.options, &model]() -> std::optional<Frame> {
+    if (!wants_final_model_sent(options)) return std::nullopt;
+    try {
+      return encode_final_model(options.digest(), model());
+    } catch (const RunError&) {
+      return std::nullopt;  // a shard is lost, which the saving of the model reports
+    }
+  };
+  return {transport, [layers = first_layers_of(setup)] { return layers; }, final_model};
+}
+
+void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan) {
+  const Options& options = setup.options;
+  const TreeNode& node = plan.aggregator(options.integer("server.id"));
+  const auto below = listen_for(setup, node.children);
+  const auto above = at_a_distance(options, make_zmq_client(upward_settings(setup)));
+  log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
+           std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
+  const auto aggregator = make_edge_aggregator(setup, plan, node);
+  ModelInbox inbox(*above);
+  ModelOutbox outbox(
+      *below, [&] { return inbox.first_layers(); }, [&] { return inbox.final_model(); });
+  ParentLink parent(options, inbox, *aggregator, node.id, patience(options, "client.server_timeout_s"));
+  TransportDriver driver(
+      options, outbox, {},
+      {kFarewell + time_to_send_models(setup), "", nullptr, 0, nullptr, options.flag("server.end_clients")});
+  driver.run(*aggregator, parent, setup.stop_requested);
+}
+
+void serve_as_shard(const RunSetup& setup) {
+  const Options& options = setup.options;
+  check_reachable("server.listen", options.text("server.listen"), "clients");
+  allow_connections(options.integer("data.clients"));
+  auto hub = make_zmq_hub(listener_settings(setup));
+  hub->connect(upward_settings(setup));
+  const auto transport = at_a_distance(options, std::move(hub));
+  log_info("shard " + options.raw("server.id") + ": listening on " + transport->endpoint());
+  ShardProcess process(options, *setup.initial, static_cast<std::size_t>(options.integer("server.id")),
+                       *transport);
+  process.run(transport->endpoint(), patience(options, "client.server_timeout_s"),
+              after_grace(setup.stop_requested, kShardGrace));
+}
+
+RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolder folder) {
+  const std::chrono::seconds time_to_send = time_to_send_models(setup);
+  std::function<FinalModel()> model;
+  ModelOutbox outbox = root_outbox(setup, transport, model);
+  MeetingPoint meeting_point(setup.options, outbox);
+  PeerCoordinator coordinator(setup.options, setup.initial);
+  Driving driving;
+  driving.drive = [&](RunKeeper& keeper) {
+    model = [&] { return current_model(coordinator, keeper); };
+    return meeting_point.run(coordinator, keeper, setup.stop_requested);
+  };
+  RunResult result = run_to_end(setup, coordinator, std::move(folder), std::move(driving));
+  static_cast<void>(transport.flush(Transport::Clock::now() + time_to_send));
+  return result;
+}
+
+RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder, StatusBoard* board) {
+  const Options& options = setup.options;
+  std::function<FinalModel()> model;
+  ModelOutbox outbox = root_outbox(setup, transport, model);
+  const auto shards = make_remote_shards(options, setup.initial, transport, kFarewell);
+  TransportDriver driver(
+      options, outbox, {},
+      {kFarewell + time_to_send_models(setup), "", shards.get(), options.integer("server.start_clients"),
+       board, options.flag("server.end_clients")});
+  const auto coordinator = choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
+  std::optional<Journal> journal;
+  const RunFolder kept = folder;  // locked until the journal is closed
+  Driving driving;
+  driving.journaled = keeps_journal(options);
+  driving.services.saved = [&](Round version) {
+    if (journal) journal->rest_on(version);
+  };
+  driving.drive = [&](RunKeeper& keeper) {
+    model = [&] { return current_model(*coordinator, keeper); };
+    if (keeps_journal(options))
+      journal.emplace(kept.journal(), options.digest(), coordinator->version(), keeper.ledger_bytes());
+    return driver.run(*coordinator, keeper, setup.stop_requested, journal ? &*journal : nullptr);
+  };
+  if (board != nullptr)
+    driving.services.recorded = [board](const RoundMetrics& round) { board->recorded(round); };
+  RunResult result = run_to_end(setup, *coordinator, std::move(folder), std::move(driving));
+  if (journal && result.summary.stopped_by != "signal") {
+    journal->end();
+  } else if (journal && journal->ledger_origin()) {
+    log_warning(kept.journal().string() +
+                " has updates without noise, for run.resume; delete it before you share the folder");
+  }
+  return result;
+}
+
+std::string awaited_by_root(const Options& options, const TreePlan* tree) {
+  if (tree != nullptr) return std::to_string(tree->root().children) + " aggregators";
+  const std::int64_t shards = options.integer("server.shards");
+  return std::to_string(options.integer("data.clients")) + " clients" +
+         (shards > 1 ? " and " + std::to_string(shards - 1) + " other shards" : "");
+}
+
+}  // namespace
+
+std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
+  const Options& options = setup.options;
+  const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
+  if (tree && options.integer("server.id") >= 0) {
+    serve_as_aggregator(setup, *tree);
+    return std::nullopt;
+  }
+  if (options.integer("server.shards") > 1 && options.integer("server.id") > 0) {
+    serve_as_shard(setup);
+    return std::nullopt;
+  }
+  if (options.text("server.evaluate") == "server" && !setup.evaluate)
+    throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
+  const auto transport = listen_for(setup, options.integer("data.clients"));
+  RunFolder folder = RunFolder::create(options);
+  log_info("listening on " + transport->endpoint() + " for " + awaited_by_root(options, tree.get()));
+  if (watch.listening) watch.listening(transport->endpoint(), folder.path());
+  if (are_peers(options)) return serve_as_meeting_point(setup, *transport, std::move(folder));
+  return serve_as_root(setup, *transport, std::move(folder), watch.board);
+}
+
+}  // namespace gossamer

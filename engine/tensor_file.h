@@ -1,0 +1,34 @@
+#pragma once
+
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/layout.h"
+
+// A model as a safetensors file of named tensors with types and roles (docs/model_file.md).
+namespace gossamer {
+
+// The parts of such a file that a layout does not hold.
+struct TensorFileForm {
+  std::vector<std::string> order{};  // of the tensors; empty: the layout's
+  std::map<std::string, std::string> metadata{};
+};
+
+struct TensorFile {
+  std::shared_ptr<const Parameters> model;
+  TensorFileForm form;
+};
+
+// The roles are those of the metadata. Otherwise integers and the statistics of batch norms are buffers, and
+// the others parameters. Warns if f64 is rounded. Throws FileError, also for values that are not finite, for
+// integer parameters, and for integers that a float cannot hold.
+TensorFile read_tensor_file(const std::string& path);
+
+// Writes each tensor in its own type, and the roles into the metadata. Throws RunError.
+void write_tensor_file(const std::filesystem::path& path, const Parameters& model,
+                       const TensorFileForm& form = {});
+
+}  // namespace gossamer

@@ -1,0 +1,13 @@
+#pragma once
+
+#include "engine/run_setup.h"
+
+namespace gossamer {
+
+// Completes the setup of a server that knows its model only as named tensors, and has no data. Resolves
+// `setup.options`, which are as the user gave them, and refuses the keys that only built-in models and data
+// honour. The model is `setup.initial`, or if that is null the file model.initial; the run writes it as
+// model.safetensors. Set `setup.evaluate` before, if the host can evaluate. Throws ConfigError and FileError.
+void set_up_tensor_server(RunSetup& setup);
+
+}  // namespace gossamer

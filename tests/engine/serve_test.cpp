@@ -1,0 +1,138 @@
+// Whole runs over ZeroMQ without libtorch: a server of bare tensors, and clients with loops of their own.
+#include "engine/serve.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <future>
+
+#include "client/client_session.h"
+#include "engine/limits.h"
+#include "engine/tensor_file.h"
+#include "engine/tensor_server.h"
+#include "tests/core/temporary_folder.h"
+#include "tests/engine/configured.h"
+
+namespace gossamer {
+namespace {
+
+// Client k weighs 1 + 2k, moves the parameters halfway to 8k, and counts 1 + 4k batches.
+void train_towards_own_goal(const Options& options, const std::shared_ptr<const ParameterLayout>& layout,
+                            const ZmqClientSettings& connection, ClientId client) {
+  const auto transport = make_zmq_client(connection);
+  Journey journey(options, layout);
+  ClientHost host(options, journey);
+  ClientSession session(host, *transport, {.clients = {client}, .patience = std::chrono::seconds(100)});
+  const auto k = static_cast<float>(client);
+  while (!session.end()) {
+    const auto work = session.next(Transport::Clock::now() + std::chrono::milliseconds(50));
+    if (!work) continue;
+    Update update;
+    update.info.weight = 1 + 2 * k;
+    update.info.samples = 1;
+    update.values = {(8 * k - work->model.values[0]) / 2, (8 * k - work->model.values[1]) / 2, 1 + 4 * k};
+    session.submit(*work, std::move(update));
+  }
+}
+
+class Serving : public ::testing::Test {
+ protected:
+  Serving() {
+    TensorSpec weight{"weight", {2}, 0, 0, TensorRole::parameter},
+        batches{"batches", {}, 0, 0, TensorRole::buffer};
+    weight.type = TensorType::bf16;
+    batches.type = TensorType::i64;
+    layout_ = std::make_shared<const ParameterLayout>(std::vector{weight, batches});
+    write_tensor_file(folder_ / "initial.safetensors", {layout_, {-2, 14, 100}});
+  }
+
+  RunSetup setup_with(const std::string& out, const testing::GivenKeys& keys) const {
+    RunSetup setup{testing::configured({{"model.initial", folder_ / "initial.safetensors"},
+                                        {"run.out", folder_ / out},
+                                        {"server.listen", "tcp://127.0.0.1:*"},
+                                        {"data.clients", "2"},
+                                        {"cohort.fraction", "1"},
+                                        {"run.rounds", "3"}})};
+    for (const auto& [key, value] : keys) setup.options.set(key, value);
+    set_up_tensor_server(setup);
+    return setup;
+  }
+
+  RunResult run(RunSetup setup) const {
+    ZmqClientSettings connection;
+    connection.limits = zmq_limits(setup);
+    std::vector<std::future<void>> clients;
+    const auto start_clients = [&](const std::string& endpoint, const std::filesystem::path&) {
+      connection.connect = endpoint;
+      for (const ClientId client : {0, 1})
+        clients.push_back(std::async(std::launch::async, train_towards_own_goal, setup.options, layout_,
+                                     connection, client));
+    };
+    RunResult result = serve(setup, {.listening = start_clients}).value();
+    for (auto& client : clients) client.get();
+    return result;
+  }
+
+  std::string refusal_with(const testing::GivenKeys& keys) const {
+    return message_of<ConfigError>([&] { setup_with("refused", keys); });
+  }
+
+  TemporaryFolder folder_;
+  std::shared_ptr<const ParameterLayout> layout_;
+};
+
+TEST_F(Serving, TheModelIsTheWeightedMeanAndIsWrittenInItsTypes) {
+  RunSetup setup = setup_with("run", {});
+  std::vector<Round> recorded;
+  setup.recorded = [&](const RoundMetrics& round) { recorded.push_back(round.round); };
+  const RunResult result = run(std::move(setup));
+
+  // The mean goal is 6, to which the distance halves in each round, and the mean count is 4.
+  const TensorFile written = read_tensor_file(result.folder / "model.safetensors");
+  EXPECT_THAT(written.model->values, ::testing::ElementsAre(5, 7, 112));
+  EXPECT_EQ(written.model->layout->fingerprint(), layout_->fingerprint());
+  EXPECT_EQ(sha256(result.model.values.values), result.summary.model_sha256);
+  EXPECT_THAT(recorded, ::testing::ElementsAre(1, 2, 3));
+  EXPECT_THAT(result.summary.advisory_keys, ::testing::Contains("client.lr"));
+  EXPECT_FALSE(std::filesystem::exists(result.folder / "model.pt"));
+}
+
+TEST_F(Serving, AStoppedRunIsResumedToTheSameModel) {
+  testing::GivenKeys keys{{"server.optimizer", "momentum"}, {"run.rounds", "5"}};
+  const RunResult whole = run(setup_with("whole", keys));
+
+  RunSetup first = setup_with("parts", keys);
+  Round done = 0;
+  first.recorded = [&](const RoundMetrics& round) { done = round.round; };
+  first.stop_requested = [&] { return done >= 2; };
+  const RunResult stopped = run(std::move(first));
+  EXPECT_EQ(stopped.summary.stopped_by, "signal");
+  EXPECT_LT(stopped.summary.rounds, 5);
+
+  keys.emplace_back("run.resume", "true");
+  RunSetup second = setup_with("parts", keys);
+  second.recorded = [&](const RoundMetrics& round) { EXPECT_GT(round.round, 2); };
+  EXPECT_EQ(run(std::move(second)).summary.model_sha256, whole.summary.model_sha256);
+}
+
+TEST_F(Serving, AHostMayEvaluate) {
+  RunSetup setup = setup_with("run", {});
+  setup.options.set("server.evaluate", "server");
+  EXPECT_THROW(serve(setup), ConfigError);
+  setup.evaluate = [](const Parameters& model) {
+    return Evaluation{.loss_sum = 1, .correct = model.values[0], .count = 10};
+  };
+  EXPECT_EQ(run(std::move(setup)).summary.final_test_accuracy, 0.5);
+}
+
+TEST_F(Serving, KeysOfBuiltInModelsAndDataAreRefused) {
+  for (const auto& [key, value] : testing::GivenKeys{{"model.name", "mlp"},
+                                                     {"data.partition", "dirichlet"},
+                                                     {"algorithm.name", "scaffold"},
+                                                     {"server.evaluate", "server"}})
+    EXPECT_THAT(refusal_with({{key, value}}), ::testing::StartsWith(key + " = "));
+  EXPECT_THAT(refusal_with({{"model.initial", ""}}), ::testing::HasSubstr("model.initial is missing"));
+}
+
+}  // namespace
+}  // namespace gossamer

@@ -8,6 +8,7 @@
 
 #include "compression/compressor.h"
 #include "core/cohort_size.h"
+#include "core/line_search.h"
 #include "core/logging.h"
 #include "core/measures.h"
 #include "core/text.h"
@@ -137,7 +138,7 @@ std::vector<std::string> suspects(const Options& options, Round rounds) {
   suspect("compression.up", options.text("compression.up") != "none");
   suspect("compression.down", options.text("compression.down") != "none");
   suspect("run.rounds", rounds < kFewRounds);
-  suspect("client.lr", true);
+  suspect(has_line_search(options) ? "run.rounds" : "client.lr", true);
   return keys;
 }
 

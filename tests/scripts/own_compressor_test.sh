@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the example examples/own_compressor outside of the tree, with an installed Gossamer or with one that git fetches,
-# and runs it.
+# and runs it. With an installed one it also builds examples/c_client.
 #
 #   own_compressor_test.sh installed|fetched SOURCE_DIR BUILD_DIR
 set -euo pipefail
@@ -16,6 +16,14 @@ cp -r "$source/examples/own_compressor" "$work/example"
 if [[ $how == installed ]]; then
   cmake --install "$build" --prefix "$work/prefix" >/dev/null
   options=(-DCMAKE_PREFIX_PATH="$work/prefix")
+  cmake -S "$source/examples/c_client" -B "$work/c_build" -G Ninja "${options[@]}"
+  cmake --build "$work/c_build"
+  read -ra flags < <(PKG_CONFIG_PATH=$work/prefix/lib/pkgconfig pkg-config --cflags --libs gossamer)
+  cc -o "$work/c_client" "$source"/examples/c_client/*.c "${flags[@]}" -lm -Wl,-rpath,"$work/prefix/lib"
+  printf 'x,label\n1,0\n' >"$work/site.csv"
+  for client in "$work/c_build/c_client" "$work/c_client"; do
+    [[ $("$client" "$work/site.csv" client.lrr=1 2>&1) == *"unknown key"* ]] || fail "$client does not reach the library"
+  done
 else
   # A clone with what is not committed yet.
   mkdir "$work/gossamer"

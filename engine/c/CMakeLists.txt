@@ -1,0 +1,36 @@
+# libgossamer.so and gossamer.h. The library has the version of the header.
+file(STRINGS gossamer.h interface_version REGEX "^#define GOSSAMER_INTERFACE_(MAJOR|MINOR) ")
+list(TRANSFORM interface_version REPLACE ".* " "")
+list(GET interface_version 0 interface_major)
+list(JOIN interface_version . interface_version)
+
+gossamer_library(gossamer_c SHARED
+  SOURCES client_role.cpp gossamer.cpp handle.cpp server_role.cpp tensors.cpp
+  LINKS gossamer_session gossamer_engine)
+set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c
+  VERSION ${interface_version} SOVERSION ${interface_major} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
+  LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map)
+# Only the functions of the header are exported, so that nothing clashes with the host's libraries. MPI is not needed.
+target_link_options(gossamer_c PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map
+                                       LINKER:--as-needed LINKER:--gc-sections)
+if(NOT GOSSAMER_SANITIZE)
+  target_link_options(gossamer_c PRIVATE LINKER:--no-undefined)
+endif()
+
+# As other projects see it: <gossamer.h>, with Gossamer::c or pkg-config. It is installed without libtorch too.
+configure_file(gossamer.h include/gossamer.h COPYONLY)
+configure_file(gossamer.pc.in gossamer.pc @ONLY)
+target_include_directories(gossamer_c INTERFACE $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/include>)
+add_library(Gossamer::c ALIAS gossamer_c)
+install(TARGETS gossamer_c EXPORT GossamerCTargets LIBRARY DESTINATION lib COMPONENT c INCLUDES DESTINATION include)
+install(FILES gossamer.h DESTINATION include COMPONENT c)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/gossamer.pc DESTINATION lib/pkgconfig COMPONENT c)
+install(EXPORT GossamerCTargets FILE GossamerCConfig.cmake NAMESPACE Gossamer:: DESTINATION lib/cmake/GossamerC COMPONENT c)
+
+if(GOSSAMER_BUILD_TESTS)
+  add_subdirectory(${PROJECT_SOURCE_DIR}/examples/c_client ${PROJECT_BINARY_DIR}/examples/c_client)
+  target_compile_options(c_client PRIVATE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror)
+  if(GOSSAMER_SANITIZE)
+    target_link_options(c_client PRIVATE -fsanitize=${GOSSAMER_SANITIZE})
+  endif()
+endif()

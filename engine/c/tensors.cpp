@@ -1,0 +1,217 @@
+#include "engine/c/tensors.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "core/printable.h"
+
+namespace gossamer {
+namespace {
+
+// Types and roles are converted by their numbers.
+static_assert(GOSSAMER_BOOL + 1 == kTensorTypes && GOSSAMER_BF16 == static_cast<int>(TensorType::bf16) &&
+              GOSSAMER_F16 == static_cast<int>(TensorType::f16) &&
+              GOSSAMER_F64 == static_cast<int>(TensorType::f64) &&
+              GOSSAMER_I64 == static_cast<int>(TensorType::i64) &&
+              GOSSAMER_U64 == static_cast<int>(TensorType::u64));
+static_assert(GOSSAMER_FROZEN == static_cast<int>(TensorRole::frozen) &&
+              GOSSAMER_BUFFER == static_cast<int>(TensorRole::buffer));
+
+constexpr std::size_t kHighestRank = 32;
+constexpr std::size_t kMostElements = std::size_t{1} << 40U;
+
+CallError fault_of(gossamer_status status, std::string_view tensor, const std::string& what) {
+  return {status, "tensor " + std::string(tensor) + ": " + what};
+}
+
+// The text of a shape, type or role.
+std::string text_of(const std::vector<std::int64_t>& shape) {
+  std::string text;
+  for (const std::int64_t extent : shape) text += (text.empty() ? "" : ", ") + std::to_string(extent);
+  return "[" + text + "]";
+}
+std::string text_of(TensorType type) { return std::string(name_of(type)); }
+std::string text_of(TensorRole role) {
+  return std::array{"parameter", "frozen", "buffer", "companion"}.at(static_cast<std::size_t>(role));
+}
+
+// A loop's tensor whose fields are valid.
+struct Checked {
+  TensorSpec spec;
+  std::span<std::byte> bytes;
+};
+
+Checked checked(const gossamer_tensor& tensor) {
+  if (tensor.name == nullptr) throw CallError(GOSSAMER_ERROR_CALL, "a tensor's name is null");
+  const auto invalid = [&](const std::string& what) {
+    return fault_of(GOSSAMER_ERROR_CALL, tensor.name, what);
+  };
+  if (tensor.type < 0 || tensor.type >= kTensorTypes)
+    throw invalid("type = " + std::to_string(tensor.type) + "; expected GOSSAMER_F32 to GOSSAMER_BOOL");
+  if (tensor.role < 0 || tensor.role > GOSSAMER_BUFFER)
+    throw invalid("role = " + std::to_string(tensor.role) +
+                  "; expected GOSSAMER_PARAMETER to GOSSAMER_BUFFER");
+  if (tensor.rank > kHighestRank)
+    throw invalid("rank = " + std::to_string(tensor.rank) + "; expected at most " +
+                  std::to_string(kHighestRank));
+  if (tensor.rank > 0 && tensor.shape == nullptr) throw invalid("shape is null");
+  TensorSpec spec{
+      tensor.name, {tensor.shape, tensor.shape + tensor.rank}, 0, 1, static_cast<TensorRole>(tensor.role)};
+  spec.type = static_cast<TensorType>(tensor.type);
+  for (const std::int64_t extent : spec.shape) {
+    if (extent < 0 || __builtin_mul_overflow(spec.size, extent, &spec.size) || spec.size > kMostElements)
+      throw invalid("shape " + text_of(spec.shape) +
+                    "; expected extents from 0 on, and at most 2^40 elements");
+  }
+  if (spec.size > 0 && tensor.data == nullptr) throw invalid("data is null");
+  const std::span bytes(static_cast<std::byte*>(tensor.data), spec.size * element_bytes(spec.type));
+  return {std::move(spec), bytes};
+}
+
+std::map<std::string, Checked> by_name(LoopTensors loop) {
+  std::map<std::string, Checked> all;
+  for (const gossamer_tensor& tensor : loop) {
+    Checked one = checked(tensor);
+    if (!all.emplace(tensor.name, std::move(one)).second)
+      throw fault_of(GOSSAMER_ERROR_TENSOR, tensor.name, "comes twice; expected each name once");
+  }
+  return all;
+}
+
+template <class Property>
+void require_equal(const std::string& tensor, const char* property, const Property& here,
+                   const Property& there) {
+  if (here == there) return;
+  throw fault_of(GOSSAMER_ERROR_TENSOR, tensor,
+                 std::string(property) + " " + text_of(here) + " here, " + text_of(there) + " in the run");
+}
+
+// The loop's bytes of each tensor of the run; empty for a frozen one that is left out.
+std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool needs_frozen) {
+  std::map<std::string, Checked> unmatched = by_name(loop);
+  std::vector<std::span<std::byte>> bytes(run.size());
+  const TensorSpec* missing = nullptr;
+  for (std::size_t i = 0; i < run.size(); ++i) {
+    const auto found = unmatched.extract(run[i].name);
+    if (!found) {
+      if (missing == nullptr && (needs_frozen || run[i].role != TensorRole::frozen)) missing = &run[i];
+      continue;
+    }
+    const TensorSpec& own = found.mapped().spec;
+    require_equal(own.name, "shape", own.shape, run[i].shape);
+    require_equal(own.name, "type", own.type, run[i].type);
+    require_equal(own.name, "role", own.role, run[i].role);
+    bytes[i] = found.mapped().bytes;
+  }
+  const std::string wanted = missing == nullptr ? "" : missing->name + " " + text_of(missing->shape);
+  if (!unmatched.empty())
+    throw fault_of(
+        GOSSAMER_ERROR_TENSOR, unmatched.begin()->first,
+        "not in the run's model" + (missing == nullptr ? "; leave it out" : ", which has " + wanted));
+  if (missing != nullptr)
+    throw fault_of(GOSSAMER_ERROR_TENSOR, wanted, "is in the run's model, and missing here");
+  return bytes;
+}
+
+void require_finite(const TensorSpec& tensor, std::span<const float> values) {
+  const auto bad = std::ranges::find_if(values, [](float value) { return !std::isfinite(value); });
+  if (bad == values.end()) return;
+  throw fault_of(GOSSAMER_ERROR_VALUE, tensor.name,
+                 "element " + std::to_string(bad - values.begin()) + " is " +
+                     (std::isnan(*bad) ? "NaN" : "infinite") + "; expected finite numbers");
+}
+
+void read_floats(const TensorSpec& tensor, std::span<const std::byte> bytes, std::span<float> values) {
+  if (const auto refusal = to_floats(tensor.type, bytes, values))
+    throw fault_of(GOSSAMER_ERROR_VALUE, tensor.name, *refusal);
+}
+
+FloatBuffer frozen_values(RunTensors run, std::span<const std::span<std::byte>> bytes) {
+  FloatBuffer values;
+  for (std::size_t i = 0; i < run.size(); ++i) {
+    if (run[i].role != TensorRole::frozen) continue;
+    values.resize(values.size() + run[i].size);
+    read_floats(run[i], bytes[i], std::span(values).last(run[i].size));
+  }
+  return values;
+}
+
+}  // namespace
+
+std::vector<gossamer_tensor> views_of(RunTensors run) {
+  std::vector<gossamer_tensor> views;
+  views.reserve(run.size());
+  for (const TensorSpec& tensor : run) {
+    views.push_back({tensor.name.c_str(), static_cast<gossamer_type>(tensor.type),
+                     static_cast<gossamer_role>(tensor.role), tensor.shape.size(), tensor.shape.data(),
+                     nullptr});
+  }
+  return views;
+}
+
+Parameters declared_model(LoopTensors loop) {
+  std::vector<TensorSpec> specs;
+  specs.reserve(loop.size());
+  for (const gossamer_tensor& tensor : loop) {
+    const TensorSpec& spec = specs.emplace_back(checked(tensor).spec);
+    if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__")
+      throw fault_of(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
+                     "a model file cannot have this name; expected printable UTF-8");
+    if (spec.role == TensorRole::parameter && is_integer(spec.type))
+      throw fault_of(
+          GOSSAMER_ERROR_TENSOR, spec.name,
+          "a parameter of type " + text_of(spec.type) + "; expected a floating type, or GOSSAMER_BUFFER");
+  }
+  std::ranges::stable_sort(specs, {}, &TensorSpec::role);
+  const auto bytes = match(specs, loop, true);
+  Parameters model{std::make_shared<const ParameterLayout>(specs, frozen_values(specs, bytes)), {}};
+  if (model.layout->parameter_count() == 0)
+    throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a GOSSAMER_PARAMETER");
+  model.values.resize(model.layout->size());
+  for (std::size_t i = 0; i < specs.size(); ++i) {
+    const TensorSpec& tensor = model.layout->tensors()[i];
+    const auto values = std::span(model.values).subspan(tensor.offset, tensor.size);
+    read_floats(tensor, bytes[i], values);
+    require_finite(tensor, values);
+  }
+  return model;
+}
+
+ParameterLayout declared_layout(RunTensors run, LoopTensors loop) {
+  return ParameterLayout({run.begin(), run.end()}, frozen_values(run, match(run, loop, true)));
+}
+
+void load_model(RunTensors run, std::span<const float> model, LoopTensors loop) {
+  const auto bytes = match(run, loop, false);
+  for (std::size_t i = 0; i < run.size(); ++i) {
+    if (run[i].role != TensorRole::frozen)
+      from_floats(run[i].type, model.subspan(run[i].offset, run[i].size), bytes[i]);
+  }
+}
+
+FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTensors loop) {
+  const auto bytes = match(run, loop, false);
+  FloatBuffer difference(model.size(), 0.0F);
+  FloatBuffer rounded;
+  for (std::size_t i = 0; i < run.size(); ++i) {
+    const TensorSpec& tensor = run[i];
+    if (tensor.role == TensorRole::frozen) continue;
+    std::span<const float> received = model.subspan(tensor.offset, tensor.size);
+    if (tensor.type != TensorType::f32) {
+      rounded.assign(received.begin(), received.end());
+      round_to(tensor.type, rounded);
+      received = rounded;
+    }
+    const auto values = std::span(difference).subspan(tensor.offset, tensor.size);
+    read_floats(tensor, bytes[i], values);
+    for (std::size_t k = 0; k < values.size(); ++k) values[k] -= received[k];
+    require_finite(tensor, values);
+  }
+  return difference;
+}
+
+}  // namespace gossamer

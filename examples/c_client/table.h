@@ -1,0 +1,26 @@
+// A CSV file in memory: a header and rows, in UTF-8, with commas and without quotes.
+#ifndef TABLE_H
+#define TABLE_H
+
+#include <stddef.h>
+
+struct table {
+  const char* path;
+  size_t rows, columns;  // without the header
+  char* text;
+  char** cells;  // the header first; they point into `text`
+};
+
+// Prints one line and ends the program with code 4.
+void refuse_file(const char* path, const char* format, ...);
+// Zeroed memory; without it the program ends.
+void* allocate(size_t count, size_t size);
+
+struct table read_table(const char* path);
+void free_table(struct table* table);
+
+const char* column_name(const struct table* table, size_t column);
+const char* cell(const struct table* table, size_t row, size_t column);
+float number_in(const struct table* table, size_t row, size_t column);
+
+#endif

@@ -1,8 +1,6 @@
 // The clients' half of lbfgs and conjugate_gradient; the server's is server/phases/line_search.h. An update
 // is the negative gradient over all of a client's examples, and its loss includes the penalty of
 // client.weight_decay. Both depend on the model alone, not on the round, so a line search can compare them.
-#include "client/trainers/full_gradient.h"
-
 #include <torch/torch.h>
 
 #include <algorithm>

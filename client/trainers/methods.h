@@ -26,6 +26,8 @@ std::unique_ptr<Algorithm> make_fednova(const Options&);
 std::unique_ptr<Algorithm> make_feddyn(const Options&);
 std::unique_ptr<Algorithm> make_diloco(const Options&);
 std::unique_ptr<Algorithm> make_codistillation(const Options&);
+std::unique_ptr<Algorithm> make_lbfgs(const Options&);
+std::unique_ptr<Algorithm> make_conjugate_gradient(const Options&);
 
 // The trainer of fedavg and of what is a preset of it: local steps from the global model, and the difference.
 std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std::unique_ptr<Model> model);

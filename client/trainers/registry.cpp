@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "client/descriptions.h"
-#include "client/trainers/full_gradient.h"
 #include "client/trainers/methods.h"
 #include "core/described_registry.h"
 

@@ -2,7 +2,7 @@ set(root ${PROJECT_SOURCE_DIR})
 target_sources(gossamer_core PRIVATE ${root}/core/named_metrics.cpp ${root}/core/tensor_type.cpp)
 target_sources(gossamer_server PRIVATE
   ${root}/server/optimizers/search_directions.cpp ${root}/server/optimizers/step_search.cpp ${root}/server/phases/line_search.cpp)
-cmake_language(DEFER CALL target_sources gossamer_descriptions PRIVATE client/trainers/line_search_rules.cpp)
+target_sources(gossamer_descriptions PRIVATE ${root}/client/trainers/line_search_rules.cpp)
 if(GOSSAMER_WITH_TORCH)
   target_sources(gossamer_client PRIVATE ${root}/client/trainers/fixed_loss.cpp ${root}/client/trainers/full_gradient.cpp)
 endif()

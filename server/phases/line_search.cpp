@@ -120,7 +120,8 @@ class LineSearchPhase final : public RoundPhase {
 
   std::optional<std::string> ends_run() const override {
     if (record_.end == kGoesOn) return std::nullopt;
-    return record_.end == kConverged ? "converged" : "stalled";
+    if (record_.end == kStalled) return "stalled";
+    return record_.end == kConverged ? "converged" : "converged_on_fewer_clients";
   }
 
   void save(CheckpointWriter& writer) const override {
@@ -133,7 +134,7 @@ class LineSearchPhase final : public RoundPhase {
   }
 
  private:
-  static constexpr std::int64_t kGoesOn = 0, kConverged = 1, kStalled = 2;
+  static constexpr std::int64_t kGoesOn = 0, kConverged = 1, kConvergedOnFewer = 2, kStalled = 3;
   static constexpr std::int64_t kMostIdleRounds = 20, kMostInterruptions = 10;
 
   // It changes only when a round's search is over, so a checkpoint inside a round has that of its model.
@@ -215,15 +216,15 @@ class LineSearchPhase final : public RoundPhase {
     record_.least_gradient = std::min(record_.least_gradient, gradient);
     record_.interruptions = 0;
     if (record_.idle_rounds >= kMostIdleRounds) record_.end = kStalled;
-    if (gradient <= tolerance_) record_.end = kConverged;
 
-    if (record_.end == kConverged) {
+    if (gradient <= tolerance_) {
+      record_.end = std::ssize(clients_) < population_ ? kConvergedOnFewer : kConverged;
       view.note = account(result, "converged");
     } else if (record_.end == kStalled) {
       view.note = account(result, "stalled") +
                   "; no step lowers the loss within the precision of float32, and standardised data may help";
     } else if (view.round >= rounds_) {
-      view.note = account(result, "not converged") + "; resume with more run.rounds";
+      view.note = account(result, "not converged") + "; standardise the data, or resume with more run.rounds";
     }
   }
 

@@ -90,7 +90,7 @@ TEST(LineSearch, DropsTheSearchOfALostClientAndGoesOnWithoutIt) {
     if (client == 3 && send.round == 2 && send.terms.task == WorkTerms::kTrial) return Left{client, "killed"};
     return Arrived{quadratic_answer(client, send)};
   };
-  EXPECT_EQ(run.run().reason, "converged");
+  EXPECT_EQ(run.run().reason, "converged_on_fewer_clients");
   EXPECT_EQ(run.models[1], run.models[0]);
   EXPECT_THAT(run.commits[1].note, HasSubstr("client 3 did not answer"));
   EXPECT_THAT(run.models.back(), is_minimum_at(4.0F / 3));

@@ -1,0 +1,198 @@
+#!/usr/bin/python3
+"""lbfgs and conjugate_gradient against regressions on the pooled rows. Heart prints the figures of docs/results.md."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import struct
+import unittest
+
+import numpy
+
+from fleets import PROGRAM, Runs, Started, address_of, model_in
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+HEART = pathlib.Path(os.environ.get("GOSSAMER_DATA", ROOT.parent / "shared/data")).resolve() / "heart"
+SITES = (("a", 90, -1), ("b", 1100, 0), ("c", 25, 2))  # name, rows, shift of the features
+TABLE = ("--data.dataset csv --data.path sites --data.test_path copy --data.clients 3 --data.split site "
+         "--data.standardize shared --server.evaluate clients --model.name logistic --algorithm.name lbfgs")
+LOGISTIC = f"{TABLE} --model.loss binary_cross_entropy"
+
+
+def coefficients_in(folder):
+    """The weights of a linear model's first output, and then its bias."""
+    content = (folder / "model.safetensors").read_bytes()
+    length, = struct.unpack_from("<Q", content)
+    header = json.loads(content[8:8 + length])
+    return numpy.concatenate([numpy.frombuffer(content[8 + length:][slice(*header[name]["data_offsets"])], "<f4")
+                              for name in ("fc.weight", "fc.bias")])
+
+
+def rounds_in(folder):
+    path = folder / "metrics.jsonl"
+    return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+
+
+def end_of(folder):
+    return json.loads((folder / "summary.json").read_text())["stopped_by"]
+
+
+def standardised(x):
+    return (x - x.mean(axis=0)) / x.std(axis=0)
+
+
+def newton(x, y, decay=0.0):
+    """The minimum of the mean logistic loss, with a penalty on all coefficients but the bias."""
+    x = numpy.column_stack([x, numpy.ones(len(x))])
+    penalty = numpy.diag([decay] * (x.shape[1] - 1) + [0])
+    w = numpy.zeros(x.shape[1])
+    for _ in range(20):
+        p = 1 / (1 + numpy.exp(-x @ w))
+        w -= numpy.linalg.solve(x.T * (p * (1 - p)) @ x / len(x) + penalty, x.T @ (p - y) / len(x) + penalty @ w)
+    return w
+
+
+class Regressions(Runs):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(contextlib.chdir(self.top))
+
+    def start(self, command, keys, launcher=()):
+        started = Started([*launcher, PROGRAM, command, *keys.split(), "--run.threads", "1"], self.new_path())
+        self.addCleanup(started.kill)
+        return started
+
+    def write_sites(self, numbers=False):
+        """Correlated features that differ between the sites. Returns the pooled features and labels."""
+        draw = numpy.random.default_rng(4)
+        pathlib.Path("sites").mkdir()
+        tables = []
+        for name, rows, shift in SITES:
+            x = (draw.normal(size=(rows, 4)) + draw.normal(size=(rows, 1)) + shift).round(3) * [1, 10, 100, 1]
+            y = (x @ [1, -.1, .005, 0] + draw.logistic(size=rows) + .5).round(3)
+            tables.append(numpy.column_stack([x, y if numbers else y > 0]))
+            numpy.savetxt(f"sites/{name}.csv", tables[-1], "%g", ",", header="p,q,r,s,label", comments="")
+        shutil.copytree("sites", "copy")
+        pooled = numpy.concatenate(tables)
+        return standardised(pooled[:, :4]), pooled[:, 4]
+
+    def converged(self, keys):
+        folder = self.new_path()
+        said = self.simulate(keys, folder)
+        self.assertEqual(end_of(folder), "converged", said)
+        self.assertIn("converged: the largest element of the gradient", said)
+        return folder
+
+    def assert_near(self, folder, expected):
+        numpy.testing.assert_allclose(coefficients_in(folder), expected, atol=1e-4, rtol=0)
+
+    def fleet(self, keys, folder):
+        address = address_of(self.free_port())
+        keys += (" --data.own --data.classes 2 --data.columns p,q,r,s --server.client_timeout_s 200"
+                 " --client.server_timeout_s 200")
+        server = self.start("server", f"{keys} --server.listen {address} --run.out {folder}")
+        return server, [self.start("client", f"{keys} --server.connect {address} --client.id {number} "
+                                             f"--data.path sites/{name}.csv --data.test_path copy/{name}.csv")
+                        for number, (name, _, _) in enumerate(SITES)]
+
+
+class Quick(Regressions):
+    def test_lbfgs_gives_the_pooled_logistic_regression_in_all_three_ways(self):
+        x, y = self.write_sites()
+        simulated, cluster, fleet = self.converged(LOGISTIC), self.new_path(), self.new_path()
+        self.assert_near(simulated, newton(x, y))
+        self.train(2, LOGISTIC, cluster)
+        server, sites = self.fleet(LOGISTIC, fleet)
+        self.finish(server, *sites)
+        for folder in (cluster, fleet):
+            self.assertEqual((model_in(folder), end_of(folder)), (model_in(simulated), "converged"))
+
+    def test_conjugate_gradient_gives_ridge_regression_and_resumes_exactly(self):
+        x, y = self.write_sites()
+        keys = f"{LOGISTIC} --algorithm.name conjugate_gradient --client.weight_decay 0.01 --client.decay_all false"
+        straight, resumed = self.converged(keys), self.new_path()
+        self.assert_near(straight, newton(x, y, 0.01))
+        self.assertIn("not converged", self.simulate(f"{keys} --run.rounds 3 --server.checkpoint_every 3", resumed))
+        self.simulate(f"{keys} --run.resume", resumed)
+        self.assertEqual(model_in(resumed), model_in(straight))
+        self.assertEqual(len(rounds_in(resumed)), len(rounds_in(straight)))
+
+
+class Long(Regressions):
+    def test_least_squares(self):
+        x, y = self.write_sites(numbers=True)
+        expected = numpy.linalg.lstsq(numpy.column_stack([x, numpy.ones(len(x))]), y, rcond=None)[0]
+        self.assert_near(self.converged(f"{TABLE} --data.target number"), expected)
+
+    def test_a_tolerance_below_the_precision_stalls_at_the_minimum(self):
+        x, y = self.write_sites()
+        folder = self.new_path()
+        self.assertIn("stalled", self.simulate(f"{LOGISTIC} --algorithm.lbfgs.tolerance 0", folder))
+        self.assertEqual(end_of(folder), "stalled")
+        self.assert_near(folder, newton(x, y))
+
+    def test_a_killed_site_leaves_the_regression_of_the_others(self):
+        x, y = self.write_sites()
+        folder = self.new_path()
+        server, sites = self.fleet(f"{LOGISTIC} --network.emulated_latency_ms 100", folder)
+        self.wait_until(lambda: rounds_in(folder), server)
+        sites.pop().kill()
+        self.assertIn("converged on the data of only 2 of 3 clients", self.finish(server, *sites))
+        self.assertEqual(end_of(folder), "converged_on_fewer_clients")
+        self.assert_near(folder, newton(x[:-SITES[-1][1]], y[:-SITES[-1][1]]))
+
+    def test_refusals_name_their_keys(self):
+        for keys in ("privacy.mechanism gaussian", "compression.up int8", "compression.down fp16", "server.shards 2",
+                     "cohort.fraction 0.5", "cohort.size 3", "cohort.sampler poisson", "sync.backup_workers 1",
+                     "devices.dropout 0.1", "devices.straggler_fraction 0.5", "sync.mode async", "topology.name tree",
+                     "topology.name ring", "model.personal fc1", "server.aggregator median", "attack.name sign_flip",
+                     "client.lr 0.5", "client.batch_size 16", "client.clip_gradients 1", "client.random_flip true",
+                     "server.optimizer adam", "server.outlier_factor 5"):
+            with self.subTest(keys):
+                said = self.finish(self.start("simulate", f"--algorithm.name lbfgs --{keys}"), code=2)
+                self.assertRegex(said, f"^gossamer: {re.escape(keys.replace(' ', ' = '))}.*\n$")
+
+    def test_modules_train_unless_their_loss_changes_by_itself(self):
+        import torch
+        self.write_sites()
+        for layer, refusal in ((torch.nn.Dropout(.1), "dropout"), (torch.nn.BatchNorm1d(3), "batch norm"),
+                               (torch.nn.Tanh(), None)):
+            torch.jit.script(torch.nn.Sequential(torch.nn.Linear(4, 3), layer, torch.nn.Linear(3, 2))).save("net.pt")
+            folder = self.new_path()
+            keys = f"{TABLE.replace('model.name logistic', 'model.file net.pt')} --run.rounds 10 --run.out {folder}"
+            said = self.finish(self.start("simulate", keys), code=2 if refusal else 0)
+            if refusal:
+                self.assertRegex(said, f"model.file = net.pt: .*{refusal}")
+            else:
+                losses = [line["train_loss"] for line in rounds_in(folder)]
+                self.assertEqual(losses, sorted(set(losses), reverse=True))
+
+
+class Heart(Regressions):
+    @unittest.skipUnless(HEART.is_dir(), f"{HEART} is missing")
+    def test_the_page_gives_the_coefficients_of_scikit_learn(self):
+        from sklearn import impute, linear_model
+        for name in ("heart", "heart_copy"):
+            pathlib.Path(name).mkdir()
+            for file in HEART.glob("*.data"):
+                shutil.copyfile(file, f"{name}/{file.name}")
+        page = (ROOT / "docs/exact_regression.md").read_text()
+        pathlib.Path("exact.ini").write_text(re.search(r"```ini\n(.*?)```", page, re.DOTALL)[1])
+        rows = numpy.concatenate([numpy.genfromtxt(file, delimiter=",") for file in HEART.glob("*.data")])
+        x = standardised(impute.SimpleImputer().fit_transform(rows[:, :13]))
+        pooled = linear_model.LogisticRegression(penalty=None, tol=1e-10, max_iter=1000).fit(x, rows[:, 13] > 0)
+        for algorithm in ("lbfgs", "conjugate_gradient"):
+            folder = self.converged(f"exact.ini --algorithm.name {algorithm}")
+            rounds = rounds_in(folder)
+            exchanges = sum(line["exchanges"] for line in rounds)
+            error = abs(coefficients_in(folder) - numpy.append(pooled.coef_, pooled.intercept_)).max()
+            print(f"\n{algorithm}: {len(rounds)} rounds, {exchanges} exchanges, largest difference {error:.1e}", end="")
+            self.assertLess(error, 1e-3)
+            self.assertLessEqual(exchanges, 150)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -24,5 +24,5 @@ gossamer_library(gossamer_server
     privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     best_round.cpp changed_keys.cpp site_wait.cpp staleness/stale_statistics.cpp
     client_actions.cpp client_events.cpp connections.cpp journaled_run.cpp local_queue.cpp remote_states.cpp
-    shard_relay.cpp transport_driver.cpp
+    farewell.cpp shard_relay.cpp transport_driver.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

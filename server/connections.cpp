@@ -1,13 +1,10 @@
 #include "server/connections.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
-#include "core/agreed_digest.h"
 #include "core/logging.h"
 #include "server/admission.h"
-#include "server/intervals.h"
 
 namespace gossamer {
 
@@ -140,51 +137,9 @@ std::vector<ClientId> Connections::clients_of(Rank rank) const {
 
 void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_here) {
   const std::int64_t all = rules_.population;
-  const auto line =
-      lobby_.news(rules_.children, all, needed > 0 ? std::min(needed, all) : all, is_here, Clock::now());
+  const auto line = lobby_.news(rules_.children, all, needed > 0 ? std::min(needed, all) : all, is_here,
+                                Lobby::Clock::now());
   if (line) log_info(*line);
-}
-
-std::uint64_t Connections::say_goodbye(const Finish& end,
-                                       std::optional<std::chrono::duration<double>> patience,
-                                       bool awaits_returning) {
-  for (const ClientId client : clients())
-    send(client, encode_finish(run_id_, client, end.reason, end.success));
-  if (patience)
-    return wait_for_departures(end, Clock::now() + std::chrono::ceil<Clock::duration>(*patience),
-                               awaits_returning);
-  static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
-  return 0;
-}
-
-// A connection that is closed with bytes unread is reset, and then the other side may lose what it has not
-// read yet: the end of the run.
-std::uint64_t Connections::wait_for_departures(const Finish& end, Clock::time_point deadline,
-                                               bool awaits_returning) {
-  std::set<Rank> here;
-  for (const auto& entry : seats_) here.insert(entry.second.rank);
-  // After a restart the run may end before all clients are back.
-  const auto has_to_tell = [&] { return awaits_returning && returning_.misses_anybody(); };
-  if (has_to_tell()) log_info("the run is over; waiting for its clients, to tell them");
-  std::uint64_t bytes = 0;
-  while (!here.empty() || has_to_tell()) {
-    const auto received = transport_.receive(deadline);
-    if (!received) {
-      if (received.fault().kind == FaultKind::timeout) break;
-      if (received.fault().kind == FaultKind::disconnected) here.erase(received.fault().peer);
-      continue;
-    }
-    const Message& message = received.value();
-    const ClientId client = message.frame.header.client;
-    bytes += message.frame.wire_bytes();
-    // One that comes, or comes back, is told too, unless it waits for the next run.
-    const auto hello = decode_hello(message.frame);
-    if (!hello || hello.value().config_digest != agreed_digest(options_)) continue;
-    here.insert(message.from);
-    returning_.comes(client, Clock::now());
-    static_cast<void>(transport_.send(message.from, encode_finish(run_id_, client, end.reason, end.success)));
-  }
-  return bytes;
 }
 
 }  // namespace gossamer

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -14,7 +13,6 @@
 #include "comms/transport.h"
 #include "core/layout.h"
 #include "core/options.h"
-#include "server/actions.h"
 #include "server/claims.h"
 #include "server/lobby.h"
 #include "server/returning.h"
@@ -26,8 +24,6 @@ namespace gossamer {
 // checks hellos, gives out ids, hangs up on floods, and drops frames in another's name. One thread.
 class Connections {
  public:
-  using Clock = Transport::Clock;
-
   struct Rules {
     Children children{};
     std::int64_t population = 0;
@@ -90,14 +86,8 @@ class Connections {
 
   // Logs now and then who is missing. `needed`: how many have to be here; 0: all.
   void wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_here);
-  // Tells every client that the run is over. With a `patience` it reads on until they have gone, and tells
-  // those who come meanwhile; with `awaits_returning` it also waits for the clients of a killed server.
-  // Returns the bytes that it has read.
-  std::uint64_t say_goodbye(const Finish& end, std::optional<std::chrono::duration<double>> patience,
-                            bool awaits_returning);
 
  private:
-  std::uint64_t wait_for_departures(const Finish& end, Clock::time_point deadline, bool awaits_returning);
   News check_hello(Message message);
   bool is_flood(const Message& message, bool is_admitted);
   ClientId id_for(Rank rank) const;

@@ -7,6 +7,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/run_ended.h"
+#include "server/farewell.h"
 #include "server/intervals.h"
 
 namespace gossamer {
@@ -210,8 +211,8 @@ void TransportDriver::say_goodbye(const Finish& end) {
   if (parent_ != nullptr) parent_->say_goodbye(end.reason);
   if (settings_.shards != nullptr) settings_.shards->ended(end);  // the model may still be asked for
   events_->log_update_counts();
-  const std::uint64_t read = connections_->say_goodbye(end, settings_.farewell, finish_.has_value());
-  run_->count_control(transport_.traffic(), read);
+  const Farewell farewell{end, settings_.farewell, finish_.has_value()};
+  run_->count_control(transport_.traffic(), send_off(farewell, options_, transport_, *connections_));
 }
 
 }  // namespace gossamer

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "server/actions.h"
+#include "server/connections.h"
+
+namespace gossamer {
+
+struct Farewell {
+  Finish end;
+  // How long clients are waited for, until they have gone. Not set if mpirun watches over them.
+  std::optional<std::chrono::duration<double>> patience;
+  // Whether the clients of a killed server are waited for too: the run may end before all are back.
+  bool awaits_returning = false;
+};
+
+// Tells every client that the run is over, also those who come while it waits. Returns the bytes that it has
+// read meanwhile.
+std::uint64_t send_off(const Farewell& farewell, const Options& options, Transport& transport,
+                       Connections& connections);
+
+}  // namespace gossamer

@@ -2,20 +2,24 @@
 #include <utility>
 
 #include "cli/commands.h"
-#include "cli/emulated_network.h"
+#include "cli/dry_run.h"
 #include "cli/federation.h"
 #include "cli/many_clients.h"
 #include "cli/peers.h"
-#include "cli/security.h"
 #include "cli/site_model.h"
+#include "cli/site_setup.h"
 #include "cli/standby.h"
-#include "cli/zmq_limits.h"
-#include "client/datasets/classes_needed.h"
 #include "client/device.h"
 #include "client/participant.h"
-#include "comms/zmq_hub.h"
+#include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "engine/adoption.h"
+#include "engine/emulated_network.h"
+#include "engine/limits.h"
+#include "engine/security.h"
+#include "engine/server_connection.h"
+#include "engine/site_privacy.h"
 
 namespace gossamer {
 namespace {
@@ -29,6 +33,22 @@ void check_standby(const CommandLine& line, const Options& options) {
   refuse_if(options.integer("server.shards") > 1, "server.shards = " + options.raw("server.shards"));
   refuse_if(options.text("sync.pull") == "on_request", "sync.pull = on_request, which has work at once");
   refuse_if(line.standby == nullptr, "a program that links libtorch");
+}
+
+void check_client_id(const Options& options) {
+  if (options.integer("client.id") < 0 && options.text("topology.name") == "tree")
+    throw ConfigError(
+        "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
+}
+
+void check_peer_address(const Options& options) {
+  const std::string& listen = options.text("client.listen");
+  check_reachable("client.listen", listen, "the other peers");
+  if (!parse_zmq_address("client.listen", listen).loopback && options.text("security.clients").empty() &&
+      !options.flag("security.insecure"))
+    throw ConfigError("client.listen = " + listen +
+                      ": listening beyond loopback needs security.key_file and security.clients, or "
+                      "security.insecure = true");
 }
 
 // The connection of a client that has waited on standby, once.
@@ -51,23 +71,42 @@ ClientId id_to_ask_for(const Options& options, bool by_its_state) {
   return kUnassignedClient;
 }
 
-int run_with(const CommandLine& line, bool by_its_state) {
+// A client that has waited on standby was told before.
+std::optional<RunDescription> description_for(const CommandLine& line, StopSignal& stop) {
+  if (line.dry_run) return std::nullopt;
+  if (line.standby != nullptr && line.standby->wakeup) {
+    const std::string& payload = line.standby->wakeup->description;
+    if (payload.empty()) return std::nullopt;
+    return decode_description(description_frame(payload)).value();
+  }
+  // Before the wait, as far as the site's own keys tell.
+  if (line.options.flag("client.standby")) check_standby(line, line.options);
+  if (are_peers(line.options)) check_peer_address(line.options);
+  check_client_id(line.options);
+  check_site_files(line.options);
+  return ask_server(
+      line.options, [&] { return stop.requested(); }, line.follows_run);
+}
+
+std::string kept_for_standby(const std::optional<RunDescription>& run) {
+  if (!run) return {};
+  const Frame frame = encode_description(*run);
+  return {reinterpret_cast<const char*>(frame.payload.bytes.data()), frame.payload.size()};
+}
+
+int run_with(const CommandLine& line, const std::optional<RunDescription>& run, bool by_its_state) {
   std::optional<Wakeup> wakeup = take_wakeup(line);
   if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
-  Federation federation(line);
+  const std::unique_ptr<Federation> site = set_up_site(line, run);
+  Federation& federation = *site;
+  if (!line.dry_run) log_info(accepted_guarantee(federation.options));
   // Among several clients only the first has logged the warnings that hold for all.
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
   if (line.options.flag("client.standby")) check_standby(line, federation.options);
   if (line.dry_run) return print_plan(federation);
   const Options& options = federation.options;
   const std::int64_t id = options.integer("client.id");
-
-  if (id < 0 && options.text("topology.name") == "tree") {
-    throw ConfigError(
-        "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
-  }
-
-  check_model_out(options);
+  check_client_id(options);
   const ClientId client = wakeup ? wakeup->client : id_to_ask_for(options, by_its_state);
   ZmqClientSettings settings;
   settings.connect = options.text("server.connect");
@@ -77,7 +116,7 @@ int run_with(const CommandLine& line, bool by_its_state) {
   if (options.flag("client.standby") && !line.standby->wakeup) {
     Participant participant(options, *federation.data, std::move(federation.model));
     enter_standby({settings, client, participant.hello_of(client), timeout, line.verbosity,
-                   options.flag("run.timestamps")},
+                   options.flag("run.timestamps"), kept_for_standby(run)},
                   line.standby->argv);
   }
   const auto serve = [&](Transport& transport, const Participant::Reach& reach) {
@@ -98,21 +137,9 @@ int run_with(const CommandLine& line, bool by_its_state) {
       keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
     return 0;
   };
-  if (options.integer("server.shards") > 1) {
-    auto hub = make_zmq_hub();
-    ZmqHub& connections = *hub;
-    connections.connect(settings);
-    const auto transport = at_a_distance(options, std::move(hub));
-    return serve(*transport, [&](ClientId, const std::vector<std::string>& shards) {
-      for (std::size_t s = 1; s < shards.size(); ++s) {
-        ZmqClientSettings further = settings;
-        further.connect = shards[s];
-        connections.connect(further);
-      }
-    });
-  }
-  const auto transport =
-      at_a_distance(options, wakeup ? std::move(wakeup->transport) : make_zmq_client(settings));
+  const auto [transport, reach_shards] =
+      wakeup ? ServerConnection{at_a_distance(options, std::move(wakeup->transport))}
+             : connect_to_server(options, settings);
   if (are_peers(options)) {
     if (!options.text("client.state_dir").empty())
       throw ConfigError("client.state_dir = " + options.text("client.state_dir") +
@@ -124,50 +151,23 @@ int run_with(const CommandLine& line, bool by_its_state) {
     keep_final_model(federation, *federation.model, inbox, own, std::nullopt);
     return code;
   }
-  return serve(*transport, {});
-}
-
-// What the server's data has and this site's lacks. Keys that were given here stay; false if nothing changes.
-bool take_over(const std::vector<std::string>& settings, Options& options) {
-  constexpr std::size_t kMostShown = 200;  // bytes of a value
-  std::string taken;
-  for (const std::string& setting : settings) {
-    const std::string key = setting.substr(0, setting.find('='));
-    if ((key != "data.columns" && key != "data.classes") || !options.text(key).empty() || key == setting)
-      continue;
-    options.set(key, setting.substr(key.size() + 1));
-    const std::string& value = options.text(key);
-    if (value.empty()) continue;
-    taken += (taken.empty() ? "" : ", ") + key + " = " + value.substr(0, kMostShown) +
-             (value.size() > kMostShown ? "..." : "");
-  }
-  if (!taken.empty())
-    log_info(
-        "this site's data has other columns, categories or classes than the server's, which it takes over: " +
-        taken);
-  return !taken.empty();
+  return serve(*transport, reach_shards);
 }
 
 int run_client(const CommandLine& line) {
-  CommandLine own = line;
-  for (bool by_its_state = true;;) {
-    try {
-      return run_with(own, by_its_state);
-    } catch (const ClassesNeeded&) {
-      if (!own.options.flag("data.own") || own.dry_run || !own.options.text("data.classes").empty()) throw;
-      log_info("this site's data has one class, so it asks the server for the others");
-      const auto settings = ask_for_settings(own.options);
-      if (!settings) return 0;
-      if (!take_over(*settings, own.options)) throw;
-    } catch (const RefusedByServer& refusal) {
-      if (take_over(refusal.settings(), own.options)) continue;
-      const bool is_taken = std::string_view(refusal.what()).ends_with("is taken by another client");
-      if (!is_taken || own.options.integer("client.id") >= 0 || !std::exchange(by_its_state, false)) throw;
-      log_warning("client.state_dir = " + own.options.text("client.state_dir") +
-                  ": another client has the number of its state, so this one begins without it; give each "
-                  "site its client.id");
-    }
+  StopSignal stop;  // before the first thread
+  const std::optional<RunDescription> run = description_for(line, stop);
+  if (!run && was_stopped()) return 0;
+  try {
+    return run_with(line, run, true);
+  } catch (const RefusedByServer& refusal) {
+    const bool is_taken = std::string_view(refusal.what()).ends_with("is taken by another client");
+    if (!is_taken || line.options.integer("client.id") >= 0) throw;
   }
+  log_warning("client.state_dir = " + line.options.text("client.state_dir") +
+              ": another client has the number of its state, so this one begins without it; give each site "
+              "its client.id");
+  return run_with(line, run, false);
 }
 
 }  // namespace

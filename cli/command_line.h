@@ -49,6 +49,7 @@ struct CommandLine {
   std::vector<std::string> warnings{};       // about the configuration files, for the log
   Standby* standby = nullptr;                // null in programs that link the library
   std::map<std::string, std::vector<std::string>> all_extra{};  // every value of a repeated flag
+  bool follows_run = false;  // an earlier CONFIG of this command has been run
 };
 
 // Reads the words after the program's name. Keys are type-checked here; Options::check_methods() is left to

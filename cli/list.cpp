@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/key_hint.h"
-#include "core/local_keys.h"
+#include "core/key_scope.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -124,18 +124,27 @@ std::string key_tables(const OptionSchema& schema) {
   return text;
 }
 
-std::string local_keys(const OptionSchema& schema) {
-  std::string text =
-      "### Local keys\n\nThese may differ between the processes of a run, and when it is resumed; all other "
-      "keys are compared. `server.shards` is checked by itself.\n\n";
+// One line per section.
+std::string keys_that(const OptionSchema& schema, bool (*applies)(const OptionSpec&)) {
+  std::string text;
   for (const std::string& section : sections_of(schema)) {
     std::vector<std::string> keys;
     for (const OptionSpec* spec : grouped(schema, section)) {
-      if (is_local_key(*spec)) keys.push_back(code(spec->key));
+      if (applies(*spec)) keys.push_back(code(spec->key));
     }
     if (!keys.empty()) text += "- " + joined(keys) + '\n';
   }
   return text + '\n';
+}
+
+std::string key_scopes(const OptionSchema& schema) {
+  return "### Scopes\n\nA client adopts its server's keys, and is refused if it gives another value. These it "
+         "adopts unless it gives them:\n\n" +
+         keys_that(schema, [](const OptionSpec& spec) { return scope_of(spec) == Scope::by_default; }) +
+         "These are each process's own, and are never sent:\n\n" +
+         keys_that(schema, [](const OptionSpec& spec) { return scope_of(spec) == Scope::site; }) +
+         "### Local keys\n\nThese may change when a run is resumed; all other keys are compared.\n\n" +
+         keys_that(schema, [](const OptionSpec& spec) { return !is_in_digest(spec); });
 }
 
 std::string method_tables(const std::vector<MethodGroup>& groups) {
@@ -183,7 +192,8 @@ nlohmann::ordered_json key_as_json(const OptionSpec& spec) {
           {"choices", spec.choices},
           {"choosers", spec.choosers},
           {"method", spec.method},
-          {"local", is_local_key(spec)},
+          {"local", !is_in_digest(spec)},
+          {"scope", std::string(name_of(scope_of(spec)))},
           {"help", spec.help}};
 }
 
@@ -237,7 +247,7 @@ std::string list_methods(const std::vector<MethodGroup>& groups, std::string_vie
 }
 
 std::string reference_keys(const OptionSchema& schema, const std::vector<MethodGroup>& groups) {
-  return "## Keys\n\n" + key_tables(schema) + local_keys(schema) + "## Methods\n\n" + method_tables(groups);
+  return "## Keys\n\n" + key_tables(schema) + key_scopes(schema) + "## Methods\n\n" + method_tables(groups);
 }
 
 std::string update_reference(std::string_view page, const OptionSchema& schema,

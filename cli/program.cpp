@@ -11,7 +11,6 @@
 
 #include "cli/commands.h"
 #include "cli/completion.h"
-#include "cli/configuration.h"
 #include "cli/failure.h"
 #include "cli/list.h"
 #include "cli/man_page.h"
@@ -22,6 +21,7 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/tuning.h"
+#include "engine/configuration.h"
 
 namespace gossamer {
 namespace {
@@ -106,6 +106,7 @@ int run(int argc, char** argv, Standby* standby) {
     if (code != 0 || was_stopped()) break;
     CommandLine next = line;
     next.options = options;
+    next.follows_run = true;
     code = run_within_memory(command->second, next);
   }
   return code;

@@ -35,6 +35,7 @@ ByteBuffer encode_order(const StandbyOrder& order) {
   writer.add_pod("patience", order.patience);
   writer.add_pod("verbosity", order.verbosity);
   writer.add_pod("timestamps", order.timestamps);
+  writer.add_text("description", order.description);
   return writer.encode();
 }
 
@@ -50,6 +51,7 @@ StandbyOrder read_order(const Descriptor& file) {
   order.patience = reader.pod<std::chrono::seconds>("patience");
   order.verbosity = reader.pod<int>("verbosity");
   order.timestamps = reader.pod<bool>("timestamps");
+  order.description = reader.text("description");
   return order;
 }
 
@@ -62,7 +64,7 @@ bool stop_is_pending() {
 Wakeup wait_for_work(const StandbyOrder& order) {
   using Clock = Transport::Clock;
   Handshake handshake({order.client}, order.patience, Clock::now());
-  Wakeup wakeup{make_zmq_client(order.connection), order.client, 0, {}};
+  Wakeup wakeup{make_zmq_client(order.connection), order.client, 0, {}, order.description};
   Transport& transport = *wakeup.transport;
   while (!stop_is_pending()) {
     const Clock::time_point now = Clock::now();

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "comms/codec.h"
@@ -22,6 +23,7 @@ struct StandbyOrder {
   std::chrono::seconds patience{};
   int verbosity = 0;
   bool timestamps = false;
+  std::string description{};  // of the run, as bytes, so that the woken client need not ask again
 };
 
 // The connection of a client whose wait is over.
@@ -30,6 +32,7 @@ struct Wakeup {
   ClientId client;
   std::uint64_t attempt;
   std::vector<Message> messages;  // received and not answered
+  std::string description{};      // the order's
 };
 
 // The executable's part of a start.

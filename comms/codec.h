@@ -18,7 +18,7 @@ namespace gossamer {
 
 // What is said over frames, in which order: the next number where an older program would not understand. The
 // layout of frames (kWireVersion) stays, so that such a one can be told.
-inline constexpr std::uint32_t kProtocolVersion = 6;
+inline constexpr std::uint32_t kProtocolVersion = 7;
 
 // What a client says first. Two sides that differ in the first two would train different models.
 struct Hello {
@@ -66,7 +66,7 @@ Result<CompressedUpdate> decode_update(Frame frame);
 inline constexpr std::size_t kMaxTextBytes = 4096;
 Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::string_view text);
 Result<std::string> decode_text(const Frame& frame);
-// A refuse that has no reason yet, but KEY=VALUE: a setting of the server's that the client may take over.
+// A refuse that has no reason yet, but KEY=VALUE. Only servers before protocol 7 send one.
 Frame encode_setting(std::uint64_t run_id, std::string_view setting);
 inline bool is_setting(const Frame& refusal) noexcept { return refusal.header.sequence == 1; }
 // A finish, whose text is the reason.

@@ -91,6 +91,7 @@ bool is_from_member(FrameType type) noexcept {
     case FrameType::want:
     case FrameType::chunk:
     case FrameType::repeat:
+    case FrameType::description:
       return false;
   }
   return false;

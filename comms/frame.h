@@ -19,8 +19,7 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
                   // I still have my update of `round`; payload: Hello (codec.h)
   welcome = 2,    // server -> client: you are in, as `client`; payload: the folder of checkpoints that the
                   // server shares with it, as text, or nothing
-  refuse = 3,     // server -> client: payload is the reason, as text; do not come back unchanged;
-                  // sequence 1: one of the server's settings, before the reason
+  refuse = 3,     // server -> client: payload is the reason, as text; do not come back unchanged
   model = 4,      // server -> client: train this model for `round`; payload: the compressed model
   update = 5,     // client -> server: the outcome of `round`; payload: the compressed update
   heartbeat = 6,  // either way: I am here
@@ -53,8 +52,10 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
   chunk = 26,  // its bytes from `sequence` on
 
   repeat = 27,  // server -> client: your update of `round` again, which your hello says you have
+
+  description = 28,  // server -> client: the run, before the client joins it (run_description.h)
 };
-inline constexpr FrameType kLastFrameType = FrameType::repeat;
+inline constexpr FrameType kLastFrameType = FrameType::description;
 
 // What a client that has been admitted says to its server. A driver asks this of every frame, so that a new
 // type is let through or dropped in one place.

@@ -2,20 +2,24 @@
 
 #include <cstdint>
 
+#include "core/key_scope.h"
 #include "core/options.h"
 
 namespace gossamer {
 
 // The digest that the processes of a run compare. Unlike Options::digest(), which stored runs hold, it has no
-// paths: the module counts by its checksum, and only simulations read a trace of devices.
+// paths: the module and a graph count by their checksums, and only simulations read a trace of devices.
 inline std::uint64_t agreed_digest(const Options& options) {
   const auto is_set = [&](const char* key) {
     return options.schema().find(key) != nullptr && !options.text(key).empty();
   };
   const bool has_module = is_set("model.file_checksum");
-  if (!has_module && !is_set("devices.trace")) return options.digest();
+  const bool has_graph =
+      is_set("topology.graph") && names_file("topology.graph", options.text("topology.graph"));
+  if (!has_module && !has_graph && !is_set("devices.trace")) return options.digest();
   Options agreed = options;
   if (has_module) agreed.set("model.file", options.text("model.file_checksum"));
+  if (has_graph) agreed.set("topology.graph", compared_value(options, "topology.graph"));
   if (is_set("devices.trace")) agreed.set("devices.trace", "");
   return agreed.digest();
 }

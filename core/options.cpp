@@ -2,7 +2,6 @@
 #include "core/checksum.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <charconv>
 #include <cmath>
@@ -11,36 +10,11 @@
 #include "core/error.h"
 #include "core/ini.h"
 #include "core/key_hint.h"
-#include "core/local_keys.h"
+#include "core/key_scope.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
-
-// Keys that say where and how a run happens, not what it trains: peers may differ in them.
-constexpr std::array<std::string_view, 22> kLocalKeys{"run.out",
-                                                      "run.name",
-                                                      "run.threads",
-                                                      "run.device",
-                                                      "run.client_state_mb",
-                                                      "run.overwrite",
-                                                      "run.resume",
-                                                      "run.rounds",
-                                                      "run.eval_every",
-                                                      "run.target_accuracy",
-                                                      "client.id",
-                                                      "client.listen",
-                                                      "client.state_dir",
-                                                      "server.id",
-                                                      "server.listen",
-                                                      "server.connect",
-                                                      "server.shards",
-                                                      "server.checkpoint_every",
-                                                      "server.client_timeout_s",
-                                                      "data.path",
-                                                      "client.server_timeout_s",
-                                                      "devices.speed"};
-constexpr std::array<std::string_view, 3> kLocalSections{"security.", "network.", "train."};
 
 template <class T>
 std::optional<T> parse(std::string_view text) {
@@ -123,11 +97,6 @@ OptionSpec option(std::string key, OptionKind kind, std::string default_value, s
 }
 
 }  // namespace
-
-bool is_local_key(const OptionSpec& spec) {
-  return spec.is_local || std::ranges::find(kLocalKeys, spec.key) != kLocalKeys.end() ||
-         std::ranges::any_of(kLocalSections, [&](std::string_view s) { return spec.key.starts_with(s); });
-}
 
 OptionSpec OptionSpec::at_least(double bound) && {
   minimum = bound;
@@ -291,7 +260,7 @@ std::uint64_t Options::digest() const {
   std::string described;
   for (std::size_t i = 0; i < values_.size(); ++i) {
     const OptionSpec& spec = schema_->specs()[i];
-    if (is_local_key(spec) || !applies(spec)) continue;
+    if (!is_in_digest(spec) || !applies(spec)) continue;
     if (spec.is_new && values_[i].text == values_[i].default_text) continue;
     described += spec.key + '=' + values_[i].text + '\n';
   }

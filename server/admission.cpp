@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "comms/run_description.h"
 #include "core/agreed_digest.h"
 #include "core/text.h"
 
@@ -42,6 +43,7 @@ std::optional<std::string> refusal_of(const Hello& hello, const Options& options
     return "it speaks version " + std::to_string(hello.version) +
            " of the protocol, and the server version " + std::to_string(kProtocolVersion) +
            "; run the same release of Gossamer on both sides";
+  if (hello == kDescriptionQuestion) return kNoDescription;
   const bool same_configuration = hello.config_digest == agreed_digest(options);
   if (hello.layout_fingerprint != layout.fingerprint())
     return model_differs(same_configuration, have_own_data(options));

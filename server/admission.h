@@ -17,8 +17,7 @@ namespace gossamer {
 std::optional<std::string> refusal_of(const Hello& hello, const Options& options,
                                       const ParameterLayout& layout);
 
-// With data.own: columns, categories and classes, as KEY=VALUE, which a client whose own data has others may
-// take over.
+// With data.own: columns, categories and classes, as KEY=VALUE. A RunDescription has them too.
 std::vector<std::string> settings_of_sites(const Options& options);
 
 // Why `client` is not the id of one of so many children; none where it is one.

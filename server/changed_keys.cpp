@@ -7,7 +7,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"
-#include "core/local_keys.h"
+#include "core/key_scope.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -28,7 +28,7 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
       const OptionSpec& spec = *options.schema().find(entry.key);
       const auto found = stored.find(entry.key);
       // A file lacks the keys of other methods, and those that are newer than it.
-      if (is_local_key(spec) || (found == stored.end() && !options.changed(entry.key))) continue;
+      if (!is_in_digest(spec) || (found == stored.end() && !options.changed(entry.key))) continue;
       earlier.set(entry.key, found == stored.end() ? spec.default_value : found->second);
       if (earlier.raw(entry.key) != entry.value)
         changed.push_back({entry.key, entry.value, earlier.raw(entry.key)});

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "client/datasets/categories.h"
-#include "client/datasets/classes_needed.h"
 #include "client/datasets/column_kinds.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
@@ -375,7 +374,7 @@ class Parser {
       table_.class_names.push_back(name);
     }
     if (wanted_.classes.size() == 1 || (numbers.size() == 1 && !wanted_.is_part))
-      refuse_class_names(file_, table_, wanted_);
+      refuse_class_names(file_, table_);
     std::vector<std::int32_t> of_name(names_.size());
     for (const auto& [name, index] : names_) of_name[static_cast<std::size_t>(index)] = numbers.at(name);
     for (std::int32_t& label : table_.labels)
@@ -400,11 +399,10 @@ class Parser {
 
 }  // namespace
 
-void refuse_class_names(std::string_view file, const CsvTable& table, const CsvColumns& columns) {
+void refuse_class_names(std::string_view file, const CsvTable& table) {
   const std::string reason = std::string(file) + ": the classes of column " + table.label_column +
                              " have names; give all of them: data.classes = " +
                              joined(table.class_names, ",") + (table.class_names.size() == 1 ? ",..." : "");
-  if (columns.classes.empty()) throw ClassesNeeded(reason);
   throw FileError(reason);
 }
 

@@ -47,6 +47,6 @@ bool begins_with_names(const TableText& rows);
 CsvTable parse_csv(std::string_view file, std::string_view text, const CsvColumns& columns = {});
 
 // For a table whose classes have names that `columns` does not list. Throws FileError.
-[[noreturn]] void refuse_class_names(std::string_view file, const CsvTable& table, const CsvColumns& columns);
+[[noreturn]] void refuse_class_names(std::string_view file, const CsvTable& table);
 
 }  // namespace gossamer

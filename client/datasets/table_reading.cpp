@@ -178,7 +178,7 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
     std::erase_if(all.absent,
                   [&](const std::string& name) { return std::ranges::count(table.absent, name) == 0; });
   }
-  if (all.class_names.size() == 1) refuse_class_names(files.front().parent_path().string(), all, columns);
+  if (all.class_names.size() == 1) refuse_class_names(files.front().parent_path().string(), all);
   return all;
 }
 

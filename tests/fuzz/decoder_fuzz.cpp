@@ -11,8 +11,10 @@
 #include "comms/codec.h"
 #include "comms/collectives/segment_header.h"
 #include "comms/peer_codec.h"
+#include "comms/run_description.h"
 #include "comms/shard_codec.h"
 #include "core/feature_sums.h"
+#include "core/named_metrics.h"
 #include "core/notes.h"
 #include "core/subtree_report.h"
 #include "server/filters/methods.h"
@@ -59,6 +61,11 @@ void decode_payload(const Frame& frame) {
   if (const auto roster = decode_roster(frame)) {
     const Frame again = encode_roster(frame.header.run_id, frame.header.client, roster.value());
     require(again.header.payload_checksum == frame.header.payload_checksum);
+  }
+  if (const auto run = decode_description(frame)) {
+    const Frame again = encode_description(run.value());
+    require(again.payload.size() <= frame.payload.size() && decode_description(again).ok());
+    require(ParameterLayout(run.value().tensors).tensors().size() == run.value().tensors.size());
   }
   if (const auto orders = decode_orders(frame)) {
     require(orders.value().size() <= kOrdersPerFrame);
@@ -130,6 +137,15 @@ void decode_notes(std::span<const std::byte> input) {
   if (const auto report = notes.value().get<SubtreeReport>()) require(report->is_sane());
 }
 
+void decode_metrics(std::span<const std::byte> input) {
+  const auto metrics = decode_named_metrics(input);
+  if (!metrics) return;
+  Notes notes;
+  set_named_metrics(notes, *metrics);
+  require(std::ranges::equal(notes.find(NoteKind::named_metrics), input));
+  require(Notes::read(notes.bytes()).ok());
+}
+
 void decode_segment(std::span<const std::byte> input) {
   constexpr int kPeers = 5;
   const auto header = decode_segment_header(input, kPeers);
@@ -145,6 +161,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   decode_as_is(input);
   decode_with_checksums(input);
   decode_notes(input);
+  decode_metrics(input);
   decode_segment(input);
   return 0;
 }

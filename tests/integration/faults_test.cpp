@@ -27,7 +27,7 @@ TEST(Faults, WhoIsRefusedOrComesTwiceChangesNothing) {
   ASSERT_TRUE(fleet.wait_for_rounds(5)) << fleet.root().output();
   const auto other = intruder(fleet, folder, {"--client.lr", "100"});
   EXPECT_EQ(other->wait(kLimit), 2);
-  EXPECT_THAT(other->output(), HasSubstr("its configuration differs from the server's"));
+  EXPECT_THAT(other->output(), HasSubstr("client.lr = 100 here, 0.1 at the server"));
   const auto twin = intruder(fleet, folder, {});
   EXPECT_EQ(twin->wait(kLimit), 2);
   EXPECT_THAT(twin->output(), HasSubstr("client.id = 1 is taken by another client"));

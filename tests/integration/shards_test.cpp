@@ -224,7 +224,7 @@ TEST(ShardsOverZmq, AClientThatExpectsAnotherNumberIsRefused) {
   Process other(Words{kProgram, "client"} + kKeys + kLong + words + Words{fleet.address()},
                 folder / "other.log");
   EXPECT_EQ(other.wait(kLimit), 2) << other.output();
-  EXPECT_THAT(other.output(), HasSubstr("3 shards"));
+  EXPECT_THAT(other.output(), HasSubstr("server.shards = 3 here, 2 at the server"));
   fleet.shard(0).signal(SIGTERM);
   EXPECT_EQ(fleet.finish().at("stopped_by"), "signal");
 }

@@ -58,7 +58,7 @@ TEST_F(OnStandby, AClientLeavesAtASignal) {
 TEST_F(OnStandby, AClientHearsWhyItIsRefused) {
   Process client = start("client", {"--client.lr", "0.5"});
   Fleet::expect_end(client, 2);
-  EXPECT_THAT(client.output(), HasSubstr("its configuration differs"));
+  EXPECT_THAT(client.output(), HasSubstr("client.lr = 0.5 here, 0.1 at the server"));
 }
 
 TEST_F(OnStandby, AClientGivesUpOnASilentServer) {

@@ -88,8 +88,14 @@ class Hello:
             address = f"tcp://127.0.0.1:{door.getsockname()[1]}"
             command = [PROGRAM, "client", "--client.id", "0", "--server.connect", address]
             client = subprocess.Popen(command + flags(clients), stderr=subprocess.DEVNULL)
+            first, _ = door.accept()  # told that there is no description, the client comes with its own keys
+            first.sendall(opening(b"ROUTER"))
+            hear(first, b"GOSM\1\0\1")
+            text = b"this server does not describe its run"
+            refusal = b"GOSM\1\0\3\0" + bytes(64) + struct.pack("<QQ", len(text), checksum(text))
+            first.sendall(part(header(refusal), True) + part(text, False))
             line, _ = door.accept()
-            with line:
+            with first, line:
                 line.sendall(opening(b"ROUTER"))
                 frame = hear(line, b"GOSM\1\0\1", HEADER_BYTES - 7 + 2 + HELLO_BYTES)
             client.kill()

@@ -1,0 +1,186 @@
+#include "engine/adoption.h"
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "comms/describing.h"
+#include "core/agreed_digest.h"
+#include "core/error.h"
+#include "core/key_scope.h"
+#include "core/text.h"
+#include "engine/limits.h"
+#include "engine/security.h"
+#include "engine/site_privacy.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kModuleChecksumKey = "model.file_checksum";
+
+bool is_of_chosen_method(const Options& options, const OptionSpec& spec) {
+  return spec.choosers.empty() || std::ranges::any_of(spec.choosers, [&](const std::string& chooser) {
+           return options.raw(chooser) == spec.method;
+         });
+}
+
+// data.fill is a site's, since a server may have measured it on its own examples. DP-SGD measures none.
+Scope scope_in_run(const OptionSpec& spec, std::string_view placement) {
+  return spec.key == "data.fill" && placement == "example" ? Scope::by_default : scope_of(spec);
+}
+
+// Whether the site's value only says "work it out", as the server has done.
+bool is_left_open(const Options& given, const OptionSpec& spec) {
+  constexpr auto kWorkedOut =
+      std::to_array<std::string_view>({"client.lr_schedule.cosine.rounds", "data.classes", "data.columns",
+                                       "data.split", "privacy.lot_size", "privacy.sampling_rate"});
+  if (!given.given(spec.key) || spec.key == kModuleChecksumKey) return true;
+  return given.raw(spec.key) == spec.default_value &&
+         std::ranges::find(kWorkedOut, spec.key) != kWorkedOut.end();
+}
+
+std::string shown_value(const std::string& value) {
+  constexpr std::size_t kMostBytes = 200;
+  if (value.empty()) return "\"\"";
+  return value.size() <= kMostBytes ? value : value.substr(0, kMostBytes) + "...";
+}
+
+// The keys in which a site differs from its server.
+class Contradictions {
+ public:
+  void compare(const Options& options, const std::string& key, const std::string& theirs) {
+    const std::string ours = compared_value(options, key);
+    if (ours == theirs) return;
+    const std::string file = names_file(key, options.raw(key)) ? options.raw(key) + ", " : "";
+    found_.push_back(key + " = " + file + shown_value(ours) + " here, " + shown_value(theirs) +
+                     " at the server");
+    has_privacy_ = has_privacy_ || key.starts_with("privacy.");
+    has_file_ = has_file_ || names_file(key, theirs);
+  }
+
+  void refuse_any() {
+    constexpr std::size_t kMostNamed = 4;
+    const std::size_t count = found_.size();
+    if (count == 0) return;
+    if (count > kMostNamed) {
+      found_.resize(kMostNamed);
+      found_.push_back(std::to_string(count - kMostNamed) + " more");
+    }
+    const std::string remedy = has_privacy_ ? "a site's privacy keys bind, so agree on them with its operator"
+                               : has_file_  ? "give a copy of the server's file"
+                               : count == 1 ? "leave it out"
+                                            : "leave them out";
+    throw ConfigError(joined(found_, "; ") + "; " + remedy);
+  }
+
+ private:
+  std::vector<std::string> found_;
+  bool has_privacy_ = false, has_file_ = false;
+};
+
+std::string shown_tensor(const TensorSpec& tensor) {
+  std::vector<std::string> extents;
+  extents.reserve(tensor.shape.size());
+  for (const std::int64_t extent : tensor.shape) extents.push_back(std::to_string(extent));
+  return shown_value(tensor.name) + " [" + shown_value(joined(extents)) + "] " +
+         std::string(name_of(tensor.type)) + (tensor.role == TensorRole::frozen ? " frozen" : "") +
+         (tensor.role == TensorRole::buffer ? " buffer" : "") + (tensor.personal ? " personal" : "");
+}
+
+void check_same_tensors(const std::vector<TensorSpec>& ours, const std::vector<TensorSpec>& theirs) {
+  const auto [here, there] =
+      std::ranges::mismatch(ours, theirs, [](const TensorSpec& a, const TensorSpec& b) {
+        return a.name == b.name && a.shape == b.shape && a.role == b.role && a.personal == b.personal &&
+               a.type == b.type;
+      });
+  if (here == ours.end() && there == theirs.end()) return;
+  throw ConfigError("the model has " + (here == ours.end() ? "no more tensors" : shown_tensor(*here)) +
+                    " here, " + (there == theirs.end() ? "no more tensors" : shown_tensor(*there)) +
+                    " at the server; this site's data has another number of classes or features than the "
+                    "server's, or its module other tensors");
+}
+
+}  // namespace
+
+RunDescription describe_run(const Options& options, const ParameterLayout& layout,
+                            std::uint64_t max_payload) {
+  RunDescription run;
+  for (const OptionSpec& spec : options.schema().specs()) {
+    if (scope_in_run(spec, options.raw("privacy.placement")) != Scope::site &&
+        is_of_chosen_method(options, spec))
+      run.keys[spec.key] = compared_value(options, spec.key);
+  }
+  run.tensors = layout.tensors();
+  run.digest = agreed_digest(options);
+  run.layout_fingerprint = layout.fingerprint();
+  run.max_payload = max_payload;
+  run.tensors_only =
+      options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only");
+  return run;
+}
+
+#ifdef GOSSAMER_HAVE_ZMQ
+std::optional<RunDescription> ask_server(const Options& given, const std::function<bool()>& stop_requested,
+                                         bool skips_ended_run) {
+  ZmqClientSettings settings;
+  settings.connect = given.text("server.connect");
+  settings.keys = client_keys(given);
+  settings.limits = zmq_limits(given, kMostDescriptionBytes);
+  // No session, whose end the server would wait for: a lost question is asked again.
+  settings.limits.resume_timeout = settings.limits.linger = {};
+  const std::int64_t id = given.integer("client.id");
+  return ask_for_description(*make_zmq_client(settings),
+                             {id < 0 ? kUnassignedClient : id, patience(given, "client.server_timeout_s"),
+                              stop_requested, skips_ended_run});
+}
+#endif
+
+Options adopt(const Options& given, const RunDescription& run) {
+  const auto placement = run.keys.find("privacy.placement");
+  Options adopted = given;
+  Contradictions contradictions;
+  // The site's own schema decides what is adopted, whatever else the server has sent.
+  for (const OptionSpec& spec : given.schema().specs()) {
+    const auto theirs = run.keys.find(spec.key);
+    const Scope scope =
+        scope_in_run(spec, placement == run.keys.end() ? std::string_view() : placement->second);
+    if (theirs == run.keys.end() || scope == Scope::site) continue;
+    if (!is_left_open(given, spec) || names_file(spec.key, theirs->second)) {
+      // The site's data completes these two, so check_agreement() compares them.
+      if (scope == Scope::shared && spec.key != "data.columns" && spec.key != "data.classes")
+        contradictions.compare(given, spec.key, theirs->second);
+      continue;
+    }
+    try {
+      adopted.set(spec.key, theirs->second);
+    } catch (const ConfigError& error) {
+      throw ConfigError(std::string("the server has ") + error.what());
+    }
+  }
+  contradictions.refuse_any();
+  check_site_privacy(given, adopted);
+  return adopted;
+}
+
+void check_agreement(const Options& options, const ParameterLayout& layout, const RunDescription& run) {
+  Contradictions contradictions;
+  std::vector<std::string> not_sent;
+  for (const OptionSpec& spec : options.schema().specs()) {
+    const auto theirs = run.keys.find(spec.key);
+    if (theirs != run.keys.end() && scope_of(spec) == Scope::shared)
+      contradictions.compare(options, spec.key, theirs->second);
+    if (theirs == run.keys.end() && is_in_digest(spec) && is_of_chosen_method(options, spec) &&
+        spec.key != "model.file" && spec.key != "devices.trace")
+      not_sent.push_back(spec.key);
+  }
+  contradictions.refuse_any();
+  check_same_tensors(layout.tensors(), run.tensors);
+  if (agreed_digest(options) == run.digest) return;
+  throw ConfigError(
+      not_sent.empty() ? "the server has keys that this program lacks; run the same program on both sides"
+                       : joined(not_sent) + ": not sent by the server, and different there; give its values");
+}
+
+}  // namespace gossamer

@@ -21,7 +21,7 @@ LocalClients local_pair(std::vector<ClientId>& trained_on) {
 
 TEST(ClientEvents, FramesBecomeEvents) {
   const TemporaryFolder folder;
-  ServerParts server(folder);
+  DriverParts server(folder);
   server.connect(5, 0);
   const auto says = [&](const Frame& frame) { return names_of(server.events->take(frame)); };
   EXPECT_EQ(names_of(server.events->join(0)), "joined 0");
@@ -37,7 +37,7 @@ TEST(ClientEvents, FramesBecomeEvents) {
 
 TEST(ClientEvents, AnExpelledClientIsToldBeforeItIsRemoved) {
   const TemporaryFolder folder;
-  ServerParts server(folder);
+  DriverParts server(folder);
   server.connect(5, 0);
   EXPECT_EQ(names_of(server.events->take(encode_update(0, update_of(0, 3, {1, 1}, 1e39)))), "left 0");
   ASSERT_EQ(server.transport.count(FrameType::rejected, 5), 1);
@@ -48,7 +48,7 @@ TEST(ClientEvents, AnExpelledClientIsToldBeforeItIsRemoved) {
 
 TEST(ClientActions, AHeldUpdateIsAskedForOnceInPlaceOfTheModel) {
   const TemporaryFolder folder;
-  ServerParts server(folder);
+  DriverParts server(folder);
   server.connect(5, 0);
   server.connect(6, 1);
   server.actions->note_held_update(0, 1);
@@ -66,7 +66,7 @@ TEST(ClientActions, AHeldUpdateIsAskedForOnceInPlaceOfTheModel) {
 TEST(LocalQueue, AnswersComeBeforeTrainingThatNobodyWaitsFor) {
   const TemporaryFolder folder;
   std::vector<ClientId> trained_on;
-  ServerParts server(folder, {}, local_pair(trained_on));
+  DriverParts server(folder, {}, local_pair(trained_on));
   server.actions->send(work_for({0, 1}));
   std::vector<std::string> told;
   while (server.local.has_work()) told.push_back(names_of(server.events->take(server.local.work())));
@@ -77,7 +77,7 @@ TEST(LocalQueue, AnswersComeBeforeTrainingThatNobodyWaitsFor) {
 TEST(LocalQueue, OnlyTheAbandonedRoundIsCalledOff) {
   const TemporaryFolder folder;
   std::vector<ClientId> trained_on;
-  ServerParts server(folder, {}, local_pair(trained_on));
+  DriverParts server(folder, {}, local_pair(trained_on));
   server.actions->send(work_for({0}, 2));
   server.actions->call_off({1, {0}});
   EXPECT_TRUE(server.local.has_work());
@@ -87,7 +87,7 @@ TEST(LocalQueue, OnlyTheAbandonedRoundIsCalledOff) {
 
 TEST(RemoteStates, OtherFramesWaitInOrderWhileRanksSave) {
   const TemporaryFolder folder;
-  ServerParts server(folder);
+  DriverParts server(folder);
   server.connect(5, 0);
   server.connect(6, 1);
   RemoteStates states(server.options, server.transport, nullptr, server.connections, {});
@@ -105,7 +105,7 @@ TEST(RemoteStates, OtherFramesWaitInOrderWhileRanksSave) {
 
 TEST(RemoteStates, RanksThatStartTogetherResumeFromTheFirstVersion) {
   const TemporaryFolder folder;
-  ServerParts server(folder);
+  DriverParts server(folder);
   server.connect(5, 0);
   const auto welcomed_at = [&](RemoteStates::Origin origin) {
     RemoteStates(server.options, server.transport, nullptr, server.connections, std::move(origin))

@@ -27,10 +27,10 @@ inline std::string names_of(const std::vector<Event>& events) {
 }
 
 // One process of a server with two clients and a model of two floats, without its driver.
-struct ServerParts {
+struct DriverParts {
   using Keys = std::map<std::string, std::string>;
 
-  explicit ServerParts(const TemporaryFolder& folder, Keys keys = {}, LocalClients own = {})
+  explicit DriverParts(const TemporaryFolder& folder, Keys keys = {}, LocalClients own = {})
       : options(configured(folder, std::move(keys))), local(std::move(own), shard_count()) {
     keeper.resume(*coordinator, true);
     RunServices services;

@@ -13,26 +13,26 @@ Kind first_action(const Actions& actions) {
   throw std::logic_error("no such action");
 }
 
-void begin_round(ServerParts& server) {
+void begin_round(DriverParts& server) {
   server.take_up();
   server.run->tell(Joined{0});
   ASSERT_TRUE(server.run->begin_work(first_action<SendModel>(server.run->tell(Joined{1}))));
 }
 
-Commit finish_round(ServerParts& server) {
+Commit finish_round(DriverParts& server) {
   server.run->tell(Arrived{update_of(0, 1, {1, 1})});
   return first_action<Commit>(server.run->tell(Arrived{update_of(1, 1, {3, 3})}));
 }
 
 TEST(JournaledRun, GoesOnInsideARoundWithItsClockAtRest) {
   const TemporaryFolder folder;
-  const ServerParts::Keys keys{{"cohort.deadline_s", "1000"}};
+  const DriverParts::Keys keys{{"cohort.deadline_s", "1000"}};
   {
-    ServerParts killed(folder, keys);
+    DriverParts killed(folder, keys);
     begin_round(killed);
     killed.run->tell(Arrived{update_of(0, 1, {1, 1})});
   }
-  ServerParts server(folder, keys);
+  DriverParts server(folder, keys);
   EXPECT_TRUE(server.take_up().empty());
   EXPECT_TRUE(server.run->has_begun());
   EXPECT_EQ(server.coordinator->progress().arrived, 1);
@@ -45,11 +45,11 @@ TEST(JournaledRun, GoesOnInsideARoundWithItsClockAtRest) {
 TEST(JournaledRun, ForgetsClientsThatOnlyWaitedInTheLobby) {
   const TemporaryFolder folder;
   {
-    ServerParts killed(folder);
+    DriverParts killed(folder);
     killed.take_up();
     killed.run->tell(Joined{0});
   }
-  ServerParts server(folder);
+  DriverParts server(folder);
   server.take_up();
   EXPECT_FALSE(server.run->has_begun());
   EXPECT_TRUE(server.coordinator->present().empty());
@@ -58,16 +58,16 @@ TEST(JournaledRun, ForgetsClientsThatOnlyWaitedInTheLobby) {
 TEST(JournaledRun, RepeatsACommitUnlessTheKeeperHasFinishedIt) {
   const TemporaryFolder folder;
   {
-    ServerParts killed(folder);
+    DriverParts killed(folder);
     begin_round(killed);
     killed.on_evaluation = [] { throw std::runtime_error("killed"); };
     EXPECT_THROW(killed.run->record(finish_round(killed)), std::runtime_error);
   }
   {
-    ServerParts again(folder);
+    DriverParts again(folder);
     EXPECT_EQ(first_action<SendModel>(again.run->record(first_action<Commit>(again.take_up()))).round, 2);
   }
-  ServerParts server(folder);
+  DriverParts server(folder);
   EXPECT_TRUE(server.take_up().empty());
   EXPECT_THAT(server.coordinator->model()->values, ::testing::ElementsAre(3, 4));
   server.run->give_up();
@@ -76,7 +76,7 @@ TEST(JournaledRun, RepeatsACommitUnlessTheKeeperHasFinishedIt) {
 
 TEST(JournaledRun, CountsControlBytesOnceAndEndsTheDeadlineWithItsRound) {
   const TemporaryFolder folder;
-  ServerParts server(folder, {{"cohort.deadline_s", "1000"}});
+  DriverParts server(folder, {{"cohort.deadline_s", "1000"}});
   begin_round(server);
   const Traffic sent{.control_bytes = 7};
   server.run->count_control(sent, Message{1, encode_signal(FrameType::ready, 0, 0)});

@@ -19,7 +19,7 @@ class Relayed : public ::testing::Test {
   }
 
   TemporaryFolder folder_;
-  ServerParts server_{folder_,
+  DriverParts server_{folder_,
                       {{"server.shards", "2"}},
                       {{1}, [](const Parcel& model) { return Result<Parcel>(model); }, {}}};
   ShardRelay& relay_ = *server_.relay;

@@ -57,7 +57,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   keep_measured(options, data->shape());
   model = make_federated_model(options, data->shape());
   if (const std::string warning = model->warning(); !warning.empty()) log_warning(warning);
-  if (!options.text("model.initial").empty()) load_initial_model(options, *data, *model);
+  if (!options.text("model.initial").empty()) initial_kind = load_initial_model(options, *data, *model);
   check_example_gradients(options, *model);
   announce_privacy(options, *data, *model->layout());
 

@@ -26,8 +26,9 @@ struct Federation : ProgramRun {
   std::unique_ptr<FederatedData> data;
   // Has the initial values until the run begins, and is then shown the versions to evaluate or save.
   std::unique_ptr<Model> model;
-  bool has_data = true;        // false in a server that reads none
-  bool is_fill_given = false;  // data.fill, which is otherwise measured
+  bool has_data = true;                     // false in a server that reads none
+  bool is_fill_given = false;               // data.fill, which is otherwise measured
+  std::optional<FeatureKind> initial_kind;  // by model.initial; a server without data knows no other
 };
 
 }  // namespace gossamer

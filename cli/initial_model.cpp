@@ -150,11 +150,12 @@ void take_keys_of_initial_model(Options& options, DataUser user) {
   }
 }
 
-void load_initial_model(const Options& options, const FederatedData& data, Model& model) {
+std::optional<FeatureKind> load_initial_model(const Options& options, const FederatedData& data,
+                                              Model& model) {
   const std::string& file = options.text("model.initial");
   load_weights(model, file);
   const std::optional<ModelDescription> description = inspect_model_file(file).description;
-  if (!description) return;
+  if (!description) return std::nullopt;
   const ExampleShape then = description->data.shape, now = describe_data(options, data).shape;
   const auto differ = [](const std::vector<std::string>& one, const std::vector<std::string>& other) {
     return !one.empty() && !other.empty() && one != other;
@@ -166,6 +167,7 @@ void load_initial_model(const Options& options, const FederatedData& data, Model
   if (differ(then.class_names, now.class_names))
     log_warning(chosen + "classes, or in another order; data.classes = " + joined(then.class_names, ",") +
                 " has its own");
+  return then.kind;
 }
 
 }  // namespace gossamer

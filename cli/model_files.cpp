@@ -72,6 +72,8 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   }
   description.data = describe_data(options, *federation.data, client);
   Preparation& preparation = description.data.preparation;
+  if (!federation.has_data && federation.initial_kind == FeatureKind::pixels)
+    description.data.shape.kind = FeatureKind::pixels;
   if (!federation.has_data && federation.is_fill_given && description.data.missing == MissingRule::mean)
     preparation.fill = fill_of(options, "data.fill", *federation.data->test());
   const bool is_unsettled = scales_together(options) && preparation.scales.empty();

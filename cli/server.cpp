@@ -44,6 +44,9 @@ int serve_bare_tensors(const CommandLine& line) {
   ProgramRun run(line);
   set_up_tensor_server(run);
   release_large_blocks(32);
+  log_info("model.initial = " + run.options.text("model.initial") + ": serving its " +
+           std::to_string(run.initial->layout->tensors().size()) +
+           " tensors to clients with training loops of their own");
   if (line.dry_run) {
     announce_choices(run.options);
     const std::string plan = plan_of_round(run.options, *run.initial->layout, 0);

@@ -19,6 +19,9 @@ void set_up_tensor_server(RunSetup& setup) {
   check_foreign_loop(options, loop);  // before the general rules, whose advice would be for built-in models
   resolve(options, RunsIn::zmq);
   check_foreign_loop(options, loop);  // presets count too
+  if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
+    throw ConfigError("run.target_accuracy = " + options.raw("run.target_accuracy") +
+                      ": nobody measures it with server.evaluate = never; use server.evaluate = clients");
 
   TensorFileForm form;
   if (!setup.initial) {

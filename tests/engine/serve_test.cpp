@@ -129,6 +129,7 @@ TEST_F(Serving, KeysOfBuiltInModelsAndDataAreRefused) {
   for (const auto& [key, value] : testing::GivenKeys{{"model.name", "mlp"},
                                                      {"data.partition", "dirichlet"},
                                                      {"algorithm.name", "scaffold"},
+                                                     {"run.target_accuracy", "0.9"},
                                                      {"server.evaluate", "server"}})
     EXPECT_THAT(refusal_with({{key, value}}), ::testing::StartsWith(key + " = "));
   EXPECT_THAT(refusal_with({{"model.initial", ""}}), ::testing::HasSubstr("model.initial is missing"));

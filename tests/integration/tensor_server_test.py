@@ -92,6 +92,19 @@ class TensorServer(Runs):
     def test_it_brings_the_scale_of_a_number(self):
         self.goes_on_from_its_file("--data.target number --data.standardize_target true", is_number=True)
 
+    def test_the_next_file_takes_arrays_of_bytes_too(self):
+        pixels, labels = np.arange(128, dtype=np.uint8).reshape(8, 1, 4, 4), np.arange(8) % 2
+        np.savez(self.top / "pixels.npz", x_train=pixels, y_train=labels, x_test=pixels, y_test=labels)
+        first, second = self.new_path(), self.new_path()
+        self.finish(self.launch(f"simulate --data.path {self.top}/pixels.npz --data.clients 1 --model.name logistic "
+                                f"--run.rounds 0 --run.threads 1 --run.out {first}"))
+        server = self.launch(f"server --model.initial {first}/model.safetensors --run.out {second} "
+                             f"--server.listen {address_of(self.free_port())}")
+        self.wait_until(lambda: "listening on" in server.said(), server)
+        server.process.terminate()
+        self.finish(server)
+        self.assertEqual(description_in(second / "model.safetensors"), description_in(first / "model.safetensors"))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -64,10 +64,11 @@ TEST(List, AsJsonHasEveryKeyAndRegistry) {
   ASSERT_EQ(all.at("keys").size(), 6U);
   EXPECT_EQ(all["keys"][0], nlohmann::json::parse(R"({"key": "run.rounds", "kind": "integer", "default": "20",
       "minimum": 1, "minimum_excluded": false, "maximum": null, "may_be_infinite": false, "choices": [],
-      "choosers": [], "method": "", "local": true, "help": "how many rounds"})"));
+      "choosers": [], "method": "", "local": true, "scope": "default", "help": "how many rounds"})"));
   EXPECT_EQ(all["keys"][5], nlohmann::json::parse(R"({"key": "compression.top_k.keep", "kind": "real",
       "default": "0.01", "minimum": 0, "minimum_excluded": true, "maximum": 1, "may_be_infinite": false,
-      "choices": [], "choosers": ["compression.up"], "method": "top_k", "local": false, "help": "share kept"})"));
+      "choices": [], "choosers": ["compression.up"], "method": "top_k", "local": false, "scope": "shared",
+      "help": "share kept"})"));
   ASSERT_EQ(all.at("registries").size(), 3U);
   EXPECT_EQ(all["registries"][0], nlohmann::json::parse(R"({"kind": "models", "chooser": "model.name",
       "default": "mlp", "methods": [{"name": "mlp", "help": "two hidden layers", "paper": ""}]})"));

@@ -582,7 +582,7 @@ TEST_F(OverZmq, AnotherConfigurationIsRefused) {
   const auto serving = server(kLongRun);
   const auto stranger = client(kLongRun + Words{"--client.lr", "0.2"}, 0);
   EXPECT_EQ(stranger->wait(kLimit), 2);
-  EXPECT_THAT(stranger->output(), HasSubstr("configuration differs"));
+  EXPECT_THAT(stranger->output(), HasSubstr("client.lr = 0.2 here, "));
 }
 
 TEST_F(OverZmq, TheServerGivesIdsToThoseWhoHaveNone) {

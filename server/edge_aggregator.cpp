@@ -10,6 +10,8 @@
 #include "core/error.h"
 #include "core/text.h"
 #include "server/model_round.h"
+#include "server/phases/append.h"
+#include "server/phases/registry.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -90,8 +92,15 @@ Options options_of_node(const Options& options, const TreePlan& plan, const Tree
 std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
                                                          const TreeNode& node,
                                                          std::shared_ptr<const Parameters> initial) {
+  return make_node_coordinator(options, plan, node, std::move(initial), {});
+}
+
+std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
+                                                         const TreeNode& node,
+                                                         std::shared_ptr<const Parameters> initial,
+                                                         RoundPhases phases) {
   auto coordinator = make_server_coordinator(options_of_node(options, plan, node), std::move(initial),
-                                             children_of(plan, node));
+                                             children_of(plan, node), std::move(phases));
   if (!node.over_clients) coordinator->read_updates_with(update_filters().make(options)->codec());
   return coordinator;
 }
@@ -106,16 +115,34 @@ EdgeAggregator::EdgeAggregator(const Options& options, const TreePlan& plan, con
       coordinator_(make_node_coordinator(options, plan, node, std::move(initial))),
       filter_(update_filters().make(options)),
       codec_(options, *coordinator_->model()->layout),
-      members_(children_of(plan, node), node.children) {}
+      members_(children_of(plan, node), node.children),
+      briefing_(node.first_child, node.children),
+      relay_(node.id) {}
 
 Result<Actions> EdgeAggregator::asked(Round round, const Compressed& content, Seconds now,
                                       std::uint64_t source) {
-  return take({round, content, source, round}, now);
+  return train({round, content, source, round}, now);
 }
 
 Result<Actions> EdgeAggregator::asked(const FrameHeader& header, const Compressed& content, Seconds now) {
-  const Round told = header.notes.get_or_default<WorkTerms>().model_round;
-  return take({header.round, content, base_of(header), told > 0 ? told : header.round}, now);
+  const auto terms = header.notes.get_or_default<WorkTerms>();
+  const Round round = header.round;
+  if (terms.task == WorkTerms::kTrain)
+    return train({round, content, base_of(header), terms.model_round > 0 ? terms.model_round : round}, now);
+  if (is_brief(terms.task)) {
+    briefing_.set({terms.task, content});
+    return Actions{relay_.acknowledge(round, terms)};
+  }
+  const Round last = round * rounds_;
+  relay_.take({round, terms, content, precedes_training(terms.task) ? last - rounds_ + 1 : last});
+  return let_out({}, now);
+}
+
+Result<Actions> EdgeAggregator::train(const Order& order, Seconds now) {
+  relay_.forget();
+  auto actions = take(order, now);
+  if (!actions) return actions;
+  return let_out(std::move(actions).value(), now);
 }
 
 Result<Actions> EdgeAggregator::take(const Order& order, Seconds now) {
@@ -136,6 +163,7 @@ Result<Actions> EdgeAggregator::take(const Order& order, Seconds now) {
   last_.reset();
   commits_ = samples_ = 0;
   weight_ = loss_ = 0;
+  named_.clear();
   coordinator_->rebase(std::move(base), (round - 1) * rounds_ * laps_);
   return go_on(now);
 }
@@ -161,9 +189,33 @@ Actions EdgeAggregator::handle(Event event, Seconds now) {
                                            update.content.payload.size());
   }
   if (std::holds_alternative<Committed>(event)) throw std::logic_error("edge aggregator: it records nothing");
+  begun_ = begun_ || members_.complete() || std::holds_alternative<Begin>(event);
+  Actions actions = count_questions(briefing_.hear(std::move(event), now));
+  while (auto next = briefing_.next()) append(actions, let_out(route(std::move(*next), now), now));
+  return actions;
+}
+
+Actions EdgeAggregator::route(Event event, Seconds now) {
+  Actions actions;
+  if (relay_.hear(event, now, actions)) return actions;
   if (working_ && held_.empty()) return digested(coordinator_->handle(std::move(event), now), now);
   held_.push_back(std::move(event));
-  return {};
+  return actions;
+}
+
+Actions EdgeAggregator::let_out(Actions actions, Seconds now) {
+  if (begun_ && !working_) append(actions, relay_.advance(members_, below_, now));
+  return count_questions(briefing_.pass(std::move(actions), now));
+}
+
+Actions EdgeAggregator::count_questions(Actions actions) {
+  for (const Action& action : actions) {
+    const auto* send = std::get_if<SendModel>(&action);
+    if (send == nullptr || send->terms.task == WorkTerms::kTrain) continue;
+    const std::size_t bytes = kFrameHeaderBytes + kNoteBytes<WorkTerms> + send->model.payload.size();
+    below_.bytes_down += static_cast<double>(send->clients.size() * bytes);
+  }
+  return actions;
 }
 
 Actions EdgeAggregator::digested(Actions actions, Seconds now) {
@@ -206,6 +258,7 @@ Actions EdgeAggregator::count(const Commit& commit, Seconds now) {
   weight_ += commit.weight;
   samples_ += commit.metrics.samples;
   loss_ += commit.metrics.train_loss * static_cast<double>(commit.metrics.samples);
+  add_named_metrics(named_, commit.metrics.named);
   below_.clients += static_cast<double>(commit.metrics.clients);
   below_.dropped += static_cast<double>(commit.metrics.dropped);
   below_.rejected += static_cast<double>(commit.metrics.rejected);
@@ -227,6 +280,7 @@ Report EdgeAggregator::report() {
   info.samples = samples_;
   info.train_loss = samples_ > 0 ? loss_ / static_cast<double>(samples_) : 0;
   info.notes.set(std::exchange(below_, {}));
+  set_named_metrics(info.notes, named_);
   last_ = CompressedUpdate{std::move(info), filter_->pass(std::move(update), base_->values, round_)};
   return {*last_};
 }

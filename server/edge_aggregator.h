@@ -9,6 +9,8 @@
 #include "comms/topologies/tree.h"
 #include "core/subtree_report.h"
 #include "server/filters/update_filter.h"
+#include "server/phases/briefing.h"
+#include "server/phases/question_relay.h"
 #include "server/server_coordinator.h"
 
 namespace gossamer {
@@ -28,6 +30,11 @@ Options options_of_node(const Options& options, const TreePlan& plan, const Tree
 std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
                                                          const TreeNode& node,
                                                          std::shared_ptr<const Parameters> initial);
+// Only the root has phases: aggregators pass its questions on.
+std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
+                                                         const TreeNode& node,
+                                                         std::shared_ptr<const Parameters> initial,
+                                                         RoundPhases phases);
 
 // An inner node of a tree below the root: to its children what a server is to clients, to its parent what a
 // client is. It takes the parent's model, makes topology.tree.rounds rounds with its children, and answers
@@ -43,9 +50,10 @@ class EdgeAggregator final : public Coordinator {
   // the last that came. The same round again is answered with the same update; while the children work,
   // another one waits until they have finished.
   Result<Actions> asked(Round round, const Compressed& model, Seconds now, std::uint64_t base = 0);
-  // The same, by the header of the parent's frame, which may name the root's round (WorkTerms::model_round).
+  // The same, by the header of the parent's frame, which may name the root's round (WorkTerms::model_round),
+  // or another task than training: the Report is then the answer of the clients below.
   Result<Actions> asked(const FrameHeader& header, const Compressed& model, Seconds now);
-  bool waits_for_parent() const noexcept { return !working_; }
+  bool waits_for_parent() const noexcept { return !working_ && !relay_.is_asking(); }
 
   // An event of the children. Of the actions, Report is for the parent; Finish says why the aggregator cannot
   // go on (too few children are left), and Commit never comes out.
@@ -69,7 +77,12 @@ class EdgeAggregator final : public Coordinator {
     Round root_round;
   };
 
+  Result<Actions> train(const Order& order, Seconds now);
   Result<Actions> take(const Order& order, Seconds now);
+  Actions route(Event event, Seconds now);
+  // Adds the relay's next step, and lets the actions out as far as the children have the brief.
+  Actions let_out(Actions actions, Seconds now);
+  Actions count_questions(Actions actions);
   Actions go_on(Seconds now);
   // Passes on what is for the children, and sees to the rest.
   Actions digested(Actions actions, Seconds now);
@@ -84,7 +97,10 @@ class EdgeAggregator final : public Coordinator {
   std::unique_ptr<UpdateFilter> filter_;
   ModelCodec codec_;
   Members members_;  // as of now, where the coordinator may not have heard yet
+  Briefing briefing_;
+  QuestionRelay relay_;
 
+  bool begun_ = false;  // all children have been here, or the run began without some
   bool working_ = false;
   bool paused_ = false;  // the coordinator waits for committed()
   Round round_ = 0;      // the parent's
@@ -93,6 +109,7 @@ class EdgeAggregator final : public Coordinator {
   std::int64_t commits_ = 0;
   double weight_ = 0, loss_ = 0;  // sums over the commits
   std::int64_t samples_ = 0;
+  NamedMetrics named_;
   SubtreeReport below_;
   std::deque<Event> held_;
   std::optional<Order> next_;

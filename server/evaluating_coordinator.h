@@ -6,10 +6,12 @@
 
 #include "compression/compressor.h"
 #include "server/phase.h"
+#include "server/phases/evaluation.h"
 #include "server/wrapping_coordinator.h"
 
 namespace gossamer {
 
+// Released, and not used by the program: see make_evaluation_phase().
 // server.evaluate = clients: between a round and its commit all clients that are here evaluate the new model,
 // each on its own test examples. Events that the other coordinator has to hear wait until then. Not
 // thread-safe.
@@ -36,8 +38,6 @@ class EvaluatingCoordinator final : public WrappingCoordinator {
   std::vector<Event> later_;    // for the other coordinator
 };
 
-// Throws ConfigError if the configuration has no such evaluation.
-void check_evaluation(const Options& options);
 // The coordinator itself unless server.evaluate = clients.
 std::unique_ptr<Coordinator> with_evaluation(const Options& options, std::unique_ptr<Coordinator> trains);
 

@@ -6,6 +6,7 @@
 
 #include "core/straggler.h"
 #include "core/text.h"
+#include "server/phases/append.h"
 
 namespace gossamer {
 namespace {
@@ -21,13 +22,31 @@ double dropped_stragglers(const Options& options) {
 
 LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                                          Children children)
+    : LockstepCoordinator(options, std::move(initial), children, {}) {}
+
+LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
+                                         Children children, RoundPhases phases)
     : ServerCoordinator(options, std::move(initial), children),
       sampler_(cohort_samplers().make(options)),
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
       chosen_(make_round_terms(options, server_)),
-      examples_per_step_(examples_per_step(options)) {
+      examples_per_step_(examples_per_step(options)),
+      phases_(std::move(phases), members_) {
   if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
+}
+
+// Not re-entrant: from within, one event leads to another by hear().
+Actions LockstepCoordinator::handle(Event event, Seconds now) {
+  if (phases_.empty()) return ServerCoordinator::handle(std::move(event), now);
+  Actions actions = phases_.queue(std::move(event), now);
+  while (auto next = phases_.next()) {
+    auto taken = phases_.intercept(*next, now);
+    Actions more = taken ? std::move(*taken) : ServerCoordinator::handle(std::move(*next), now);
+    if (phases_.is_due()) append(more, continue_phases(now));
+    append(actions, phases_.pass(std::move(more), now));
+  }
+  return actions;
 }
 
 Actions LockstepCoordinator::hear(const Joined& event, Seconds now) {
@@ -37,7 +56,7 @@ Actions LockstepCoordinator::hear(const Joined& event, Seconds now) {
   if (event.busy_with > 0) late_[client] = event.busy_with;
   up_to_date_.erase(client);  // it may have lost what it held
   if (!running_) {
-    return members_.complete() ? begin(now) : Actions{};
+    return members_.complete() ? hear(Begin{}, now) : Actions{};
   }
   // A participant of the open round that comes back is given its model again.
   const auto found = participants_.find(client);
@@ -61,7 +80,7 @@ Actions LockstepCoordinator::hear(const Left& event, Seconds now) {
   if (!members_.leave(client, reason)) return {};
   late_.erase(client);
   up_to_date_.erase(client);
-  return dropped(client, progress_.round, now);
+  return hear(Dropped{client, progress_.round}, now);
 }
 
 Actions LockstepCoordinator::hear(const Dropped& event, Seconds now) {
@@ -106,7 +125,7 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
 }
 
 Actions LockstepCoordinator::hear(const Deadline& event, Seconds now) {
-  if (event.token != progress_.round || participants_.empty()) return {};
+  if (event.token != progress_.round || participants_.empty() || now < not_before_) return {};
   progress_.deadline_passed = true;
   return commit_if_ready(now);
 }
@@ -126,6 +145,7 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   for (const auto& chosen : chosen_) {
     if (auto reason = chosen->ends_run()) return finish(true, std::move(*reason));
   }
+  if (auto reason = phases_.ends_run()) return finish(true, std::move(*reason));
   // Clients may leave once the last round has its updates.
   const bool over = version_ >= rounds_;
   const bool fell_short = progress_.started > 0 && !has_enough_updates();
@@ -151,8 +171,33 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   if (guard_) guard_->begin(cohort.size());
   progress_.started = static_cast<std::int64_t>(cohort.size());
   progress_.needed = sampler_->fixed_size() ? std::min(progress_.started, cohort_size_) : progress_.started;
-  if (cohort.empty()) return commit_if_ready(now);
-  return send_model(cohort, now);
+  phases_.open_round({progress_.round, server_, metrics_, std::move(cohort)});
+  return run_phases(Moment::prepare, now);
+}
+
+Actions LockstepCoordinator::run_phases(Moment moment, Seconds now) {
+  phases_.begin(moment);
+  return continue_phases(now);
+}
+
+Actions LockstepCoordinator::continue_phases(Seconds now) {
+  Actions actions;
+  const std::optional<Verdict> verdict = phases_.advance(members_, now, actions);
+  if (!verdict) return actions;
+  const RoundView& view = phases_.view();
+  if (verdict == Verdict::fail) {
+    append(actions, finish(false, view.note));
+  } else if (phases_.moment() == Moment::review) {
+    commit_.metrics = metrics_;
+    commit_.note += (commit_.note.empty() || view.note.empty() ? "" : "; ") + view.note;
+    actions.emplace_back(std::move(commit_));
+  } else if (phases_.moment() == Moment::settle || verdict == Verdict::give_up) {
+    append(actions, make_model(verdict == Verdict::give_up, now));
+  } else {
+    if (!phases_.empty()) not_before_ = deadline_s_ > 0 ? now + deadline_s_ : Phase::kNoDeadline;
+    append(actions, view.cohort.empty() ? commit_if_ready(now) : send_model(view.cohort, now));
+  }
+  return actions;
 }
 
 Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Seconds now) {
@@ -186,20 +231,15 @@ Actions LockstepCoordinator::commit_if_ready(Seconds now) {
   }
   add_in_client_order(true);
   Actions actions = refusals();
-  RoundEnd end = make_model(now);
-  participants_.clear();
-  broadcast_ = {};
   if (!abandon.clients.empty()) actions.emplace_back(std::move(abandon));
-  Commit commit = close_round(now);
-  commit.last = end.last;
-  commit.note = std::move(end.note);
-  if (server_.model() == end.sent) commit.weight = 0;  // nothing came of them
-  actions.emplace_back(std::move(commit));
+  append(actions, has_enough_updates() ? run_phases(Moment::settle, now) : make_model(false, now));
   return actions;
 }
 
-RoundEnd LockstepCoordinator::make_model(Seconds now) {
-  RoundEnd end{server_.model(), since_, now, updates_};
+Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
+  RoundView& view = phases_.view();
+  RoundEnd end{server_.model(), since_, now, updates_, gives_up};
+  if (!gives_up) end.goes_back_to = std::move(view.next_model);
   for (const auto& chosen : chosen_) chosen->close(end);
   const bool enough = server_.noises_empty_rounds() || has_enough_updates();
   if (end.goes_back_to) {
@@ -207,7 +247,14 @@ RoundEnd LockstepCoordinator::make_model(Seconds now) {
   } else if (enough && !end.discards_updates) {
     server_.commit(end.denominator);
   }
-  return end;
+  participants_.clear();
+  broadcast_ = {};
+  commit_ = close_round(now);
+  commit_.last = end.last || phases_.ends_run();
+  commit_.note = std::move(end.note);
+  if (server_.model() == end.sent) commit_.weight = 0;  // nothing came of them
+  view.last = commit_.last || version_ == rounds_;
+  return run_phases(Moment::review, now);
 }
 
 // However few have started: Poisson cohorts and those with stragglers are smaller by chance.
@@ -225,6 +272,7 @@ std::vector<Event> LockstepCoordinator::roll_call() const {
     roll.emplace_back(Joined{client, late != late_.end() ? late->second : 0});
   }
   roll.emplace_back(Begin{});
+  phases_.complete(roll);
   return roll;
 }
 
@@ -238,12 +286,14 @@ void LockstepCoordinator::save(CheckpointWriter& writer) {
   ServerCoordinator::save(writer);
   sampler_->save(writer);
   for (const auto& chosen : chosen_) chosen->save(writer);
+  phases_.save(writer);
 }
 
 void LockstepCoordinator::restore(const CheckpointReader& reader) {
   ServerCoordinator::restore(reader);
   sampler_->restore(reader);
   for (const auto& chosen : chosen_) chosen->restore(reader, *model());
+  phases_.restore(reader);
 }
 
 // Floating-point sums depend on their order, so updates are added in client order whatever the order of
@@ -281,6 +331,7 @@ std::optional<std::string> LockstepCoordinator::take_in(const CompressedUpdate& 
   if (const auto received = server_.receive(update); !received) return received.fault().reason;
   count_update(update.info, 0);
   for (const auto& chosen : chosen_) chosen->observe(update);
+  phases_.observe(update);
   sampler_->hear({update.info.client, update.info.round, update.info.train_loss,
                   static_cast<double>(update.info.samples), participant.seconds});
   return std::nullopt;

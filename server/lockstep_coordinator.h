@@ -5,6 +5,7 @@
 
 #include "server/cohort/cohort_sampler.h"
 #include "server/outlier_guard.h"
+#include "server/phases/phase_runner.h"
 #include "server/server_coordinator.h"
 #include "server/terms/round_terms.h"
 
@@ -15,7 +16,11 @@ class LockstepCoordinator final : public ServerCoordinator {
  public:
   LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                       Children children = {});
+  LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children,
+                      RoundPhases phases);
 
+  Actions handle(Event event, Seconds now) override;
+  std::vector<Event> take_held_events() override { return phases_.take_held_events(); }
   void rebase(std::shared_ptr<const Parameters> model, Round version) override;
   std::vector<Event> roll_call() const override;
   bool can_save() const noexcept override;
@@ -41,11 +46,14 @@ class LockstepCoordinator final : public ServerCoordinator {
   Actions hear(const Keyed& event, Seconds now) override;
   Actions go_on(Seconds now) override;
   Actions start_round(Seconds now);
+  // Runs the phases of a moment, or goes on with them, and then does what follows that moment.
+  Actions run_phases(Moment moment, Seconds now);
+  Actions continue_phases(Seconds now);
   // The round's model to its cohort, as each needs it.
   Actions send_model(const std::vector<ClientId>& cohort, Seconds now);
   Actions commit_if_ready(Seconds now);
   // Makes the next model of what was added, unless the round's terms say otherwise.
-  RoundEnd make_model(Seconds now);
+  Actions make_model(bool gives_up, Seconds now);
   bool has_enough_updates() const;
   void add_in_client_order(bool skip_waiting);
   // Why this update does not count; none where it has been taken in.
@@ -61,7 +69,10 @@ class LockstepCoordinator final : public ServerCoordinator {
   const std::int64_t examples_per_step_;                   // 0: all clients make as many steps
   WorkTerms terms_;                                        // what they are in this one
   std::optional<OutlierGuard> guard_;
-  Seconds since_ = 0;  // when the round began
+  Seconds since_ = 0;   // when the round began
+  Seconds not_before_ = 0;  // an earlier Deadline is that of a prepare phase
+  PhaseRunner phases_;
+  Commit commit_;  // during the review
   ModelStream::Broadcast broadcast_;
   std::set<ClientId> up_to_date_;  // whose update of the newest round came in: they hold its model
   std::map<ClientId, Participant> participants_;

@@ -5,6 +5,7 @@
 namespace gossamer {
 
 std::string Children::name_of(ClientId child) const {
+  if (child < named_from) return "client " + std::to_string(child);  // below the aggregators
   return (are_aggregators ? "aggregator " : "client ") + std::to_string(child - named_from);
 }
 

@@ -1,34 +1,47 @@
 #include "server/phase.h"
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 
 namespace gossamer {
 
 void Phase::open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until) {
+  open(round, task, std::move(clients), until, 0);
+}
+
+void Phase::open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until,
+                 std::int64_t number) {
   open_ = true;
   late_ = false;
   round_ = round;
   task_ = task;
   until_ = until;
+  number_ = number;
+  asked_.clear();
   waiting_ = std::move(clients);
   answers_.clear();
 }
 
 SendModel Phase::ask(std::vector<ClientId> clients, Compressed content, Seconds now) {
-  content_ = std::move(content);
-  return question(std::move(clients), now);
+  asked_.emplace_back(clients, content);
+  return question(std::move(clients), std::move(content), now);
 }
 
 Actions Phase::ask_again(const Event& event, Seconds now) const {
   const auto* joined = std::get_if<Joined>(&event);
   if (joined == nullptr || !waiting_.contains(joined->client)) return {};
-  return {question({joined->client}, now)};
+  const auto own = std::find_if(asked_.rbegin(), asked_.rend(), [&](const auto& earlier) {
+    return std::ranges::binary_search(earlier.first, joined->client);
+  });
+  if (own != asked_.rend()) return {question({joined->client}, own->second, now)};
+  return {question({joined->client}, asked_.empty() ? Compressed{} : asked_.back().second, now)};
 }
 
-SendModel Phase::question(std::vector<ClientId> clients, Seconds now) const {
-  SendModel send{round_, std::move(clients), content_, std::nullopt, now};
+SendModel Phase::question(std::vector<ClientId> clients, Compressed content, Seconds now) const {
+  SendModel send{round_, std::move(clients), std::move(content), std::nullopt, now};
   send.terms.task = task_;
+  send.terms.steps = number_;
   if (std::isfinite(until_)) send.deadline = until_;
   return send;
 }
@@ -38,7 +51,8 @@ bool Phase::hear(const Event& event, Seconds now) {
     const UpdateInfo& info = arrived->update.info;
     const auto answer = info.notes.get<AnswerNote>();
     if (!answer) return false;
-    if (answer->task == task_ && info.round == round_ && waiting_.erase(info.client) > 0)
+    const bool is_current = number_ == 0 || info.sequence == static_cast<std::uint64_t>(number_);
+    if (answer->task == task_ && info.round == round_ && is_current && waiting_.erase(info.client) > 0)
       answers_.emplace(info.client, arrived->update);
     return true;  // a second or late answer changes nothing
   }
@@ -55,11 +69,16 @@ bool Phase::hear(const Event& event, Seconds now) {
 
 Phase::Outcome Phase::close() {
   open_ = false;
-  content_ = {};
+  asked_.clear();
   Outcome outcome{std::exchange(answers_, {}), {}};
   if (!waiting_.empty()) outcome.actions.emplace_back(Abandon{round_, {waiting_.begin(), waiting_.end()}});
   waiting_.clear();
   return outcome;
+}
+
+bool is_answer(const Event& event) {
+  const auto* arrived = std::get_if<Arrived>(&event);
+  return arrived != nullptr && arrived->update.info.notes.get<AnswerNote>();
 }
 
 }  // namespace gossamer

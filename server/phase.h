@@ -3,6 +3,7 @@
 #include <limits>
 #include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "server/actions.h"
@@ -19,10 +20,11 @@ class Phase {
 
   // `task`: of WorkTerms.
   void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until = kNoDeadline);
-  // Puts it to some of them. What a task reads from `content` is its own affair.
+  // `number`: of the question among those with this round and task. Above 0, answers have to repeat it.
+  void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until, std::int64_t number);
+  // Puts it to some of them, ascending. What a task reads from `content` is its own affair.
   SendModel ask(std::vector<ClientId> clients, Compressed content, Seconds now);
-  // Puts it, with the content of the last time, to one who has come back without an answer; nothing for other
-  // events.
+  // Puts its own question again to one who has come back without an answer; nothing for other events.
   Actions ask_again(const Event& event, Seconds now) const;
   // False if the event matters to others too.
   bool hear(const Event& event, Seconds now);
@@ -40,16 +42,20 @@ class Phase {
   Outcome close();
 
  private:
-  SendModel question(std::vector<ClientId> clients, Seconds now) const;
+  SendModel question(std::vector<ClientId> clients, Compressed content, Seconds now) const;
 
   bool open_ = false;
   bool late_ = false;
   Round round_ = 0;
   std::int64_t task_ = 0;
   Seconds until_ = kNoDeadline;
-  Compressed content_;
+  std::int64_t number_ = 0;
+  std::vector<std::pair<std::vector<ClientId>, Compressed>> asked_;
   std::set<ClientId> waiting_;
   std::map<ClientId, CompressedUpdate> answers_;
 };
+
+// Whether it brings the answer to a question, and no update.
+bool is_answer(const Event& event);
 
 }  // namespace gossamer

@@ -6,13 +6,12 @@
 
 #include "core/feature_sums.h"
 #include "server/phase.h"
+#include "server/phases/scaling.h"
 #include "server/wrapping_coordinator.h"
 
 namespace gossamer {
 
-// Of a checkpoint: means and deviations.
-inline constexpr const char* kScaleSection = "feature_scale";
-
+// Released, and not used by the program: see make_scaling_phase().
 // data.standardize = shared: before the first model leaves, all clients that are here tell sums over their
 // features, and nobody gets a model before the scale that follows from them. Events that the other
 // coordinator has to hear wait meanwhile. Not thread-safe.
@@ -32,8 +31,6 @@ class ScalingCoordinator final : public WrappingCoordinator {
   Actions watch(Actions actions, Seconds now);
   Actions ask(std::int64_t task, Compressed content, Seconds now);
   Actions end_phase(Seconds now);
-  // What the clients have measured; actions for those whose sums are invalid.
-  Actions settle(const std::map<ClientId, CompressedUpdate>& answers);
   Actions release(Seconds now);
 
   const std::size_t features_;
@@ -47,8 +44,6 @@ class ScalingCoordinator final : public WrappingCoordinator {
   std::vector<Event> later_;  // for the other coordinator
 };
 
-// Throws ConfigError if clients cannot agree on a scale in such a run.
-void check_scaling(const Options& options);
 // The coordinator itself unless data.standardize = shared. `scale`: data.shared_scale.
 std::unique_ptr<Coordinator> with_scaling(const Options& options, std::size_t features,
                                           std::vector<float> scale, std::unique_ptr<Coordinator> trains);

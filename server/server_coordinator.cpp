@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <stdexcept>
 
 #include "core/subtree_report.h"
 #include "server/flow_coordinator.h"
@@ -13,9 +14,16 @@ namespace gossamer {
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children) {
+  return make_server_coordinator(options, std::move(initial), children, {});
+}
+
+std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
+                                                           std::shared_ptr<const Parameters> initial,
+                                                           Children children, RoundPhases phases) {
   if (sync_policies().make(options)->lockstep()) {
-    return std::make_unique<LockstepCoordinator>(options, std::move(initial), children);
+    return std::make_unique<LockstepCoordinator>(options, std::move(initial), children, std::move(phases));
   }
+  if (!phases.empty()) throw std::logic_error("phases of a round need sync.mode = bsp");
   return std::make_unique<FlowCoordinator>(options, std::move(initial), children);
 }
 
@@ -92,6 +100,7 @@ void ServerCoordinator::count_update(const UpdateInfo& info, Round staleness) {
   } else {
     ++metrics_.clients;
   }
+  if (!conceals_) add_named_metrics(metrics_.named, named_metrics_of(info.notes));
   ++updates_;
   counted_ = true;
   weight_sum_ += server_.weight_of(info);

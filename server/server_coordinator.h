@@ -11,6 +11,7 @@
 #include "core/cohort_size.h"
 #include "core/options.h"
 #include "server/coordinator.h"
+#include "server/phases/round_phase.h"
 #include "server/server.h"
 
 namespace gossamer {
@@ -30,7 +31,7 @@ class ServerCoordinator : public Coordinator {
   // data.clients children.
   ServerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children);
 
-  Actions handle(Event event, Seconds now) final;
+  Actions handle(Event event, Seconds now) override;
   // Of an aggregator, after a commit or before the first round: goes on from its parent's model. In lockstep
   // the next round is the one after `version`.
   virtual void rebase(std::shared_ptr<const Parameters> model, Round version);
@@ -108,5 +109,9 @@ class ServerCoordinator : public Coordinator {
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children = {});
+// Phases need a mode in lockstep (check_round_phase()).
+std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
+                                                           std::shared_ptr<const Parameters> initial,
+                                                           Children children, RoundPhases phases);
 
 }  // namespace gossamer

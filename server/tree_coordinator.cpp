@@ -1,21 +1,25 @@
 #include "server/tree_coordinator.h"
-#include "server/evaluating_coordinator.h"
 
 #include <algorithm>
 #include <iterator>
 
 #include "comms/codec.h"
 #include "comms/topologies/topology.h"
+#include "server/phases/registry.h"
 #include "server/sharded_coordinator.h"
 
 namespace gossamer {
 
 TreeCoordinator::TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                                  LinkTimes times)
+    : TreeCoordinator(options, std::move(initial), std::move(times), {}) {}
+
+TreeCoordinator::TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
+                                 LinkTimes times, RoundPhases phases)
     : plan_(options.integer("data.clients"), tree_fanout(options)),
       times_(std::move(times)),
       run_id_(options.digest()),
-      root_(make_node_coordinator(options, plan_, plan_.root(), initial)) {
+      root_(make_node_coordinator(options, plan_, plan_.root(), initial, std::move(phases))) {
   for (std::int64_t j = 0; j < plan_.aggregators(); ++j)
     aggregators_.push_back(std::make_unique<EdgeAggregator>(options, plan_, plan_.aggregator(j), initial));
 }
@@ -116,10 +120,17 @@ Actions TreeCoordinator::deliver(const Delivery& delivery, Seconds now) {
 
 std::unique_ptr<Coordinator> make_coordinator(const Options& options,
                                               std::shared_ptr<const Parameters> initial, LinkTimes times) {
+  RoundPhases phases = make_round_phases(options, *initial->layout);
+  return make_coordinator(options, std::move(initial), std::move(times), std::move(phases));
+}
+
+std::unique_ptr<Coordinator> make_coordinator(const Options& options,
+                                              std::shared_ptr<const Parameters> initial, LinkTimes times,
+                                              RoundPhases phases) {
   if (options.text("topology.name") == "tree")
-    return std::make_unique<TreeCoordinator>(options, std::move(initial), std::move(times));
+    return std::make_unique<TreeCoordinator>(options, std::move(initial), std::move(times), std::move(phases));
   if (options.integer("server.shards") > 1) return make_sharded_coordinator(options, std::move(initial));
-  return with_evaluation(options, make_server_coordinator(options, std::move(initial)));
+  return make_server_coordinator(options, std::move(initial), {}, std::move(phases));
 }
 
 }  // namespace gossamer

@@ -24,6 +24,8 @@ struct LinkTimes {
 class TreeCoordinator final : public Coordinator {
  public:
   TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, LinkTimes times = {});
+  TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, LinkTimes times,
+                  RoundPhases phases);
 
   Actions handle(Event event, Seconds now) override;
 
@@ -79,9 +81,12 @@ class TreeCoordinator final : public Coordinator {
 };
 
 // What drives a run whose clients talk to this process alone: a tree as a whole, all shards of a server, or a
-// server's coordinator.
+// server's coordinator. It has the phases that follow from the options alone, which scaling does not.
 std::unique_ptr<Coordinator> make_coordinator(const Options& options,
                                               std::shared_ptr<const Parameters> initial,
                                               LinkTimes times = {});
+std::unique_ptr<Coordinator> make_coordinator(const Options& options,
+                                              std::shared_ptr<const Parameters> initial, LinkTimes times,
+                                              RoundPhases phases);
 
 }  // namespace gossamer

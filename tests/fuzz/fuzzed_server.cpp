@@ -8,8 +8,8 @@
 #include "core/accuracy_report.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "server/evaluating_coordinator.h"
 #include "server/transport_driver.h"
+#include "server/tree_coordinator.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/fuzz/fuzz_folder.h"
 #include "tests/fuzz/require.h"
@@ -111,7 +111,7 @@ FuzzedServer run_fuzzed_server(const Options& options, std::span<const std::uint
   std::ostringstream out;
   ProgressPrinter progress(out, ProgressStyle::quiet, 1);
   RunKeeper keeper(options, RunFolder(fuzz_folder()), "wall", progress);
-  FuzzedServer server{with_evaluation(options, make_server_coordinator(options, initial)), {}};
+  FuzzedServer server{make_coordinator(options, initial), {}};
   keeper.resume(*server.coordinator, keeps_journal(options));
   std::optional<Journal> journal;
   if (keeps_journal(options))

@@ -1,1 +1,1 @@
-gossamer_fuzzer(site_report_fuzz SOURCES site_report_fuzz.cpp LINKS gossamer_core)
+gossamer_fuzzer(site_report_fuzz SOURCES site_report_fuzz.cpp LINKS gossamer_server)

@@ -127,7 +127,7 @@ TEST(EvaluationByClients, IsRefusedWhereItWouldTellOrNotWork) {
   EXPECT_NO_THROW(check_evaluation(server_options(kByClients)));
   EXPECT_THROW(check_evaluation(with("privacy.placement", "client")), ConfigError);
   EXPECT_THROW(check_evaluation(with("sync.mode", "async")), ConfigError);
-  EXPECT_THROW(check_evaluation(with("topology.name", "tree")), ConfigError);
+  EXPECT_THROW(check_evaluation(with("topology.name", "ring")), ConfigError);
   EXPECT_THROW(check_evaluation(with("server.shards", "2")), ConfigError);
   EXPECT_THROW(check_evaluation(with("compression.down", "top_k")), ConfigError);
 }

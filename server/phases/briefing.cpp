@@ -1,0 +1,145 @@
+#include "server/phases/briefing.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace gossamer {
+namespace {
+
+bool are_sent_to(const Actions& actions, ClientId child) {
+  return std::ranges::any_of(actions, [&](const Action& action) {
+    const auto* send = std::get_if<SendModel>(&action);
+    return send != nullptr && std::ranges::binary_search(send->clients, child);
+  });
+}
+
+}  // namespace
+
+Briefing::Briefing(ClientId first_child, std::int64_t children)
+    : first_(first_child), states_(static_cast<std::size_t>(children), State::away) {}
+
+void Briefing::set(Brief brief) {
+  if (brief_ && !std::ranges::equal(brief_->content.payload.bytes, brief.content.payload.bytes)) {
+    std::ranges::replace(states_, State::briefed, State::unbriefed);
+    briefed_ = 0;
+  }
+  brief_ = std::move(brief);
+}
+
+Actions Briefing::hear(Event event, Seconds now) {
+  if (is_acknowledgement(event)) {
+    const ClientId child = *client_of(event);
+    if (states_[index_of(child)] == State::unbriefed) note(child, State::briefed);
+    waiting_.erase(child);
+  } else {
+    if (const auto* joined = std::get_if<Joined>(&event)) {
+      note(joined->client, joined->has_scale ? State::briefed : State::unbriefed);
+      waiting_.erase(joined->client);
+    } else if (const auto* left = std::get_if<Left>(&event)) {
+      note(left->client, State::away);
+      waiting_.erase(left->client);
+    }
+    queue_.push_back(std::move(event));
+    // An event waits for recipients only. The journal that is replayed may have no answer of the others.
+    std::erase_if(waiting_, [&](ClientId child) { return !are_sent_to(held_, child); });
+  }
+  return !held_.empty() && waiting_.empty() ? release(now) : Actions{};
+}
+
+std::optional<Event> Briefing::next() {
+  if (!waiting_.empty() || queue_.empty()) return std::nullopt;
+  Event event = std::move(queue_.front());
+  queue_.pop_front();
+  return event;
+}
+
+void Briefing::put_back(std::vector<Event> events) {
+  queue_.insert(queue_.begin(), std::make_move_iterator(events.begin()),
+                std::make_move_iterator(events.end()));
+}
+
+Actions Briefing::pass(Actions actions, Seconds now) {
+  if (!brief_) return actions;
+  leave_out_returning(actions);
+  std::set<ClientId> asked;
+  for (const Action& action : actions) {
+    const auto* send = std::get_if<SendModel>(&action);
+    if (send == nullptr) continue;
+    round_ = send->round;
+    for (const ClientId child : send->clients) {
+      if (states_[index_of(child)] == State::unbriefed && !waiting_.contains(child)) asked.insert(child);
+    }
+  }
+  if (waiting_.empty()) {
+    if (asked.empty()) return actions;
+    held_since_ = now;
+    // At the start all are told at once, so that later rounds need not wait.
+    for (std::size_t i = 0; briefed_ == 0 && i < states_.size(); ++i) {
+      if (states_[i] == State::unbriefed) asked.insert(first_ + static_cast<ClientId>(i));
+    }
+  }
+  Actions out;
+  for (Action& action : actions) {
+    // The driver need not wait with its own part, and an Abandon must not call off the brief.
+    (held_.empty() && !std::holds_alternative<SendModel>(action) ? out : held_).push_back(std::move(action));
+  }
+  waiting_.insert(asked.begin(), asked.end());
+  if (!asked.empty()) out.emplace_back(question({asked.begin(), asked.end()}, now));
+  return out;
+}
+
+// The coordinator is about to hear that they have joined, and then sends their work again.
+void Briefing::leave_out_returning(Actions& actions) {
+  const auto returns = [&](ClientId child) {
+    return states_[index_of(child)] == State::unbriefed &&
+           std::ranges::any_of(queue_, [&](const Event& event) {
+             return std::holds_alternative<Joined>(event) && client_of(event) == child;
+           });
+  };
+  for (auto action = actions.begin(); action != actions.end();) {
+    auto* const send = std::get_if<SendModel>(&*action);
+    if (send != nullptr) {
+      const auto unsent = std::exchange(unsent_deadline_, std::nullopt);
+      if (unsent && unsent->first == send->round && !send->deadline) send->deadline = unsent->second;
+      std::erase_if(send->clients, returns);
+      if (send->clients.empty() && send->deadline) unsent_deadline_.emplace(send->round, *send->deadline);
+    }
+    action = send != nullptr && send->clients.empty() ? actions.erase(action) : std::next(action);
+  }
+}
+
+void Briefing::note(ClientId child, State state) {
+  if (knows(child)) --briefed_;
+  states_[index_of(child)] = state;
+  if (knows(child)) ++briefed_;
+}
+
+// Only simulated clients drop out, and those share the brief with their server.
+bool Briefing::is_acknowledgement(const Event& event) const {
+  if (const auto* dropped = std::get_if<Dropped>(&event))
+    return dropped->round == round_ && waiting_.contains(dropped->client);
+  const auto* arrived = std::get_if<Arrived>(&event);
+  return brief_ && arrived != nullptr &&
+         arrived->update.info.notes.get_or_default<AnswerNote>().task == brief_->task;
+}
+
+SendModel Briefing::question(std::vector<ClientId> children, Seconds now) const {
+  SendModel send{round_, std::move(children), brief_->content, std::nullopt, now};
+  send.terms.task = brief_->task;
+  return send;
+}
+
+// The work has not begun before now.
+Actions Briefing::release(Seconds now) {
+  for (Action& action : held_) {
+    auto* send = std::get_if<SendModel>(&action);
+    if (send == nullptr) continue;
+    send->since += now - held_since_;
+    if (send->deadline) *send->deadline += now - held_since_;
+  }
+  leave_out_returning(held_);
+  return std::exchange(held_, {});
+}
+
+}  // namespace gossamer

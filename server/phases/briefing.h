@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "server/events.h"
+#include "server/members.h"
+#include "server/phases/round_phase.h"
+
+namespace gossamer {
+
+// A gate between a coordinator and its driver: nothing is sent to a child before it has acknowledged the
+// run's Brief. Meanwhile the coordinator's actions are held and its events queue up in their order.
+// No I/O, no clock.
+//
+//   Actions actions = briefing.hear(event, now);
+//   while (auto next = briefing.next()) append(actions, briefing.pass(coordinate(*next), now));
+class Briefing {
+ public:
+  Briefing(ClientId first_child, std::int64_t children);
+
+  // Another brief than before is news to all children.
+  void set(Brief brief);
+  bool is_set() const noexcept { return brief_.has_value(); }
+  bool knows(ClientId child) const { return states_[index_of(child)] == State::briefed; }
+
+  // Once per event, as it happens. Returns the actions that were held, if their wait is over.
+  Actions hear(Event event, Seconds now);
+  // Not set while actions are held.
+  std::optional<Event> next();
+  // Events that next() has given out before; they come first again.
+  void put_back(std::vector<Event> events);
+  // Returns the actions, or the questions that have to be answered first.
+  Actions pass(Actions actions, Seconds now);
+
+ private:
+  enum class State : std::uint8_t { away, unbriefed, briefed };
+
+  std::size_t index_of(ClientId child) const noexcept { return static_cast<std::size_t>(child - first_); }
+  void leave_out_returning(Actions& actions);
+  void note(ClientId child, State state);
+  bool is_acknowledgement(const Event& event) const;
+  SendModel question(std::vector<ClientId> children, Seconds now) const;
+  Actions release(Seconds now);
+
+  const ClientId first_;
+  std::vector<State> states_;
+  std::int64_t briefed_ = 0;
+  std::optional<Brief> brief_;
+  std::deque<Event> queue_;
+
+  Actions held_;
+  Seconds held_since_ = 0;
+  Round round_ = 0;                                           // of the held actions
+  std::set<ClientId> waiting_;                                // asked; empty unless actions are held
+  std::optional<std::pair<Round, Seconds>> unsent_deadline_;  // goes with the next model of its round
+};
+
+}  // namespace gossamer

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "core/options.h"
+#include "server/phases/round_phase.h"
+
+namespace gossamer {
+
+// server.evaluate = clients: before a round is recorded, all clients that are here evaluate its model, each
+// on its own test examples.
+std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout);
+// Throws ConfigError if the configuration has no such evaluation.
+void check_evaluation(const Options& options);
+
+// Writes the evaluations of so many clients into `metrics`. Adds a Refuse per invalid answer to `actions`.
+void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics,
+                        Actions& actions);
+
+}  // namespace gossamer

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/members.h"
+#include "server/phase.h"
+#include "server/phases/briefing.h"
+#include "server/phases/round_phase.h"
+
+namespace gossamer {
+
+// Runs the phases of a coordinator in lockstep: sends their questions, collects the answers, and holds back
+// the events that the coordinator is not to hear meanwhile. These follow when the training has begun, or
+// after the round's Committed. No I/O, no clock.
+class PhaseRunner {
+ public:
+  PhaseRunner(RoundPhases phases, const Members& members);
+
+  bool empty() const noexcept { return phases_.empty(); }
+
+  // The coordinator's loop, as that of a Briefing.
+  Actions queue(Event event, Seconds now) { return briefing_.hear(std::move(event), now); }
+  std::optional<Event> next() { return briefing_.next(); }
+  Actions pass(Actions actions, Seconds now);
+  // Not set if the coordinator is to hear the event now.
+  std::optional<Actions> intercept(const Event& event, Seconds now);
+  // Whether the open poll has all its answers, so that advance() is next.
+  bool is_due() const noexcept { return poll_.is_over(); }
+
+  void open_round(RoundView view);
+  RoundView& view() { return *view_; }
+  void observe(const CompressedUpdate& update);
+  void begin(Moment moment);
+  Moment moment() const noexcept { return moment_; }
+  // Goes on with the phases of the moment, until one waits for answers (not set) or all are over.
+  std::optional<Verdict> advance(const Members& members, Seconds now, Actions& actions);
+  std::optional<std::string> ends_run() const;
+
+  // Adds the held events, and who has the brief.
+  void complete(std::vector<Event>& roll_call) const;
+  std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
+  void save(CheckpointWriter& writer) const;
+  void restore(const CheckpointReader& reader);
+
+ private:
+  void open_poll(Poll poll, const Members& members, Seconds now, Actions& actions);
+  Verdict close_poll(const Children& children, Actions& actions);
+  std::vector<ClientId> still_here(const Members& members) const;
+
+  const RoundPhases phases_;
+  Briefing briefing_;
+  std::optional<RoundView> view_;
+  Moment moment_ = Moment::prepare;
+  std::size_t current_ = 0;  // in phases_
+  std::int64_t polls_ = 0;   // that the current phase has closed
+  Phase poll_;
+  std::vector<Event> held_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "core/options.h"
+#include "server/phases/round_phase.h"
+
+namespace gossamer {
+
+// Facts about a run's data that its options do not hold.
+struct PhaseInputs {
+  std::size_t features = 0;    // that are scaled together; 0: the caller sees to data.standardize = shared
+  std::vector<float> scale{};  // data.shared_scale
+};
+
+// The phases of a run, for its server or the root of its tree.
+RoundPhases make_round_phases(const Options& options, const ParameterLayout& layout, PhaseInputs inputs = {});
+// Whether clients are sent anything but training.
+bool has_round_phases(const Options& options);
+// The longest answer on any link of the run; an aggregator's holds those of all clients below it.
+std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes);
+// Whether the task is that of a Brief, which an aggregator keeps for children that join later.
+constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::kScale; }
+// Whether the task is that of a prepare phase: it has the first of an aggregator's rounds, others the last.
+constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
+// Throws ConfigError, which begins with `setting`, if the run's rounds cannot have phases.
+void check_round_phase(const Options& options, const std::string& setting);
+
+}  // namespace gossamer

@@ -1,0 +1,93 @@
+#include "server/phases/scaling.h"
+
+#include <cstring>
+#include <string>
+#include <utility>
+
+#include "core/error.h"
+#include "core/feature_sums.h"
+#include "server/phases/registry.h"
+
+namespace gossamer {
+namespace {
+
+class ScalingPhase final : public RoundPhase {
+ public:
+  ScalingPhase(std::size_t features, std::vector<float> scale)
+      : features_(features), scale_(std::move(scale)) {}
+
+  Moment moment() const override { return Moment::prepare; }
+  Poll ask(RoundView& view) override {
+    if (scale_.empty()) return {WorkTerms::kMeasure, {Question{}}};
+    announce(view);
+    return {};
+  }
+  Verdict close(const Answers& answers, RoundView& view) override {
+    scale_ = pooled_scale(answers, features_, view.actions);
+    if (scale_.empty()) {
+      view.note = kNoFeatureSums;
+      return Verdict::fail;
+    }
+    announce(view);
+    return Verdict::next;
+  }
+  std::optional<Brief> brief() const override {
+    if (scale_.empty()) return std::nullopt;
+    return brief_of_scale(scale_);
+  }
+
+  void save(CheckpointWriter& writer) const override { writer.add_floats(kScaleSection, scale_); }
+  void restore(const CheckpointReader& reader) override { scale_ = saved_scale(reader, features_); }
+
+ private:
+  void announce(RoundView& view) {
+    if (!std::exchange(announced_, true)) view.actions.emplace_back(Scaled{scale_});
+  }
+
+  const std::size_t features_;
+  std::vector<float> scale_;  // empty: not settled
+  bool announced_ = false;    // to the driver
+};
+
+}  // namespace
+
+std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector<float> scale) {
+  return std::make_unique<ScalingPhase>(features, std::move(scale));
+}
+
+void check_scaling(const Options& options) {
+  if (options.raw("data.standardize") != "shared") return;
+  if (options.text("privacy.mechanism") != "none")
+    throw ConfigError(
+        "data.standardize = shared: sends sums over each client's features without noise, which a private "
+        "run must not; with data.own = true use data.standardize = true, by which they stay at their sites");
+  check_round_phase(options, "data.standardize = shared");
+}
+
+std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions) {
+  FeatureSums all(features);
+  for (const auto& [client, answer] : answers) {  // in client order, on which the sums depend
+    if (const auto sums = FeatureSums::decode(answer.content, features)) {
+      all.add(sums.value());
+    } else {
+      actions.emplace_back(Refuse{client, answer.info.round, sums.fault().reason});
+    }
+  }
+  return all.examples() > 0 ? all.scale() : std::vector<float>();
+}
+
+Brief brief_of_scale(const std::vector<float>& scale) {
+  ByteBuffer bytes(scale.size() * sizeof(float));
+  std::memcpy(bytes.data(), scale.data(), bytes.size());
+  return {WorkTerms::kScale, {scale.size(), SharedBytes::of(std::move(bytes))}};
+}
+
+std::vector<float> saved_scale(const CheckpointReader& reader, std::size_t features) {
+  const auto scale = reader.floats(kScaleSection);
+  if (scale.size() != 2 * features)
+    throw FileError("the checkpoint has a scale for " + std::to_string(scale.size() / 2) +
+                    " features; expected " + std::to_string(features));
+  return {scale.begin(), scale.end()};
+}
+
+}  // namespace gossamer

@@ -6,8 +6,8 @@
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/training_rules.h"
 #include "engine/configuration_checks.h"
-#include "server/evaluating_coordinator.h"
-#include "server/scaling_coordinator.h"
+#include "server/phases/evaluation.h"
+#include "server/phases/scaling.h"
 
 namespace gossamer {
 namespace {

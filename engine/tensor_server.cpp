@@ -1,14 +1,39 @@
 #include "engine/tensor_server.h"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "core/error.h"
+#include "core/not_covered.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
 #include "engine/privacy_notices.h"
 #include "engine/tensor_file.h"
+#include "privacy/privacy_plan.h"
 
 namespace gossamer {
+namespace {
+
+// Replaces the guarantee of the run that wrote model.initial with that of this run.
+TensorFileForm with_guarantee(TensorFileForm form, const Options& options, std::optional<double> epsilon) {
+  constexpr const char* kEntry = "gossamer_privacy";
+  form.metadata.erase(kEntry);
+  const PrivacyPlan plan = privacy_plan(options);
+  if (!plan.is_private()) return form;
+  std::vector<std::string> limits = not_covered(options);
+  if (plan.insecure_seed) limits.emplace_back("insecure_seed");
+  nlohmann::json guarantee;
+  guarantee["mechanism"] = options.text("privacy.mechanism");
+  guarantee["placement"] = options.text("privacy.placement");
+  guarantee["unit"] = "client";
+  guarantee["epsilon"] = epsilon ? nlohmann::json(*epsilon) : nlohmann::json();  // infinity becomes null too
+  guarantee["delta"] = plan.delta;
+  guarantee["not_covered"] = limits;
+  form.metadata[kEntry] = guarantee.dump();
+  return form;
+}
+
+}  // namespace
 
 void set_up_tensor_server(RunSetup& setup) {
   Options& options = setup.options;
@@ -33,9 +58,10 @@ void set_up_tensor_server(RunSetup& setup) {
   }
   announce_privacy(options, *setup.initial->layout);
   setup.advisory_keys = advisory_keys(options);
-  setup.save_model = [form = std::move(form)](const Parameters& model, const std::filesystem::path& path,
-                                              std::optional<double>) {
-    write_tensor_file(RunFolder::described(path), model, form);
+  setup.save_model = [options, form = std::move(form)](const Parameters& model,
+                                                       const std::filesystem::path& path,
+                                                       std::optional<double> epsilon) {
+    write_tensor_file(RunFolder::described(path), model, with_guarantee(form, options, epsilon));
   };
 }
 

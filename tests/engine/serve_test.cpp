@@ -115,6 +115,22 @@ TEST_F(Serving, AStoppedRunIsResumedToTheSameModel) {
   EXPECT_EQ(run(std::move(second)).summary.model_sha256, whole.summary.model_sha256);
 }
 
+TEST_F(Serving, TheFileHasTheGuaranteeOfItsOwnRunOnly) {
+  const RunResult noised = run(setup_with("noised", {{"privacy.mechanism", "gaussian"},
+                                                     {"privacy.placement", "client"},
+                                                     {"privacy.clip_norm", "1"},
+                                                     {"privacy.noise_multiplier", "1"}}));
+  const std::string file = noised.folder / "model.safetensors";
+  const std::string guarantee = read_tensor_file(file).form.metadata.at("gossamer_privacy");
+  const std::string field = "\"epsilon\":";
+  ASSERT_THAT(guarantee, ::testing::HasSubstr(field));
+  EXPECT_EQ(std::stod(guarantee.substr(guarantee.find(field) + field.size())), noised.model.epsilon);
+
+  const RunResult plain = run(setup_with("plain", {{"model.initial", file}}));
+  EXPECT_FALSE(
+      read_tensor_file(plain.folder / "model.safetensors").form.metadata.contains("gossamer_privacy"));
+}
+
 TEST_F(Serving, AHostMayEvaluate) {
   RunSetup setup = setup_with("run", {});
   setup.options.set("server.evaluate", "server");

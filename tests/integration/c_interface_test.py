@@ -130,8 +130,8 @@ class Example(Loops):
         server = self.program("server", f"""server.listen={address} run.out={folder} server.client_timeout_s=200
             data.own=true data.path={test} data.test_path={test} data.clients=2 cohort.fraction=1 model.name=logistic
             run.rounds=4 client.lr=0.5 client.lr_schedule=exponential client.batch_size=0 client.local_epochs=3
-            compression.up=one_bit privacy.placement=client privacy.mechanism=gaussian privacy.clip_norm=0.4
-            privacy.noise_multiplier=0.05 {settings}""")
+            compression.up=one_bit compression.min_size=0 privacy.placement=client privacy.mechanism=gaussian
+            privacy.clip_norm=0.4 privacy.noise_multiplier=0.05 {settings}""")
         return server, folder, f"server.connect={address}"
 
     def test_it_shares_a_private_run_with_the_program_and_stays_small(self):
@@ -153,7 +153,8 @@ class Example(Loops):
         self.assertIn("accepted privacy: epsilon", self.end_of(example)[1])
         self.finish(server)
 
-        self.assertEqual([line["clients"] for line in rounds_in(folder)], [2] * 4)
+        update = 96 + 2 + 8  # a header, twelve bits and two means
+        self.assertEqual([(line["clients"], line["bytes_up"]) for line in rounds_in(folder)], [(2, 2 * update)] * 4)
         np.testing.assert_array_equal(printed, weights_in(folder / "model.safetensors"))
         np.testing.assert_array_equal(printed, weights_in(keys.with_suffix(".safetensors")))
         self.assertIn("libgossamer.so", maps)
@@ -273,6 +274,25 @@ class Calls(Loops):
         client.close()
         self.finish_serving(server)
         self.assertEqual(server.loaded(model)["w"][0], 1026)
+
+    def test_a_resumed_run_gives_the_same_model(self):
+        model = {"w": np.zeros(300, np.float32)}
+
+        def run(name, settings):
+            server = self.serve(model, f"data.clients=1 compression.up=one_bit server.checkpoint_every=1 {settings} "
+                                       f"run.out={self.top}/{name}")
+            client = self.join(model, f"client.id=0 client.state_dir={self.top}/{name}-state")
+            while (request := client.next()).task == c.TRAIN:
+                step = np.random.default_rng(request.seed).standard_normal(300, np.float32)
+                client.answer({"w": client.loaded(model)["w"] + step})
+            client.close()
+            self.finish_serving(server)
+            return server.loaded(model)["w"]
+        whole = run("whole", "run.rounds=4")
+        self.assertFalse(np.array_equal(run("parts", "run.rounds=2"), whole))
+        np.testing.assert_array_equal(run("parts", "run.rounds=4 run.resume=true"), whole)
+        again = run("again", f"run.rounds=1 server.lr=1e-9 model.initial={self.top}/whole/model.safetensors")
+        np.testing.assert_allclose(again, whole, atol=1e-6, rtol=0)
 
     def test_a_server_has_its_loop_evaluate(self):
         model = small_model()

@@ -97,7 +97,7 @@ class ClientSession {
   bool takes_folders_;
   bool has_greeted_;  // in the log
   bool has_resumed_ = false;
-  Work work_ = Work::none;  // the last assignment
+  Work work_ = Work::closed;  // the last assignment; not none, so that patience begins with the first next()
   Handshake handshake_;
   Mailbox mailbox_;
   ParcelAssembly models_;

@@ -10,6 +10,7 @@
 #include "core/logging.h"
 #include "core/rng.h"
 #include "core/site_report.h"
+#include "core/text.h"
 #include "engine/adoption.h"
 #include "engine/c/role.h"
 #include "engine/configuration.h"
@@ -38,6 +39,18 @@ void check_joining(const Options& options, bool evaluates) {
         "client.id = -1: topology.name = tree needs it to find a client's aggregator; give one");
   if (!options.text("client.state_dir").empty())
     throw ConfigError("client.id = -1: client.state_dir keeps the state under a client's id; give one");
+}
+
+// The shapes fit also if a loop prepares its examples otherwise than the built-in clients do.
+void announce_preparation(const Options& options) {
+  std::vector<std::string> keys;
+  for (const char* key : {"data.columns", "data.classes", "data.merge_classes", "data.standardize",
+                          "data.standardize_target", "data.mean", "data.deviation"}) {
+    if (options.changed(key)) keys.emplace_back(key);
+  }
+  if (!keys.empty())
+    log_info("the loop has to prepare its examples by the run's " + joined(keys) +
+             "; gossamer_setting() has them");
 }
 
 ZmqClientSettings link_settings(const Options& options, const RunDescription& run) {
@@ -149,6 +162,7 @@ class ClientRole final : public LoopRole {
     resolve(options_, RunsIn::zmq);
     check_joining(options_, evaluates_);  // presets count too
     check_agreement(options_, ParameterLayout(run_.tensors), run_);
+    announce_preparation(options_);
     return {.task = GOSSAMER_DECLARE, .client = options_.integer("client.id")};
   }
 

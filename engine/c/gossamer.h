@@ -83,7 +83,7 @@ typedef struct gossamer_request {
   uint64_t id;
   gossamer_task task;
   int64_t client;  // -1 if it is not known yet, and at a server
-  int64_t round;
+  int64_t round;   // 0 in a server's GOSSAMER_EVALUATE, which is for the next GOSSAMER_RECORDED
   const gossamer_tensor* tensors;  // the run's model; `data` is null, see gossamer_load()
   size_t tensor_count;
   const char* text;  // never null; with GOSSAMER_FINISHED the reason

@@ -140,7 +140,8 @@ void LoopHandle::answer_training(const gossamer_result& result, LoopTensors tens
   update.info.weight = static_cast<double>(examples);
   update.info.samples = result.samples > 0 ? result.samples : examples;
   update.info.train_loss = result.loss;
-  set_named_metrics(update.info.notes, metrics_of(result, update.info.weight));
+  const bool is_private = privacy_plan(role_->options()).is_private();
+  if (!is_private) set_named_metrics(update.info.notes, metrics_of(result, update.info.weight));
   try {
     update.values = difference_to(role_->tensors(), last_.model.values, tensors);
     if (!std::isfinite(result.loss))
@@ -148,7 +149,7 @@ void LoopHandle::answer_training(const gossamer_result& result, LoopTensors tens
                       "result.loss = " + std::to_string(result.loss) + "; expected a finite number");
   } catch (const CallError& error) {
     // A loop that ended on this error would tell the server that its data has made it diverge.
-    if (error.status() != GOSSAMER_ERROR_VALUE || !privacy_plan(role_->options()).is_private()) throw;
+    if (error.status() != GOSSAMER_ERROR_VALUE || !is_private) throw;
     return role_->fail(error.what());
   }
   role_->submit(std::move(update));

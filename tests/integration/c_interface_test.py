@@ -150,7 +150,7 @@ class Example(Loops):
             self.finish(self.program("client", f"{link[1]} data.path={self.table(30)[0]} model.out={keys}.safetensors"))
             status, maps = (pathlib.Path(f"/proc/{example.pid}/{name}").read_text() for name in ("status", "maps"))
             printed = rows_in(out.read())
-        self.assertIn("accepted privacy: epsilon", self.end_of(example)[1])
+        self.assertRegex(self.end_of(example)[1], "(?s)by the run's data.columns.*accepted privacy: epsilon")
         self.finish(server)
 
         update = 96 + 2 + 8  # a header, twelve bits and two means
@@ -397,7 +397,7 @@ class Calls(Loops):
                                    "privacy.clip_norm=1 privacy.noise_multiplier=0.5")
         client = self.join(model)
         self.expect(client, c.TRAIN)
-        client.answer({"w": client.loaded(model)["w"] * np.float32("nan")}, {"secret": 1.0}, loss=3.0)
+        client.answer({"w": client.loaded(model)["w"] * np.float32("nan")}, {"secret\n": 1.0}, loss=3.0)
         self.expect(client, c.TRAIN)
         client.fail("a secret row")
         self.expect(client, c.FINISHED)

@@ -48,6 +48,7 @@ set(sources
   experiment/child.cpp
   experiment/claims.cpp
   experiment/command.cpp
+  experiment/directions.cpp
   experiment/expression.cpp
   experiment/file.cpp
   experiment/measure.cpp
@@ -65,7 +66,7 @@ if(GOSSAMER_HAVE_MPI)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp keygen.cpp many_clients.cpp server.cpp status_page.cpp status_server.cpp
-                      site_model.cpp standby.cpp zmq_peers.cpp)
+                      site_model.cpp site_setup.cpp standby.cpp zmq_peers.cpp)
 endif()
 
 # Benchmarks take as long to compile as all the rest of the program.
@@ -94,11 +95,13 @@ gossamer_library(gossamer_cli SHARED
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
         gossamer_engine ${bench_links}
   PACKAGES Boost::program_options gossamer_page_files ${bench_packages})
+target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
 # Each benchmark has its own words for much the same things.
 set_source_files_properties(bench_aggregation.cpp bench_allreduce.cpp bench_clipping.cpp bench_compression.cpp bench_ddp.cpp
                             bench_privacy.cpp bench_train.cpp bench_transfer.cpp bench_virtual_time.cpp status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT GOSSAMER_SANITIZE)
   target_link_options(gossamer_cli PRIVATE -Wl,-Bsymbolic-functions)  # its calls of itself go past the linker's table
+  target_link_options(gossamer_cli PRIVATE -Wl,--no-undefined)
 endif()
 target_compile_definitions(gossamer_cli PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 if(GOSSAMER_HAVE_GLOO)

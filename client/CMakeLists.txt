@@ -9,7 +9,7 @@ gossamer_library(gossamer_descriptions
           optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
           optimizers/rmsprop.cpp optimizers/sgd.cpp
           trainers/algorithm_rules.cpp trainers/client_options.cpp trainers/descriptions.cpp
-          trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/presets.cpp
+          trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/line_search_rules.cpp trainers/presets.cpp
           trainers/training_checks.cpp trainers/vectors.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms)
 # Loops over floats: roots that need not set errno can be vectorised.
@@ -99,6 +99,8 @@ if(GOSSAMER_WITH_TORCH)
       trainers/feddyn.cpp
       trainers/fednova.cpp
       trainers/fedprox.cpp
+      trainers/fixed_loss.cpp
+      trainers/full_gradient.cpp
       trainers/gradient_compression.cpp
       trainers/gradient_exchange.cpp
       trainers/layer_products.cpp

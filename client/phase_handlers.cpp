@@ -1,6 +1,7 @@
 #include "client/phase_handlers.h"
 
 #include <cstring>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -35,11 +36,15 @@ Result<CompressedUpdate> agree_on_scale(const SharedScale* scale, const Assignme
 }
 
 // lbfgs and conjugate_gradient. A step that is too long may overflow, which is no fault of the client.
-CompressedUpdate answer_trial(Replica& replica, Assignment trial) {
+Result<CompressedUpdate> answer_trial(Replica& replica, Assignment trial) {
   trial.terms.steps = 0;  // the number of the poll
   auto update = replica.train(trial);
-  if (!update) return {};
-  return {update.value().info, as_they_are(SharedFloats::of(std::move(update.value().values)))};
+  if (!update) {
+    if (update.fault().reason.find("training diverged") == std::string::npos) return update.fault();
+    return CompressedUpdate{};
+  }
+  return CompressedUpdate{update.value().info,
+                          as_they_are(SharedFloats::of(std::move(update.value().values)))};
 }
 
 }  // namespace

@@ -4,8 +4,9 @@ include(CMakePackageConfigHelpers)
 # Both from this build and from an installation: target_link_libraries(... Gossamer::gossamer), and headers named
 # "gossamer/core/error.h".
 set(headers ${PROJECT_BINARY_DIR}/include)
-file(GLOB_RECURSE ours ${PROJECT_SOURCE_DIR}/*/*.h)
-list(FILTER ours EXCLUDE REGEX "^${PROJECT_SOURCE_DIR}/(build|tests)/")
+set(ours core compression privacy comms client server peers simulation engine compat cli)
+list(TRANSFORM ours REPLACE ".+" "${PROJECT_SOURCE_DIR}/\\0/*.h")
+file(GLOB_RECURSE ours CONFIGURE_DEPENDS ${ours})
 file(GLOB header_lists ${PROJECT_SOURCE_DIR}/cmake/headers/*.txt)
 add_custom_command(OUTPUT ${headers}/written
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DTO=${headers} -P ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake

@@ -24,6 +24,8 @@ set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} 
 set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_process} gossamer_virtual_time)
 set(GOSSAMER_MAY_LINK_gossamer_engine
     ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_session gossamer_peers gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_c gossamer_session gossamer_engine)
+set(GOSSAMER_MAY_LINK_gossamer_compat gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation}
     gossamer_peer_process gossamer_simulation gossamer_engine gossamer_compression_bench)
 set(GOSSAMER_TORCH_TARGETS

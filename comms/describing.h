@@ -8,7 +8,7 @@
 #include "comms/run_description.h"
 #include "comms/transport.h"
 
-// Both ends of a client's first, short connection (docs/wire_format.md).
+// Both ends of a client's first, short connection (docs/internals/wire_format.md).
 namespace gossamer {
 
 // `listener`, except that it answers questions for the description itself, during receive().

@@ -8,8 +8,8 @@
 
 #include "comms/transport.h"
 
-// Two `state` frames go from a server to its clients, beside the rounds (docs/wire_format.md): the final
-// model, and the values with which personal layers begin. They carry numbers only.
+// Two `state` frames go from a server to its clients, beside the rounds (docs/internals/wire_format.md): the
+// final model, and the values with which personal layers begin. They carry numbers only.
 namespace gossamer {
 
 struct FinalModel {

@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-// The byte layout of everything here is docs/wire_format.md.
+// The byte layout of everything here is docs/internals/wire_format.md.
 
 enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFrameType
   hello = 1,      // client -> server: I am `client` (or kUnassignedClient: number me), attempt `sequence`;

@@ -16,9 +16,9 @@
 #include "core/buffers.h"
 #include "core/checksum.h"
 
-// Payloads that are too long for one message (docs/wire_format.md). Their frame comes with the first part;
-// the receiver asks for the others as it has room for them, and those come as chunks. A transfer that broke
-// off goes on with the bytes that had arrived, if the same payload is sent again.
+// Payloads that are too long for one message (docs/internals/wire_format.md). Their frame comes with the
+// first part; the receiver asks for the others as it has room for them, and those come as chunks. A transfer
+// that broke off goes on with the bytes that had arrived, if the same payload is sent again.
 namespace gossamer {
 
 inline constexpr std::size_t kFirstPart = std::size_t{1} << 18U;

@@ -8,7 +8,7 @@
 #include "comms/zmq_wire.h"
 
 // A session outlives the connections that carry it, and delivers each message once and in order, although
-// bits change or connections break (docs/wire_format.md).
+// bits change or connections break (docs/internals/wire_format.md).
 namespace gossamer {
 
 // Heartbeats with one of these in `samples` belong to the session, and `round` counts the messages that their

@@ -16,7 +16,7 @@ namespace gossamer {
 // What both ends of a ZeroMQ connection are told.
 struct ZmqLimits {
   // A larger payload is never allocated: the connection that announces one is closed. As long as the model
-  // (and the largest update) is; docs/wire_format.md.
+  // (and the largest update) is; docs/internals/wire_format.md.
   std::uint64_t max_payload_bytes = 0;
   std::size_t queue_frames = 1024;          // waiting for one peer, and received but not yet taken
   std::uint64_t queue_bytes = 1ULL << 30U;  // received but not yet taken; one frame always fits

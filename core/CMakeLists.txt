@@ -33,7 +33,10 @@ set(sources
   run_recorder.cpp
   safetensors.cpp
   score_histogram.cpp
-  site_report.cpp)
+  site_report.cpp
+  key_scope.cpp
+  named_metrics.cpp
+  tensor_type.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON)

@@ -3,7 +3,7 @@
 namespace gossamer {
 
 // What makes local training fast outside of our own code; called by main() before anything large is
-// allocated or loaded (design: docs/local_training.md).
+// allocated or loaded (design: docs/internals/local_training.md).
 
 // Keeps the large temporaries of a training step in the process: with glibc's defaults each of them is
 // mapped, faulted in page by page and unmapped again. Costs memory that is freed but not given back. Does

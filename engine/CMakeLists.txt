@@ -1,7 +1,18 @@
-# A run without libtorch, models or data: its configuration with all rules, and its roles.
+# A run without libtorch, models or data: its configuration with all rules, its course, and its roles.
+set(sources
+  check_aggregator.cpp check_attack.cpp check_compression.cpp check_energy.cpp check_privacy.cpp check_sync.cpp
+  check_topology.cpp combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp
+  foreign_loop.cpp method_notices.cpp privacy_notices.cpp schema.cpp
+  adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp site_privacy.cpp tensor_file.cpp
+  tensor_server.cpp)
+if(GOSSAMER_HAVE_ZMQ)
+  list(APPEND sources security.cpp serve.cpp server_connection.cpp)
+endif()
 gossamer_library(gossamer_engine
-  SOURCES check_aggregator.cpp check_attack.cpp check_compression.cpp check_energy.cpp check_privacy.cpp check_sync.cpp
-          check_topology.cpp combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp
-          foreign_loop.cpp method_notices.cpp privacy_notices.cpp schema.cpp
+  SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_session
         gossamer_server gossamer_peers gossamer_virtual_time)
+
+if(GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_BUILD_FUZZERS)
+  add_subdirectory(c)
+endif()

@@ -1,31 +1,70 @@
 #!/usr/bin/env python3
-"""Puts the tables and pictures of a report into docs/results.md and experiments/results/.
+"""Puts the tables, verdicts and pictures of a report into docs/results.md and experiments/results/.
 
     gossamer experiment report --out DIR && experiments/publish.py DIR
 
 The text between <!-- experiment NAME [PICTURE] --> and <!-- end --> is replaced if DIR has that experiment.
 """
 
+import csv
+import itertools
 import pathlib
 import re
 import shutil
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+RESULTS = ROOT / "experiments" / "results"
 BLOCK = re.compile(r"(<!-- experiment (\w+)(?: (\w+))? -->\n).*?(<!-- end -->)", re.DOTALL)
+CASE = re.compile(r" \((.*)\)$")  # a claim with an open axis has one verdict per value
+
+Row = dict[str, str]
+
+
+def rows_in(path: pathlib.Path) -> list[Row]:
+    with path.open(newline="", encoding="utf-8") as file:
+        return list(csv.DictReader(file))
+
+
+def verdict_table(verdicts: list[Row]) -> str:
+    """Cases of a claim that hold share a row; every other case has its own."""
+    lines = ["| claim | paper | measured | verdict |", "| --- | --- | --- | --- |"]
+    for claim, group in itertools.groupby(verdicts, lambda row: CASE.sub("", row["claim"])):
+        cases = list(group)
+        holding = [row for row in cases if row["verdict"] == "holds"]
+        if len(holding) > 1:
+            lines.append(f"| {claim} | {cases[0]['paper']} | {len(holding)} of {len(cases)} cases | holds |")
+            cases = [row for row in cases if row not in holding]
+        lines += ["| " + " | ".join(row.values()) + " |" for row in cases]
+    return "\n".join(lines)
+
+
+def write_runs(folder: pathlib.Path) -> None:
+    """One row per run of all sweeps."""
+    runs = [{"sweep": table.stem, **row} for table in sorted(folder.glob("*.md"))
+            if table.with_suffix(".csv").exists() for row in rows_in(table.with_suffix(".csv"))]
+    columns = [name for name in dict.fromkeys(itertools.chain(*runs)) if name != "folder"]
+    with (RESULTS / f"{folder.name}.csv").open("w", newline="", encoding="utf-8") as file:
+        writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n")
+        writer.writeheader()
+        writer.writerows(runs)
 
 
 def replaced(block: re.Match[str], report: pathlib.Path) -> str:
     begin, name, picture, end = block.groups()
-    results = report / name / "results.md"
-    if not results.exists():
+    folder = report / name
+    if not (folder / "results.md").exists():
         return block.group()
-    text = results.read_text(encoding="utf-8")
-    if picture and (drawn := report / name / f"{picture}.svg").exists():
-        shutil.copyfile(drawn, ROOT / "experiments" / "results" / f"{name}.svg")
-        text += f"\n![{name}](../experiments/results/{name}.svg)\n"
+    command, *parts = (folder / "results.md").read_text(encoding="utf-8").strip().split("\n\n")
+    parts[0] = f"`{command.removeprefix('Command: ')}`. {parts[0]}"
+    if verdicts := rows_in(folder / "verdicts.csv"):
+        parts[-1] = verdict_table(verdicts)
+    if picture and (drawn := folder / f"{picture}.svg").exists():
+        shutil.copyfile(drawn, RESULTS / f"{name}.svg")
+        parts.append(f"![{name}](../experiments/results/{name}.svg)")
+    write_runs(folder)
     print(name)
-    return f"{begin}\n{text}\n{end}"
+    return begin + "\n" + "\n\n".join(parts) + "\n\n" + end
 
 
 def main() -> None:

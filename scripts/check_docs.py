@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks README.md, CONTRIBUTING.md and docs/*.md, and prints a line per finding: file:line: what.
+"""Checks README.md, CONTRIBUTING.md and the pages in docs/, and prints a line per finding: file:line: what.
 
     scripts/check_docs.py [--root DIR] [--run PROGRAM]
 
@@ -174,7 +174,7 @@ class Checker:
     def __init__(self, root: Path) -> None:
         self.root = root
         self.names = names_of(root)
-        wanted = ["README.md", "CONTRIBUTING.md", *sorted(f"docs/{p.name}" for p in (root / "docs").glob("*.md"))]
+        wanted = ["README.md", "CONTRIBUTING.md", *sorted(str(p.relative_to(root)) for p in root.glob("docs/**/*.md"))]
         self.pages = {name: page_of(root, name) for name in wanted if (root / name).exists()}
 
     def findings(self) -> Iterator[Finding]:

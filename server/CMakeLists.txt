@@ -6,13 +6,13 @@ gossamer_library(gossamer_server
     aggregators/sorted_values.cpp aggregators/trimmed_mean.cpp aggregators/whole_rounds.cpp
     claims.cpp cohort/listening_sampler.cpp cohort/poisson.cpp cohort/power_of_choice.cpp cohort/registry.cpp
     cohort/uniform.cpp cohort/utility.cpp
-    edge_aggregator.cpp evaluating_coordinator.cpp events.cpp
+    edge_aggregator.cpp events.cpp
     filters/gaia.cpp filters/none.cpp filters/registry.cpp filters/sparse.cpp
     flow_coordinator.cpp journal.cpp lobby.cpp lockstep_coordinator.cpp members.cpp model_stream.cpp
     optimizers/adagrad.cpp optimizers/adam.cpp optimizers/momentum.cpp optimizers/registry.cpp optimizers/sgd.cpp
     optimizers/yogi.cpp
     outlier_guard.cpp parent_link.cpp phase.cpp
-    replay.cpp run_keeper.cpp run_privacy.cpp server.cpp scaling_coordinator.cpp server_coordinator.cpp server_options.cpp shard.cpp shard_gate.cpp shard_process.cpp
+    replay.cpp run_keeper.cpp run_privacy.cpp server.cpp server_coordinator.cpp server_options.cpp shard.cpp shard_gate.cpp shard_process.cpp
     sharded_coordinator.cpp remote_shards.cpp
     staleness/constant.cpp staleness/delay_compensation.cpp staleness/hinge.cpp staleness/mixing.cpp
     staleness/polynomial.cpp staleness/registry.cpp
@@ -25,4 +25,7 @@ gossamer_library(gossamer_server
     best_round.cpp changed_keys.cpp site_wait.cpp staleness/stale_statistics.cpp
     client_actions.cpp client_events.cpp connections.cpp journaled_run.cpp local_queue.cpp remote_states.cpp
     farewell.cpp shard_relay.cpp transport_driver.cpp
+    optimizers/search_directions.cpp optimizers/step_search.cpp
+    phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
+    phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

@@ -115,8 +115,9 @@ std::optional<Outcome> Store::outcome_of(const Keys& keys) {
   } catch (const FileError&) {
     return std::nullopt;  // resuming writes it again
   }
-  constexpr std::array<std::string_view, 5> kEnds{"rounds", "target_accuracy", "patience", "target_epsilon",
-                                                  "budget"};
+  constexpr auto kEnds = std::to_array<std::string_view>(
+      {"rounds", "target_accuracy", "patience", "target_epsilon", "budget", "energy_budget", "converged",
+       "converged_on_fewer_clients", "stalled"});
   const bool diverged = summary.stopped_by.find("training diverged") != std::string::npos;
   if (!diverged && std::ranges::count(kEnds, summary.stopped_by) == 0) return std::nullopt;
   return outcomes_[folder.path()] = Outcome{summary.wall_s, diverged};

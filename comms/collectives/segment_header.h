@@ -17,7 +17,7 @@ enum class SegmentKind : std::uint8_t {
   bye = 5,     // the sender is done with all its sums
 };
 
-// What goes before every segment over ZeroMQ (docs/wire_format.md).
+// What goes before every segment over ZeroMQ (docs/internals/wire_format.md).
 struct SegmentHeader {
   SegmentKind kind = SegmentKind::data;
   Rank from = 0;

@@ -1,4 +1,7 @@
 add_subdirectory(datasets)
+gossamer_test(session_tests LABELS unit
+  SOURCES client_host_test.cpp client_session_test.cpp journey_test.cpp
+  LINKS gossamer_session gossamer_engine)
 if(GOSSAMER_WITH_TORCH)
   add_subdirectory(models)
   add_subdirectory(trainers)

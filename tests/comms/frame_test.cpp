@@ -44,7 +44,7 @@ FrameHeader example_header() {
   return header;
 }
 
-// The example of docs/wire_format.md: the update 1.0F of client 42.
+// The example of docs/internals/wire_format.md: the update 1.0F of client 42.
 Frame example_frame() {
   const float value = 1.0F;
   return make_frame(example_header(), bytes_of({reinterpret_cast<const char*>(&value), sizeof(value)}));
@@ -73,7 +73,7 @@ TEST(Frame, TheBytesAreTheDocumentedOnes) {
             "ae b3 31 13 47 05 7b f8 ed c4 32 9c e1 05 4a c7");
   EXPECT_EQ(hex(frame.payload.bytes), "00 00 80 3f");
 
-  std::ifstream file(source_folder() / "docs/wire_format.md");
+  std::ifstream file(source_folder() / "docs/internals/wire_format.md");
   std::stringstream page;
   page << file.rdbuf();
   std::istringstream lines(header + "\n" + hex(frame.payload.bytes));

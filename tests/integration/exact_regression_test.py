@@ -170,6 +170,22 @@ class Long(Regressions):
                 losses = [line["train_loss"] for line in rounds_in(folder)]
                 self.assertEqual(losses, sorted(set(losses), reverse=True))
 
+    def test_a_module_that_fails_in_a_trial_is_no_overflow(self):
+        import torch
+
+        class Fragile(torch.nn.Linear):
+            def forward(self, x):
+                if bool(self.bias.abs().sum() > 0):
+                    raise ValueError("has moved")
+                return torch.nn.functional.linear(x, self.weight, self.bias)
+
+        self.write_sites()
+        module = Fragile(4, 2)
+        torch.nn.init.zeros_(module.bias)
+        torch.jit.script(module).save("net.pt")
+        keys = f"{TABLE.replace('model.name logistic', 'model.file net.pt')} --run.out {self.new_path()}"
+        self.assertIn("has moved", self.finish(self.start("simulate", keys), code=3))
+
 
 class Heart(Regressions):
     @unittest.skipUnless(HEART.is_dir(), f"{HEART} is missing")

@@ -17,7 +17,7 @@ import urllib.request
 
 from crowd_test import PROGRAM, Hello, checksum, connect, flags, free_port, header, part
 
-LEAVE = 8  # docs/wire_format.md
+LEAVE = 8  # docs/internals/wire_format.md
 MARKUP = "<img src=x onerror=\"document.title='changed'\"> & <b>gone</b>"
 
 

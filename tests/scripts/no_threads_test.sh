@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The thread sanitizer runs over the tests of what starts threads, which these folders do not (docs/threading.md).
+# The thread sanitizer runs over the tests of what starts threads, which these folders do not (docs/internals/threading.md).
 set -euo pipefail
 cd "$1"
 folders=(core compression privacy server client/datasets client/models)

@@ -3,7 +3,8 @@
 
     gossamer experiment report --out DIR && experiments/publish.py DIR
 
-The text between <!-- experiment NAME [PICTURE] --> and <!-- end --> is replaced if DIR has that experiment.
+The text between <!-- experiment NAME: SWEEP... [PICTURE.svg] --> and <!-- end --> is replaced if DIR has that
+experiment.
 """
 
 import csv
@@ -15,7 +16,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "experiments" / "results"
-BLOCK = re.compile(r"(<!-- experiment (\w+)(?: (\w+))? -->\n).*?(<!-- end -->)", re.DOTALL)
+BLOCK = re.compile(r"(<!-- experiment (\w+): ([\w. ]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 CASE = re.compile(r" \((.*)\)$")  # a claim with an open axis has one verdict per value
 
 Row = dict[str, str]
@@ -26,17 +27,22 @@ def rows_in(path: pathlib.Path) -> list[Row]:
         return list(csv.DictReader(file))
 
 
-def verdict_table(verdicts: list[Row]) -> str:
-    """Cases of a claim that hold share a row; every other case has its own."""
-    lines = ["| claim | paper | measured | verdict |", "| --- | --- | --- | --- |"]
+def verdict_parts(verdicts: list[Row]) -> list[str]:
+    """Cases of a claim that hold share a row; every other case has its own. Claims without a paper that hold in all
+    cases share a line."""
+    rows, own = [], []
     for claim, group in itertools.groupby(verdicts, lambda row: CASE.sub("", row["claim"])):
         cases = list(group)
         holding = [row for row in cases if row["verdict"] == "holds"]
+        if holding == cases and not cases[0]["paper"]:
+            own.append(claim)
+            continue
         if len(holding) > 1:
-            lines.append(f"| {claim} | {cases[0]['paper']} | {len(holding)} of {len(cases)} cases | holds |")
+            rows.append(f"| {claim} | {cases[0]['paper']} | {len(holding)} of {len(cases)} cases | holds |")
             cases = [row for row in cases if row not in holding]
-        lines += ["| " + " | ".join(row.values()) + " |" for row in cases]
-    return "\n".join(lines)
+        rows += ["| " + " | ".join(row.values()) + " |" for row in cases]
+    table = ["\n".join(["| claim | paper | measured | verdict |", "| --- | --- | --- | --- |", *rows])] if rows else []
+    return table + (["Claims of our own that hold: " + ". ".join(own) + "."] if own else [])
 
 
 def write_runs(folder: pathlib.Path) -> None:
@@ -51,16 +57,18 @@ def write_runs(folder: pathlib.Path) -> None:
 
 
 def replaced(block: re.Match[str], report: pathlib.Path) -> str:
-    begin, name, picture, end = block.groups()
+    begin, name, shown, end = block.groups()
     folder = report / name
     if not (folder / "results.md").exists():
         return block.group()
-    command, *parts = (folder / "results.md").read_text(encoding="utf-8").strip().split("\n\n")
-    parts[0] = f"`{command.removeprefix('Command: ')}`. {parts[0]}"
-    if verdicts := rows_in(folder / "verdicts.csv"):
-        parts[-1] = verdict_table(verdicts)
-    if picture and (drawn := folder / f"{picture}.svg").exists():
-        shutil.copyfile(drawn, RESULTS / f"{name}.svg")
+    command = (folder / "results.md").read_text(encoding="utf-8").splitlines()[0].removeprefix("Command: ")
+    pictures = [word for word in shown.split() if word.endswith(".svg")]
+    parts = [(folder / f"{sweep}.md").read_text(encoding="utf-8").strip()
+             for sweep in shown.split() if sweep not in pictures]
+    parts[0] = f"`{command}`. {parts[0]}"
+    parts += verdict_parts(rows_in(folder / "verdicts.csv"))
+    for picture in pictures:
+        shutil.copyfile(folder / picture, RESULTS / f"{name}.svg")
         parts.append(f"![{name}](../experiments/results/{name}.svg)")
     write_runs(folder)
     print(name)

@@ -87,6 +87,20 @@ def are_close(first, second):
     return first == second
 
 
+def differing_parts(name, first, second):
+    """The base model of compression.down counts by its positions, of which one at least differs if the whole does.
+
+    It follows from the released models alone. If updates have few distinct values, as terngrad's, top_k chooses among
+    ties by their last bits: with any noise some positions differ, but each time others.
+    """
+    are_alike = isinstance(first, array) and isinstance(second, array) and len(first) == len(second)
+    if not (name.endswith(".ckpt reference") and are_alike):
+        return [name]
+    most = TOLERANCE * math.hypot(*first) / math.sqrt(len(first))
+    return [f"{name}[{at}]" for at, (a, b) in enumerate(zip(first, second)) if not abs(a - b) <= most]
+
+
 def differences(first, second):
     first, second = releases_of(first), releases_of(second)
-    return {name for name in first.keys() | second.keys() if not are_close(first.get(name), second.get(name))}
+    return {part for name in first.keys() | second.keys() if not are_close(first.get(name), second.get(name))
+            for part in differing_parts(name, first.get(name), second.get(name))}

@@ -1,6 +1,7 @@
 #include "server/transport_driver.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "core/error.h"
@@ -11,6 +12,18 @@
 #include "server/intervals.h"
 
 namespace gossamer {
+namespace {
+
+std::set<ClientId> absent_children(const Coordinator& coordinator) {
+  std::set<ClientId> absent;
+  const ClientId first = coordinator.children().first;
+  for (ClientId child = first; child < first + coordinator.population(); ++child) {
+    if (!coordinator.is_present(child)) absent.insert(child);
+  }
+  return absent;
+}
+
+}  // namespace
 
 TransportDriver::TransportDriver(const Options& options, Transport& transport, LocalClients local,
                                  TransportDriverSettings settings)
@@ -211,6 +224,11 @@ void TransportDriver::say_goodbye(const Finish& end) {
   if (parent_ != nullptr) parent_->say_goodbye(end.reason);
   if (settings_.shards != nullptr) settings_.shards->ended(end);  // the model may still be asked for
   events_->log_update_counts();
+  // Outside lockstep the other aggregators may finish a short run before this one's children have all come.
+  // A run in lockstep that is stopped for lack of them ends at once.
+  const bool is_given_up = end.reason == "signal" && options_.text("sync.mode") == "bsp";
+  if (parent_ != nullptr && !run_->has_begun() && end.success && !is_given_up)
+    connections_->returning().expect(absent_children(run_->coordinator()));
   const Farewell farewell{end, settings_.farewell, finish_.has_value()};
   run_->count_control(transport_.traffic(), send_off(farewell, options_, transport_, *connections_));
 }

@@ -120,6 +120,16 @@ class EveryRole(Fleets):
         self.finish(server, aggregator, self.bare("clients", f"--server.connect {below} --ids 0-1"))
         self.assertEqual(model_in(folder), self.uninterrupted(keys))
 
+    def test_a_client_that_comes_after_the_end_of_a_trees_run_is_told(self):
+        keys = f"{DIGITS} --topology.name tree --topology.tree.fanout 2 --sync.mode async"
+        below = [address_of(self.free_port()) for _ in range(2)]
+        server, _, connect = self.serve(keys)
+        aggregators = [self.start("server", f"{keys} {connect} --server.id {k} --server.listen {below[k]} -v")
+                       for k in (0, 1)]
+        self.finish(self.bare("client", f"--server.connect {below[0]} --client.id 0"))
+        self.wait_until(lambda: "the run is over; waiting" in aggregators[1].said(), aggregators[1])
+        self.finish(self.bare("client", f"--server.connect {below[1]} --client.id 1"), server, *aggregators)
+
     def test_a_table_whose_columns_make_a_long_description(self):
         path = self.new_path().with_suffix(".csv")
         names = [f"expression_of_a_gene_with_a_long_name_{k:040}" for k in range(5000)]

@@ -93,7 +93,7 @@ Canvas canvas_of(const Picture& picture, bool png) {
     canvas.legend.push_back(shortened_label(name, static_cast<std::size_t>((canvas.width - 100) / kLetter)));
     longest = std::max(longest, label_width(canvas.legend.back()));
   }
-  canvas.legend_entry = kLetter * static_cast<double>(longest) + kSample + 20;
+  canvas.legend_entry = kLetter * static_cast<double>(longest) + kSample + 36;
   const auto fitting = static_cast<std::size_t>(std::max(1.0, (canvas.width - 30) / canvas.legend_entry));
   const std::size_t most = std::max<std::size_t>(1, std::min(fitting, picture.legend.size()));
   canvas.legend_lines = (picture.legend.size() + most - 1) / most;

@@ -46,7 +46,7 @@ std::unique_ptr<Federation> under_description(CommandLine line, const RunDescrip
 std::optional<std::string> missing_column_key(const ConfigError& error, const RunDescription& run,
                                               const Options& given) {
   const std::string_view line = error.what();
-  for (const std::string key : {"data.label", "data.drop", "data.categorical", "data.client_column"}) {
+  for (std::string key : {"data.label", "data.drop", "data.categorical", "data.client_column"}) {
     if (run.keys.contains(key) && !given.given(key) && line.starts_with(key + " = ")) return key;
   }
   return std::nullopt;

@@ -34,7 +34,7 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
 }  // namespace
 
 FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
-  const std::shared_ptr<const Parameters> model = subject.model();
+  const std::shared_ptr<const Parameters>& model = subject.model();
   std::optional<double> epsilon = keeper.epsilon();
   if (epsilon && !std::isfinite(*epsilon)) epsilon.reset();
   return {{model, model->values}, subject.version(), epsilon};

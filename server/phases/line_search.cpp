@@ -208,7 +208,7 @@ class LineSearchPhase final : public RoundPhase {
   void conclude(const PooledLoss& result, RoundView& view) {
     const double gradient = result.gradient_max();
     view.metrics.gradient_max = gradient;
-    const std::uint64_t clients = checksum_of(std::as_bytes(std::span(clients_)));
+    const std::uint64_t clients = gossamer::checksum_of(std::as_bytes(std::span(clients_)));
     if (clients != record_.clients) record_ = {.clients = clients, .end = record_.end};
     const bool gains = result.loss < record_.least_loss || gradient < record_.least_gradient;
     record_.idle_rounds = gains ? 0 : record_.idle_rounds + 1;

@@ -23,7 +23,7 @@ struct StandbyOrder {
   std::chrono::seconds patience{};
   int verbosity = 0;
   bool timestamps = false;
-  std::string description{};  // of the run, as bytes, so that the woken client need not ask again
+  std::string description{};  // encoded, so that the woken client need not ask again
 };
 
 // The connection of a client whose wait is over.

@@ -27,7 +27,7 @@ struct Assignment {
   WorkTerms terms{};
   SharedFloats model{};          // the whole layout; valid until the next open()
   SharedBytes content{};         // in place of the model, if a phase takes no model; untrusted, not aligned
-  Notes notes{};                 // of the request
+  Notes notes{};                 // the request's
   ClientState* state = nullptr;  // the caller's; null if the client keeps no state
   std::uint64_t run_id = 0;
 
@@ -103,7 +103,7 @@ class Journey {
   std::unique_ptr<PrivacyMechanism> mechanism_;
   ShardPlan plan_;
   std::vector<std::unique_ptr<Compressor>> up_, down_;  // one per shard
-  std::size_t residual_floats_ = 0;                     // of all of up_
+  std::size_t residual_floats_ = 0;                     // summed over up_
   FloatBuffer decoded_;
   std::map<std::int64_t, PhaseHandler> handlers_;
 };

@@ -104,7 +104,7 @@ struct RunSummary {
   std::optional<Round> best_round{};  // of best_model.pt
   std::optional<double> best_metric{};
   std::optional<Energy> energy{};
-  std::vector<std::string> advisory_keys{};  // of local training, which a foreign loop need not have followed
+  std::vector<std::string> advisory_keys{};  // a foreign loop need not have followed them
 
   static constexpr std::size_t kMostFaults = 100;
 

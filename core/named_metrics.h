@@ -14,7 +14,7 @@ class Notes;
 // Numbers that a training loop reports with its update under names of its own. A round's value of a name is
 // the weighted mean over the updates that count and have that name. Private runs drop them.
 struct MetricSum {
-  double sum = 0;  // of value times weight
+  double sum = 0;  // value times weight
   double weight = 0;
 
   double mean() const noexcept { return sum / weight; }

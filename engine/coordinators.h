@@ -15,7 +15,7 @@ bool are_peers(const Options& options);
 struct ServerParts {
   bool aggregators_apart = false;
   std::shared_ptr<RemoteShards> shards{};  // from make_remote_shards()
-  LinkTimes link_times{};                  // of a simulated tree
+  LinkTimes link_times{};                  // for a simulated tree
 };
 
 // The coordinator of a run's root, in a simulation, under mpirun and over ZeroMQ alike. Not for peers.

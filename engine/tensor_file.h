@@ -13,7 +13,7 @@ namespace gossamer {
 
 // The parts of such a file that a layout does not hold.
 struct TensorFileForm {
-  std::vector<std::string> order{};  // of the tensors; empty: the layout's
+  std::vector<std::string> order{};  // names of tensors; empty: the layout's order
   std::map<std::string, std::string> metadata{};
 };
 

@@ -37,7 +37,7 @@ class MeetingPoint {
   PeerCoordinator* coordinator_ = nullptr;
   std::optional<Connections> connections_;
   std::optional<PeerRecorder> recorder_;
-  std::map<ClientId, std::string> addresses_;  // of those who are here and have said theirs
+  std::map<ClientId, std::string> addresses_;  // present peers that have given theirs
   bool introduced_ = false;
   Clock::time_point last_ping_{};
 };

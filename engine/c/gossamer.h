@@ -108,8 +108,8 @@ typedef struct gossamer_result {
   int64_t examples;                // after training the weight of the update, and 0 means as declared
   int64_t samples;                 // examples processed in training, with repeats; 0: `examples`
   double loss;                     // the mean per example
-  double accuracy;                 // of an evaluation, 0 to 1
-  const gossamer_metric* metrics;  // of training, at most 32
+  double accuracy;                 // after an evaluation, 0 to 1
+  const gossamer_metric* metrics;  // after training, at most 32
   size_t metric_count;
 } gossamer_result;
 

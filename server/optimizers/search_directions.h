@@ -14,7 +14,7 @@ double inner_product(std::span<const double> a, std::span<const double> b) noexc
 // A direction of descent, and the terms of a StepSearch along it.
 struct SearchLine {
   std::vector<double> direction;
-  double slope = 0;  // of the loss along it: negative, unless the gradient is 0
+  double slope = 0;  // the loss's along it: negative, unless the gradient is 0
   double first_step = 1;
   double flatness = 0;
 };

@@ -33,7 +33,7 @@ class StepSearch {
 
   LinePoint origin_;
   double flatness_;
-  double rounding_;  // of a loss
+  double rounding_;  // a loss's rounding error
   double step_;
   int trials_ = 0;
   // An acceptable step lies between them: the loss falls at low_, and rises or is too high at high_.

@@ -55,7 +55,7 @@ class Briefing {
 
   Actions held_;
   Seconds held_since_ = 0;
-  Round round_ = 0;                                           // of the held actions
+  Round round_ = 0;                                           // the held actions' round
   std::set<ClientId> waiting_;                                // asked; empty unless actions are held
   std::optional<std::pair<Round, Seconds>> unsent_deadline_;  // goes with the next model of its round
 };

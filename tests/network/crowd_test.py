@@ -22,7 +22,7 @@ import time
 from collections.abc import Iterator
 
 PROGRAM = os.environ.get("GOSSAMER", "build/release/gossamer")
-HEADER_BYTES = 96  # of a frame (docs/internals/wire_format.md)
+HEADER_BYTES = 96  # per frame (docs/internals/wire_format.md)
 HELLO_BYTES = 28
 IDLE = 9_900
 FLOODING = 1_000

@@ -1,0 +1,35 @@
+"""Federated and distributed training for a loop of your own: join(), serve() and simulate()."""
+
+import importlib
+from typing import TYPE_CHECKING, Any
+
+from .client import Client, join
+from .compression import Compressor
+from .config import catalogue as _catalogue
+from .config import methods
+from .errors import ConfigError, Error, FileError, ForkError, NumberError, RunError, TensorError, UsageError
+from .keys import Keys, keygen
+from .privacy import Account, account
+from .run import Failure, Run
+from .server import serve
+from .simulation import ClientError, WorkerError, simulate
+from .work import Work
+
+if TYPE_CHECKING:
+    from . import flower  # noqa: F401
+
+    __version__: str
+
+__all__ = [
+    "Account", "Client", "ClientError", "Compressor", "ConfigError", "Error", "Failure", "FileError", "ForkError",
+    "Keys", "NumberError", "Run", "RunError", "TensorError", "UsageError", "Work", "WorkerError", "account", "join",
+    "keygen", "methods", "serve", "simulate",
+]
+
+if not TYPE_CHECKING:  # a type checker would accept every name
+    def __getattr__(name: str) -> Any:
+        if name == "flower":
+            return importlib.import_module(".flower", __name__)
+        if name == "__version__":
+            return _catalogue()["version"]
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

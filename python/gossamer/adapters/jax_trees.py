@@ -1,0 +1,40 @@
+"""JAX's arrays and trees. This file is imported only if the user has imported JAX."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import jax
+import numpy as np
+
+from ..errors import TensorError
+from ..layout import Array
+
+
+def _named_leaves(tree: Any) -> tuple[list[tuple[str, Any]], Any]:
+    leaves, structure = jax.tree_util.tree_flatten_with_path(tree)
+    return [(jax.tree_util.keystr(path, simple=True, separator="."), leaf) for path, leaf in leaves], structure
+
+
+def tensors_of(tree: Any) -> dict[str, Any]:
+    """Returns the arrays by their paths, such as "layers.0.kernel". Other leaves are not part of the model."""
+    tensors = {}
+    for name, leaf in _named_leaves(tree)[0]:
+        if name in tensors:
+            raise TensorError(f"tensor {name}: two paths of the tree have this name; rename one")
+        if isinstance(leaf, (jax.Array, np.ndarray, np.generic)):
+            tensors[name] = leaf
+    return tensors
+
+
+def rebuilt(tree: Any, values: Mapping[str, Array]) -> Any:
+    """Returns a tree with these values, each on the device of the leaf that it replaces."""
+    def replacement(name: str, leaf: Any) -> Any:
+        if name not in values:
+            return leaf
+        array = values[name].view(leaf.dtype)
+        if not isinstance(leaf, jax.Array):
+            return array
+        return jax.device_put(array, leaf.sharding if leaf.committed else None)
+
+    leaves, structure = _named_leaves(tree)
+    return jax.tree_util.tree_unflatten(structure, [replacement(name, leaf) for name, leaf in leaves])

@@ -1,0 +1,120 @@
+"""join(): a training loop as one client of a run."""
+
+import contextlib
+import os
+import sys
+from collections.abc import Generator, Iterator, Mapping
+from typing import Any
+
+from . import adapters, evaluation
+from .config import Config
+from .errors import Error, UsageError
+from .evaluation import Evaluate, EvaluateClient
+from .handle import Handle
+from .layout import Layout
+from .log import logger
+from .requests import DECLARE, EVALUATE, FINISHED, TRAIN, Request, count_of
+from .work import Work
+
+
+def _place_of_loop() -> str:
+    """Returns the line at which the caller of the calling generator has left its loop."""
+    frame = sys._getframe(1).f_back
+    return f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}" if frame else ""
+
+
+class Client:
+    """The result of join(). Iterate over it once; it leaves the run when the loop ends in any way."""
+
+    def __init__(self, handle: Handle, model: object, examples: int, roles: Mapping[str, str] | None,
+                 evaluate: EvaluateClient | None) -> None:
+        self.model: Any = None
+        """After the loop, the final model; None if the server has sent none."""
+        self.stopped_by = ""
+        """After the loop, the server's reason for the end of the run."""
+        self._handle, self._own, self._examples, self._evaluate = handle, model, examples, evaluate
+        self._layout = None if model is None else adapters.describe(model, roles)
+        self._has_begun = False
+
+    def __iter__(self) -> Iterator[Work]:
+        if self._has_begun:
+            raise UsageError("this client has left its run; call gossamer.join() again")
+        self._has_begun = True
+        return self._works()
+
+    def close(self) -> None:
+        """Leaves the run."""
+        self._handle.close()
+
+    def _works(self) -> Generator[Work, None, None]:
+        with self._handle as handle:
+            while (request := handle.next()).task != FINISHED:
+                if request.task == DECLARE:
+                    self._declare(request)
+                elif request.task == EVALUATE and self._evaluate is not None:
+                    with Work(request, handle) as work:
+                        work._evaluate(self._evaluate)
+                elif request.task == TRAIN:
+                    work = Work(request, handle)
+                    try:
+                        yield work
+                    except GeneratorExit:  # Python does not show an iterator the exception of its loop
+                        self._give_up(work, f"the loop was left{_place_of_loop()} before work.submit()")
+                        raise
+                    if not work.is_answered and not work.called_off:
+                        work.fail("the loop's body has ended without work.submit()")
+                        raise UsageError(f"{work}: the loop's body has ended without work.submit(); "
+                                         "call it, or work.fail(), in each round")
+            self._finish(request)
+
+    def _declare(self, request: Request) -> None:
+        shown = self._handle.shown
+        if self._layout is None:
+            zeros = shown.empty()
+            for array in zeros:
+                array.fill(0)
+            self._handle.declare(request.id, shown.named(zeros), Layout(shown.sent), self._examples)
+            return
+        # The run knows most frozen tensors by their hashes alone, and does not show them.
+        hidden = [spec for spec in self._layout.specs if spec.role == "frozen" and spec.name not in shown.names]
+        self._handle.declare(request.id, self._own, Layout([*shown.specs, *hidden]), self._examples)
+
+    def _give_up(self, work: Work, reason: str) -> None:
+        if work.is_answered or not self._handle.is_usable:
+            return
+        with contextlib.suppress(Error):  # the server may be gone, and nobody could catch it here
+            if not work.called_off:
+                logger.error("%s: %s", work, reason)
+                work.fail(reason)
+
+    def _finish(self, request: Request) -> None:
+        self.stopped_by = request.text
+        handle = self._handle
+        if not request.has_model:
+            logger.warning("the run has ended (%s), and the server has sent no final model", request.text)
+        elif self._own is None:
+            arrays = handle.layout.empty()
+            handle.load(request.id, arrays)
+            self.model = handle.layout.named(arrays)
+        else:
+            self.model = adapters.write(self._own, handle.layout, lambda arrays: handle.load(request.id, arrays))
+
+
+def join(address: str | None, model: object = None, *, examples: int | None = None, config: Config = None,
+         roles: Mapping[str, str] | None = None, evaluate: Evaluate | None = None,
+         evaluate_client: EvaluateClient | None = None) -> Client:
+    """Takes part in the run at `address`, or at the config's server.connect. The result yields a Work per round.
+
+    `model` is checked against the run's, and a module or dict holds the final model after the loop. Without it the
+    loop gets the run's tensors from work.arrays(). `roles` marks the frozen tensors of a dict or tree, as in serve().
+    `evaluate(model)` or `evaluate_client(work)` tests the global model if server.evaluate is "clients".
+    """
+    if not isinstance(address, str | None):
+        raise UsageError(f"the address is a {type(address).__name__}; expected a text like 'tcp://127.0.0.1:5555'")
+    if evaluate is not None:
+        if evaluate_client is not None:
+            raise UsageError("both evaluate and evaluate_client are given; leave one out")
+        evaluate_client = evaluation.of_model(evaluate, model)
+    count = 0 if examples is None else count_of("examples", examples)
+    settings: Config = [config, None if address is None else {"server.connect": address}]
+    return Client(Handle("join", settings, evaluate_client is not None), model, count, roles, evaluate_client)

@@ -1,0 +1,39 @@
+"""Answers the library's requests to evaluate."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypeAlias
+
+from .handle import Handle
+from .interruption import Interruption
+from .requests import Request, Result
+from .work import Source, Work, reason_of
+
+# Both return "loss", "accuracy", "examples" and any other numbers; a client must return "examples".
+Evaluate: TypeAlias = Callable[[Any], Mapping[str, Any]]
+EvaluateClient: TypeAlias = Callable[[Work], Mapping[str, Any]]
+
+
+def of_model(evaluate: Evaluate, model: Any) -> EvaluateClient:
+    """Returns a function that loads the request's model into `model`, or into a new dict, and evaluates it."""
+    return lambda work: evaluate(work.arrays() if model is None else work.load(model))
+
+
+def answer(request: Request, source: Source, evaluate: EvaluateClient) -> None:
+    """Answers EVALUATE, or raises and leaves it open."""
+    Work(request, source)._evaluate(evaluate)
+
+
+def answer_server(request: Request, handle: Handle, evaluate: EvaluateClient, interruption: Interruption) -> None:
+    """Answers the server's own EVALUATE. An exception ends the run, and is raised."""
+    if handle.called_off(request.id):
+        return
+    try:
+        answer(request, handle, evaluate)
+    except Exception as error:
+        if not interruption.is_requested:
+            error.add_note("gossamer: in the server's evaluation")
+            handle.fail(request.id, reason_of(error))
+            raise
+        # Ctrl-C also ends the workers of a data loader. The checkpoint matters more than this evaluation.
+        handle.load(request.id, handle.layout.empty())
+        handle.answer(request.id, Result())

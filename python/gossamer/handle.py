@@ -1,0 +1,156 @@
+"""A gossamer_handle: one client, server or simulation."""
+
+import ctypes
+import functools
+import os
+import threading
+import weakref
+from collections.abc import Sequence
+from typing import Any
+
+from . import adapters, log
+from .config import Config, Value, catalogue, settings_of, value_of
+from .errors import ForkError, UsageError
+from .layout import ROLES, TYPES, Array, Layout, Spec
+from .library import CMetric, CRequest, CResult, TensorTable, copied, decoded, encoded, library, texts
+from .requests import DECLARE, Request, Result
+
+WAIT_MS = 100  # Python handles signals only between calls of the library
+_NO_LOSS, _NO_ACCURACY = 1, 2
+
+
+class Resource:
+    """A pointer of the library, as a context that holds its lock. Only the process that made it uses or frees it."""
+
+    def __init__(self, pointer: ctypes.c_void_p, free: Any) -> None:
+        self._pointer, self._free = pointer, free
+        self._process = os.getpid()
+        self._lock = threading.RLock()
+        self._is_closed = False
+
+    @property
+    def is_usable(self) -> bool:
+        return not self._is_closed and os.getpid() == self._process
+
+    def call(self, function: Any, *arguments: object) -> None:
+        with self.locked():
+            if self._is_closed:
+                raise UsageError("the run is closed; start another one")
+            function(self._pointer, *arguments)
+
+    def locked(self) -> Any:
+        """Returns the lock. Hold it while reading memory that belongs to the pointer."""
+        if os.getpid() != self._process:
+            raise ForkError(f"process {os.getpid()} is a fork of process {self._process}, which owns the run; "
+                            "use the run only there")
+        return self._lock
+
+    def close(self) -> None:
+        if not self.is_usable:
+            return
+        self._is_closed = True  # before the lock, so that a thread that waits in a loop gives it up
+        with self._lock:
+            pointer, self._pointer = self._pointer, ctypes.c_void_p()
+            self._free(pointer)
+        log.pull()
+
+
+class Handle:
+    """Any thread may close it. It is also closed when it is collected, and at exit."""
+
+    layout: Layout  # from declare() on
+
+    def __init__(self, role: str, config: Config, evaluates: bool, examples: Sequence[int] | None = None) -> None:
+        """`role` is "join", "serve", or "simulate" with each client's `examples`."""
+        self._c = library()
+        log.keep()
+        settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
+        sizes = () if examples is None else ((ctypes.c_int64 * len(examples))(*examples), len(examples))
+        getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
+        self._resource = Resource(pointer, self._c.gossamer_close)
+        weakref.finalize(self, self._resource.close)
+        self.shown = Layout(())  # the run's tensors, as DECLARE shows them to a client
+
+    @property
+    def is_usable(self) -> bool:
+        """False once it is closed, and in a forked process."""
+        return self._resource.is_usable
+
+    def next(self, timeout_ms: int = WAIT_MS) -> Request:
+        """Returns the next request, which is IDLE after the time-out, and pulls the log."""
+        pointer = ctypes.POINTER(CRequest)()
+        with self._resource.locked():
+            try:
+                self._resource.call(self._c.gossamer_next, timeout_ms, ctypes.byref(pointer))
+                c = pointer.contents
+                if c.task == DECLARE:
+                    self.shown = Layout(Spec(decoded(t.name), TYPES[t.type], ROLES[t.role], tuple(t.shape[:t.rank]))
+                                        for t in c.tensors[:c.tensor_count])
+                # Every framework accepts a seed of 31 bits.
+                return Request(c.id, c.task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
+                               copied(c.state, c.state_size), decoded(c.text), c.last_round, os.fsdecode(c.folder),
+                               c.tensor_count > 0)
+            finally:
+                log.pull()
+
+    def declare(self, request: int, model: object, layout: Layout, examples: int = 0) -> None:
+        """Answers DECLARE."""
+        self.layout, self._table = layout, TensorTable(layout.sent)
+        result = Result(adapters.read(model, layout, with_frozen=True), examples)
+        self._answer(request, TensorTable(layout.specs), result)
+        self.__dict__.pop("config", None)  # a server resolves its keys only now
+
+    def load(self, request: int, arrays: Sequence[Array]) -> None:
+        """Copies the request's model into host arrays."""
+        with self._resource.locked():
+            self._resource.call(self._c.gossamer_load, request, self._table.at(arrays), len(arrays))
+
+    def answer(self, request: int, result: Result) -> None:
+        self._answer(request, self._table, result)
+
+    def _answer(self, request: int, table: TensorTable, result: Result) -> None:
+        arrays, examples, samples, loss, accuracy, metrics, state = result
+        named = (CMetric * len(metrics))(*(CMetric(encoded(name), value) for name, value in metrics.items()))
+        missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
+        with self._resource.locked():
+            c = CResult(ctypes.sizeof(CResult), table.at(arrays or None), len(arrays), examples, samples, loss or 0.0,
+                        accuracy or 0.0, named, len(metrics), state, len(state or b""), missing)
+            self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
+
+    def fail(self, request: int, reason: str) -> None:
+        self._resource.call(self._c.gossamer_fail, request,
+                            reason.replace("\0", "\\0").encode(errors="backslashreplace"))
+
+    def called_off(self, request: int) -> bool:
+        answer = ctypes.c_int32()
+        self._resource.call(self._c.gossamer_called_off, request, ctypes.byref(answer))
+        return bool(answer.value)
+
+    @functools.cached_property
+    def config(self) -> dict[str, Value]:
+        """All keys of the run, from DECLARE on."""
+        values, text = {}, ctypes.c_char_p()
+        with self._resource.locked():
+            for key in catalogue()["keys"]:
+                self._resource.call(self._c.gossamer_setting, key["key"].encode(), ctypes.byref(text))
+                values[key["key"]] = value_of(key["kind"], os.fsdecode(text.value or b""))
+        return values
+
+    def fileno(self) -> int:
+        """A descriptor that is readable while a request of a server or simulation waits."""
+        descriptor = ctypes.c_int32()
+        self._resource.call(self._c.gossamer_descriptor, ctypes.byref(descriptor))
+        return descriptor.value
+
+    def stop(self) -> None:
+        """Ends the run with a checkpoint. Go on calling next() until FINISHED."""
+        self._resource.call(self._c.gossamer_stop)
+
+    def close(self) -> None:
+        self._resource.close()
+
+    def __enter__(self) -> "Handle":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

@@ -1,0 +1,131 @@
+"""gossamer.h through ctypes. The library is loaded at its first use."""
+
+import ctypes
+import functools
+import os
+import pathlib
+from collections.abc import Sequence
+from ctypes import POINTER, c_char_p, c_double, c_int32, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
+from typing import Any
+
+from . import errors
+from .layout import ROLES, TYPES, Array, Spec
+
+MAJOR, MINOR = 1, 1
+
+
+class CTensor(ctypes.Structure):
+    _fields_ = [("name", c_char_p), ("type", c_int32), ("role", c_int32), ("rank", c_size_t),
+                ("shape", POINTER(c_int64)), ("data", c_void_p)]
+
+
+class CRequest(ctypes.Structure):
+    _fields_ = [("id", c_uint64), ("task", c_int32), ("client", c_int64), ("round", c_int64),
+                ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("text", c_char_p),
+                ("learning_rate", c_double), ("steps", c_int64), ("seed", c_uint64), ("state", c_void_p),
+                ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p)]
+
+
+class CMetric(ctypes.Structure):
+    _fields_ = [("name", c_char_p), ("value", c_double), ("weight", c_double)]
+
+
+class CResult(ctypes.Structure):
+    _fields_ = [("size", c_size_t), ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("examples", c_int64),
+                ("samples", c_int64), ("loss", c_double), ("accuracy", c_double), ("metrics", POINTER(CMetric)),
+                ("metric_count", c_size_t), ("state", c_char_p), ("state_size", c_size_t), ("missing", c_uint32)]
+
+
+_P = c_void_p
+# The arguments of the functions that return a status.
+_CHECKED: dict[str, list[Any]] = {
+    "join": [_P, c_size_t, c_uint32, _P],
+    "serve": [_P, c_size_t, c_uint32, _P],
+    "simulate": [_P, c_size_t, c_uint32, _P, c_size_t, _P],
+    "next": [_P, c_int32, _P],
+    "load": [_P, c_uint64, _P, c_size_t],
+    "answer": [_P, c_uint64, _P],
+    "fail": [_P, c_uint64, c_char_p],
+    "called_off": [_P, c_uint64, _P],
+    "setting": [_P, c_char_p, _P],
+    "descriptor": [_P, _P],
+    "stop": [_P],
+    "compressor_open": [_P, c_size_t, _P, c_size_t, _P],
+    "encode": [_P, _P, c_size_t, c_int64, c_double, _P, _P],
+    "decode": [_P, c_char_p, c_size_t, _P, c_size_t],
+    "compressor_state": [_P, _P, _P],
+    "account": [_P, c_size_t, _P],
+    "keygen": [c_char_p, c_int64, _P],
+    "list": [_P],
+}
+_OTHERS: dict[str, tuple[Any, list[Any]]] = {
+    "last_error": (c_char_p, []),
+    "close": (None, [_P]),
+    "keep_log": (None, [c_int32]),
+    "next_log": (c_char_p, [_P]),
+    "compressor_close": (None, [_P]),
+}
+_ERRORS: dict[int, type[Exception]] = {
+    1: errors.UsageError, 2: errors.ConfigError, 3: errors.RunError, 4: errors.FileError, 5: errors.TensorError,
+    6: errors.NumberError, 7: MemoryError}
+
+
+def _check(status: Any, function: object, arguments: object) -> Any:
+    if status:
+        raise _ERRORS.get(status, errors.Error)(decoded(library().gossamer_last_error()))
+
+
+@functools.cache
+def library() -> ctypes.CDLL:
+    """Returns the library. Its functions raise the exception of their status."""
+    path = os.environ.get("GOSSAMER_LIBRARY") or str(pathlib.Path(__file__).with_name("libgossamer.so"))
+    try:
+        loaded = ctypes.CDLL(path)
+        major, minor = divmod(loaded.gossamer_interface_version(), 1000)
+    except (OSError, AttributeError) as error:
+        raise errors.FileError(f"{error}; install the package with pip, or set GOSSAMER_LIBRARY") from None
+    if major != MAJOR or minor < MINOR:
+        raise errors.FileError(f"{path} has interface {major}.{minor}; expected {MAJOR}.{MINOR} or a later {MAJOR}.x")
+    for name, arguments in _CHECKED.items():
+        function = getattr(loaded, f"gossamer_{name}")
+        function.restype, function.argtypes, function.errcheck = c_int32, arguments, _check
+    for name, (result, arguments) in _OTHERS.items():
+        function = getattr(loaded, f"gossamer_{name}")
+        function.restype, function.argtypes = result, arguments
+    return loaded
+
+
+def encoded(text: str) -> bytes:
+    if "\0" in text:
+        raise errors.UsageError(f"{text!r} has a null character; leave it out")
+    return text.encode(errors="surrogateescape")
+
+
+def decoded(text: bytes) -> str:
+    return text.decode(errors="replace")
+
+
+def texts(items: Sequence[str]) -> Any:
+    return (c_char_p * len(items))(*map(encoded, items))
+
+
+def copied(address: int | None, size: int) -> bytes:
+    """ctypes.string_at() ends at 2 GiB."""
+    return (ctypes.c_char * size).from_address(address).raw if address and size else b""
+
+
+class TensorTable:
+    """An array of gossamer_tensor that is built once. Only its data pointers change."""
+
+    def __init__(self, specs: Sequence[Spec]) -> None:
+        self._table = (CTensor * len(specs))(*(
+            CTensor(encoded(spec.name), TYPES.index(spec.type), ROLES.index(spec.role), len(spec.shape),
+                    (c_int64 * len(spec.shape))(*spec.shape)) for spec in specs))
+        self._entries = list(self._table)
+
+    def at(self, arrays: Sequence[Array] | None) -> Any:
+        """Points the table at host arrays, which the caller keeps alive, and returns it."""
+        if arrays is not None:
+            for entry, array in zip(self._entries, arrays, strict=True):
+                entry.data = array.ctypes.data
+        return self._table

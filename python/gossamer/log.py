@@ -1,0 +1,21 @@
+"""Moves the library's log into `logging`, under the name "gossamer"."""
+
+import ctypes
+import logging
+
+from .library import decoded, library
+
+logger = logging.getLogger("gossamer")
+
+_LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
+
+
+def keep() -> None:
+    """Lets the library's lines wait for pull(). A callback from its threads could deadlock at exit."""
+    library().gossamer_keep_log(0 if logger.isEnabledFor(logging.DEBUG) else 1)
+
+
+def pull() -> None:
+    level = ctypes.c_int32()
+    while (line := library().gossamer_next_log(ctypes.byref(level))) is not None:
+        logger.log(_LEVELS[level.value], "%s", decoded(line))

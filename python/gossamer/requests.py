@@ -1,0 +1,66 @@
+"""The library's requests and the loop's results, as plain values that can be pickled."""
+
+import operator
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from .errors import UsageError
+from .layout import Array
+
+IDLE, DECLARE, TRAIN, EVALUATE, FINISHED, LISTENING, RECORDED = range(7)
+
+_MOST_EXAMPLES = 2 ** 32 - 1
+
+
+class Request(NamedTuple):
+    """gossamer_request."""
+
+    id: int
+    task: int
+    client: int
+    round: int
+    lr: float
+    steps: int
+    seed: int
+    state: bytes
+    text: str
+    last_round: int
+    folder: str
+    has_model: bool
+
+
+class Result(NamedTuple):
+    """gossamer_result. The metrics "loss" and, after an evaluation, "accuracy" are fields of their own."""
+
+    arrays: Sequence[Array] = ()  # host arrays; empty after an evaluation
+    examples: int = 0
+    samples: int = 0
+    loss: float | None = None
+    accuracy: float | None = None
+    metrics: Mapping[str, float] = {}
+    state: bytes | None = None  # None: unchanged
+
+
+def count_of(name: str, value: Any, least: int = 1) -> int:
+    """Checks a count, since ctypes would wrap it around."""
+    try:
+        if least <= (count := operator.index(value)) <= _MOST_EXAMPLES:
+            return count
+    except TypeError:
+        pass
+    raise UsageError(f"{name} = {value!r}; expected an integer from {least} to 2^32 - 1")
+
+
+def numbers_of(metrics: Mapping[str, Any]) -> dict[str, float]:
+    """Converts metrics, which may be scalars of any framework, to floats."""
+    if not isinstance(metrics, Mapping):
+        raise UsageError(f"the metrics are a {type(metrics).__name__}; expected a dict such as {{'loss': 0.3}}")
+    numbers = {}
+    for name, value in metrics.items():
+        try:
+            if not isinstance(name, str) or isinstance(value, (str, bytes)):
+                raise TypeError
+            numbers[name] = float(value.item() if hasattr(value, "item") else value)
+        except (TypeError, ValueError, RuntimeError):
+            raise UsageError(f"metric {name!r} is a {type(value).__name__}; expected a name and one number") from None
+    return numbers

@@ -5,6 +5,9 @@ gossamer_library(gossamer_privacy
           adaptive_clip.cpp clip.cpp clipper.cpp clippers/adaptive.cpp clippers/flat.cpp clippers/per_layer.cpp
           mechanism.cpp mechanisms/gaussian.cpp mechanisms/laplace.cpp mechanisms/none.cpp mechanisms/selective.cpp
           privacy_ledger.cpp privacy_plan.cpp private_sum.cpp registry.cpp
+          accountants/account.cpp accountants/distributed_gaussian.cpp fixed_point/bounded_encoding.cpp
+          fixed_point/noisy_encoding.cpp fixed_point/random_rotation.cpp fixed_point/residues.cpp
+          fixed_point/total_encoding.cpp noise/discrete_gaussian.cpp noise/exact_coins.cpp
   LINKS gossamer_core PACKAGES PkgConfig::HWY)
 # Highway compiles it once for each kind of processor.
 set_source_files_properties(noise/noise.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON

@@ -51,6 +51,11 @@ TEST(Program, AccountAnswersOnItsLastLine) {
   const Words target{"--steps", "2000", "--target_epsilon", "8"};
   EXPECT_NEAR(std::stod(last_line(say(run + target))), 1.3562, 2e-4);
 
+  const Words discrete = Words{"account", "--mechanism", "discrete_gaussian", "--clip_norm", "1000"} +
+                         Words{"--dimension", "65536", "--sigma", "700", "--honest_clients", "40"} +
+                         Words{"--sampling_rate", "1", "--steps", "20", "--delta", "1e-5"};
+  EXPECT_NEAR(std::stod(last_line(say(discrete))), 4.848422, 1e-6);
+
   expect_refusal(say(run + Words{"--steps", "10"}), 2, "--noise_multiplier S is missing");
   expect_refusal(say(noisy), 2, "--steps T is missing");
   expect_refusal(say(whole + Words{"--target_epsilon", "1"}), 2, "give one of the two");

@@ -1,0 +1,65 @@
+// Accounting for the sum of several clients' discrete Gaussian noise (Kairouz, Liu, Steinke: "The distributed
+// discrete Gaussian mechanism for federated learning with secure aggregation", ICML 2021). Neighbours differ
+// by one client's update that is replaced by zero; that client still adds its noise.
+#pragma once
+
+#include <cstdint>
+
+#include "privacy/accountants/renyi.h"
+
+namespace gossamer {
+
+inline constexpr double kLeastSigma = 0.5;  // the paper's bound on sums needs it
+inline constexpr double kMostAccountedUnits = 1e15;
+inline constexpr std::uint64_t kMostHonestClients = 1'000'000;
+
+// One release, in integer units: after scaling.
+struct DistributedGaussian {
+  double clip_norm = 1;              // L2, before rounding
+  std::uint64_t dimension = 1;       // number of rounded values
+  double sigma = 1;                  // of one client's noise
+  std::uint64_t honest_clients = 1;  // whose noise is in the sum and unknown to the adversary
+};
+
+// The L2 sensitivity: the norm that conditional rounding allows (beta = exp(-1/2)).
+double rounded_norm(double clip_norm, std::uint64_t dimension);
+
+// The paper's tau: a bound on the difference between the clients' summed noise and one discrete Gaussian.
+double summation_error(double sigma, std::uint64_t honest_clients);
+
+// A bound on the Renyi divergence of one release without sampling. Requires order > 1.
+double distributed_divergence(const DistributedGaussian& release, double order);
+
+struct EpsilonAtOrder {
+  double epsilon = 0;
+  int order = 0;
+};
+
+// Epsilon of `steps` releases: the best of the orders 2 to 128 and 256.
+//
+// A sampling rate below 1 uses the bound for any mechanism of Zhu and Wang ("Poisson subsampled Renyi
+// differential privacy", 2019, theorem 5). It holds only if clients take part independently and the adversary
+// sees neither the cohort nor its size. The variance of a long sum reveals the number of noise shares, so
+// that number must not depend on the cohort (docs/internals/distributed_noise.md).
+//
+// Throws ConfigError if a number is out of range.
+EpsilonAtOrder distributed_epsilon(const DistributedGaussian& release, double sampling_rate,
+                                   std::uint64_t steps, double delta,
+                                   Conversion conversion = Conversion::improved);
+
+struct Participation {
+  std::uint64_t rounds = 0;         // of the run
+  std::uint64_t client_rounds = 0;  // in which the protected client sent a masked update
+  double hidden_sampling_rate = 1;  // below 1 only under the conditions of distributed_epsilon()
+};
+
+struct DistributedEpsilons {
+  double against_outsiders = 0;  // who see only the models
+  double against_server = 0;     // and the cohort, who know who took part
+};
+
+// Throws as above, and if the client has more rounds than the run.
+DistributedEpsilons distributed_epsilons(const DistributedGaussian& release,
+                                         const Participation& participation, double delta);
+
+}  // namespace gossamer

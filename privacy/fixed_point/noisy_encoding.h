@@ -1,0 +1,59 @@
+// Fixed point with each client's share of the noise (Kairouz, Liu, Steinke: "The distributed discrete
+// Gaussian mechanism for federated learning with secure aggregation", ICML 2021, algorithms 1 and 2).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "privacy/accountants/distributed_gaussian.h"
+#include "privacy/fixed_point/random_rotation.h"
+#include "privacy/noise/discrete_gaussian.h"
+
+namespace gossamer {
+
+struct NoisySettings {
+  std::size_t values = 1;
+  unsigned bits = 16;
+  double clip_norm = 1;         // L2
+  double noise_multiplier = 1;  // deviation of the honest survivors' summed noise, over clip_norm
+  std::uint64_t clients = 1;    // most summands
+  std::uint64_t colluding = 0;  // most clients whose noise the adversary knows
+  std::uint64_t lost = 0;       // most clients that may be missing from a sum that is unmasked
+};
+
+// Immutable.
+class NoisyEncoding {
+ public:
+  // Chooses the scale so that four deviations of the sum fit. A value beyond them wraps, which costs accuracy
+  // and no privacy. Throws ConfigError if a setting is out of range, no honest client is left, or the bits
+  // are too few for a sigma of 1/2.
+  explicit NoisyEncoding(const NoisySettings& settings);
+
+  // Integer units per 1.
+  double scale() const noexcept { return scale_; }
+  // The input of the accountant.
+  const DistributedGaussian& release() const noexcept { return release_; }
+
+  // Clips, scales, rotates and rounds. The result's norm is at most rounded_norm(), checked in integers. An
+  // update that is not finite counts as zero, since a refusal would depend on the data. Throws
+  // std::logic_error if a size differs from the settings.
+  std::vector<std::int64_t> round(std::span<const float> update, const RandomRotation& rotation,
+                                  ExactCoins& coins) const;
+
+  // round(), plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum.
+  std::vector<std::uint32_t> encode(std::span<const float> update, const RandomRotation& rotation,
+                                    NoiseSource& secret) const;
+
+  // The noisy sum of the clipped updates; not their mean.
+  std::vector<float> decode(std::span<const std::uint32_t> sum, const RandomRotation& rotation) const;
+
+ private:
+  NoisySettings settings_;
+  double scale_;
+  DistributedGaussian release_;
+  DiscreteGaussian noise_;
+};
+
+}  // namespace gossamer

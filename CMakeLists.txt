@@ -1,4 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
+if(GOSSAMER_WHEEL)
+  include(cmake/GossamerWheel.cmake)
+endif()
 project(gossamer VERSION 0.1.0 LANGUAGES C CXX
         DESCRIPTION "Federated and distributed deep-learning training")
 
@@ -19,6 +22,9 @@ add_subdirectory(simulation)
 add_subdirectory(engine)
 add_subdirectory(compat)
 add_subdirectory(cli)
+if(GOSSAMER_WHEEL)
+  gossamer_install_in_wheel()
+endif()
 if(GOSSAMER_BUILD_TESTS)
   enable_testing()
   add_subdirectory(tests)

@@ -1,4 +1,6 @@
-add_subdirectory(datasets)
+if(NOT GOSSAMER_WHEEL)
+  add_subdirectory(datasets)
+endif()
 
 # Keys and rules of the clients' methods, and the code that these call. Neither libtorch nor a reader of data sets.
 gossamer_library(gossamer_descriptions
@@ -20,7 +22,7 @@ set_source_files_properties(optimizers/adagrad.cpp optimizers/adam.cpp optimizer
 gossamer_library(gossamer_session
   SOURCES
     answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
-    saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp
+    saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)

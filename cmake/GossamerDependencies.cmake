@@ -3,6 +3,9 @@
 
 # The blank at the start keeps CMake from wrapping the line.
 function(gossamer_missing what package)
+  if(GOSSAMER_WHEEL)
+    set(package ${GOSSAMER_WHEEL_PACKAGES})
+  endif()
   message(FATAL_ERROR " ${what} was not found. Install it with: apt-get install ${package}")
 endfunction()
 
@@ -30,12 +33,14 @@ endfunction()
 
 gossamer_pkg(SODIUM libsodium libsodium-dev)
 gossamer_pkg(XXHASH libxxhash libxxhash-dev)
-gossamer_pkg(ZLIB zlib zlib1g-dev)
-gossamer_pkg(STB stb libstb-dev)
-gossamer_pkg(PNG libpng libpng-dev)
-gossamer_pkg(JPEG libjpeg libjpeg-dev)
-gossamer_pkg(TIFF libtiff-4>=4.5 libtiff-dev)
-gossamer_pkg(WEBP libwebp libwebp-dev)
+if(NOT GOSSAMER_WHEEL)
+  gossamer_pkg(ZLIB zlib zlib1g-dev)
+  gossamer_pkg(STB stb libstb-dev)
+  gossamer_pkg(PNG libpng libpng-dev)
+  gossamer_pkg(JPEG libjpeg libjpeg-dev)
+  gossamer_pkg(TIFF libtiff-4>=4.5 libtiff-dev)
+  gossamer_pkg(WEBP libwebp libwebp-dev)
+endif()
 gossamer_pkg(HWY libhwy libhwy-dev)
 
 find_package(spdlog QUIET)

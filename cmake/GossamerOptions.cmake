@@ -19,6 +19,7 @@ else()
   set(once ON)
 endif()
 option(GOSSAMER_BUILD_ONCE "Compile in the least time altogether, at the cost of builds after a change" ${once})
+option(GOSSAMER_WHEEL "Build for the Python package, without the readers of data sets (set by pyproject.toml)" OFF)
 option(GOSSAMER_BUILD_FUZZERS "Build the fuzz targets (clang only)" OFF)
 set(GOSSAMER_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
 

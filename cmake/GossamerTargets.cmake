@@ -9,6 +9,7 @@ set(GOSSAMER_MAY_LINK_gossamer_compression gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_compression_cuda gossamer_core gossamer_compression)
 set(GOSSAMER_MAY_LINK_gossamer_compression_bench gossamer_core gossamer_compression gossamer_compression_cuda)
 set(GOSSAMER_MAY_LINK_gossamer_privacy gossamer_core)
+set(GOSSAMER_MAY_LINK_gossamer_secure_sum gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_comms gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_descriptions gossamer_core gossamer_compression gossamer_comms)
 set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core gossamer_descriptions)
@@ -20,14 +21,14 @@ set(GOSSAMER_MAY_LINK_gossamer_server gossamer_core gossamer_compression gossame
 set(GOSSAMER_MAY_LINK_gossamer_peers ${GOSSAMER_MAY_LINK_gossamer_server} gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_peer_process
     ${GOSSAMER_MAY_LINK_gossamer_client} gossamer_client gossamer_server gossamer_peers)
-set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} gossamer_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} gossamer_descriptions
+    gossamer_session gossamer_peers)
 set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_process} gossamer_virtual_time)
-set(GOSSAMER_MAY_LINK_gossamer_engine
-    ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_session gossamer_peers gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_virtual_time)
 set(GOSSAMER_MAY_LINK_gossamer_c gossamer_session gossamer_engine)
 set(GOSSAMER_MAY_LINK_gossamer_compat gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation}
-    gossamer_peer_process gossamer_simulation gossamer_engine gossamer_compression_bench)
+    gossamer_peer_process gossamer_simulation gossamer_engine gossamer_compression_bench gossamer_secure_sum)
 set(GOSSAMER_TORCH_TARGETS
     gossamer_model gossamer_client gossamer_peer_process gossamer_simulation gossamer_cli)
 
@@ -146,11 +147,15 @@ file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/results)
 # A GoogleTest binary, whose tests run in a process each, under sanitizers in one for every 25, since a process is dear
 # there (tests/support/main.cpp): JOBS processes at a time, or as many as there are cores, and each test for TIMEOUT
 # seconds at most. THREADS: it needs no libtorch and starts threads, so that scripts/test.sh
-# runs it under the thread sanitizer (label `threads`, target `thread_tests`).
+# runs it under the thread sanitizer (label `threads`, target `thread_tests`). Label `clockless`: no test waits or reads
+# a clock, so that under sanitizers scripts/test.sh runs them in the time that other tests leave.
 function(gossamer_test name)
   cmake_parse_arguments(ARG "TORCH;THREADS" "JOBS;TIMEOUT" "LABELS;SOURCES;LINKS;ENVIRONMENT" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
+  endif()
+  if(GOSSAMER_SANITIZE AND "clockless" IN_LIST ARG_LABELS)
+    set(ARG_TIMEOUT 1800)  # they may get no processor for minutes
   endif()
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE gossamer_flags ${ARG_LINKS} test_main test_folders)

@@ -6,6 +6,7 @@
 # configuration finds it. Where Torch_DIR or CMAKE_PREFIX_PATH is set, that libtorch is used and none installed.
 #
 #   scripts/install_deps.sh            what the build and the program need
+#   scripts/install_deps.sh --python   only what `pip install .` needs
 #   scripts/install_deps.sh --tests    and what scripts/test.sh needs
 #   scripts/install_deps.sh --slow     and what its slow tests need: hosts on one machine, a Slurm cluster on them, arm64
 #   scripts/install_deps.sh --list     only print the packages that are missing
@@ -23,9 +24,11 @@ packages=(
 test_packages=(
   clang libclang-rt-dev python3-torch python3-numpy python3-pil libgloo-dev git curl
   clang-format clang-tidy shellcheck flake8 mypy
-  python3-sklearn python3-pandas
+  python3-sklearn python3-pandas python3-cloudpickle python3-matplotlib
 )
-slow_packages=(debootstrap iproute2 hostname python3 slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium)
+slow_packages=(debootstrap iproute2 hostname python3 python3-venv slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium)
+# One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.
+wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libxxhash-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
 
 libtorch_url=https://download.pytorch.org/libtorch/cpu/libtorch-cxx11-abi-shared-with-deps-2.1.2%2Bcpu.zip
 libtorch_sha256=904b764df6106a8a35bef64c4b55b8c1590ad9d071eb276e680cf42abafe79e9
@@ -38,11 +41,12 @@ fail() {
 list_only=false
 for argument in "$@"; do
   case $argument in
+    --python) packages=("${wheel_packages[@]}" python3-venv) ;;
     --tests) packages+=("${test_packages[@]}") ;;
     --slow) packages+=("${test_packages[@]}" "${slow_packages[@]}") ;;
     --list) list_only=true ;;
     *)
-      echo "usage: scripts/install_deps.sh [--tests | --slow] [--list]   (unknown: $argument)" >&2
+      echo "usage: scripts/install_deps.sh [--python | --tests | --slow] [--list]   (unknown: $argument)" >&2
       exit 2
       ;;
   esac

@@ -29,6 +29,9 @@ expect "Open MPI $install libopenmpi-dev openmpi-bin" -DCMAKE_DISABLE_FIND_PACKA
   -DGOSSAMER_WITH_MPI=ON -DGOSSAMER_WITH_TORCH=OFF
 PKG_CONFIG_LIBDIR=$work PKG_CONFIG_PATH='' \
   expect "libsodium $install libsodium-dev" -DGOSSAMER_WITH_TORCH=OFF
+# pip's user is told all packages at once.
+PKG_CONFIG_LIBDIR=$work PKG_CONFIG_PATH='' \
+  expect "libsodium $install g\+\+ .*libzmq3-dev .*libcereal-dev" -DGOSSAMER_WHEEL=ON
 
 # Each optional transport may be absent: the configuration goes on without it.
 cmake -S "$source" -B "$work/build" -G Ninja -DGOSSAMER_WITH_TORCH=OFF -DGOSSAMER_WITH_MPI=OFF \

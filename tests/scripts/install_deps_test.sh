@@ -44,6 +44,9 @@ grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev' "$work/call
 [[ $("$script" --slow --list) == libxxhash-dev ]] || fail "--slow --list names something else"
 sed -i '/ munge, $/d' "$work/packages"
 [[ $("$script" --slow --list) == $'libxxhash-dev\nmunge' ]] || fail "--slow does not ask for munge"
+sed -i '/ libtiff-dev, $/d' "$work/packages"
+[[ $("$script" --python --list) == libxxhash-dev ]] || fail "--python asks for: $("$script" --python --list)"
+echo "installed libtiff-dev, " >>"$work/packages"
 
 pretend apt-get 'echo "E: Unable to locate package libxxhash-dev" >&2; exit 100'
 if "$script" >"$work/out" 2>"$work/err"; then

@@ -1,0 +1,20 @@
+# The build that pyproject.toml starts: libgossamer.so alone, inside the Python package. Included before project(), since
+# pip's user may lack the compiler too.
+
+# Each attempt costs that user a new clone and build environment, so an error names all packages at once.
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/../scripts/install_deps.sh GOSSAMER_WHEEL_PACKAGES REGEX "^wheel_packages=")
+string(REGEX REPLACE ".*\\((.*)\\)" "\\1" GOSSAMER_WHEEL_PACKAGES "${GOSSAMER_WHEEL_PACKAGES}")
+
+get_filename_component(GOSSAMER_NAMED_COMPILER "$ENV{CXX}" PROGRAM PROGRAM_ARGS GOSSAMER_COMPILER_ARGUMENTS)
+find_program(GOSSAMER_COMPILER NAMES ${CMAKE_CXX_COMPILER} ${GOSSAMER_NAMED_COMPILER} c++ g++ clang++ NO_CACHE)
+if(NOT GOSSAMER_COMPILER)
+  message(FATAL_ERROR " A C++ compiler was not found. Install it with: apt-get install ${GOSSAMER_WHEEL_PACKAGES}")
+endif()
+
+function(gossamer_install_in_wheel)
+  # A wheel cannot hold symbolic links: one file, without a version in its name.
+  set_property(TARGET gossamer_c PROPERTY VERSION)
+  set_property(TARGET gossamer_c PROPERTY SOVERSION)
+  set_target_properties(gossamer_c PROPERTIES INSTALL_RPATH_USE_LINK_PATH ON)
+  install(TARGETS gossamer_c LIBRARY DESTINATION gossamer COMPONENT wheel)
+endfunction()

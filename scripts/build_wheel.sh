@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# Builds the Python package as a wheel that carries the libraries it needs, and their licences. It runs on any Linux whose
+# glibc and libstdc++ are as new as this machine's. The tools come from PyPI, into build/wheel_tools.
+#
+#   scripts/build_wheel.sh [FOLDER=dist]     prints the wheel's path
+set -euo pipefail
+if (($# > 1)) || [[ ${1:-} == -* ]]; then
+  echo "usage: scripts/build_wheel.sh [FOLDER=dist]" >&2
+  exit 2
+fi
+root=$(cd "$(dirname "$0")/.." && pwd)
+out=$(realpath --canonicalize-missing "${1:-$root/dist}")
+cd "$root"
+exec 3>&1 >&2
+
+scripts/install_deps.sh --python
+tools=$root/build/wheel_tools
+[[ -x $tools/bin/pip ]] || python3 -m venv "$tools"
+"$tools/bin/pip" install --quiet 'auditwheel>=6' patchelf wheel
+PATH=$tools/bin:$PATH
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# Beside a release build, its flags and a folder of the same depth let ccache supply every object. The library calls
+# nothing of MPI, whether or not that is found.
+settings=()
+if [[ -f build/release/CMakeCache.txt ]]; then
+  mapfile -t settings < <(sed -nE 's/^(GOSSAMER_BUILD_ONCE|GOSSAMER_WITH_MPI):\w+=/cmake.define.\1=/p' build/release/CMakeCache.txt)
+  settings+=(build-dir=build/wheel)
+fi
+CC=${CC:-cc} CXX=${CXX:-c++} pip wheel --no-deps --wheel-dir "$work/plain" "${settings[@]/#/--config-settings=}" .
+auditwheel repair --wheel-dir "$work/repaired" "$work"/plain/*.whl
+wheel unpack --dest "$work/files" "$work"/repaired/*.whl
+files=$(echo "$work"/files/*)
+
+# Debian's packages of all foreign code: those whose headers are compiled in, and those of the bundled libraries.
+packages=(cppzmq-dev libcereal-dev nlohmann-json3-dev)
+for library in "$files"/gossamer.libs/*; do
+  name=$(basename "$library" | sed -E 's/-[0-9a-f]{8}\././') # without the hash that auditwheel adds
+  packages+=("$(dpkg-query --search "*/$(cc -print-multiarch)/$name" | sed -n '1s/: .*//p')")
+done
+licences=$(echo "$files"/*.dist-info)/licenses
+mkdir -p "$licences/common-licenses"
+for package in "${packages[@]}"; do
+  cp "/usr/share/doc/${package%:*}/copyright" "$licences/${package%:*}.txt"
+done
+for text in /usr/share/common-licenses/*; do
+  if grep -qE "$text([^[:alnum:].-]|\.?$|\. )" "$licences"/*.txt; then cp "$text" "$licences/common-licenses"; fi
+done
+{
+  echo "This wheel contains code of these Debian packages. PACKAGE.txt has the licence of each, and common-licenses/ the"
+  echo "texts that these refer to. The libraries in gossamer.libs/ differ from Debian's only in their names and search"
+  echo "paths, and can be replaced."
+  echo
+  dpkg-query --show --showformat='${Package}: apt-get source ${source:Package}=${source:Version}\n' "${packages[@]}"
+} >"$licences/README"
+
+mkdir -p "$work/packed" "$out"
+wheel pack --dest-dir "$work/packed" "$files"
+wheel=$(basename "$work"/packed/*.whl)
+mv "$work/packed/$wheel" "$out"
+echo "$out/$wheel" >&3

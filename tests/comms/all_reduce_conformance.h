@@ -28,6 +28,12 @@ namespace gossamer {
 
 using namespace std::chrono_literals;
 
+#ifdef GOSSAMER_SANITIZED
+inline constexpr bool kSanitized = true;
+#else
+inline constexpr bool kSanitized = false;
+#endif
+
 // Long enough for a loaded machine; a test that waits for it has failed.
 inline AllReduce::Clock::time_point all_reduce_deadline() { return AllReduce::Clock::now() + 60s; }
 
@@ -43,7 +49,7 @@ inline std::unique_ptr<Topology> make_topology(const std::string& name,
 }
 
 // Element i of a rank's vector: both signs, magnitudes over five orders, different in every rank and round.
-inline float element(Rank rank, std::size_t i, int round) {
+[[gnu::always_inline]] inline float element(Rank rank, std::size_t i, int round) {
   std::uint64_t bits = (i + 1) * 0x9E3779B97F4A7C15U +
                        static_cast<std::uint64_t>(rank + 1) * 0xD1B54A32D192ED03U +
                        static_cast<std::uint64_t>(round) * 0x8CB92BA72F3D8DD7U;
@@ -67,9 +73,9 @@ inline void expect_sum(std::span<const float> sum, int world_size, int round) {
     for (Rank rank = 0; rank < world_size; ++rank) {
       const double x = element(rank, i, round);
       exact += x;
-      magnitude += std::abs(x);
+      magnitude += std::fabs(x);
     }
-    if (!(std::abs(sum[i] - exact) <= unit * magnitude)) {
+    if (!(std::fabs(sum[i] - exact) <= unit * magnitude)) {
       FAIL() << "element " << i << " of " << sum.size() << " is " << sum[i] << " instead of " << exact;
     }
   }
@@ -103,7 +109,10 @@ inline void expect_bits_of(const Topology& topology, std::span<const float> sum,
 
 inline std::vector<std::size_t> awkward_sizes(int world_size) {
   const auto p = static_cast<std::size_t>(world_size);
-  return {0, 1, p - 1, p, p + 1, 1009, 10'007, 100'003, 400'009};
+  std::vector<std::size_t> sizes{0, 1, p - 1, p, p + 1, 1009, 10'007, 100'003, 400'009};
+  // The last size takes most of the time, and a rank's share of it fills a link only with up to three ranks.
+  if (kSanitized && world_size > 3) sizes.pop_back();
+  return sizes;
 }
 
 // One sum after the other, of every awkward size. `topology` may be null: then the bits are not compared.
@@ -135,8 +144,11 @@ inline void gather_awkward_sizes(AllReduce& all_reduce) {
       all_reduce.start(sum);
       const auto done = all_reduce.finish(all_reduce_deadline());
       ASSERT_TRUE(done.ok()) << done.fault().reason;
-      for (std::size_t i = 0; i < size; ++i)
-        ASSERT_EQ(values[i], element(owner(i), i, 0)) << i << " of " << size;
+      for (std::size_t i = 0; i < size; ++i) {
+        const float expected = element(owner(i), i, 0);
+        if (values[i] != expected)
+          FAIL() << i << " of " << size << " is " << values[i] << ", not " << expected;
+      }
       expect_sum(sum, all_reduce.world_size(), 1);
     }
   }
@@ -144,9 +156,9 @@ inline void gather_awkward_sizes(AllReduce& all_reduce) {
   EXPECT_THROW(all_reduce.start_gather(values, 1), std::logic_error);
 }
 
-// The largest vector. What the other ranks hold is recomputed, not kept.
+// The size of ResNet-50, or a tenth of it. The other ranks' values are recomputed, not kept.
 inline void sum_large_vector(AllReduce& all_reduce) {
-  FloatBuffer values = vector_of(all_reduce.self(), 25'600'000, 1);
+  FloatBuffer values = vector_of(all_reduce.self(), kSanitized ? 2'560'000 : 25'600'000, 1);
   const auto done = all_reduce.all_reduce(values, all_reduce_deadline());
   ASSERT_TRUE(done.ok()) << done.fault().reason;
   expect_sum(values, all_reduce.world_size(), 1);

@@ -13,9 +13,15 @@ namespace gossamer {
 inline SharedBytes random_bytes(std::size_t size, std::uint64_t seed) {
   std::uint64_t state = Rng(seed, Purpose::test).bits64();
   ByteBuffer bytes(size);
+  std::byte* const first = bytes.data();
   for (std::size_t i = 0; i < size; i += sizeof(state)) {
     state = state * 6364136223846793005U + 1442695040888963407U;
-    std::memcpy(bytes.data() + i, &state, std::min(sizeof(state), size - i));
+    const std::uint64_t word = state;
+    if (size - i >= sizeof(word)) {
+      std::memcpy(first + i, &word, sizeof(word));  // a store; sanitizers intercept copies of unknown length
+    } else {
+      std::memcpy(first + i, &word, size - i);
+    }
   }
   return SharedBytes::of(std::move(bytes));
 }

@@ -114,12 +114,12 @@ std::uint64_t most_memory() {
 // GOSSAMER_TRANSFER_BYTES=5368709120 tries what a model of 1.3 billion floats needs.
 TEST(ZmqLongPayloads, TakeTheirOwnMemoryAndLittleMore) {
   const char* const wanted = std::getenv("GOSSAMER_TRANSFER_BYTES");
-  const std::uint64_t bytes = wanted == nullptr ? 200'000'000 : std::stoull(wanted);
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-  constexpr std::uint64_t kMore = 1U << 30U;  // sanitizers keep what was freed
+  constexpr std::uint64_t kBytes = 20'000'000, kMore = 1U << 30U;  // sanitizers keep what was freed
 #else
-  constexpr std::uint64_t kMore = 64U << 20U;
+  constexpr std::uint64_t kBytes = 200'000'000, kMore = 64U << 20U;
 #endif
+  const std::uint64_t bytes = wanted == nullptr ? kBytes : std::stoull(wanted);
   ZmqLimits limits;
   limits.max_payload_bytes = bytes;
   int channel[2];

@@ -481,8 +481,8 @@ TEST(ZmqTransport, FramesQueuedOnALostConnectionAreNotSentOnTheNext) {
   const auto client = make_zmq_client(client_settings(again.listen, 10'000'000));
   join(*server, *client, 3);
   // More than the kernel and the server take while nobody receives: some must still wait when it breaks.
-  for (std::uint64_t i = 0; i < 200; ++i)
-    expect_sent(*client, 0, update_frame(3, i, random_bytes(1'000'000, 1)));
+  const SharedBytes payload = random_bytes(1'000'000, 1);
+  for (std::uint64_t i = 0; i < 200; ++i) expect_sent(*client, 0, update_frame(3, i, payload));
   server.reset();
   EXPECT_EQ(expect_fault(*client, FaultKind::disconnected).peer, 0);
   expect_sent(*client, 0, hello_of(3));

@@ -42,6 +42,10 @@ scripts/install_deps.sh $dependencies || exit 1
 reports=$PWD/build/reports
 mkdir -p "$reports"
 rm -f "$reports"/*.xml "$reports"/*.txt
+# Files, since some suites run in a process of their own: a line per suite, and one per race.
+table=$reports/table races=$reports/races
+: >"$table"
+: >"$races"
 
 # More ranks than cores; Open MPI refuses that, and root, unless told that it is meant.
 export OMPI_MCA_rmaps_base_oversubscribe=1 PRTE_MCA_rmaps_default_mapping_policy=:oversubscribe
@@ -50,11 +54,6 @@ if ((EUID == 0)); then
 fi
 export UBSAN_OPTIONS=print_stacktrace=1
 
-passed=0
-failed=0
-skipped=0
-table=()
-again=()
 suite_start=0
 built=0
 
@@ -66,29 +65,20 @@ section() {
 
 # count NAME PASSED FAILED SKIPPED: adds a suite to the totals.
 count() {
-  ((passed += $2, failed += $3, skipped += $4))
-  table+=("$(printf '%-24s %5d passed %4d failed %4d skipped %5d s building %5d s testing' "$1" "$2" "$3" "$4" \
-    "$built" $((SECONDS - suite_start - built)))")
+  printf '%-24s %5d passed %4d failed %4d skipped %5d s building %5d s testing\n' "$1" "$2" "$3" "$4" \
+    "$built" $((SECONDS - suite_start - built)) >>"$table"
 }
 
 # build PRESET [cmake --build options]: configures and builds one preset.
 build() {
   local preset=$1
   shift
-  flock "$reports/$preset.lock" true
   cmake --preset "$preset" >"$reports/$preset.configure.log" 2>&1 || {
     cat "$reports/$preset.configure.log"
     return 1
   }
   grep -A2 'CMake Warning' "$reports/$preset.configure.log"
   cmake --build --preset "$preset" -j "$jobs" "$@"
-}
-
-# build_ahead PRESET TARGET: the same with the time that tests leave while they wait for sockets and processes. Its
-# errors show when the suite builds.
-build_ahead() {
-  flock "$reports/$1.lock" chrt --idle 0 \
-    sh -c "cmake --preset $1 && cmake --build --preset $1 -j $jobs --target $2" >/dev/null 2>&1
 }
 
 # results PRESET JUNIT: a line for each test of a run of ctest: passed, failed or skipped; seconds; its name. A GoogleTest
@@ -116,7 +106,7 @@ results() {
 # run_again NAME PRESET: runs those failed tests of a suite once more that start processes or wait for sockets, one at a
 # time. They have failed whatever the result: it only tells a race from a fault that always shows.
 run_again() {
-  local name=$1 preset=$2 failures binaries cases line
+  local name=$1 preset=$2 failures binaries cases
   local second=$reports/$name.again.xml
   failures=$(ctest --test-dir "build/$preset" -N -L 'mpi|zmq|integration' | sed -n 's/^ *Test *#[0-9]*: //p' |
     awk 'NR == FNR { restless[$1]; next } $1 == "failed" { split($3, at, ":"); if (at[1] in restless) print $3 }' \
@@ -128,22 +118,26 @@ run_again() {
   rm -f "build/$preset/results/"*
   GOSSAMER_TEST_CASES=$cases GOSSAMER_TEST_JOBS=1 ctest --test-dir "build/$preset" --output-on-failure \
     -R "^($binaries)\$" --output-junit "$second"
-  while read -r line; do
-    again+=("$name: $line")
-  done < <(results "$preset" "$second" | sed -n 's/^passed [^ ]* //p')
+  # A file of Python's tests fails, and runs again, as a whole.
+  results "$preset" "$second" | sed -n 's/^passed [^ ]* //p' | grep -Fxf <(echo "$failures") | sed "s/^/$name: /" >>"$races"
 }
 
-# suite NAME PRESET TARGET [ctest options]: builds a preset's target, runs its tests, counts them.
-suite() {
+# build_suite NAME PRESET TARGET: builds a preset's target; a failure is counted.
+build_suite() {
   local name=$1 preset=$2 target=$3
-  shift 3
   section "$name"
   if ! build "$preset" --target "$target"; then
     echo "$name: the build failed"
     count "$name" 0 1 0
-    return
+    return 1
   fi
   built=$((SECONDS - suite_start))
+}
+
+# test_suite NAME PRESET [ctest options]: runs the tests of a build and counts them.
+test_suite() {
+  local name=$1 preset=$2
+  shift 2
   local report=$reports/$name.xml lines=$reports/$name.txt status=0
   rm -f "build/$preset/results/"*
   ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" --output-junit "$report" "$@" || status=$?
@@ -152,6 +146,11 @@ suite() {
   cat "$lines"
   run_again "$name" "$preset"
   count "$name" "$(grep -c '^passed' "$lines")" "$(grep -c '^failed' "$lines")" "$(grep -c '^skipped' "$lines")"
+}
+
+# suite NAME PRESET TARGET [ctest options]: both.
+suite() {
+  build_suite "$1" "$2" "$3" && test_suite "$1" "$2" "${@:4}"
 }
 
 # script NAME COMMAND...: one test that is a script; 77 means that this machine cannot run it.
@@ -185,18 +184,42 @@ fuzz() {
   count fuzz "$(grep -c ', no failure$' "$log")" "$bad" 0
 }
 
+# clockless_checks [options of lint.sh]: work that may stand still for minutes without harm.
+clockless_checks() {
+  suite asan-clockless asan all -L clockless
+  script lint scripts/lint.sh "$@"
+}
+
+# in_idle_time COMMAND...: in the background, with the time that tests leave while they wait for sockets and processes.
+in_idle_time() {
+  (
+    chrt --idle --pid 0 "$BASHPID"
+    "$@"
+  ) &
+}
+
 if $chaos; then
   GOSSAMER_CHAOS_SEEDS=100000 suite chaos release all -R '^(server|restarts)_tests$'
   script kills tests/network/kills_test.sh
 else
-  quick=(-LE slow) slow_checks=()
-  $all && quick=() slow_checks=(--all)
-  (build_ahead asan all; build_ahead fuzz fuzzers) &
-  suite release release all "${quick[@]}"
-  suite tsan tsan thread_tests -L threads
-  # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only.
-  suite asan asan all -LE 'slow|mpi|statistics'
-  script lint scripts/lint.sh "${slow_checks[@]}"
+  if $all; then
+    suite release release all
+    suite tsan tsan thread_tests -L threads
+    clockless_checks --all
+  else
+    build_suite release release all
+    release_status=$?
+    in_idle_time clockless_checks >"$reports/clockless.log" 2>&1
+    clockless=$!
+    ((release_status != 0)) || test_suite release release -LE slow
+    suite tsan tsan thread_tests -L threads
+    wait "$clockless" || count clockless-checks 0 1 0
+    cat "$reports/clockless.log"
+  fi
+  in_idle_time build fuzz --target fuzzers >/dev/null 2>&1 # its errors show when the suite builds
+  # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only. So do those that
+  # start a compiler or a script, and no code of the build.
+  suite asan asan all -LE 'slow|mpi|statistics|clockless' -E '^(order\.|get_data_)'
   wait
   if $all; then
     fuzz 600
@@ -213,11 +236,12 @@ else
 fi
 
 printf '\n== The slowest tests\n'
-(cd "$reports" && grep -H . -- *.txt) | sed 's/\.txt:/ /' | sort -k3,3gr | head -n 20 |
+# The times of clockless tests include their wait for a processor.
+(cd "$reports" && grep -H --exclude='*-clockless.txt' . -- *.txt) | sed 's/\.txt:/ /' | sort -k3,3gr | head -n 20 |
   awk '{ printf "%7.1f s  %s: %s\n", $3, $1, $4 }'
 
 printf '\n== Summary\n'
-printf '%s\n' "${table[@]}"
-((${#again[@]} == 0)) || printf 'failed, but passed when run again, alone (a race): %s\n' "${again[@]}"
-echo "$passed passed, $failed failed, $skipped skipped"
-((failed == 0))
+cat "$table"
+sed 's/^/failed, but passed when run again, alone (a race): /' "$races"
+awk '{ passed += $2; failed += $4; skipped += $6 }
+     END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit (failed > 0 || NR == 0) }' "$table"

@@ -5,12 +5,14 @@
 
 Findings: paragraphs over 90 words, table cells over 160 characters (not in docs/reference.md), dead links, and names
 of keys, flags and files that do not exist. Keys and flags are those of docs/reference.md. A fenced block with a file
-name behind its language (```cpp compression/x.cpp) stands for that file.
+name behind its language (```cpp compression/x.cpp) stands for that file. On a page with Python code,
+`run.NAME` may also be an attribute of the package's class Run, and likewise for other sections.
 
 --run PROGRAM also runs the gossamer and mpirun commands of README.md, in a temporary folder, on small data, over
 loopback. Exit code: 0 without findings, otherwise 1.
 """
 import argparse
+import ast
 import os
 import re
 import shlex
@@ -29,8 +31,8 @@ MOST_CELL = 160
 MOST_SECONDS = 120  # per command
 
 # Folders that a build or a run makes, besides those that .gitignore names.
-MADE = {"build", "runs", ".git"}
-SOURCES = {".cpp", ".h", ".cu", ".sh", ".py", ".md", ".cmake"}
+MADE = {"build", "runs", "dist", ".git", ".venv", ".mypy_cache"}
+SOURCES = {".c", ".cpp", ".h", ".cu", ".sh", ".py", ".md", ".cmake"}
 OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv",
                ".safetensors"}
 # Flags of mpirun that a page names alone.
@@ -73,6 +75,7 @@ class Page:
     # Defined by the page's own code blocks.
     files: set[str] = field(default_factory=set)
     keys: set[str] = field(default_factory=set)
+    has_python: bool = False
 
 
 @dataclass
@@ -83,6 +86,7 @@ class Names:
     files: set[str]
     folders: set[str]  # the uppermost
     made: set[str]
+    attributes: set[str]  # of the Python package's classes: run.metrics for Run.metrics
 
     def has_key(self, key: str) -> bool:
         return key in self.keys or any(known.startswith(key + ".") for known in self.keys)
@@ -132,8 +136,21 @@ def page_of(root: Path, name: str) -> Page:
     for block in page.blocks:
         if block.kind == "code":
             page.files.update(block.info.split()[1:])
+            page.has_python |= block.info.startswith("python")
             page.keys.update(re.findall(r'_option\(\s*"([\w.]+)"', block.text))
     return page
+
+
+def attributes_of(package: Path) -> Iterator[str]:
+    for file in package.glob("*.py"):
+        for owner in ast.parse(file.read_text(encoding="utf-8")).body:
+            if not isinstance(owner, ast.ClassDef):
+                continue
+            for node in ast.walk(owner):
+                if isinstance(node, ast.FunctionDef):
+                    yield f"{owner.name.lower()}.{node.name}"
+                elif isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
+                    yield f"{owner.name.lower()}.{node.attr}"
 
 
 def names_of(root: Path) -> Names:
@@ -150,7 +167,8 @@ def names_of(root: Path) -> Names:
     folders = {name for name in files if "/" not in name and (root / name).is_dir()}
     ignored = root / ".gitignore"
     made = {line.strip("/") for line in ignored.read_text(encoding="utf-8").split()} if ignored.exists() else set()
-    return Names(keys, {key.split(".")[0] for key in keys}, flags, files, folders, made)
+    return Names(keys, {key.split(".")[0] for key in keys}, flags, files, folders, made,
+                 set(attributes_of(root / "python/gossamer")))
 
 
 def slug(heading: str) -> str:
@@ -240,7 +258,8 @@ class Checker:
 
     def unknown_key(self, page: Page, key: str) -> Iterator[str]:
         is_file = Path(key).suffix in OTHER_FILES or any(f"/{known}".endswith("/" + key) for known in self.names.files)
-        if not is_file and not self.names.has_key(key) and key not in page.keys:
+        is_attribute = page.has_python and ".".join(key.split(".")[:2]) in self.names.attributes
+        if not is_file and not is_attribute and not self.names.has_key(key) and key not in page.keys:
             yield f"no such key: {key}"
 
     def unknown_flags(self, text: str, others: set[str]) -> Iterator[str]:

@@ -34,7 +34,7 @@ cpp=() headers=() shell=() python=() typed=()
 for file in "${files[@]}"; do
   [[ -f $file ]] || continue
   case $file in
-    *.cpp) cpp+=("$file") ;;
+    *.c | *.cpp) cpp+=("$file") ;;
     *.h | *.cu) headers+=("$file") ;;
     *.sh) shell+=("$file") ;;
     *.py)
@@ -56,5 +56,5 @@ fi
 ((${#shell[@]} == 0)) || shellcheck --external-sources "${shell[@]}" || status=1
 ((${#python[@]} == 0)) || flake8 --max-line-length 120 "${python[@]}" || status=1
 ((${#typed[@]} == 0)) || mypy --ignore-missing-imports --no-error-summary "${typed[@]}" || status=1
-echo "lint.sh: ${#cpp[@]} C++ files, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"
+echo "lint.sh: ${#cpp[@]} C and C++ files, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"
 exit $status

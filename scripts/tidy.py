@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy over C++ files, for scripts/lint.sh. Ends with 1 if it finds a fault in one of them.
+"""Runs clang-tidy over C and C++ files, for scripts/lint.sh. Ends with 1 if it finds a fault in one of them.
 
     scripts/tidy.py [--all] BUILD_DIR FILE...
 
@@ -56,6 +56,8 @@ def read_builds(folder: Path) -> dict[str, Build]:
 
 
 def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
+    if file.endswith(".c"):  # sees gossamer.h alone
+        return Build(file, ("-std=c99", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # another project's, which sees the headers of the library
         return Build(file, ("-std=c++20", f"-I{folder}/include"))
     if file.startswith("tests/fuzz/"):  # compiled by the preset fuzz alone
@@ -79,7 +81,7 @@ class Checker:
 
     def mark(self, unit: str, flags: tuple[str, ...]) -> Path | None:
         """The file that exists once a group was clean: a hash of the tool, the checks, the flags and all sources."""
-        listed = subprocess.run(["clang++", *flags, "-M", unit], capture_output=True, text=True)
+        listed = subprocess.run(["clang", *flags, "-M", unit], capture_output=True, text=True)
         if listed.returncode != 0:
             return None
         sources = sorted({name.removeprefix(f"{ROOT}/") for name in listed.stdout.split()[1:]} - {"\\", unit})
@@ -90,7 +92,7 @@ class Checker:
         return REMEMBERED / digest.hexdigest()
 
     def is_clean(self, build: Build, group: list[str]) -> bool:
-        with tempfile.NamedTemporaryFile("w", suffix=".cpp") as unit:
+        with tempfile.NamedTemporaryFile("w", suffix=Path(group[0]).suffix) as unit:
             unit.writelines(f'#include "{ROOT / file}"\n' for file in group)
             unit.flush()
             mark = self.mark(unit.name, build.flags)
@@ -120,7 +122,7 @@ def main() -> int:
     builds = read_builds(arguments.build)
     groups: dict[Build, list[str]] = {}
     for file in arguments.files:
-        if file.endswith(".cpp"):
+        if file.endswith((".c", ".cpp")):
             groups.setdefault(build_of(file, builds, arguments.build), []).append(file)
     checker = Checker(arguments.files, arguments.all)
     longest_first = sorted(groups, key=lambda build: -len(groups[build]))

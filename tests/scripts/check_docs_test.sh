@@ -5,7 +5,7 @@ set -euo pipefail
 check=$1/scripts/check_docs.py
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work/docs" "$work/core" "$work/experiments"
+mkdir -p "$work/docs" "$work/core" "$work/experiments" "$work/python/gossamer"
 touch "$work/core/model.h"
 
 cat >"$work/docs/reference.md" <<'PAGE'
@@ -85,6 +85,14 @@ expect 'no such flag: --absent'
 expect 'no such flag: --fast'
 expect 'no such file: experiments/absent.ini'
 rm "$work/docs/wrong.md"
+
+# Attributes of the Python package look like keys.
+printf 'class Run:\n    def __init__(self):\n        self.folder = 1\n' >"$work/python/gossamer/run.py"
+# shellcheck disable=SC2016  # Markdown
+printf '`run.folder`, `run.folders`\n\n```python\nimport gossamer\n```\n' >"$work/docs/python.md"
+fails
+[[ $found == 'docs/python.md:1: no such key: run.folders' ]] || expect 'no finding but run.folders'
+rm "$work/docs/python.md"
 
 # The README's commands: this program accepts one file that the README defines, and no other.
 program=$work/gossamer

@@ -35,6 +35,8 @@ expect() {
 expect core/new.cpp 'int  a = 0;\n' 'clang-format'
 expect core/new.cpp 'int* first() { return 0; }\n' 'modernize-use-nullptr'
 expect core/new.cpp 'int CamelCase() { return 0; }\n' 'readability-identifier-naming'
+expect core/new.c 'int  a = 0;\n' 'clang-format'
+expect core/new.c 'int CamelCase(void) { return 0; }\n' 'readability-identifier-naming'
 
 # Files of one group are checked together, the slowest checks only on request, and a clean result is not kept too long.
 printf '#include "core/first.cpp"\n#include "core/second.cpp"\n' >build/release/core_0.cpp

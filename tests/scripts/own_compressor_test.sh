@@ -25,13 +25,7 @@ if [[ $how == installed ]]; then
     [[ $("$client" "$work/site.csv" client.lrr=1 2>&1) == *"unknown key"* ]] || fail "$client does not reach the library"
   done
 else
-  # A clone with what is not committed yet.
-  mkdir "$work/gossamer"
-  (cd "$source" && git ls-files -z --cached --others --exclude-standard |
-    while IFS= read -r -d '' file; do [[ ! -e $file ]] || cp --parents "$file" "$work/gossamer"; done)
-  git -C "$work/gossamer" init --quiet
-  git -C "$work/gossamer" add --all
-  git -C "$work/gossamer" -c user.name=test -c user.email=test commit --quiet --message test
+  "$source/tests/scripts/commit_copy.sh" "$source" "$work/gossamer"
   options=(-DGOSSAMER_GIT="file://$work/gossamer" -DFETCHCONTENT_TRY_FIND_PACKAGE_MODE=NEVER -DGOSSAMER_CUDA=OFF)
 fi
 cmake -S "$work/example" -B "$work/build" -G Ninja -DCMAKE_EXPORT_COMPILE_COMMANDS=ON "${options[@]}"

@@ -1,0 +1,52 @@
+"""Runs a file of tests, and writes a line per test to the file GOSSAMER_TEST_REPORT, in the form of
+tests/support/main.cpp. ctest alone would count a file of skipped tests as passed.
+
+    runner.py FILE [arguments of unittest]
+"""
+import os
+import runpy
+import sys
+import time
+import unittest
+
+
+class ReportedResult(unittest.TextTestResult):
+    began = time.monotonic()
+
+    def startTest(self, test):
+        super().startTest(test)
+        self.began = time.monotonic()
+
+    def addSuccess(self, test):
+        super().addSuccess(test)
+        self.report("passed", test)
+
+    def addSkip(self, test, reason):
+        super().addSkip(test, reason)
+        self.report("skipped", test)
+
+    def addFailure(self, test, error):
+        super().addFailure(test, error)
+        self.report("failed", test)
+
+    def addError(self, test, error):
+        super().addError(test, error)
+        self.report("failed", test)
+
+    def addSubTest(self, test, part, error):
+        super().addSubTest(test, part, error)
+        if error is not None:
+            self.report("failed", test)
+
+    def report(self, result, test):
+        name = test.id().replace("__main__.", "").replace(" ", "")
+        with open(os.environ["GOSSAMER_TEST_REPORT"], "a", encoding="utf-8") as report:
+            print(f"{result} {time.monotonic() - self.began:.3f} 0 {name}", file=report)
+
+
+if __name__ == "__main__":
+    open(os.environ["GOSSAMER_TEST_REPORT"], "w", encoding="utf-8").close()
+    unittest.TextTestRunner.resultclass = ReportedResult
+    del sys.argv[0]
+    runpy.run_path(sys.argv[0], run_name="__main__")
+    sys.exit(f"{sys.argv[0]} does not end with unittest.main()")

@@ -1,0 +1,87 @@
+"""Turns a Work into a Message and a Context for the app, and the app's reply into the Work's answer."""
+
+import dataclasses
+import time
+from collections.abc import Callable, Mapping
+from typing import Any, TypeAlias
+
+import numpy as np
+from flwr.app import DEFAULT_TTL, Array, ArrayRecord, ConfigRecord, Context, Message, MessageType, Metadata, RecordDict
+from flwr.common.serde import recorddict_from_proto, recorddict_to_proto
+from flwr.proto.recorddict_pb2 import RecordDict as StoredRecords
+
+from ..work import Work
+from . import replies
+from .apps import App
+from .models import order_of, positions
+
+# A dict, or a function of the round or client that returns one.
+Values: TypeAlias = Mapping[str, Any] | Callable[[int], Mapping[str, Any]] | None
+
+_STATE = "flower"
+
+
+def _values_for(values: Values, number: int) -> dict[str, Any]:
+    return dict((values(number) if callable(values) else values) or {})
+
+
+@dataclasses.dataclass(frozen=True)
+class Bridge:
+    """Holds nothing of a single client, so that each worker of a simulation can have a copy."""
+
+    app: App
+    names: list[str] | None  # in the order of the app's model, if it is known
+    node_config: Values
+    train_config: Values
+    evaluate_config: Values
+    weighted_by_key: str
+    arrayrecord_key: str
+    configrecord_key: str
+
+    def train(self, work: Work) -> None:
+        record, types = self._model(work)
+        reply = self._call(work, record, trains=True)
+        if self.names is None and list(reply.record) == positions(len(types)):
+            order_of(work.layout, by_position=True)
+        work.submit(replies.trained_model(reply.record, types), reply.examples, reply.metrics)
+
+    def evaluate(self, work: Work) -> dict[str, float]:
+        reply = self._call(work, self._model(work)[0], trains=False)
+        return reply.metrics | {"examples": reply.examples}
+
+    def _model(self, work: Work) -> tuple[ArrayRecord, dict[str, np.dtype[Any]]]:
+        names = self.names or order_of(work.layout, self.app.is_legacy)
+        arrays = work.arrays()
+        types = {name: arrays[name].dtype for name in names}
+        return ArrayRecord({name: Array(arrays.pop(name)) for name in names}), types
+
+    def _call(self, work: Work, model: ArrayRecord, trains: bool) -> replies.Reply:
+        # Flower's wire format outlasts its classes, which a pickle in a checkpoint would name.
+        stored = work.state.get(_STATE, b"")
+        node_config = {"partition-id": work.client, "num-partitions": work.config["data.clients"]}
+        context = Context(run_id=0, node_id=work.client,
+                          node_config=node_config | _values_for(self.node_config, work.client),
+                          state=recorddict_from_proto(StoredRecords.FromString(stored)),
+                          run_config=dict(self.app.run_config))
+        message = self.app.call(self._message(work, model, trains), context)
+        if self.app.is_legacy:
+            reply = replies.read_legacy(message, trains)
+        else:
+            reply = replies.read(message, trains, self.weighted_by_key)
+        if stored or context.state:
+            work.state[_STATE] = recorddict_to_proto(context.state).SerializeToString()
+        return reply
+
+    def _message(self, work: Work, model: ArrayRecord, trains: bool) -> Message:
+        config = ConfigRecord(_values_for(self.train_config if trains else self.evaluate_config, work.round))
+        if self.app.is_legacy:
+            name = "fitins" if trains else "evaluateins"
+            content = RecordDict({f"{name}.parameters": model, f"{name}.config": config})
+        else:
+            config["server-round"] = work.round
+            content = RecordDict({self.arrayrecord_key: model, self.configrecord_key: config})
+        # Without metadata, a Message takes its sender from globals that only Flower's own processes set.
+        metadata = Metadata(run_id=0, message_id="", src_node_id=0, dst_node_id=work.client, reply_to_message_id="",
+                            group_id=str(work.round), created_at=time.time(), ttl=DEFAULT_TTL,
+                            message_type=MessageType.TRAIN if trains else MessageType.EVALUATE)
+        return Message(content=content, metadata=metadata)  # type: ignore[call-overload, unused-ignore]

@@ -1,0 +1,122 @@
+"""Reads an app's replies, by the rules of Flower's FedAvg."""
+
+import functools
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import numpy as np
+from flwr.app import Message
+from flwr.common import Code
+
+from ..errors import Error, TensorError
+from ..layout import Array
+from ..log import logger
+from ..requests import count_of
+from .models import positions
+
+_MOST_METRICS = 32  # of gossamer_result
+_PREFIXES = {True: ("", "train_", "train-"), False: ("", "eval_", "eval-", "test_", "test-", "val_", "val-")}
+
+
+class AppError(Error, RuntimeError):
+    """A Flower app has replied with an error, or without a record that FedAvg needs."""
+
+
+class Reply(NamedTuple):
+    record: Any  # the ArrayRecord; None after an evaluation
+    examples: int
+    metrics: dict[str, float]
+
+
+@functools.cache
+def _warn_once(text: str) -> None:
+    logger.warning("%s", text)
+
+
+def _metrics_of(values: Mapping[str, Any], trains: bool) -> dict[str, float]:
+    """Returns the numbers under the app's names. The usual names also give the run's loss and accuracy."""
+    metrics: dict[str, float] = {}
+    for name, value in values.items():
+        if not isinstance(value, (int, float)):
+            _warn_once(f"the app's metric {name!r} is a {type(value).__name__}; only numbers are recorded")
+        elif len(metrics) == _MOST_METRICS:
+            _warn_once(f"the app has more than {_MOST_METRICS} metrics; the later ones are not recorded")
+        else:
+            metrics[name] = float(value)
+
+    def first(*words: str) -> str | None:
+        return next((prefix + word for prefix in _PREFIXES[trains] for word in words if prefix + word in metrics), None)
+
+    if loss := first("loss"):
+        metrics["loss"] = metrics[loss]
+    if not trains and (accuracy := first("accuracy", "acc")):
+        if 0 <= metrics[accuracy] <= 1:
+            metrics["accuracy"] = metrics[accuracy]
+        else:
+            _warn_once(f"the app's metric {accuracy!r} is not within 0 to 1, so it is not the run's test_accuracy")
+            if accuracy == "accuracy":
+                metrics["app_accuracy"] = metrics.pop("accuracy")
+    return metrics
+
+
+def _content_of(message: Any) -> Any:
+    if not isinstance(message, Message):
+        raise AppError(f"the app has returned a {type(message).__name__}; expected a Message")
+    if message.has_error():
+        raise AppError(f"the app has replied with error {message.error.code}: {message.error.reason}")
+    return message.content
+
+
+def _only(records: Mapping[str, Any], kind: str) -> Any:
+    if len(records) != 1:
+        raise AppError(f"the app's reply has {len(records)} {kind}s; expected one")
+    return next(iter(records.values()))
+
+
+def _count_of(name: str, value: Any, trains: bool) -> int:
+    return count_of(name, int(value) if isinstance(value, float) and value.is_integer() else value, int(trains))
+
+
+def read(message: Any, trains: bool, weight_key: str) -> Reply:
+    """Reads a reply of the Message API."""
+    content = _content_of(message)
+    values = dict(_only(content.metric_records, "MetricRecord"))
+    if weight_key not in values:
+        raise AppError(f"the app's metrics are {', '.join(values) or 'empty'}; expected {weight_key!r}, "
+                       "or another name as weighted_by_key")
+    examples = _count_of(weight_key, values.pop(weight_key), trains)
+    record = _only(content.array_records, "ArrayRecord") if trains else None
+    return Reply(record, examples, _metrics_of(values, trains))
+
+
+def read_legacy(message: Any, trains: bool) -> Reply:
+    """Reads a FitRes or EvaluateRes. A client without evaluate() has tested no examples."""
+    content, name = _content_of(message), "fitres" if trains else "evaluateres"
+    status = content[f"{name}.status"]
+    code = Code(status["code"])
+    if code == Code.EVALUATE_NOT_IMPLEMENTED:
+        return Reply(None, 0, {})
+    if code != Code.OK:
+        raise AppError(f"the client has replied with {code.name}: {status['message']}")
+    examples = _count_of("num_examples", content[f"{name}.num_examples"]["num_examples"], trains)
+    values = dict(content[f"{name}.metrics"])
+    if trains:
+        return Reply(content["fitres.parameters"], examples, _metrics_of(values, trains))
+    values.pop("loss", None)
+    return Reply(None, examples, _metrics_of({"loss": content["evaluateres.loss"]["loss"], **values}, trains))
+
+
+def trained_model(record: Any, types: Mapping[str, np.dtype[Any]]) -> dict[str, Array]:
+    """Returns an ArrayRecord's arrays with the run's names, and with its floating-point types: Flower accepts any."""
+    names = list(record)
+    if names == positions(len(names)) and set(names) != types.keys():
+        if len(names) != len(types):
+            raise TensorError(f"the app has returned {len(names)} arrays; the run's model has {len(types)}")
+        names = list(types)
+    arrays = {}
+    for name, array in zip(names, record.values()):
+        values = array.numpy()
+        wanted = types.get(name, values.dtype)
+        is_cast = wanted.kind == "f" and values.dtype.kind in "fiu"
+        arrays[name] = values.astype(wanted, copy=False) if is_cast else values
+    return arrays

@@ -1,0 +1,284 @@
+"""Flower's apps, with NumPy alone and without Flower's own runtime."""
+
+import importlib.util
+import itertools
+import sys
+import unittest
+import unittest.mock
+
+import numpy as np
+
+import gossamer
+from federations import LIMIT_S, PATIENT, PRIVATE, Federations, in_thread, small_model
+
+HAS_FLOWER = importlib.util.find_spec("flwr") is not None
+if HAS_FLOWER:
+    from flwr.app import Array, ArrayRecord, ConfigRecord, Error, Message, MetricRecord, RecordDict
+    from flwr.client import NumPyClient
+    from flwr.clientapp import ClientApp
+    from flwr.clientapp.mod import LocalDpMod, fixedclipping_mod
+    from flwr.common import ndarrays_to_parameters
+
+PROJECT = """
+[tool.flwr.app.components]
+clientapp = "project_of_a_test.client:app"
+[tool.flwr.app.config]
+step = 1
+scale.by = 10
+"""
+PROJECT_CLIENT = """
+from flwr.client import ClientApp, NumPyClient
+
+class Adding(NumPyClient):
+    def __init__(self, config):
+        self.step = config["step"] * config["scale.by"]
+
+    def fit(self, parameters, config):
+        return [array + self.step for array in parameters], 1, {}
+
+app = ClientApp(lambda context: Adding(context.run_config).to_client())
+"""
+
+
+def added(message, step=1, metrics=None):
+    arrays = ArrayRecord({name: Array(array.numpy() + step) for name, array in message.content["arrays"].items()})
+    return Message(RecordDict({"model": arrays, "figures": MetricRecord(metrics or {"num-examples": 1})}),
+                   reply_to=message)
+
+
+def measured(message, metrics):
+    return Message(RecordDict({"figures": MetricRecord(metrics)}), reply_to=message)
+
+
+def app_of(train=lambda message, context: added(message), evaluate=None, mods=None):
+    app = ClientApp(mods=mods)
+    app.train()(train)
+    if evaluate:
+        app.evaluate()(evaluate)
+    return app
+
+
+def client_of(fit):
+    return type("Fitting", (NumPyClient,), {"fit": lambda _, parameters, config: fit(parameters)})()
+
+
+class WithoutFlower(Federations):
+    def test_the_import_names_the_package(self):
+        out, _ = self.end_of(self.script("""
+            sys.modules["flwr"] = None
+            try:
+                import gossamer.flower
+            except ImportError as error:
+                print(error)
+            """))
+        self.assertIn("pip install flwr", out)
+
+
+@unittest.skipUnless(HAS_FLOWER, "flwr is not installed")
+class Apps(Federations):
+    numbers = itertools.count()
+
+    def simulate(self, app, model=None, config=None, clients=2, rounds=2, **named):
+        keys = {"run.out": self.top / str(next(self.numbers)), "run.rounds": rounds}
+        return gossamer.flower.simulate(app, small_model() if model is None else model, clients=clients,
+                                        config=[keys, config], workers=0, progress=False, **named)
+
+    def assert_moved(self, model, step):
+        for name, array in small_model().items():
+            np.testing.assert_allclose(model[name], array + step, rtol=1e-6)
+
+
+class Simulations(Apps):
+    def test_the_app_gets_its_configurations(self):
+        seen = []
+
+        def note(message, context):
+            seen.append((message.metadata.message_type, dict(message.content["config"]), context.node_config,
+                         dict(context.run_config)))
+            context.run_config.clear()
+            return added(message)
+
+        self.simulate(app_of(note, note), run_config={"a": {"b": 1}}, node_config=lambda client: {"file": f"{client}"},
+                      train_config=lambda round: {"lr": 1 / round}, evaluate_config={"batch": 5})
+        for client, round in itertools.product((0, 1), (1, 2)):
+            node = {"partition-id": client, "num-partitions": 2, "file": f"{client}"}
+            self.assertIn(("train", {"lr": 1 / round, "server-round": round}, node, {"a.b": 1}), seen)
+            self.assertIn(("evaluate", {"batch": 5, "server-round": round}, node, {"a.b": 1}), seen)
+        self.assertEqual(len(seen), 8)
+
+    def test_replies_give_weights_and_metrics(self):
+        def train(message, context):
+            part = context.node_config["partition-id"]
+            return added(message, 4 * part, {"rows": 1.0 + 2 * part, "train_loss": part, "steps": [1, 2]})
+
+        def evaluate(message, context):
+            part = context.node_config["partition-id"]
+            return measured(message, {"rows": 3 - 2 * part, "eval_loss": 8 * part, "eval_acc": part})
+
+        run = self.simulate(app_of(train, evaluate), weighted_by_key="rows")
+        self.assert_moved(run.model, 6)
+        last = run.records[-1]
+        self.assertEqual((last["train_loss"], last["test_loss"], last["test_accuracy"]), (0.75, 2, 0.25))
+        self.assertEqual(last["test_metrics"], {"eval_loss": 2, "eval_acc": 0.25})
+        self.assertEqual(self.log.text.count("the app's metric 'steps' is a list"), 1)
+
+    def test_an_accuracy_in_percent_is_not_the_runs(self):
+        run = self.simulate(app_of(evaluate=lambda message, _: measured(message, {"num-examples": 1, "accuracy": 80})))
+        self.assertIsNone(run.records[-1].get("test_accuracy"))
+        self.assertEqual(run.records[-1]["test_metrics"], {"app_accuracy": 80})
+
+    def test_the_state_lasts_through_evaluations_and_a_resumption(self):
+        def count(context, mark):
+            marks = context.state.setdefault("marks", ConfigRecord({"all": ""}))
+            marks["all"] += mark
+            return len(marks["all"])
+
+        app = app_of(lambda message, context: added(message, count(context, "t")),
+                     lambda message, context: measured(message, {"num-examples": count(context, "e")}))
+        keys = {"run.out": self.folder, "run.resume": True}
+        self.assert_moved(self.simulate(app, config=keys).model, 1 + 3)
+        self.assert_moved(self.simulate(app, config=keys, rounds=3).model, 1 + 3 + 5)
+
+    def test_mods_and_the_lifespan_run(self):
+        app, events = app_of(mods=[fixedclipping_mod]), []
+
+        @app.lifespan()
+        def lifespan(context):
+            events.append("enter")
+            yield
+            events.append("leave")
+
+        with self.assertLogs("flwr"):
+            run = self.simulate(app, clients=1, train_config={"clipping_norm": 8 ** 0.5 / 4})
+        self.assert_moved(run.model, 0.5)
+        self.assertEqual(events, ["enter", "leave"] * 2)
+
+    def test_an_error_reply_harms_only_its_client(self):
+        def train(message, context):
+            if context.node_config["partition-id"] == 1:
+                return Message(Error(7, "no disk"), reply_to=message)
+            return added(message)
+
+        run = self.simulate(app_of(train))
+        self.assert_moved(run.model, 2)
+        (failure,) = run.failures
+        self.assertEqual((failure.client, failure.round), (1, 1))
+        self.assertIn("the app has replied with error 7: no disk", failure.reason)
+
+    def test_invalid_replies(self):
+        for line, app in {
+            "returned a NoneType; expected a Message": app_of(lambda *_: None),
+            "has 0 ArrayRecords; expected one": app_of(lambda message, _: measured(message, {"num-examples": 1})),
+            "metrics are n; expected 'num-examples'": app_of(lambda message, _: added(message, 1, {"n": 1})),
+            "num-examples = 0; expected": app_of(lambda message, _: added(message, 1, {"num-examples": 0})),
+            "num-examples = 0.5; expected": app_of(lambda message, _: added(message, 1, {"num-examples": 0.5})),
+            "FIT_NOT_IMPLEMENTED": lambda context: NumPyClient().to_client(),
+            "returned 1 arrays; the run's model has 2": lambda _: client_of(lambda all: (all[:1], 1, {})).to_client(),
+            "tensor w: shape [2] here": lambda _: client_of(lambda all: (all[::-1], 1, {})).to_client(),
+        }.items():
+            with self.subTest(line):
+                self.refused(gossamer.RunError, line, self.simulate, app)
+
+    def test_refused_apps_and_models(self):
+        asking, special = app_of(), ClientApp()
+        asking.query("statistics")(added)
+        special.train("fine")(added)
+        self.refused(gossamer.UsageError, "Gossamer sends no queries", self.simulate, asking)
+        self.refused(gossamer.UsageError, "Gossamer sends no queries", gossamer.flower.run, asking, None)
+        self.refused(gossamer.UsageError, "the app has train.fine; expected", self.simulate, special)
+        self.refused(gossamer.UsageError, "which all clients would share", self.simulate, NumPyClient())
+        self.refused(gossamer.UsageError, "expected a ClientApp", self.simulate, NumPyClient)
+        self.refused(gossamer.UsageError, "expected either clients", self.simulate, app_of(), clients=None)
+        self.refused(gossamer.UsageError, "'frozen' tensors", self.simulate, app_of(), roles={"w": "frozen"})
+        self.refused(gossamer.TensorError, "the model is a int", self.simulate, app_of(), 3)
+        self.refused(gossamer.TensorError, "tensor 0: Flower cannot send a str", self.simulate, app_of(), ["w"])
+        self.refused(gossamer.FileError, "expected the folder of a Flower project", self.simulate, self.top)
+
+    def test_forms_of_a_model(self):
+        arrays = list(small_model().values())
+        for model in (arrays, ArrayRecord(arrays), ndarrays_to_parameters(arrays)):
+            self.assert_equal_models(self.simulate(app_of(), model).model, {"0": arrays[0] + 2, "1": arrays[1] + 2})
+
+    def test_a_projects_folder(self):
+        (self.top / "pyproject.toml").write_text(PROJECT)
+        (self.top / "project_of_a_test").mkdir()
+        (self.top / "project_of_a_test" / "client.py").write_text(PROJECT_CLIENT)
+        self.enterContext(unittest.mock.patch.object(sys, "path", list(sys.path)))
+        self.refused(gossamer.ConfigError, "run_config['stp']: not in", self.simulate, self.top, run_config={"stp": 2})
+        run = gossamer.flower.simulate(self.top, small_model(), examples=[5, 7], run_config={"step": 2}, workers=1,
+                                       config={"run.out": self.folder, "run.rounds": 2}, progress=False)
+        self.assert_moved(run.model, 40)
+        self.assertIsNone(run.records[-1].get("test_loss"))
+
+
+class Sites(Apps):
+    def run_app(self, app, model=None, **named):
+        return gossamer.flower.run(app, self.address, model, config=PATIENT, **named)
+
+    def test_a_site_needs_no_model(self):
+        def train(message, context):
+            counts = context.state.setdefault("counts", MetricRecord({"rounds": 0}))
+            counts["rounds"] += 1
+            return added(message, counts["rounds"] * context.node_config["partition-id"])
+
+        server = self.serve(small_model())
+        self.assert_moved(self.run_app(app_of(train), node_config={"partition-id": 5}), 15)
+        self.assert_moved(server.result(LIMIT_S).model, 15)
+
+    def test_a_list_keeps_its_order_beside_buffers(self):
+        model = [np.zeros(2, np.int64 if index == 3 else np.float32) for index in range(12)]
+        self.reserve_address()
+        server = in_thread(gossamer.flower.serve, model, self.address, config=self.server_keys(), progress=False)
+        self.run_app(client_of(lambda arrays: ([array + index for index, array in enumerate(arrays)], 1, {})))
+        self.assert_equal_models(server.result(LIMIT_S).model,
+                                 {str(index): array + 2 * index for index, array in enumerate(model)})
+
+    def test_names_with_buffers_need_the_model_for_their_order(self):
+        model = {"running_mean": np.zeros(2, np.float32), "weight": np.zeros(2, np.float32)}
+        client = client_of(lambda arrays: ([arrays[0] + 1, arrays[1] + 2], 1, {}))
+
+        def by_position(message, context):
+            arrays = ArrayRecord(message.content["arrays"].to_numpy_ndarrays())
+            return Message(RecordDict({"arrays": arrays, "n": MetricRecord({"num-examples": 1})}), reply_to=message)
+
+        server = self.serve(dict(model), clients=3)
+        right = in_thread(self.run_app, client, model)
+        for wrong in [in_thread(self.run_app, app) for app in (client, app_of(by_position))]:
+            self.refused(gossamer.UsageError, "give gossamer.flower.run() the model", wrong.result, LIMIT_S)
+        right.result(LIMIT_S)
+        self.assertEqual([array[0] for array in server.result(LIMIT_S).model.values()], [2, 4])
+
+    def test_an_error_reply_reaches_site_and_server(self):
+        server = self.serve(small_model(), clients=2)
+        other = in_thread(self.run_app, app_of())
+        self.refused(gossamer.flower.AppError, "error 7: no disk", self.run_app,
+                     app_of(lambda message, _: Message(Error(7, "no disk"), reply_to=message)))
+        self.assert_moved(other.result(LIMIT_S), 2)
+        server.result(LIMIT_S)
+        self.assertIn("error 7: no disk (at replies.py", self.log.text)
+
+    def test_a_private_site_sends_neither_metrics_nor_errors(self):
+        def train(message, context):
+            if message.content["config"]["server-round"] == 1:
+                return Message(Error(7, "planted"), reply_to=message)
+            return added(message, 1, {"num-examples": 1, "planted": 3})
+
+        server = self.serve(small_model(), PRIVATE)
+        self.run_app(app_of(train))
+        self.assertEqual(server.result(LIMIT_S).summary["rounds"], 2)
+        for file in self.folder.rglob("*"):
+            self.assertFalse(file.is_file() and b"planted" in file.read_bytes(), file)
+
+    def test_the_noise_of_a_mod_does_not_follow_the_runs_seed(self):
+        models = []
+        for name in ("first", "second"):
+            self.folder = self.top / name
+            server = self.serve(small_model(), rounds=1)
+            with self.assertLogs("flwr"):
+                models.append(self.run_app(app_of(mods=[LocalDpMod(1, 1, 1, 1e-5)])))
+            server.result(LIMIT_S)
+        self.assertFalse(np.array_equal(models[0]["w"], models[1]["w"]))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -37,7 +37,7 @@ static char* read_text(const char* path) {
     refuse_file(path, "%s", strerror(errno));
   const size_t size = (size_t)ftell(file);
   char* text = allocate(size, 1);
-  rewind(file);
+  if (fseek(file, 0, SEEK_SET) != 0) refuse_file(path, "%s", strerror(errno));
   if (fread(text, 1, size, file) != size || strlen(text) != size)
     refuse_file(path, "expected a text in UTF-8");
   fclose(file);

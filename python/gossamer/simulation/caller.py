@@ -1,0 +1,165 @@
+"""Calls the user's functions for one request at a time, in a worker or in the simulation's own process."""
+
+import contextlib
+import math
+import mmap
+import random
+import sys
+import traceback
+import zlib
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from .. import adapters, evaluation
+from ..adapters import Model
+from ..config import Value
+from ..errors import TensorError, UsageError
+from ..layout import STORAGE, Array, Layout
+from ..requests import TRAIN, Request, Result
+from ..run import Failure
+from ..work import Work
+from .shipment import ALIGNMENT
+
+Outcome = Result | Failure  # a result's arrays stay in the slot
+
+
+class Functions(NamedTuple):
+    train: Callable[[Work], object]
+    evaluate: Any  # an EvaluateClient, if clients evaluate
+
+
+class Terms(NamedTuple):
+    """The parts of a run that all requests share."""
+
+    layout: Layout
+    config: Mapping[str, Value]
+    frozen: Mapping[str, int]  # checksums
+
+
+class Slot:
+    """One model in memory that two processes may share: first the request's, then the result's."""
+
+    def __init__(self, layout: Layout, descriptor: int = -1) -> None:
+        offsets = self.offsets(layout)
+        self._memory = mmap.mmap(descriptor, offsets[-1])
+        self.arrays: list[Array] = [np.ndarray(spec.shape, STORAGE[spec.type], self._memory, offset)
+                                    for spec, offset in zip(layout.sent, offsets)]
+
+    @staticmethod
+    def offsets(layout: Layout) -> list[int]:
+        """Returns the offset of each array, and then the slot's size. Byte 0 is `called_off`."""
+        offsets = [ALIGNMENT]
+        for spec in layout.sent:
+            size = math.prod(spec.shape) * STORAGE[spec.type].itemsize
+            offsets.append(offsets[-1] + size + -size % ALIGNMENT)
+        return offsets
+
+    @property
+    def called_off(self) -> bool:
+        return bool(self._memory[0])
+
+    @called_off.setter
+    def called_off(self, value: bool) -> None:
+        self._memory[0] = value
+
+
+def frozen_checksums(model: object, layout: Layout) -> dict[str, int]:
+    if not layout.frozen:
+        return {}
+    return {spec.name: zlib.crc32(array.reshape(-1).view(np.uint8).data)
+            for spec, array in zip(layout.specs, adapters.read(model, layout, with_frozen=True))
+            if spec.role == "frozen"}
+
+
+def _seed_generators(seed: int) -> None:
+    """Without this, shuffles and dropout would depend on the worker's earlier clients."""
+    random.seed(seed)
+    np.random.seed(seed)
+    if torch := sys.modules.get("torch"):
+        torch.default_generator.manual_seed(seed)  # torch.manual_seed() formats a stack trace per kind of device
+        if torch.cuda.is_available():
+            torch.cuda.manual_seed_all(seed)
+
+
+@contextlib.contextmanager
+def kept_generators() -> Iterator[None]:
+    """Restores the global generators, which a Caller in the user's own process seeds."""
+    torch = sys.modules.get("torch")
+    python_state, numpy_state = random.getstate(), np.random.get_state()
+    devices = range(torch.cuda.device_count()) if torch and torch.cuda.is_initialized() else []
+    try:
+        with torch.random.fork_rng(devices) if torch else contextlib.nullcontext():
+            yield
+    finally:
+        random.setstate(python_state)
+        np.random.set_state(numpy_state)
+
+
+class _Work(Work):
+    _source: "Caller"
+
+    def __exit__(self, *_: object) -> None:
+        """Leaves an exception to the Caller, which keeps its traceback."""
+
+    def load(self, model: Model) -> Model:
+        loaded = super().load(model)
+        self._source.check_frozen(loaded)
+        return loaded
+
+
+class Caller:
+    """The Source of each Work."""
+
+    def __init__(self, functions: Functions, terms: Terms, slot: Slot) -> None:
+        self.layout, self.config, self._unchecked = terms
+        self._functions, self._slot = functions, slot
+        self._outcome: Result | str = ""
+
+    def call(self, request: Request) -> Outcome:
+        _seed_generators(request.seed)
+        self._outcome = "train_client has returned without work.submit()"
+        try:
+            if request.task == TRAIN:
+                self._functions.train(_Work(request, self))
+            else:
+                evaluation.answer(request, self, self._functions.evaluate)
+        except (Exception, SystemExit) as error:
+            summary = traceback.TracebackException.from_exception(error)
+            del summary.stack[0]
+            message = str(summary).removeprefix(f"client {request.client}, round {request.round}: ")
+            reason = ": ".join([type(error).__name__, *message.splitlines()[:1]])
+            return Failure(request.client, request.round, reason, "".join(summary.format()).rstrip())
+        if isinstance(self._outcome, str):
+            return Failure(request.client, request.round, self._outcome)
+        return self._outcome
+
+    def check_frozen(self, model: object) -> None:
+        """Frozen tensors never travel, and a model that the worker has built itself may have other ones."""
+        if not self._unchecked:
+            return
+        try:
+            found = frozen_checksums(model, self.layout)
+        except TensorError:  # the function keeps them apart from this model
+            return
+        for name, checksum in self._unchecked.items():
+            if found[name] != checksum:
+                raise UsageError(f"tensor {name} is frozen, and has other values here than in the model given to "
+                                 "simulate(); use that model, or build both from one seed")
+        self._unchecked = {}
+
+    def load(self, request: int, arrays: Sequence[Array]) -> None:
+        for target, source in zip(arrays, self._slot.arrays):
+            target[...] = source
+
+    def answer(self, request: int, result: Result) -> None:
+        for target, source in zip(self._slot.arrays, result.arrays):
+            target[...] = source
+        self._outcome = Result((), *result[1:])
+
+    def fail(self, request: int, reason: str) -> None:
+        self._outcome = reason
+
+    def called_off(self, request: int) -> bool:
+        return self._slot.called_off

@@ -1,0 +1,107 @@
+"""Moves requests from the library to a pool, and their outcomes back."""
+
+import collections
+import json
+
+from .. import evaluation
+from ..errors import NumberError, RunError, UsageError
+from ..handle import Handle
+from ..interruption import Interruption
+from ..progress import Progress
+from ..requests import EVALUATE, FINISHED, IDLE, RECORDED, TRAIN, Request, Result
+from ..run import Failure
+from .caller import Outcome, Slot
+from .failures import Failures, WorkerError
+from .pool import Pool
+
+
+class Dispatcher:
+    def __init__(self, handle: Handle, pool: Pool, evaluate: evaluation.EvaluateClient, failures: Failures,
+                 interruption: Interruption, progress: Progress) -> None:
+        self._handle, self._pool, self._evaluate, self._failures = handle, pool, evaluate, failures
+        self._interruption, self._progress = interruption, progress
+        self._waiting: collections.deque[Request] = collections.deque()
+        self._repeated: set[int] = set()
+        self._death: WorkerError | None = None
+        self._folder = ""
+
+    def run(self) -> Request:
+        """Returns FINISHED."""
+        while True:
+            self._interruption.check(self._handle.stop)
+            for done in self._pool.wait():
+                if done is not None:
+                    self._complete(*done)
+                    self._start_waiting()
+                elif finished := self._take_requests():
+                    return finished
+
+    def _take_requests(self) -> Request | None:
+        while (request := self._next()).task != IDLE:
+            self._folder = request.folder
+            if request.task == FINISHED:
+                if self._death:
+                    raise self._with_advice(self._death)
+                self._failures.end_round(is_last=not self._interruption.is_requested)
+                return request
+            if request.task == RECORDED:
+                self._progress.show(json.loads(request.text))
+                self._failures.end_round()
+                self._pool.pass_on_call_offs()
+            elif request.task == EVALUATE and request.client < 0:
+                evaluation.answer_server(request, self._handle, self._evaluate, self._interruption)
+            elif request.task in (TRAIN, EVALUATE):
+                self._waiting.append(request)
+                self._start_waiting()
+        return None
+
+    def _next(self) -> Request:
+        try:
+            return self._handle.next(0)
+        except RunError as error:
+            self._failures.explain(error)
+            raise
+
+    def _start_waiting(self) -> None:
+        while self._waiting and self._pool.has_room:
+            request = self._waiting.popleft()
+            if not self._release_if_called_off(request):
+                self._pool.start(request)
+
+    def _release_if_called_off(self, request: Request) -> bool:
+        if is_called_off := self._handle.called_off(request.id):
+            self._handle.fail(request.id, "called off")  # the library then frees it, and the client stays
+        return is_called_off
+
+    def _complete(self, request: Request, outcome: Outcome | WorkerError, slot: Slot) -> None:
+        if isinstance(outcome, WorkerError):
+            # A death is not put down to the client, or the model would depend on the machine's free memory. A new
+            # worker may complete the round for a checkpoint.
+            if self._death:
+                raise self._with_advice(self._death)
+            self._death = outcome
+            self._handle.stop()
+            self._waiting.appendleft(request)
+        elif isinstance(outcome, Failure):
+            self._fail(request, outcome)
+        else:
+            try:
+                self._handle.answer(request.id, Result(slot.arrays if request.task == TRAIN else (), *outcome[1:]))
+                self._failures.add_success(request.task)
+            except (NumberError, UsageError) as error:
+                self._fail(request, Failure(request.client, request.round, f"{type(error).__name__}: {error}"))
+
+    def _fail(self, request: Request, failure: Failure) -> None:
+        if self._release_if_called_off(request):
+            return
+        if self._interruption.is_requested and request.id not in self._repeated:
+            # The signal may have ended a data loader, and the checkpoint must not hold that against the client.
+            self._repeated.add(request.id)
+            self._waiting.appendleft(request)
+            return
+        self._failures.add(request.task, failure)
+        is_private = self._handle.config["privacy.mechanism"] != "none"
+        self._handle.fail(request.id, "its function has failed" if is_private else failure.reason)
+
+    def _with_advice(self, death: WorkerError) -> WorkerError:
+        return WorkerError(f'{death}; resume the run in {self._folder} with "run.out" and "run.resume": True')

@@ -1,0 +1,77 @@
+"""Collects the failures of simulated clients, and tells a bad client from a bad function."""
+
+from ..errors import RunError
+from ..log import logger
+from ..run import Failure
+
+_MOST_KEPT = 1000
+_MOST_TRACEBACKS = 5  # in the log
+_CLIENTS_IN_A_ROW = 10
+
+
+class ClientError(RunError):
+    """Clients have failed, and the run cannot go on without them. A note has the traceback."""
+
+    def __init__(self, message: str, failure: Failure) -> None:
+        super().__init__(message, failure)
+        self.client, self.round, self.reason, self.traceback = failure
+        if failure.traceback:
+            self.add_note(failure.traceback)
+
+    def __str__(self) -> str:
+        return f"client {self.client}, round {self.round}: {self.reason}; {self.args[0]}"
+
+
+class WorkerError(RunError):
+    """A worker process has died, or could not start."""
+
+
+class _Streak:
+    """The clients that have failed at one task since the last round in which one has succeeded."""
+
+    def __init__(self) -> None:
+        self.clients: set[int] = set()
+        self.first: Failure | None = None
+        self.has_new_success = self.has_success = False
+
+
+class Failures:
+    def __init__(self, clients: int) -> None:
+        self.kept: list[Failure] = []
+        self._last: Failure | None = None
+        self._limit = min(clients, _CLIENTS_IN_A_ROW)
+        self._streaks: dict[int, _Streak] = {}
+        self._logged: set[str] = set()
+
+    def _streak(self, task: int) -> _Streak:
+        return self._streaks.get(task) or self._streaks.setdefault(task, _Streak())
+
+    def add_success(self, task: int) -> None:
+        streak = self._streak(task)
+        streak.has_new_success = streak.has_success = True
+
+    def add(self, task: int, failure: Failure) -> None:
+        streak = self._streak(task)
+        streak.clients.add(failure.client)
+        streak.first = streak.first or failure
+        self._last = failure
+        if len(self.kept) < _MOST_KEPT:
+            self.kept.append(failure)
+        details = ""
+        if failure.traceback and failure.traceback not in self._logged and len(self._logged) < _MOST_TRACEBACKS:
+            self._logged.add(failure.traceback)
+            details = f"\n{failure.traceback}"
+        logger.warning("client %d, round %d: %s%s", failure.client, failure.round, failure.reason, details)
+
+    def end_round(self, is_last: bool = False) -> None:
+        """Raises if nobody succeeds any more. A private run would otherwise go on with pure noise."""
+        for streak in self._streaks.values():
+            if streak.has_new_success:
+                streak.clients, streak.first, streak.has_new_success = set(), None, False
+            elif streak.first and (len(streak.clients) >= self._limit or (is_last and not streak.has_success)):
+                raise ClientError(f"all clients that were asked have failed ({len(streak.clients)})", streak.first)
+
+    def explain(self, error: RunError) -> None:
+        """Raises the last failure as the cause of the run's end, if no round has succeeded since."""
+        if self._last and any(streak.first for streak in self._streaks.values()):
+            raise ClientError(f"the run has ended: {error}", self._last) from None

@@ -1,0 +1,130 @@
+"""Checks the arguments of simulate(), and opens and closes its parts."""
+
+import contextlib
+import copy
+import os
+import pickle
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import cloudpickle
+import numpy as np
+
+from .. import adapters, evaluation
+from ..config import Config
+from ..errors import ConfigError, UsageError
+from ..evaluation import Evaluate, EvaluateClient
+from ..handle import Handle
+from ..interruption import Interruption
+from ..layout import Array, Layout
+from ..log import logger
+from ..progress import Progress
+from ..requests import DECLARE, count_of
+from ..run import Run
+from ..work import Work
+from . import shipment
+from .caller import Functions, Terms, frozen_checksums, kept_generators
+from .dispatcher import Dispatcher
+from .failures import Failures
+from .pool import InProcess, Pool, Processes
+from .worker import IMPORTING
+
+_MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
+
+
+def _sizes_of(examples: Any) -> list[int]:
+    if isinstance(examples, (Mapping, str, bytes)) or not np.iterable(examples):
+        raise UsageError(f"examples is a {type(examples).__name__}; expected a list with each client's number")
+    sizes = [count_of(f"examples[{client}]", size) for client, size in enumerate(examples)]
+    if not sizes:
+        raise UsageError("examples is empty; expected a list with each client's number")
+    return sizes
+
+
+def _copy_of(model: Any, layout: Layout) -> Any:
+    """The copy shares a module's frozen parameters, which may be most of it."""
+    parameters = model.named_parameters() if hasattr(model, "named_parameters") else ()
+    try:
+        return copy.deepcopy(model, {id(tensor): tensor for name, tensor in parameters if name in layout.frozen})
+    except RuntimeError:  # a module that keeps a computed tensor, as weight_norm does
+        return pickle.loads(cloudpickle.dumps(model))
+
+
+def _restore(model: Any, original: Any, layout: Layout) -> None:
+    """Undoes what evaluate(), or train_client() with workers=0, has done to the user's model."""
+    def fill(arrays: list[Array]) -> None:
+        for target, source in zip(arrays, adapters.read(original, layout)):
+            target[...] = source
+
+    adapters.write(model, layout, fill)
+    if hasattr(model, "named_parameters"):
+        for module, before in zip(model.modules(), original.modules()):
+            module.training = before.training
+
+
+def _packed(functions: Functions) -> int:
+    try:
+        return shipment.pack(functions)
+    except (pickle.PicklingError, TypeError, AttributeError, RuntimeError, ValueError) as error:
+        raise UsageError(f"a client's function uses an object that cannot go to a worker: {error}; create it "
+                         "inside the function, or use workers=0") from error
+
+
+def _check_evaluation(mode: object, evaluate: object, evaluate_client: object) -> None:
+    for name, function, needed in (("evaluate", evaluate, "server"), ("evaluate_client", evaluate_client, "clients")):
+        if function is None and mode == needed:
+            raise ConfigError(f"server.evaluate = {mode}: pass {name}= to simulate(), or leave the key out")
+        if function is not None and mode not in (needed, "never"):
+            logger.warning("%s is not called, since server.evaluate = %s", name, mode)
+
+
+def run_simulation(train_client: Callable[[Work], object], model: Any, examples: Any, config: Config,
+                   workers: int | None, threads: int, evaluate: Evaluate | None,
+                   evaluate_client: EvaluateClient | None, roles: Mapping[str, str] | None,
+                   shows_progress: bool | None) -> Run:
+    if IMPORTING in os.environ:
+        raise UsageError("the module of a client's function calls simulate() when a worker imports it; move the call "
+                         "into a function, or run the file as a script")
+    given = {"train_client": train_client, "evaluate": evaluate, "evaluate_client": evaluate_client}
+    for name, function in given.items():
+        if not callable(function) and (function is not None or name == "train_client"):
+            raise UsageError(f"{name} is a {type(function).__name__}; expected a function")
+    sizes, threads = _sizes_of(examples), count_of("threads", threads)
+    layout = adapters.describe(model, roles)
+    settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config]
+    if workers is not None:
+        workers = count_of("workers", workers, 0)
+        settings.append({"run.threads": max(workers, 1)})
+    functions, evaluates = Functions(train_client, evaluate_client), bool(evaluate or evaluate_client)
+    failures = Failures(len(sizes))
+
+    with Interruption() as interruption, Handle("simulate", settings, evaluates, sizes) as handle:
+        while (request := handle.next()).task != DECLARE:
+            pass
+        if evaluates:
+            _check_evaluation(handle.config["server.evaluate"], evaluate, evaluate_client)
+        if workers is None:
+            workers = int(handle.config["run.threads"]) or min(max(len(os.sched_getaffinity(0)) // threads, 1),
+                                                               _MOST_DEFAULT_WORKERS)
+        result = _copy_of(model, layout)
+        with contextlib.ExitStack() as parts:
+            if evaluate or not workers:
+                parts.callback(_restore, model, result, layout)
+            if workers:
+                packed = _packed(functions)
+                parts.callback(os.close, packed)
+            else:
+                parts.enter_context(kept_generators())
+            handle.declare(request.id, model, layout)
+            terms = Terms(layout, handle.config, frozen_checksums(model, layout))
+            if workers:
+                pool: Pool = Processes(handle, terms, packed, workers, threads)
+            else:
+                pool = InProcess(handle, terms, functions)
+            parts.callback(pool.close)
+            progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
+            of_model = evaluation.of_model(evaluate or dict, model)  # without `evaluate` it is never asked for
+            finished = Dispatcher(handle, pool, of_model, failures, interruption, progress).run()
+        interruption.raise_if_requested(finished.folder)
+        result = adapters.write(result, layout, lambda arrays: handle.load(finished.id, arrays))
+    return Run(finished.folder, result, sorted(failures.kept, key=lambda failure: (failure.round, failure.client)))

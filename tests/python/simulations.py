@@ -1,0 +1,61 @@
+"""A small problem for the tests of simulate(). Workers import this file."""
+
+import numpy as np
+
+import gossamer
+
+SIZES = [12, 7, 20, 9, 15, 11]
+
+
+def initial():
+    rng = np.random.default_rng(0)
+    return {"fc1.weight": rng.normal(0, 0.3, (6, 8)).astype(np.float32), "fc2.weight": np.zeros((3, 6), np.float32),
+            "fc2.bias": np.zeros(3, np.float32)}
+
+
+def rows(client):
+    labels = np.arange(SIZES[client % len(SIZES)]) % 3
+    noise = np.random.default_rng(client + 1).normal(size=(len(labels), 8))
+    return (noise + 2 * np.eye(3, 8)[labels]).astype(np.float32), labels
+
+
+def forward(model, x, labels):
+    """Returns the hidden layer, the gradient by the logits, and the metrics."""
+    hidden = np.tanh(x @ model["fc1.weight"].T)
+    logits = hidden @ model["fc2.weight"].T + model["fc2.bias"]
+    logits -= logits.max(1, keepdims=True)
+    logs = logits - np.log(np.exp(logits).sum(1, keepdims=True))
+    metrics = {"loss": -logs[np.arange(len(x)), labels].mean(), "accuracy": (logs.argmax(1) == labels).mean()}
+    return hidden, (np.exp(logs) - np.eye(3, dtype=np.float32)[labels]) / len(x), metrics
+
+
+def train(work):
+    """Two steps that depend on the model, the client, the seed, the learning rate and the client's momentum."""
+    model, (x, labels) = work.arrays(), rows(work.client)
+    for batch in np.random.default_rng(work.seed).integers(len(x), size=(2, 5)):
+        hidden, error, metrics = forward(model, x[batch], labels[batch])
+        gradients = {"fc1.weight": (error @ model["fc2.weight"] * (1 - hidden ** 2)).T @ x[batch],
+                     "fc2.weight": error.T @ hidden, "fc2.bias": error.sum(0)}
+        for name, gradient in gradients.items():
+            work.state[name] = np.float32(0.5) * work.state.get(name, np.float32(0)) + gradient
+            model[name] -= np.float32(work.lr) * work.state[name]
+    work.submit(model, examples=len(x), metrics={"loss": metrics["loss"], "client": work.client})
+
+
+def evaluate(model):
+    return forward(model, *rows(104))[2]
+
+
+def evaluate_client(work):
+    x, labels = rows(work.client + 60)
+    return {**forward(work.arrays(), x, labels)[2], "examples": len(x)}
+
+
+def keys(folder, rounds=4):
+    return {"run.out": folder, "run.rounds": rounds, "cohort.fraction": 1, "client.lr": 0.2}
+
+
+def simulate(folder, function=train, config=None, clients=4, model=None, workers=0, **named):
+    return gossamer.simulate(function, initial() if model is None else model, config=[keys(folder), config],
+                             examples=[SIZES[client % len(SIZES)] for client in range(clients)], workers=workers,
+                             **{"progress": False, **named})

@@ -29,16 +29,19 @@ BoundedEncoding::BoundedEncoding(const BoundedSettings& settings) : settings_(se
     throw ConfigError("scale = " + shortest(scale_) + ": expected a number above 0 and at most " +
                       shortest(most_scale) + ", or the sum of " + std::to_string(settings.clients) +
                       " clients could overflow " + width);
+  if (settings.nearest && scale_ * settings.bound < 128)
+    throw ConfigError("scale = " + shortest(scale_) + ": expected at least " +
+                      shortest(128 / settings.bound) +
+                      ", or random rounding; a light client's values would be rounded to zero");
 }
 
 BoundedUpdate BoundedEncoding::encode(std::span<const float> values, std::uint64_t weight,
-                                      const RandomRotation* rotation, NoiseSource* rounding) const {
+                                      NoiseSource& rounding, const RandomRotation* rotation) const {
   if (!std::ranges::all_of(values, [](float value) { return std::isfinite(value); }))
     throw RunError("secure sum: the update has a value that is not finite");
   std::vector<double> rotated(values.begin(), values.end());
   if (rotation != nullptr) rotation->apply(rotated);
-  std::optional<ExactCoins> coins;
-  if (rounding != nullptr) coins.emplace(*rounding);
+  ExactCoins coins(rounding);
 
   BoundedUpdate update{std::vector<std::uint32_t>(values.size()), std::min(weight, settings_.most_weight)};
   const double factor = scale_ * static_cast<double>(update.weight);
@@ -48,7 +51,7 @@ BoundedUpdate BoundedEncoding::encode(std::span<const float> values, std::uint64
     update.clamped += std::abs(rotated[i]) > settings_.bound ? 1 : 0;
     const double units = std::clamp(factor * rotated[i], -limit, limit);
     update.residues[i] =
-        residue_of(coins ? round_at_random(units, *coins) : std::llround(units), settings_.bits);
+        residue_of(settings_.nearest ? std::llround(units) : round_at_random(units, coins), settings_.bits);
   }
   return update;
 }

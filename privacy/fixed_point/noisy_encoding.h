@@ -42,7 +42,9 @@ class NoisyEncoding {
   std::vector<std::int64_t> round(std::span<const float> update, const RandomRotation& rotation,
                                   ExactCoins& coins) const;
 
-  // round(), plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum.
+  // round(), plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum. The caller
+  // checks that this sum's least survivors, less its colluding clients, are at least
+  // release().honest_clients.
   std::vector<std::uint32_t> encode(std::span<const float> update, const RandomRotation& rotation,
                                     NoiseSource& secret) const;
 

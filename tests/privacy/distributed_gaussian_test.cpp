@@ -96,6 +96,7 @@ TEST(DistributedGaussian, SamplingCountsOnlyAgainstOutsiders) {
   const DistributedEpsilons always = distributed_epsilons(release, {100, 100}, 1e-6);
   EXPECT_EQ(always.against_outsiders, always.against_server);
   EXPECT_GT(always.against_server, 3 * sampled.against_outsiders);
+  EXPECT_EQ(distributed_epsilons(release, {100, 21}, 1e-6).against_outsiders, sampled.against_server);
   EXPECT_EQ(distributed_epsilons(release, {100, 0}, 1e-6).against_server, 0);
   EXPECT_THROW(distributed_epsilons(release, {100, 101}, 1e-6), ConfigError);
 }

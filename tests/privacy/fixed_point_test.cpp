@@ -91,8 +91,9 @@ TEST(RandomRotation, DependsOnSeedAndRoundAndChecksTheSize) {
 }
 
 TEST(BoundedEncoding, WorkedExample) {
-  const BoundedEncoding encoding({.bits = 16, .clients = 3, .bound = 2, .scale = 256});
-  EXPECT_EQ(encoding.encode(std::vector{0.5F, -1.25F, 0.3F}, 1).residues, (ResidueSum{128, 65216, 77}));
+  const BoundedEncoding encoding({.bits = 16, .clients = 3, .bound = 2, .scale = 256, .nearest = true});
+  EXPECT_EQ(encoding.encode(std::vector{0.5F, -1.25F, 0.3F}, 1, *make_insecure_noise_source(1)).residues,
+            (ResidueSum{128, 65216, 77}));
   EXPECT_EQ(encoding.decode(ResidueSum{65421}, 1), std::vector{-0.44921875F});
   EXPECT_FALSE(encoding.decode(ResidueSum{0}, 0).has_value());
 }
@@ -103,8 +104,7 @@ TEST(BoundedEncoding, ExtremeCohortsDoNotOverflow) {
     const BoundedEncoding encoding({.bits = bits, .clients = 7, .bound = 0.3, .most_weight = 11});
     ResidueSum sum;
     for (int client = 0; client < 7; ++client) {
-      const BoundedUpdate update = encoding.encode(std::vector{3e38F, -0.31F, 0.0F}, 1000, nullptr,
-                                                   client % 2 == 0 ? rounding.get() : nullptr);
+      const BoundedUpdate update = encoding.encode(std::vector{3e38F, -0.31F, 0.0F}, 1000, *rounding);
       EXPECT_EQ(update.weight, 11U);
       EXPECT_EQ(update.clamped, 2U);
       add_modulo(sum, update.residues, bits);
@@ -122,7 +122,19 @@ TEST(BoundedEncoding, RefusesAPossibleOverflowAndValuesThatAreNotFinite) {
   EXPECT_THROW(BoundedEncoding({.bits = 33}), ConfigError);
   EXPECT_THROW(BoundedEncoding({.bound = 0}), ConfigError);
   for (const float value : {std::nanf(""), std::numeric_limits<float>::infinity()})
-    EXPECT_THROW(BoundedEncoding(BoundedSettings{}).encode(std::vector{value}, 1), RunError);
+    EXPECT_THROW(
+        BoundedEncoding(BoundedSettings{}).encode(std::vector{value}, 1, *make_insecure_noise_source(1)),
+        RunError);
+}
+
+TEST(BoundedEncoding, ValuesBelowOneUnitAreKeptOnAverageOrRefused) {
+  BoundedSettings settings{.bits = 16, .clients = 100, .most_weight = 1000};
+  const BoundedEncoding encoding(settings);
+  const auto update = encoding.encode(std::vector(10'000, 0.5F), 1, *make_insecure_noise_source(1));
+  const std::vector<float> decoded = encoding.decode(update.residues, 1).value();
+  EXPECT_NEAR(std::accumulate(decoded.begin(), decoded.end(), 0.0) / 10'000, 0.5, 0.05);
+  settings.nearest = true;
+  EXPECT_THROW(BoundedEncoding{settings}, ConfigError);
 }
 
 TEST(BoundedEncoding, RotatedWeightedMeanHasTheErrorOfRounding) {
@@ -134,7 +146,7 @@ TEST(BoundedEncoding, RotatedWeightedMeanHasTheErrorOfRounding) {
   for (std::uint64_t weight = 1; weight <= 10; ++weight) {
     const std::vector<float> values = peaked_update(kSize, 1, weight);
     const BoundedUpdate update =
-        encoding.encode(values, weight, &rotation, make_insecure_noise_source(weight).get());
+        encoding.encode(values, weight, *make_insecure_noise_source(weight), &rotation);
     EXPECT_EQ(update.clamped, 0U);
     add_modulo(sum, update.residues, 16);
     for (std::size_t i = 0; i < kSize; ++i) error[i] += static_cast<double>(weight) * values[i] / 55;

@@ -60,9 +60,6 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
                                const std::vector<CommandSpec>& specs,
                                std::shared_ptr<const OptionSchema> schema);
 
-// Sets every key of an INI file. Returns warnings. Throws ConfigError with file and line.
-std::vector<std::string> read_config_file(const std::string& path, Options& options);
-
 // `gossamer --help`, and `gossamer COMMAND --help` for the command of that name.
 std::string usage(const std::vector<CommandSpec>& specs);
 std::string usage(const std::vector<CommandSpec>& specs, std::string_view command,

@@ -3,14 +3,11 @@
 #include <iostream>
 
 #include "cli/commands.h"
-#include "comms/curve_keys.h"
 #include "core/error.h"
-#include "core/files.h"
+#include "engine/key_folder.h"
 
 namespace gossamer {
 namespace {
-
-constexpr std::int64_t kMostClients = 1'000'000;
 
 std::int64_t clients_of(const CommandLine& line) {
   const auto given = line.extra.find("clients");
@@ -18,9 +15,9 @@ std::int64_t clients_of(const CommandLine& line) {
   const std::string& text = given->second;
   std::int64_t clients = 0;
   const auto [end, fault] = std::from_chars(text.data(), text.data() + text.size(), clients);
-  if (fault != std::errc() || end != text.data() + text.size() || clients < 1 || clients > kMostClients)
+  if (fault != std::errc() || end != text.data() + text.size() || clients < 1 || clients > kMostKeyedClients)
     throw ConfigError("--clients = " + text + ": expected a whole number from 1 to " +
-                      std::to_string(kMostClients));
+                      std::to_string(kMostKeyedClients));
   return clients;
 }
 
@@ -30,12 +27,10 @@ int keygen_command(const CommandLine& line) {
   const std::string& path = line.positional.at(0);
   const KeyFolder folder(path);
   const std::int64_t clients = clients_of(line);
-  const std::int64_t made = folder.fill(clients);
+  const std::int64_t made = make_keys(folder, clients);
   if (made == 0)
     throw ConfigError(path + ": has keys for the server and " + std::to_string(clients) +
                       " clients already; nothing was changed. Expected a new folder or more --clients");
-  const std::filesystem::path ignore = folder.server_secret().parent_path() / ".gitignore";
-  if (!std::filesystem::exists(ignore)) write_atomically(ignore, "*\n");
   std::cout << "made " << made << " key pairs in " << path;
   if (made <= clients) std::cout << "; " << clients + 1 - made << " were there already";
   std::cout << "\nserver:   --security.key_file " << folder.server_secret().string() << " --security.clients "

@@ -14,9 +14,6 @@ namespace gossamer {
 // nearest kind, on an unknown one.
 std::string list_methods(const std::vector<MethodGroup>& groups, std::string_view kind = {});
 
-// `gossamer list --json`: one object with "keys" (the fields of each OptionSpec) and "registries".
-std::string list_as_json(const OptionSchema& schema, const std::vector<MethodGroup>& groups);
-
 // The tables of docs/reference.md, in Markdown: the keys of each section with default, accepted values and
 // meaning, then the methods of each kind with their papers.
 std::string reference_keys(const OptionSchema& schema, const std::vector<MethodGroup>& groups);

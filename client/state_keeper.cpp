@@ -54,7 +54,7 @@ ClientState* StateKeeper::current(ClientId client) {
 ClientState* StateKeeper::before_training(ClientId client, Round round, bool went_back) {
   if (folder_) {
     look_back(client, round);
-  } else if (went_back && keeps_state_ && !rewind_to(round - 1)) {
+  } else if (went_back && keeps_state_ && !rewind_to(round - 1) && is_used_) {
     log_warning("the server went back to round " + std::to_string(round) + "; client " +
                 std::to_string(client) +
                 " goes on with its state of a later round, which changes the result (see run.resume)");
@@ -82,7 +82,14 @@ void StateKeeper::resume(Round version, std::span<const ClientId> clients,
   std::vector<ClientId> missing(clients.begin(), clients.end());
   if (!checkpoint_dir_.empty()) missing = restore_states(checkpoint_dir_, version, clients, states_);
   if (folder_) std::erase_if(missing, [&](ClientId client) { return folder_->has(client); });
-  if (!missing.empty()) warn_of_lost_states(options_, missing.front(), missing.size() - 1);
+  lost_ = std::move(missing);
+  if (is_used_) note_use();
+}
+
+void StateKeeper::note_use() {
+  is_used_ = true;
+  if (!lost_.empty()) warn_of_lost_states(options_, lost_.front(), lost_.size() - 1);
+  lost_.clear();
 }
 
 void StateKeeper::save(Round version, std::span<const ClientId> clients) {

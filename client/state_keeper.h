@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "client/client_states.h"
 #include "client/state_folder.h"
@@ -35,6 +36,9 @@ class StateKeeper {
   void save(Round version, std::span<const ClientId> clients);
   // The coordinator may be started again and go back: the states of its checkpoints stay in memory.
   void expect_returns();
+  // For a loop that may never keep a state: warnings of lost ones wait for note_use().
+  void expect_no_state() noexcept { is_used_ = false; }
+  void note_use();
   // The personal layers with which clients begin: those of the server's model.initial.
   void begin_with(FloatBuffer personal_layers) { first_layers_ = std::move(personal_layers); }
 
@@ -50,6 +54,8 @@ class StateKeeper {
   bool keeps_state_;
   bool in_checkpoints_;  // whether the coordinator's checkpoints can hold the states
   bool expects_returns_ = false;
+  bool is_used_ = true;
+  std::vector<ClientId> lost_;  // and not yet warned of
   CheckpointSchedule schedule_;
   Round rounds_per_version_;
   ClientStates states_;

@@ -36,7 +36,9 @@ set(sources
   site_report.cpp
   key_scope.cpp
   named_metrics.cpp
-  tensor_type.cpp)
+  tensor_type.cpp
+  config_file.cpp
+  listing.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON)

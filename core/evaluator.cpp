@@ -31,6 +31,9 @@ Evaluation& Evaluation::operator+=(const Evaluation& part) {
   correct += part.correct;
   count += part.count;
   numbers += part.numbers;
+  add_named_metrics(metrics, part.metrics);
+  has_loss = has_loss && part.has_loss;
+  has_accuracy = has_accuracy && part.has_accuracy;
   unscored.logits.insert(unscored.logits.end(), part.unscored.logits.begin(), part.unscored.logits.end());
   unscored.labels.insert(unscored.labels.end(), part.unscored.labels.begin(), part.unscored.labels.end());
   classes.resize(std::max(classes.size(), part.classes.size()));

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "core/named_metrics.h"
 #include "core/score_histogram.h"
 
 namespace gossamer {
@@ -49,6 +50,9 @@ struct Evaluation {
   NumberSums numbers{};
   // Scores take as long as a small model's evaluation, so they are computed on demand (core/class_scores.h).
   ModelOutputs unscored{};
+  // A foreign loop's evaluation has figures of its own, and may lack ours. Without a count, `count` is 1.
+  NamedMetrics metrics{};
+  bool has_loss = true, has_accuracy = true, has_count = true;
 
   double loss() const { return count == 0 ? 0 : loss_sum / static_cast<double>(count); }
   double accuracy() const { return count == 0 ? 0 : correct / static_cast<double>(count); }

@@ -26,6 +26,7 @@ constexpr auto kScopeRules = std::to_array<ScopeRule>({
     {"data.deviation", Scope::shared, true},
     {"data.mean", Scope::shared, true},
     {"data.merge_classes", Scope::shared, true},
+    {"model.frozen_checksum", Scope::shared, true},
     {"model.mlp.hidden", Scope::shared, true},
     {"model.personal", Scope::shared, true},
     {"topology.graph", Scope::shared, true},

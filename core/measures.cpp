@@ -75,12 +75,12 @@ void measure_numbers(const NumberSums& sums, Measures& measures) {
 
 Measures measures_of(const Evaluation& evaluation) {
   Measures measures;
-  measures.examples = evaluation.count;
+  measures.examples = evaluation.has_count ? evaluation.count : 0;
   if (evaluation.count == 0) return measures;
-  measures.loss = evaluation.loss();
+  if (evaluation.has_loss) measures.loss = evaluation.loss();
   if (evaluation.numbers.count == static_cast<double>(evaluation.count)) {
     measure_numbers(evaluation.numbers, measures);
-  } else {
+  } else if (evaluation.has_accuracy) {
     measures.accuracy = evaluation.accuracy();
     measure_classes(with_scores(evaluation), measures);
   }

@@ -1,11 +1,13 @@
 #include "core/memory.h"
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
 
 #include "core/control_groups.h"
+#include "core/metrics.h"
 
 namespace gossamer {
 
@@ -24,6 +26,25 @@ std::uint64_t usable_memory(std::uint64_t machine, const std::filesystem::path& 
     if (file >> bound && bound > 0) least = std::min(least, bound);  // "max" is no number
   }
   return least;
+}
+
+double peak_rss_mb() {
+  // VmHWM belongs to this program; ru_maxrss also remembers the process that started it.
+  std::ifstream status("/proc/self/status");
+  for (std::string line; std::getline(status, line);) {
+    if (line.starts_with("VmHWM:")) return std::strtod(line.c_str() + 6, nullptr) * 1024 / 1e6;
+  }
+  rusage usage{};
+  ::getrusage(RUSAGE_SELF, &usage);
+  return static_cast<double>(usage.ru_maxrss) * 1024 / 1e6;
+}
+
+std::optional<double> resident_mb() {
+  // In pages: the whole address space, then what is resident of it.
+  std::ifstream statm("/proc/self/statm");
+  std::int64_t size = 0, resident = 0;
+  if (!(statm >> size >> resident)) return std::nullopt;
+  return static_cast<double>(resident * ::sysconf(_SC_PAGESIZE)) / 1e6;
 }
 
 }  // namespace gossamer

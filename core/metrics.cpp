@@ -1,12 +1,8 @@
 #include "core/metrics.h"
 
-#include <sys/resource.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <fstream>
 #include <limits>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -179,13 +175,13 @@ std::optional<Energy> read_energy(const Json& object) {
 }
 
 // In an object of their own, so that no name replaces a field of the run.
-void write_named(Json& object, const NamedMetrics& named) {
-  for (const auto& [name, metric] : named) object["metrics"][name] = number(metric.mean());
+void write_named(Json& object, const char* key, const NamedMetrics& named) {
+  for (const auto& [name, metric] : named) object[key][name] = number(metric.mean());
 }
 
-NamedMetrics read_named(const Json& object) {
+NamedMetrics read_named(const Json& object, const char* key) {
   NamedMetrics named;
-  const auto found = object.find("metrics");
+  const auto found = object.find(key);
   if (found == object.end() || found->is_null()) return named;
   for (const auto& [name, mean] : found->get_ref<const Json::object_t&>()) {
     if (!mean.is_null()) named[name] = {mean.get<double>(), 1};
@@ -216,6 +212,7 @@ Json object_of(const RunSummary& summary) {
               {"model_sha256", summary.model_sha256},
               {"stopped_by", summary.stopped_by}};
   write_measures(object, "final_test_", summary.final_measures, beyond_accuracy());
+  write_named(object, "final_test_metrics", summary.final_named);
   object["metric"] = summary.metric;
   object["best_round"] = whole(summary.best_round);
   object["best_metric"] = number(summary.best_metric);
@@ -249,6 +246,7 @@ RunSummary summary_of(const Json& object) {
   summary.model_sha256 = text_or_empty(object, "model_sha256");
   summary.stopped_by = text_or_empty(object, "stopped_by");
   summary.final_measures = read_measures(object, "final_test_", beyond_accuracy());
+  summary.final_named = read_named(object, "final_test_metrics");
   if (object.contains("metric")) summary.metric = text_or_empty(object, "metric");
   summary.best_round = optional_integer(object, "best_round");
   summary.best_metric = optional_number(object, "best_metric");
@@ -310,8 +308,9 @@ Measures measures_of(const RunSummary& summary) {
 }
 
 void set_measures(RoundMetrics& metrics, const Evaluation& evaluation) {
-  metrics.test_accuracy = evaluation.accuracy();
-  metrics.test_loss = evaluation.loss();
+  if (evaluation.has_accuracy) metrics.test_accuracy = evaluation.accuracy();
+  if (evaluation.has_loss) metrics.test_loss = evaluation.loss();
+  metrics.test_named = evaluation.metrics;
   metrics.measures = measures_of(evaluation);
   metrics.measures.accuracy = metrics.measures.loss = std::nullopt;
 }
@@ -346,7 +345,8 @@ std::string to_json(const RoundMetrics& m) {
   write_energy(object, m.energy);
   if (m.gradient_max) object["gradient_max"] = number(m.gradient_max);
   if (m.exchanges) object["exchanges"] = *m.exchanges;
-  write_named(object, m.named);
+  write_named(object, "metrics", m.named);
+  write_named(object, "test_metrics", m.test_named);
   object["sites"] = m.sites.size() <= RoundMetrics::kMostWrittenSites ? object_of(m.sites) : Json(nullptr);
   return dumped(object);
 }
@@ -384,7 +384,8 @@ RoundMetrics round_from_json(std::string_view json) {
     m.energy = read_energy(object);
     m.gradient_max = optional_number(object, "gradient_max");
     m.exchanges = optional_integer(object, "exchanges");
-    m.named = read_named(object);
+    m.named = read_named(object, "metrics");
+    m.test_named = read_named(object, "test_metrics");
     m.sites = read_sites(object);
     return m;
   });
@@ -430,25 +431,6 @@ RecorderState recorder_state_from_json(std::string_view json) {
     return RecorderState{summary_of(object), integer<Round>(object, "last_round"),
                          integer<Round>(object, "last_evaluated"), integer<std::int64_t>(object, "samples")};
   });
-}
-
-double peak_rss_mb() {
-  // VmHWM belongs to this program; ru_maxrss also remembers the process that started it.
-  std::ifstream status("/proc/self/status");
-  for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("VmHWM:")) return std::strtod(line.c_str() + 6, nullptr) * 1024 / 1e6;
-  }
-  rusage usage{};
-  ::getrusage(RUSAGE_SELF, &usage);
-  return static_cast<double>(usage.ru_maxrss) * 1024 / 1e6;
-}
-
-std::optional<double> resident_mb() {
-  // In pages: the whole address space, then what is resident of it.
-  std::ifstream statm("/proc/self/statm");
-  std::int64_t size = 0, resident = 0;
-  if (!(statm >> size >> resident)) return std::nullopt;
-  return static_cast<double>(resident * ::sysconf(_SC_PAGESIZE)) / 1e6;
 }
 
 }  // namespace gossamer

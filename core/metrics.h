@@ -59,9 +59,11 @@ struct RoundMetrics {
   // round's exchanges, those of its line search included.
   std::optional<double> gradient_max{};
   std::optional<std::int64_t> exchanges{};
+  NamedMetrics test_named{};  // reported with the evaluation, and stored like `named`
 
   static constexpr std::size_t kMostWrittenSites = 32;
 
+  bool is_evaluated() const noexcept { return test_accuracy || test_loss || !test_named.empty(); }
   bool operator==(const RoundMetrics&) const = default;
 };
 
@@ -105,6 +107,7 @@ struct RunSummary {
   std::optional<double> best_metric{};
   std::optional<Energy> energy{};
   std::vector<std::string> advisory_keys{};  // a foreign loop need not have followed them
+  NamedMetrics final_named{};                // RoundMetrics::test_named of the last evaluation
 
   static constexpr std::size_t kMostFaults = 100;
 
@@ -114,7 +117,7 @@ struct RunSummary {
 // All measures of a round, or of a run's last evaluation. For numbers the accuracy is not set: it is r2.
 Measures measures_of(const RoundMetrics& metrics);
 Measures measures_of(const RunSummary& summary);
-// Sets test_accuracy, test_loss and measures.
+// Sets test_accuracy, test_loss, measures and test_named.
 void set_measures(RoundMetrics& metrics, const Evaluation& evaluation);
 
 // One JSON object on one line, keys in the order of docs/reference.md. What does not apply, or is not

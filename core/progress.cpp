@@ -78,10 +78,12 @@ void ProgressPrinter::inside_round(Round round, std::int64_t arrived, std::int64
 
 void ProgressPrinter::round_done(const RoundMetrics& metrics) {
   bytes_ += metrics.bytes_up + (between_peers_ ? 0 : metrics.bytes_down);
-  if (metrics.test_accuracy) {
+  if (metrics.is_evaluated()) {
     Measures measures = measures_of(metrics);
     measures.loss.reset();  // it comes last
-    evaluation_ = "  " + headline(measures, metric_, "  ");
+    evaluation_ = metrics.test_accuracy ? "  " + headline(measures, metric_, "  ") : "";
+    for (const auto& [name, metric] : metrics.test_named)
+      evaluation_ += "  " + name + format(" %.4g", metric.mean());
     if (metrics.test_loss) evaluation_ += format("  loss %.4f", unsigned_nan(*metrics.test_loss));
   }
   head_ = head(metrics.round);
@@ -102,7 +104,7 @@ std::string ProgressPrinter::head(Round round) const {
 
 std::string ProgressPrinter::details_of(const RoundMetrics& m) const {
   std::string line;
-  if (m.test_accuracy || style_ == ProgressStyle::live) line += evaluation_;
+  if (m.is_evaluated() || style_ == ProgressStyle::live) line += evaluation_;
   // Clients of a private run say nothing of their losses and samples.
   const bool concealed = m.epsilon && std::isnan(m.train_loss);
   if (!concealed) line += format("  train loss %.4f", unsigned_nan(m.train_loss));

@@ -43,14 +43,15 @@ void RunRecorder::add(const RoundMetrics& metrics) {
         Energy{before.computing_j + metrics.energy->computing_j, before.radio_j + metrics.energy->radio_j,
                before.waiting_j + metrics.energy->waiting_j};
   }
-  if (!metrics.client_accuracy.empty()) {
+  if (!metrics.client_accuracy.empty() || !metrics.sites.empty()) {
     totals_.client_accuracy = metrics.client_accuracy;
     totals_.sites = metrics.sites;
   }
-  if (!metrics.test_accuracy) return;
+  if (!metrics.is_evaluated()) return;
   totals_.final_measures = metrics.measures;
   totals_.final_measures.loss = metrics.test_loss;
-  follow_accuracy(metrics.round, *metrics.test_accuracy);
+  totals_.final_named = metrics.test_named;
+  if (metrics.test_accuracy) follow_accuracy(metrics.round, *metrics.test_accuracy);
 }
 
 void RunRecorder::follow_accuracy(Round round, double accuracy) {

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-enum class ReportKind : std::uint8_t { totals, numbers, classes, scores };
+enum class ReportKind : std::uint8_t { totals, numbers, classes, scores, partial };
 
 constexpr std::uint64_t kAboveAllScores = std::uint64_t{1} << 32U;
 constexpr std::uint64_t kLebMore = 0x80;
@@ -113,6 +113,7 @@ void read_class_counts(ReportReader& reader, Evaluation& evaluation, std::int64_
 }
 
 ReportKind report_kind(const Evaluation& evaluation) {
+  if (!evaluation.has_loss || !evaluation.has_accuracy) return ReportKind::partial;
   if (evaluation.numbers.count > 0) return ReportKind::numbers;
   if (evaluation.classes.empty()) return ReportKind::totals;
   return evaluation.has_all_scores() ? ReportKind::scores : ReportKind::classes;
@@ -128,7 +129,9 @@ ByteBuffer SiteReport::encode() const {
   const Evaluation scored = with_scores(evaluation);
   const ReportKind kind = report_kind(scored);
   put_leb(bytes, static_cast<std::uint64_t>(kind));
-  if (kind == ReportKind::totals) return bytes;
+  if (kind == ReportKind::partial)
+    put_leb(bytes, (evaluation.has_loss ? 1U : 0U) + (evaluation.has_accuracy ? 2U : 0U));
+  if (kind == ReportKind::totals || kind == ReportKind::partial) return bytes;
   if (kind == ReportKind::numbers) {
     const NumberSums& sums = evaluation.numbers;
     const std::array values{sums.mean, sums.squares, sums.squared_errors, sums.absolute_errors};
@@ -157,7 +160,12 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
   ReportReader reader(payload);
   for (const std::byte letter : reader.bytes(static_cast<std::size_t>(reader.integer(kMostNameBytes))))
     report.name += static_cast<char>(letter);
-  const auto kind = static_cast<ReportKind>(reader.integer(static_cast<std::int64_t>(ReportKind::scores)));
+  const auto kind = static_cast<ReportKind>(reader.integer(static_cast<std::int64_t>(ReportKind::partial)));
+  if (kind == ReportKind::partial) {
+    const std::int64_t measured = reader.integer(2);
+    sums.has_loss = measured == 1;
+    sums.has_accuracy = measured == 2;
+  }
   if (kind == ReportKind::numbers) read_number_sums(reader, sums);
   if (kind == ReportKind::classes) read_class_counts(reader, sums, Evaluation::kMostCountedClasses);
   if (kind == ReportKind::scores) {

@@ -15,7 +15,8 @@ namespace gossamer {
 // The payload of a client's evaluation, beside its AccuracyReport. Integers are unsigned LEB128:
 //
 //   length of the name, the name
-//   kind: 0, nothing follows; 1, numbers; 2, classes; 3, classes and scores
+//   kind: 0, nothing follows; 1, numbers; 2, classes; 3, classes and scores; 4, partial
+//   partial: 1 if the totals have a loss, plus 2 if they have an accuracy
 //   numbers: mean, squares, squared errors and absolute errors (NumberSums), as doubles
 //   classes: their number, and per class its examples, predictions and correct predictions
 //   scores: per class, the histograms of positives and negatives: the number of bins, and per bin

@@ -71,7 +71,7 @@ KeyUses classify_keys() {
       "name seed seeds out threads client_state_mb overwrite resume timestamps rounds "
       "target_accuracy patience metric tensorboard eval_every");
   add(Use::honoured, "data", "clients own");
-  add(Use::honoured, "model", "initial send out");
+  add(Use::honoured, "model", "initial send out frozen_checksum");
   add(Use::honoured, "client", "id listen state_dir server_timeout_s");
   add(Use::honoured, "server",
       "id tensors_only lr aggregator neighbour_mixing weighting outlier_factor status_listen "
@@ -123,6 +123,13 @@ void check_value_limit(const Options& options, const ValueLimit& limit) {
                  limit.accepted);
 }
 
+void check_simulated_loop(const Options& options, bool evaluates) {
+  if (!evaluates && options.text("server.evaluate") != "never")
+    refuse_foreign(options, "server.evaluate", "the loop evaluates no models", {"never"});
+  if (options.changed("run.seeds"))
+    refuse_foreign(options, "run.seeds", "a loop simulates one run at a time, with its run.seed");
+}
+
 }  // namespace
 
 std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSpec& spec) {
@@ -135,11 +142,15 @@ std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSp
 }
 
 void check_foreign_loop(const Options& options, ForeignLoop loop) {
-  const bool at_server = loop.side == ForeignLoop::Side::server;
+  const bool at_server = loop.side != ForeignLoop::Side::client;
+  const bool simulates = loop.side == ForeignLoop::Side::simulation;
   for (const ValueLimit& limit : value_limits()) {
+    if (simulates && limit.key == "topology.name") continue;  // simulated peers ask the loop too
     if (!at_server || !limit.clients_only) check_value_limit(options, limit);
   }
-  if (!loop.evaluates && options.text("server.evaluate") == (at_server ? "server" : "clients")) {
+  if (simulates) {
+    check_simulated_loop(options, loop.evaluates);
+  } else if (!loop.evaluates && options.text("server.evaluate") == (at_server ? "server" : "clients")) {
     refuse_foreign(options, "server.evaluate",
                    at_server ? "this server cannot run the model" : "this client evaluates no models",
                    {at_server ? "clients" : "server", "never"});
@@ -150,7 +161,8 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
     if (!use) refuse_foreign(options, spec.key, "only Gossamer's own training loop is known to honour it");
     if (at_server && use == ForeignUse::built_in)
       refuse_foreign(options, spec.key,
-                     "only used with built-in models and data, and this server has neither");
+                     std::string("only used with built-in models and data, and this ") +
+                         (simulates ? "simulation" : "server") + " has neither");
   }
 }
 

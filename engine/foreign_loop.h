@@ -14,8 +14,9 @@ namespace gossamer {
 
 struct ForeignLoop {
   enum class Side : std::uint8_t {
-    client,  // this process has the loop; the server and other clients may have built-in models and data
-    server,  // this process coordinates a model that it does not know
+    client,      // this process has the loop; the server and other clients may have built-in models and data
+    server,      // this process coordinates a model that it does not know
+    simulation,  // as a server, and the loop trains all clients too
   };
   Side side = Side::client;
   bool evaluates = false;  // this process can evaluate a model

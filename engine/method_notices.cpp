@@ -158,6 +158,9 @@ void announce_choices(const Options& options) {
     log_warning("client.local_epochs = " + options.raw("client.local_epochs") +
                 ": not used, since client.local_steps = " + options.raw("client.local_steps") +
                 " decides how long a round is");
+  if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
+    log_warning("run.target_accuracy = " + options.raw("run.target_accuracy") +
+                ": not used, since nobody measures it with server.evaluate = never");
   announce_cohort(options);
   announce_aggregator(options);
   announce_cosine(options);

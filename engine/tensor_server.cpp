@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "core/checkpoint_schedule.h"
 #include "core/error.h"
 #include "core/not_covered.h"
 #include "engine/configuration.h"
@@ -33,16 +34,33 @@ TensorFileForm with_guarantee(TensorFileForm form, const Options& options, std::
   return form;
 }
 
+// A file of adapters belongs to one base model, whose checksum it keeps.
+void agree_on_frozen(Options& options, TensorFileForm& form) {
+  constexpr const char* kKey = "model.frozen_checksum";
+  constexpr const char* kEntry = "gossamer_frozen";
+  const auto stored = form.metadata.find(kEntry);
+  if (stored == form.metadata.end()) {
+    if (!options.text(kKey).empty()) form.metadata[kEntry] = options.text(kKey);
+  } else if (options.text(kKey).empty()) {
+    options.set(kKey, stored->second);
+  } else if (options.text(kKey) != stored->second) {
+    throw ConfigError("model.initial = " + options.text("model.initial") +
+                      ": was trained with other frozen tensors than this model has; load the same weights");
+  }
+}
+
 }  // namespace
 
-void set_up_tensor_server(RunSetup& setup) {
+void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   Options& options = setup.options;
-  const ForeignLoop loop{.side = ForeignLoop::Side::server, .evaluates = static_cast<bool>(setup.evaluate)};
+  const ForeignLoop loop{
+      .side = place == RunsIn::simulation ? ForeignLoop::Side::simulation : ForeignLoop::Side::server,
+      .evaluates = static_cast<bool>(setup.evaluate)};
   options.set("server.tensors_only", "true");
   if (!options.given("data.own")) options.set("data.own", "true");
   if (!options.given("server.evaluate") && !loop.evaluates) options.set("server.evaluate", "never");
   check_foreign_loop(options, loop);  // before the general rules, whose advice would be for built-in models
-  resolve(options, RunsIn::zmq);
+  resolve(options, place);
   check_foreign_loop(options, loop);  // presets count too
   if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
     throw ConfigError("run.target_accuracy = " + options.raw("run.target_accuracy") +
@@ -56,7 +74,12 @@ void set_up_tensor_server(RunSetup& setup) {
     setup.initial = std::move(file.model);
     form = std::move(file.form);
   }
+  agree_on_frozen(options, form);
   announce_privacy(options, *setup.initial->layout);
+  // Nobody knows yet whether the loop keeps states, so the warning waits for the first one.
+  if (place == RunsIn::simulation && privacy_plan(options).is_private() &&
+      CheckpointSchedule(options).enabled())
+    set_not_covered(options, "states");
   setup.advisory_keys = advisory_keys(options);
   setup.save_model = [options, form = std::move(form)](const Parameters& model,
                                                        const std::filesystem::path& path,

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "engine/combinations.h"
 #include "engine/run_setup.h"
 
 namespace gossamer {
@@ -8,6 +9,7 @@ namespace gossamer {
 // `setup.options`, which are as the user gave them, and refuses the keys that only built-in models and data
 // honour. The model is `setup.initial`, or if that is null the file model.initial; the run writes it as
 // model.safetensors. Set `setup.evaluate` before, if the host can evaluate. Throws ConfigError and FileError.
-void set_up_tensor_server(RunSetup& setup);
+// `place`: RunsIn::simulation if a foreign loop trains all clients in this process.
+void set_up_tensor_server(RunSetup& setup, RunsIn place = RunsIn::zmq);
 
 }  // namespace gossamer

@@ -14,13 +14,26 @@ const Metric& chosen_metric(const Options& options) {
   return *find_metric(options.text("run.metric"));
 }
 
+BestRound::BestRound(const Options& options) : metric_(&chosen_metric(options)) {
+  const auto need = [&](const std::string& key) {
+    if (options.schema().find(key) != nullptr && options.changed(key))
+      needs_accuracy_ = key + " = " + options.raw(key);
+  };
+  if (metric_->value == &Measures::accuracy) need("run.patience");
+  need("run.target_accuracy");
+}
+
 std::optional<double> BestRound::value_of(const RoundMetrics& metrics) const {
   if (metric_->value != &Measures::accuracy) return measures_of(metrics).*metric_->value;
   return metrics.measures.r2 ? metrics.measures.r2 : metrics.test_accuracy;
 }
 
 bool BestRound::add(const RoundMetrics& metrics) {
-  if (!metrics.test_accuracy) return false;
+  if (!metrics.is_evaluated()) return false;
+  if (!metrics.test_accuracy && !needs_accuracy_.empty())
+    log_warning(std::exchange(needs_accuracy_, {}) + ": not used, since the evaluation of round " +
+                std::to_string(metrics.round) + " reports no accuracy");
+  if (!metrics.test_accuracy && metric_->value == &Measures::accuracy) return false;
   if (metrics.absent_clients > 0 && !std::exchange(warned_of_absence_, true))
     log_warning("round " + std::to_string(metrics.round) + ": " + std::to_string(metrics.absent_clients) +
                 " of the clients did not evaluate the model; best_model.pt is from such a round only if no "
@@ -29,8 +42,10 @@ bool BestRound::add(const RoundMetrics& metrics) {
   if (!value && !std::exchange(warned_of_value_, true))
     log_warning("run.metric = " + std::string(metric_->name) + ": has no value in round " +
                 std::to_string(metrics.round) +
-                ", since the test examples have one class or value, or the outputs are not numbers; such a "
-                "round cannot give best_model.pt");
+                (metrics.measures.classes == 0 && !metrics.measures.are_of_numbers()
+                     ? ", whose evaluation does not report it"
+                     : ", since the test examples have one class or value, or the outputs are not numbers") +
+                "; such a round cannot give best_model.pt");
   if (!value || !std::isfinite(*value)) return false;
   Record& record = metrics.absent_clients > 0 ? records_.by_some : records_.by_all;
   if (record.round > 0 && (metric_->lower_is_better ? *value >= record.value : *value <= record.value))

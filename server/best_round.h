@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "core/checkpoint.h"
 #include "core/metrics.h"
@@ -21,7 +22,7 @@ class BestRound {
     double value = 0;
   };
 
-  explicit BestRound(const Options& options) : metric_(&chosen_metric(options)) {}
+  explicit BestRound(const Options& options);
 
   // Returns whether this round is now the best. Warns once of absent clients, and of a missing measure.
   bool add(const RoundMetrics& metrics);
@@ -45,6 +46,8 @@ class BestRound {
 
   const Metric* metric_;
   Records records_;
+  // A key that is given and needs the accuracy, which a foreign loop need not report; empty once warned of.
+  std::string needs_accuracy_;
   bool warned_of_absence_ = false, warned_of_value_ = false;
 };
 

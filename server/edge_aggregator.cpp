@@ -8,6 +8,7 @@
 
 #include "comms/codec.h"
 #include "core/error.h"
+#include "core/reported_loss.h"
 #include "core/text.h"
 #include "server/model_round.h"
 #include "server/phases/append.h"
@@ -279,6 +280,7 @@ Report EdgeAggregator::report() {
   info.weight = weight_ / static_cast<double>(rounds_);
   info.samples = samples_;
   info.train_loss = samples_ > 0 ? loss_ / static_cast<double>(samples_) : 0;
+  if (std::isnan(info.train_loss)) info.train_loss = kNoLoss;
   info.notes.set(std::exchange(below_, {}));
   set_named_metrics(info.notes, named_);
   last_ = CompressedUpdate{std::move(info), filter_->pass(std::move(update), base_->values, round_)};

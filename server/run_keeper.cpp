@@ -68,7 +68,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   metrics.wall_s = wall_s();
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
-  if (patience_ > 0 && goes_on && end_ == nullptr && metrics.test_accuracy &&
+  if (patience_ > 0 && goes_on && end_ == nullptr && metrics.is_evaluated() &&
       best_round_.rounds_without_gain(metrics.round) >= patience_)
     end_ = kOutOfPatience;
   progress_.round_done(metrics);
@@ -118,11 +118,16 @@ void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& 
 
 void RunKeeper::note(ClientFault fault) { recorder_->note(std::move(fault)); }
 
+void RunKeeper::save_now(VersionedModel& subject) {
+  // A version that its clients still evaluate is not recorded, and a resumed run would lack its metrics.
+  const bool is_recorded = last_.round == subject.version();
+  if (schedule_.enabled() && is_recorded && last_checkpoint_ < subject.version()) checkpoint(subject);
+}
+
 RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped_by) {
   progress_.finish();
   // Clients that keep a state may be in the middle of a round; what they had at the last commit is gone.
-  const bool at_a_commit = !services_.save_clients && subject.can_save();
-  if (at_a_commit && schedule_.enabled() && last_checkpoint_ < subject.version()) checkpoint(subject);
+  if (!services_.save_clients && subject.can_save()) save_now(subject);
   if (privacy_) privacy_->sync();
   services_.save_model(*subject.model(), folder_.model());
   save_best();

@@ -90,6 +90,9 @@ class RunKeeper {
   std::optional<double> commit(const Commit& commit, VersionedModel& subject);
   // Of an earlier process, which had recorded the round and come no further than its next checkpoint.
   void commit_again(const RoundMetrics& metrics, const VersionedModel& subject);
+  // Writes a checkpoint out of turn, unless checkpoints are off or this version has one. Requires can_save(),
+  // and clients' states as they were at the last commit.
+  void save_now(VersionedModel& subject);
   // Those of the last commit.
   const RoundMetrics& last() const noexcept { return last_; }
   // Writes summary and models. `stopped_by`: rounds, target_accuracy, patience, signal, or why the run

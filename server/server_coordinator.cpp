@@ -5,6 +5,7 @@
 #include <limits>
 #include <stdexcept>
 
+#include "core/reported_loss.h"
 #include "core/subtree_report.h"
 #include "server/flow_coordinator.h"
 #include "server/lockstep_coordinator.h"
@@ -105,7 +106,7 @@ void ServerCoordinator::count_update(const UpdateInfo& info, Round staleness) {
   counted_ = true;
   weight_sum_ += server_.weight_of(info);
   metrics_.samples += info.samples;
-  loss_sum_ += info.train_loss * static_cast<double>(info.samples);
+  loss_sum_ += loss_of(info) * static_cast<double>(info.samples);
   staleness_sum_ += static_cast<double>(staleness);
   metrics_.staleness_max = std::max(metrics_.staleness_max, staleness);
 }

@@ -5,8 +5,12 @@ list(GET interface_version 0 interface_major)
 list(JOIN interface_version . interface_version)
 
 gossamer_library(gossamer_c SHARED
-  SOURCES client_role.cpp gossamer.cpp handle.cpp server_role.cpp tensors.cpp
+  SOURCES
+    calls.cpp client_role.cpp commands.cpp compressor.cpp gossamer.cpp handle.cpp host_log.cpp results.cpp
+    role.cpp tensors.cpp hosting_role.cpp request_queue.cpp server_role.cpp
+    loop_clients.cpp loop_work.cpp simulation_role.cpp
   LINKS gossamer_session gossamer_engine)
+target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c
   VERSION ${interface_version} SOVERSION ${interface_major} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map)

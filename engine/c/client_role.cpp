@@ -1,15 +1,14 @@
 // gossamer_join(): asks for the run's description, lets the loop declare its model, and steps a session.
+#include <algorithm>
 #include <atomic>
 #include <future>
 #include <utility>
 
 #include "client/client_session.h"
-#include "client/trainers/learning_rate.h"
+#include "client/loop_state.h"
 #include "comms/final_model.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/rng.h"
-#include "core/site_report.h"
 #include "core/text.h"
 #include "engine/adoption.h"
 #include "engine/c/role.h"
@@ -23,6 +22,8 @@
 
 namespace gossamer {
 namespace {
+
+constexpr const char* kStopped = "its loop has stopped";
 
 void check_joining(const Options& options, bool evaluates) {
   check_foreign_loop(options, {.side = ForeignLoop::Side::client, .evaluates = evaluates});
@@ -53,6 +54,16 @@ void announce_preparation(const Options& options) {
              "; gossamer_setting() has them");
 }
 
+void warn_of_unchecked_frozen(const Options& options, RunTensors run, LoopTensors loop) {
+  const auto here = std::ranges::count(loop, GOSSAMER_FROZEN, &gossamer_tensor::role);
+  if (!options.text(kFrozenChecksumKey).empty()) {
+    if (here == 0)
+      log_warning("the run has frozen tensors, and this loop declares none; nothing compares them");
+  } else if (here > std::ranges::count(run, TensorRole::frozen, &TensorSpec::role)) {
+    log_warning("this loop has frozen tensors that the server does not know; nothing compares them");
+  }
+}
+
 ZmqClientSettings link_settings(const Options& options, const RunDescription& run) {
   ZmqClientSettings settings;
   settings.connect = options.text("server.connect");
@@ -72,11 +83,13 @@ SessionSettings session_settings(const Options& options, const ServerConnection&
 struct Membership {
   Membership(const Options& options, const RunDescription& run, std::shared_ptr<const ParameterLayout> layout,
              double examples)
-      : journey(options, std::move(layout)),
+      : journey(options, std::move(layout), {.trainer_keeps_state = true}),
         host(options, journey, {.examples = [examples](ClientId) { return examples; }}),
         connection(connect_to_server(options, link_settings(options, run))),
         inbox(*connection.transport),
-        session(host, inbox, session_settings(options, connection)) {}
+        session(host, inbox, session_settings(options, connection)) {
+    if (!keeps_state(options)) host.states().expect_no_state();
+  }
 
   Journey journey;
   ClientHost host;
@@ -105,49 +118,57 @@ class ClientRole final : public LoopRole {
   }
 
   LoopRequest next(Clock::time_point deadline) override {
-    if (!member_) return describe(deadline);
+    if (!member_)
+      return is_closing_ ? LoopRequest{.task = GOSSAMER_FINISHED, .text = kStopped} : describe(deadline);
+    work_.reset();  // the next model may take its memory
     try {
       work_ = member_->session.next(deadline);
     } catch (const Error&) {
       member_.reset();  // no farewell to a server that is gone
       throw;
     }
-    if (work_) return request_for(*work_);
-    return member_->session.end() ? finish() : LoopRequest{};
+    if (!work_) return member_->session.end() ? finish() : LoopRequest{};
+    LoopRequest request = request_for(options_, *work_);
+    request.examples = examples_;
+    return request;
   }
 
   void declare(LoopTensors tensors, std::int64_t examples) override {
     auto layout = std::make_shared<const ParameterLayout>(declared_layout(run_.tensors, tensors));
     if (layout->fingerprint() != run_.layout_fingerprint)
       throw CallError(GOSSAMER_ERROR_TENSOR, "the frozen tensors have other values here than in the run");
-    if (examples == 0)
-      throw CallError(GOSSAMER_ERROR_CALL, "result.examples = 0; expected the client's number of examples");
+    if (!options_.text(kFrozenChecksumKey).empty()) check_frozen(options_, frozen_checksum(tensors));
+    warn_of_unchecked_frozen(options_, run_.tensors, tensors);
+    examples_ = examples;
     announce_privacy(options_, *layout);
     log_info(accepted_guarantee(options_));
     member_ = std::make_unique<Membership>(options_, run_, std::move(layout), static_cast<double>(examples));
-    if (evaluates_) member_->journey.handle(WorkTerms::kEvaluate, {"an evaluation"});
+    if (evaluates_)
+      member_->journey.handle(WorkTerms::kEvaluate, {.subject = "an evaluation", .reads_state = true});
   }
 
-  void submit(Update update) override { member_->session.submit(*work_, std::move(update)); }
-
-  void report(const Evaluation& evaluation) override {
-    CompressedUpdate answer;
-    answer.info.notes.set(AccuracyReport::of(evaluation));
-    answer.content.payload = SharedBytes::of(SiteReport{"", evaluation}.encode());
-    member_->session.reply(*work_, std::move(answer));
-  }
-
-  void fail(const std::string& reason) override {
-    const Fault fault{FaultKind::failed, "client " + std::to_string(work_->client) + ", round " +
-                                             std::to_string(work_->round) + ": " + reason};
-    if (work_->terms.task == WorkTerms::kTrain) {
-      member_->session.submit(*work_, fault);
+  void answer(const LoopRequest&, LoopAnswer answer) override {
+    ClientSession& session = member_->session;
+    // Work that is dropped must not change the state.
+    if (answer.state && !session.called_off(*work_)) keep(*answer.state);
+    if (auto* update = std::get_if<Update>(&answer.content)) {
+      session.submit(*work_, std::move(*update));
+    } else if (const auto* evaluation = std::get_if<Evaluation>(&answer.content)) {
+      session.reply(*work_, evaluation_answer(*evaluation));
     } else {
-      member_->session.reply(*work_, fault);
+      fail(std::get<Fault>(answer.content).reason);
     }
   }
 
-  bool called_off() override { return member_->session.called_off(*work_); }
+  bool called_off(const LoopRequest&) override { return member_->session.called_off(*work_); }
+
+  void stop() override {
+    is_closing_ = true;
+    if (member_) member_->session.leave(kStopped);
+  }
+
+  bool allows_several() const override { return false; }
+  std::optional<int> descriptor() const override { return std::nullopt; }
   const Options& options() const override { return options_; }
   RunTensors tensors() const override { return run_.tensors; }
 
@@ -166,16 +187,22 @@ class ClientRole final : public LoopRole {
     return {.task = GOSSAMER_DECLARE, .client = options_.integer("client.id")};
   }
 
-  LoopRequest request_for(const Assignment& work) const {
-    LoopRequest request{GOSSAMER_EVALUATE, work.client, work.round, work.model};
-    if (work.terms.task != WorkTerms::kTrain) return request;
-    request.task = GOSSAMER_TRAIN;
-    request.learning_rate = LearningRate(options_).at(work.round_of_schedules());
-    request.steps = work.terms.steps > 0 ? work.terms.steps : options_.integer("client.local_steps");
-    request.seed = Rng(static_cast<std::uint64_t>(options_.integer("run.seed")), Purpose::shuffle,
-                       static_cast<std::uint64_t>(work.client), static_cast<std::uint64_t>(work.round))
-                       .bits64();
-    return request;
+  void keep(const std::string& state) {
+    if (state == loop_state(*work_->state)) return;
+    set_loop_state(*work_->state, state);
+    StateKeeper& states = member_->host.states();
+    states.note_use();
+    if (work_->terms.task != WorkTerms::kTrain) states.after_training(work_->client, work_->round, true);
+  }
+
+  void fail(const std::string& reason) {
+    const Fault fault{FaultKind::failed, "client " + std::to_string(work_->client) + ", round " +
+                                             std::to_string(work_->round) + ": " + reason};
+    if (work_->terms.task == WorkTerms::kTrain) {
+      member_->session.submit(*work_, fault);
+    } else {
+      member_->session.reply(*work_, fault);
+    }
   }
 
   LoopRequest finish() const {
@@ -197,6 +224,7 @@ class ClientRole final : public LoopRole {
   std::atomic<bool> is_closing_ = false;
   std::future<std::optional<RunDescription>> asking_;  // its destructor waits for the thread
   RunDescription run_;
+  std::int64_t examples_ = 0;  // as declared
   std::unique_ptr<Membership> member_;
   std::optional<Assignment> work_;
 };

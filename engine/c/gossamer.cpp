@@ -1,108 +1,34 @@
-// The functions of gossamer.h: pointers are checked, and exceptions become codes.
+// The functions of gossamer.h that open and use a handle.
 #include "engine/c/gossamer.h"
 
-#include <algorithm>
-#include <array>
-#include <cstdio>
-#include <cstring>
-#include <mutex>
-#include <new>
-#include <string_view>
+#include <unistd.h>
 
-#include "core/error.h"
-#include "core/log_sink.h"
-#include "core/printable.h"
 #include "engine/c/handle.h"
-#include "engine/configuration.h"
 
 struct gossamer_handle : gossamer::LoopHandle {  // NOLINT(readability-identifier-naming)
   using LoopHandle::LoopHandle;
+  // A child of fork() has this memory, but none of the threads that use it.
+  pid_t process = getpid();
 };
 
 namespace gossamer {
 namespace {
 
-// Not a string, so that it can be set without memory.
-thread_local std::array<char, 2048> last_error_line{};
-
-gossamer_status remember(gossamer_status status, std::string_view line) noexcept {
-  std::size_t size = std::min(line.size(), last_error_line.size() - 1);
-  const auto continues_character = [](char byte) {
-    return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
-  };
-  while (size > 0 && size < line.size() && continues_character(line[size])) --size;
-  std::memcpy(last_error_line.data(), line.data(), size);
-  last_error_line[size] = '\0';
-  return status;
+LoopHandle& own_handle(gossamer_handle* handle) {
+  if (not_null(handle, "handle")->process != getpid())
+    throw wrong_call("the handle belongs to process " + std::to_string(handle->process) +
+                     ", and cannot be used after fork(); open a new one");
+  return *handle;
 }
 
-template <class Call>
-gossamer_status status_of(Call call) noexcept {
-  try {
-    try {
-      call();
-      return GOSSAMER_OK;
-    } catch (const CallError& error) {
-      return remember(error.status(), printable(error.what()));
-    } catch (const Error& error) {
-      return remember(error.exit_code(), printable(error.what()));
-    } catch (const std::bad_alloc&) {
-      throw;
-    } catch (const std::exception& error) {
-      return remember(GOSSAMER_ERROR_INTERNAL, "internal error: " + printable(error.what()));
-    }
-  } catch (const std::bad_alloc&) {
-    return remember(GOSSAMER_ERROR_MEMORY, "out of memory");
-  } catch (...) {
-    return remember(GOSSAMER_ERROR_INTERNAL, "internal error");
-  }
-}
-
-template <class Pointee>
-Pointee* not_null(Pointee* pointer, const char* name) {
-  if (pointer == nullptr) throw CallError(GOSSAMER_ERROR_CALL, std::string(name) + " is null");
-  return pointer;
-}
-
-void log_to_standard_error(void*, std::int32_t level, const char* line) {
-  constexpr std::array kNames{"debug", "info", "warning", "error"};
-  if (level != GOSSAMER_LOG_DEBUG)
-    std::fprintf(stderr, "gossamer: %s: %s\n", kNames.at(static_cast<std::size_t>(level)), line);
-}
-
-struct HostLog {
-  std::mutex mutex;
-  gossamer_log_function function = log_to_standard_error;
-  void* context = nullptr;
-} host_log;
-
-void log_to_host(LogLevel level, const std::string& line) {
-  const std::scoped_lock lock(host_log.mutex);
-  if (host_log.function != nullptr)
-    host_log.function(host_log.context, static_cast<std::int32_t>(level), line.c_str());
-}
-
-Options options_of(std::span<const char* const> settings) {
-  Options options(full_schema());
-  for (const char* const text : settings) {
-    const std::string_view setting = not_null(text, "one of the settings");
-    const std::size_t sign = setting.find('=');
-    if (sign == std::string_view::npos) throw ConfigError(std::string(setting) + ": expected KEY=VALUE");
-    options.set(setting.substr(0, sign), setting.substr(sign + 1));
-  }
-  return options;
-}
-
-gossamer_status open_handle(std::unique_ptr<LoopRole> (*make_role)(Options, bool),
-                            const char* const* settings, std::size_t count, std::uint32_t flags,
-                            gossamer_handle** handle) noexcept {
+template <class MakeRole>
+gossamer_status open_handle(MakeRole make_role, const char* const* settings, std::size_t count,
+                            std::uint32_t flags, gossamer_handle** handle) noexcept {
   return status_of([&] {
     *not_null(handle, "handle") = nullptr;
     if (flags > GOSSAMER_EVALUATES)
-      throw CallError(GOSSAMER_ERROR_CALL,
-                      "flags = " + std::to_string(flags) + "; expected 0 or GOSSAMER_EVALUATES");
-    redirect_log(log_to_host);
-    auto role = make_role(options_of(array_of(settings, count, "settings")), flags == GOSSAMER_EVALUATES);
+      throw wrong_call("flags = " + std::to_string(flags) + "; expected 0 or GOSSAMER_EVALUATES");
+    auto role = make_role(options_of(settings, count), flags == GOSSAMER_EVALUATES);
     *handle = std::make_unique<gossamer_handle>(std::move(role)).release();
   });
 }
@@ -110,14 +36,14 @@ gossamer_status open_handle(std::unique_ptr<LoopRole> (*make_role)(Options, bool
 }  // namespace
 }  // namespace gossamer
 
+using gossamer::array_of;
 using gossamer::not_null;
+using gossamer::own_handle;
 using gossamer::status_of;
 
 int32_t gossamer_interface_version(void) {
   return GOSSAMER_INTERFACE_MAJOR * 1000 + GOSSAMER_INTERFACE_MINOR;
 }
-
-const char* gossamer_last_error(void) { return gossamer::last_error_line.data(); }
 
 gossamer_status gossamer_join(const char* const* settings, size_t count, uint32_t flags,
                               gossamer_handle** handle) {
@@ -129,45 +55,60 @@ gossamer_status gossamer_serve(const char* const* settings, size_t count, uint32
   return gossamer::open_handle(gossamer::make_server_role, settings, count, flags, handle);
 }
 
+gossamer_status gossamer_simulate(const char* const* settings, size_t count, uint32_t flags,
+                                  const int64_t* examples, size_t clients, gossamer_handle** handle) {
+  const auto make_role = [&](gossamer::Options given, bool evaluates) {
+    const auto sizes = array_of(examples, clients, "examples");
+    return gossamer::make_simulation_role(std::move(given), evaluates, {sizes.begin(), sizes.end()});
+  };
+  return gossamer::open_handle(make_role, settings, count, flags, handle);
+}
+
 gossamer_status gossamer_next(gossamer_handle* handle, int32_t timeout_ms, const gossamer_request** request) {
   return status_of([&] {
     *not_null(request, "request") = nullptr;
-    *request = &not_null(handle, "handle")->next(timeout_ms);
+    *request = &own_handle(handle).next(timeout_ms);
   });
 }
 
 gossamer_status gossamer_load(gossamer_handle* handle, uint64_t request, const gossamer_tensor* tensors,
                               size_t count) {
-  return status_of(
-      [&] { not_null(handle, "handle")->load(request, gossamer::array_of(tensors, count, "tensors")); });
+  return status_of([&] { own_handle(handle).load(request, array_of(tensors, count, "tensors")); });
 }
 
 gossamer_status gossamer_answer(gossamer_handle* handle, uint64_t request, const gossamer_result* result) {
-  return status_of([&] { not_null(handle, "handle")->answer(request, *not_null(result, "result")); });
+  return status_of([&] { own_handle(handle).answer(request, not_null(result, "result")); });
 }
 
 gossamer_status gossamer_fail(gossamer_handle* handle, uint64_t request, const char* reason) {
-  return status_of([&] { not_null(handle, "handle")->fail(request, not_null(reason, "reason")); });
+  return status_of([&] { own_handle(handle).fail(request, not_null(reason, "reason")); });
 }
 
 gossamer_status gossamer_called_off(gossamer_handle* handle, uint64_t request, int32_t* called_off) {
   return status_of([&] {
     *not_null(called_off, "called_off") = 0;
-    *called_off = not_null(handle, "handle")->called_off(request) ? 1 : 0;
+    *called_off = own_handle(handle).called_off(request) ? 1 : 0;
   });
 }
 
 gossamer_status gossamer_setting(gossamer_handle* handle, const char* key, const char** value) {
   return status_of([&] {
     *not_null(value, "value") = nullptr;
-    *value = not_null(handle, "handle")->setting(not_null(key, "key"));
+    *value = own_handle(handle).setting(not_null(key, "key"));
   });
 }
 
-void gossamer_close(gossamer_handle* handle) { std::default_delete<gossamer_handle>()(handle); }
+gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor) {
+  return status_of([&] {
+    *not_null(descriptor, "descriptor") = -1;
+    *descriptor = own_handle(handle).descriptor();
+  });
+}
 
-void gossamer_set_log(gossamer_log_function function, void* context) {
-  const std::scoped_lock lock(gossamer::host_log.mutex);
-  gossamer::host_log.function = function;
-  gossamer::host_log.context = context;
+gossamer_status gossamer_stop(gossamer_handle* handle) {
+  return status_of([&] { own_handle(handle).stop(); });
+}
+
+void gossamer_close(gossamer_handle* handle) {
+  if (handle != nullptr && handle->process == getpid()) std::default_delete<gossamer_handle>()(handle);
 }

@@ -2,6 +2,7 @@
 //
 // The loop pulls requests with gossamer_next() and answers them. No call keeps a pointer that it is given,
 // except gossamer_set_log(). Use a handle from one thread at a time; different handles are independent.
+// A handle belongs to the process that has opened it: after fork() the child gets GOSSAMER_ERROR_CALL.
 #ifndef GOSSAMER_H
 #define GOSSAMER_H
 
@@ -11,7 +12,7 @@
 // A later minor version only adds: functions, constants, and fields at the end of gossamer_request and
 // gossamer_result. The major version is the number in the library's name, libgossamer.so.1.
 #define GOSSAMER_INTERFACE_MAJOR 1
-#define GOSSAMER_INTERFACE_MINOR 0
+#define GOSSAMER_INTERFACE_MINOR 1
 
 #ifdef __cplusplus
 extern "C" {
@@ -52,7 +53,7 @@ enum {
 typedef int32_t gossamer_role;
 enum {
   GOSSAMER_PARAMETER = 0,  // trained; not of an integer type
-  GOSSAMER_FROZEN = 1,     // equal everywhere, and never sent
+  GOSSAMER_FROZEN = 1,     // equal everywhere and never sent; only read in the answer to GOSSAMER_DECLARE
   GOSSAMER_BUFFER = 2,     // averaged, like the running statistics of a batch norm
 };
 
@@ -69,51 +70,70 @@ typedef struct gossamer_tensor {
 typedef int32_t gossamer_task;
 enum {
   GOSSAMER_IDLE = 0,      // nothing has come by the time-out
-  GOSSAMER_DECLARE = 1,   // first, once: answer with the loop's tensors and its number of examples
+  GOSSAMER_DECLARE = 1,   // first, once: answer with the loop's tensors and, if known, its examples
   GOSSAMER_TRAIN = 2,     // load, train, and answer with tensors and loss
-  GOSSAMER_EVALUATE = 3,  // load, test, and answer with examples, loss and accuracy
+  GOSSAMER_EVALUATE = 3,  // load, test, and answer with examples, loss, accuracy and metrics
   GOSSAMER_FINISHED = 4,  // the run is over; load the final model if tensor_count is not 0
   // The rest need no answer. A loop ignores a task that it does not know.
   GOSSAMER_LISTENING = 5,  // a server can be reached at the address in `text`
-  GOSSAMER_RECORDED = 6,   // a server has completed a round; `text` is its line of metrics.jsonl
+  GOSSAMER_RECORDED = 6,  // a server or simulation has completed a round; `text` is its line of metrics.jsonl
 };
 
 // Belongs to the handle, and is valid until its next gossamer_next() or gossamer_close().
 typedef struct gossamer_request {
   uint64_t id;
   gossamer_task task;
-  int64_t client;  // -1 if it is not known yet, and at a server
+  int64_t client;  // -1 if it is not known yet, and for the server's own requests
   int64_t round;   // 0 in a server's GOSSAMER_EVALUATE, which is for the next GOSSAMER_RECORDED
-  const gossamer_tensor* tensors;  // the run's model; `data` is null, see gossamer_load()
+  // The run's model, without the frozen tensors that it knows by their hashes alone. `data` is null, see
+  // gossamer_load().
+  const gossamer_tensor* tensors;
   size_t tensor_count;
   const char* text;  // never null; with GOSSAMER_FINISHED the reason
   // Advice for GOSSAMER_TRAIN:
   double learning_rate;  // client.lr by its schedule
   int64_t steps;         // 0: client.local_epochs passes
   uint64_t seed;         // depends on run.seed, client and round alone
+  // Since 1.1:
+  const void* state;  // in a client's GOSSAMER_TRAIN and _EVALUATE: its last result's; at first empty
+  size_t state_size;
+  int64_t last_round;  // run.rounds; 0 until the run is known
+  const char* folder;  // never null; of a server or simulation the run folder, once it exists
 } gossamer_request;
 
-// The server records the weighted mean of each name per round. Private runs send no metrics.
+// The server records the weighted mean of each name per round, for training and evaluation apart. A value
+// that is not finite is left out. The clients of a private run send no metrics.
 typedef struct gossamer_metric {
   const char* name;
   double value;
   double weight;  // 0: the result's examples
 } gossamer_metric;
 
+// Bits of gossamer_result.missing.
+enum { GOSSAMER_NO_LOSS = 1, GOSSAMER_NO_ACCURACY = 2 };
+
 // Set unused fields to 0.
 typedef struct gossamer_result {
   size_t size;                     // sizeof(gossamer_result)
   const gossamer_tensor* tensors;  // after training, frozen ones may be left out
   size_t tensor_count;
-  int64_t examples;                // after training the weight of the update, and 0 means as declared
+  // After training the weight of the update, and 0 means as declared. After an evaluation the number of test
+  // examples; 0 means none at a client, and unknown at the server.
+  int64_t examples;
   int64_t samples;                 // examples processed in training, with repeats; 0: `examples`
   double loss;                     // the mean per example
   double accuracy;                 // after an evaluation, 0 to 1
-  const gossamer_metric* metrics;  // after training, at most 32
+  const gossamer_metric* metrics;  // at most 32
   size_t metric_count;
+  // Since 1.1:
+  // A client's state for its next requests; null: unchanged. It is stored in a simulation's checkpoints or in
+  // client.state_dir, and never sent. After gossamer_fail() the state is unchanged.
+  const void* state;
+  size_t state_size;
+  uint32_t missing;  // figures that the loop has not measured; they are recorded as null
 } gossamer_result;
 
-// Flags of gossamer_join() and gossamer_serve().
+// Flags of gossamer_join(), gossamer_serve() and gossamer_simulate().
 enum {
   GOSSAMER_EVALUATES = 1,  // the loop answers GOSSAMER_EVALUATE
 };
@@ -126,16 +146,24 @@ int32_t gossamer_interface_version(void);
 // The line of this thread's last error, valid until its next error; never null.
 const char* gossamer_last_error(void);
 
-// Both take "KEY=VALUE" texts with the program's keys and return at once. After an error *handle is null.
+// The next three take "KEY=VALUE" texts with the program's keys, and "config=FILE" for all keys of a
+// configuration file. A later setting overrides an earlier one. They return at once; after an error *handle
+// is null.
 // A client of the server at server.connect, which describes the run to it.
 gossamer_status gossamer_join(const char* const* settings, size_t count, uint32_t flags,
                               gossamer_handle** handle);
 // A server at server.listen for the model that the loop declares. It runs on a thread of the library.
 gossamer_status gossamer_serve(const char* const* settings, size_t count, uint32_t flags,
                                gossamer_handle** handle);
+// A server and all its clients in virtual time, on a thread of the library. Client k has examples[k]
+// examples, and `clients` is data.clients. Several requests may be open at once, enough for run.threads
+// workers. They are loaded and answered by their ids in any order, on which no result depends. Since 1.1.
+gossamer_status gossamer_simulate(const char* const* settings, size_t count, uint32_t flags,
+                                  const int64_t* examples, size_t clients, gossamer_handle** handle);
 
 // Waits for a request; without a limit if timeout_ms is negative. The last request must have been answered,
-// failed or called off. Any error but GOSSAMER_ERROR_CALL is final, and later calls repeat it.
+// failed or called off; in a simulation only GOSSAMER_DECLARE. Any error but GOSSAMER_ERROR_CALL is final,
+// and later calls repeat it.
 gossamer_status gossamer_next(gossamer_handle* handle, int32_t timeout_ms, const gossamer_request** request);
 
 // Copies the request's model into the `data` of these tensors. Frozen ones are not written and may be left
@@ -151,11 +179,20 @@ gossamer_status gossamer_answer(gossamer_handle* handle, uint64_t request, const
 // In a private run a client that fails to train keeps the reason, sends zeros with noise, and stays.
 gossamer_status gossamer_fail(gossamer_handle* handle, uint64_t request, const char* reason);
 
-// Sets *called_off to 1 if nobody waits for the answer any more, else to 0. Cheap enough for each step.
+// Sets *called_off to 1 if nobody waits for the answer any more, else to 0. Cheap enough for each step. An
+// answer or failure is then ignored; in a simulation it frees the request's memory.
 gossamer_status gossamer_called_off(gossamer_handle* handle, uint64_t request, int32_t* called_off);
 
 // The run's value of a key, from GOSSAMER_DECLARE on. The text is valid until gossamer_close().
 gossamer_status gossamer_setting(gossamer_handle* handle, const char* key, const char** value);
+
+// For poll() and select(): readable while a request or an error waits for gossamer_next(). Do not read or
+// close it. A client has none. Since 1.1.
+gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor);
+
+// Ends a server or simulation early with a checkpoint, or lets a client leave. Returns at once. Go on calling
+// gossamer_next() until GOSSAMER_FINISHED, and answer the requests that are not called off. Since 1.1.
+gossamer_status gossamer_stop(gossamer_handle* handle);
 
 // Leaves or stops a run that is not over, and frees the handle, which may be null.
 void gossamer_close(gossamer_handle* handle);
@@ -165,6 +202,47 @@ typedef void (*gossamer_log_function)(void* context, int32_t level, const char* 
 // The log of all handles goes to this function; null: nowhere. It is called for one line at a time, from any
 // thread, and must not call the library. By default all but GOSSAMER_LOG_DEBUG goes to standard error.
 void gossamer_set_log(gossamer_log_function function, void* context);
+
+// All that follows is since 1.1. A text that a function returns is valid until the thread's next call of the
+// same function.
+
+// In place of gossamer_set_log(): lines from this level on wait for gossamer_next_log(), the newest 10,000.
+void gossamer_keep_log(int32_t least_level);
+// Takes the oldest waiting line of all handles, and sets *level unless that is null. Null if no line waits.
+const char* gossamer_next_log(int32_t* level);
+
+// A method of compression.up for one sender's series of tensors, outside a run.
+typedef struct gossamer_compressor gossamer_compressor;
+
+// Takes the compression.* keys and run.seed, and tensors as GOSSAMER_DECLARE does. Their `data` is not read.
+gossamer_status gossamer_compressor_open(const char* const* settings, size_t count,
+                                         const gossamer_tensor* tensors, size_t tensor_count,
+                                         gossamer_compressor** compressor);
+// `round`, from 1 on, selects the random draws and the step of a schedule. Only esgd needs the `loss` of
+// training; others accept NaN. Updates the residual, but not with GOSSAMER_ERROR_CALL, _TENSOR or _VALUE. The
+// bytes are valid until the compressor's next gossamer_encode() or its close.
+gossamer_status gossamer_encode(gossamer_compressor* compressor, const gossamer_tensor* tensors, size_t count,
+                                int64_t round, double loss, const void** bytes, size_t* size);
+// Writes the tensors. Invalid bytes are GOSSAMER_ERROR_VALUE, and then nothing is written.
+gossamer_status gossamer_decode(gossamer_compressor* compressor, const void* bytes, size_t size,
+                                const gossamer_tensor* tensors, size_t count);
+// The sender's residual and other state, zero at first; empty if the method has none. The caller may read and
+// write these floats until the compressor's close.
+gossamer_status gossamer_compressor_state(gossamer_compressor* compressor, float** state, size_t* count);
+// The compressor may be null.
+void gossamer_compressor_close(gossamer_compressor* compressor);
+
+// `gossamer account`, with its flags as "NAME=VALUE" texts, such as "sampling_rate=0.01". The object has
+// "epsilon" (null if infinite), "delta", "noise_multiplier", "steps" and the lines of an "explanation".
+gossamer_status gossamer_account(const char* const* settings, size_t count, const char** json);
+
+// `gossamer keygen`: makes the missing key pairs of a server and its clients in a folder. The object has the
+// number of pairs "made", and the settings of the "server" and of each of the "clients" as objects of keys.
+gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json);
+
+// `gossamer list --json`: "keys" and "registries", and Gossamer's "version". Each key also has its "use" with
+// a loop of your own: "honoured", "advice", "limited" or "built_in".
+gossamer_status gossamer_list(const char** json);
 
 // NOLINTEND(readability-identifier-naming)
 #ifdef __cplusplus

@@ -1,56 +1,20 @@
 #include "engine/c/handle.h"
 
 #include <algorithm>
-#include <cmath>
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/named_metrics.h"
-#include "core/site_report.h"
-#include "privacy/privacy_plan.h"
+#include "engine/c/results.h"
 
 namespace gossamer {
 namespace {
 
-CallError wrong_call(const std::string& what) { return {GOSSAMER_ERROR_CALL, what}; }
-
-void check_result(const gossamer_result& result, gossamer_task task) {
-  // A later minor version also accepts the sizes of the earlier ones.
-  if (result.size != sizeof(gossamer_result))
-    throw wrong_call("result.size = " + std::to_string(result.size) +
-                     "; expected sizeof(gossamer_result) = " + std::to_string(sizeof(gossamer_result)));
-  for (const auto& [name, count] : {std::pair{"examples", result.examples}, {"samples", result.samples}}) {
-    if (count < 0 || count > SiteReport::kMostExamples)
-      throw wrong_call("result." + std::string(name) + " = " + std::to_string(count) +
-                       "; expected 0 to 2^32 - 1");
-  }
-  if (task != GOSSAMER_TRAIN && result.metric_count > 0)
-    throw wrong_call("result.metrics: only training has named metrics; leave them out");
+bool needs_answer(gossamer_task task) {
+  return task == GOSSAMER_DECLARE || task == GOSSAMER_TRAIN || task == GOSSAMER_EVALUATE;
 }
 
-NamedMetrics metrics_of(const gossamer_result& result, double examples) {
-  NamedMetrics all;
-  for (const gossamer_metric& metric : array_of(result.metrics, result.metric_count, "result.metrics")) {
-    if (metric.name == nullptr) throw wrong_call("a metric's name is null");
-    const std::string subject = "metric " + std::string(metric.name);
-    if (!std::isfinite(metric.weight) || metric.weight < 0)
-      throw wrong_call(subject + ": weight = " + std::to_string(metric.weight) +
-                       "; expected a number from 0 on");
-    const double weight = metric.weight > 0 ? metric.weight : examples;
-    if (!all.emplace(metric.name, MetricSum{metric.value * weight, weight}).second)
-      throw wrong_call(subject + ": comes twice; expected each name once");
-  }
-  if (const auto refusal = refusal_of_names(all)) throw wrong_call(*refusal);
-  return all;
-}
-
-Evaluation evaluation_of(const gossamer_result& result) {
-  if (result.examples == 0) return {};
-  if (std::isnan(result.accuracy) || result.accuracy < 0 || result.accuracy > 1)
-    throw CallError(GOSSAMER_ERROR_VALUE,
-                    "result.accuracy = " + std::to_string(result.accuracy) + "; expected 0 to 1");
-  const auto examples = static_cast<double>(result.examples);
-  return {result.loss * examples, result.accuracy * examples, result.examples};
+CallError fault_of_request(std::uint64_t id, const char* what) {
+  return wrong_call("request " + std::to_string(id) + what);
 }
 
 void warn_of_rounding(RunTensors tensors) {
@@ -76,98 +40,110 @@ auto LoopHandle::or_end(Step step) {
 }
 
 const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
-  using Clock = LoopRole::Clock;
   or_end([&] {
-    if (last_.task == GOSSAMER_FINISHED) return;
-    if (is_open_ && !called_off(shown_.id))
-      throw wrong_call("request " + std::to_string(shown_.id) +
-                       " is open; call gossamer_answer() or gossamer_fail()");
+    if (shown_.task == GOSSAMER_FINISHED) return;
+    make_way();
     const std::chrono::milliseconds wait(timeout_ms < 0 ? 1000 : timeout_ms);
-    last_ = {};
-    is_open_ = is_loaded_ = false;
-    do last_ = role_->next(Clock::now() + wait);
-    while (timeout_ms < 0 && last_.task == GOSSAMER_IDLE);
-
-    is_open_ =
-        last_.task == GOSSAMER_DECLARE || last_.task == GOSSAMER_TRAIN || last_.task == GOSSAMER_EVALUATE;
-    knows_run_ = knows_run_ || last_.task == GOSSAMER_DECLARE;
-    const bool shows_model = last_.task == GOSSAMER_DECLARE || !last_.model.values.empty();
-    if (shows_model && views_.empty()) views_ = views_of(role_->tensors());
-    shown_ = {shown_.id + 1,
-              last_.task,
-              last_.client,
-              last_.round,
-              shows_model ? views_.data() : nullptr,
-              shows_model ? views_.size() : 0,
-              last_.text.c_str(),
-              last_.learning_rate,
-              last_.steps,
-              last_.seed};
+    LoopRequest request;
+    do request = role_->next(LoopRole::Clock::now() + wait);
+    while (timeout_ms < 0 && request.task == GOSSAMER_IDLE);
+    show(std::move(request));
   });
   return shown_;
 }
 
-void LoopHandle::load(std::uint64_t request, LoopTensors tensors) {
-  require_last(request);
-  if (last_.model.values.empty())
-    throw wrong_call(
-        "request " + std::to_string(request) + " has no model to load" +
-        (last_.task == GOSSAMER_FINISHED ? "; a server sends it after a whole run, by its model.send" : ""));
-  load_model(role_->tensors(), last_.model.values, tensors);
-  is_loaded_ = true;
-}
-
-void LoopHandle::answer(std::uint64_t request, const gossamer_result& result) {
-  require_open(request);
-  check_result(result, last_.task);
-  if (last_.task != GOSSAMER_DECLARE && !is_loaded_)
-    throw wrong_call("request " + std::to_string(request) +
-                     ": its model was not loaded; call gossamer_load() first");
-  const LoopTensors tensors = array_of(result.tensors, result.tensor_count, "result.tensors");
-  or_end([&] {
-    if (last_.task == GOSSAMER_TRAIN) return answer_training(result, tensors);
-    if (last_.task == GOSSAMER_EVALUATE) return role_->report(evaluation_of(result));
-    role_->declare(tensors, result.examples);
-    declared_examples_ = result.examples;
-    warn_of_rounding(role_->tensors());
-  });
-  is_open_ = false;
-}
-
-void LoopHandle::answer_training(const gossamer_result& result, LoopTensors tensors) {
-  const std::int64_t examples = result.examples > 0 ? result.examples : declared_examples_;
-  Update update;
-  update.info.weight = static_cast<double>(examples);
-  update.info.samples = result.samples > 0 ? result.samples : examples;
-  update.info.train_loss = result.loss;
-  const bool is_private = privacy_plan(role_->options()).is_private();
-  if (!is_private) set_named_metrics(update.info.notes, metrics_of(result, update.info.weight));
-  try {
-    update.values = difference_to(role_->tensors(), last_.model.values, tensors);
-    if (!std::isfinite(result.loss))
-      throw CallError(GOSSAMER_ERROR_VALUE,
-                      "result.loss = " + std::to_string(result.loss) + "; expected a finite number");
-  } catch (const CallError& error) {
-    // A loop that ended on this error would tell the server that its data has made it diverge.
-    if (error.status() != GOSSAMER_ERROR_VALUE || !is_private) throw;
-    return role_->fail(error.what());
+void LoopHandle::make_way() {
+  const auto last = held_.find(shown_.id);
+  if (last == held_.end()) return;
+  if (const gossamer_task task = last->second.request.task; needs_answer(task)) {
+    if (task != GOSSAMER_DECLARE && role_->allows_several()) return;
+    if (!called_off(shown_.id))
+      throw fault_of_request(shown_.id, " is open; call gossamer_answer() or gossamer_fail()");
   }
-  role_->submit(std::move(update));
+  held_.erase(last);
 }
 
-void LoopHandle::fail(std::uint64_t request, const std::string& reason) {
-  require_open(request);
-  if (last_.task == GOSSAMER_DECLARE) {
+void LoopHandle::show(LoopRequest request) {
+  knows_run_ = knows_run_ || request.task == GOSSAMER_DECLARE;
+  const bool shows_model = request.task == GOSSAMER_DECLARE || !request.model.values.empty();
+  if (shows_model && views_.empty()) views_ = views_of(role_->tensors());
+  text_ = std::move(request.text);
+  state_ = std::move(request.state);
+  if (!request.folder.empty()) folder_ = std::move(request.folder);
+  shown_ = {.id = shown_.id + 1,
+            .task = request.task,
+            .client = request.client,
+            .round = request.round,
+            .tensors = shows_model ? views_.data() : nullptr,
+            .tensor_count = shows_model ? views_.size() : 0,
+            .text = text_.c_str(),
+            .learning_rate = request.learning_rate,
+            .steps = request.steps,
+            .seed = request.seed,
+            .state = state_.data(),
+            .state_size = state_.size(),
+            .last_round = knows_run_ ? role_->options().integer("run.rounds") : 0,
+            .folder = folder_.c_str()};
+  held_[shown_.id] = {std::move(request)};
+}
+
+void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
+  require_known(id);
+  const auto found = held_.find(id);
+  if (found == held_.end()) throw fault_of_request(id, " is over, and has no model to load");
+  const LoopRequest& request = found->second.request;
+  if (request.model.values.empty())
+    throw fault_of_request(id, request.task == GOSSAMER_FINISHED
+                                   ? " has no model to load; a server sends it after a whole run, by its "
+                                     "model.send"
+                                   : " has no model to load");
+  // A borrowed model has gone back to its run.
+  if (is_stopped_ && !request.model.owner && called_off(id))
+    throw fault_of_request(id, " is called off, and has no model to load");
+  load_model(role_->tensors(), request.model.values, tensors);
+  found->second.is_loaded = true;
+}
+
+void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
+  const Held& held = open_request(id);
+  const gossamer_result result = complete_result(given);
+  or_end([&] {
+    if ((is_stopped_ || role_->allows_several()) && called_off(id)) return;
+    if (held.request.task == GOSSAMER_DECLARE) {
+      role_->declare(array_of(result.tensors, result.tensor_count, "result.tensors"), result.examples);
+      return warn_of_rounding(role_->tensors());
+    }
+    if (!held.is_loaded) throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
+    role_->answer(held.request, answer_of(*role_, held.request, result));
+  });
+  held_.erase(id);
+}
+
+void LoopHandle::fail(std::uint64_t id, const std::string& reason) {
+  const LoopRequest& request = open_request(id).request;
+  if (request.task == GOSSAMER_DECLARE) {
     end_ = std::make_exception_ptr(RunError("the loop has declared no model: " + reason));
   } else {
-    or_end([&] { role_->fail(reason); });
+    or_end([&] { role_->answer(request, {Fault{FaultKind::failed, reason}}); });
   }
-  is_open_ = false;
+  held_.erase(id);
 }
 
-bool LoopHandle::called_off(std::uint64_t request) {
-  require_open(request);
-  return last_.task != GOSSAMER_DECLARE && or_end([&] { return role_->called_off(); });
+bool LoopHandle::called_off(std::uint64_t id) {
+  const LoopRequest& request = open_request(id).request;
+  if (request.task == GOSSAMER_DECLARE) return is_stopped_;
+  return or_end([&] { return role_->called_off(request); });
+}
+
+void LoopHandle::stop() {
+  or_end([&] {
+    if (shown_.task != GOSSAMER_FINISHED && !std::exchange(is_stopped_, true)) role_->stop();
+  });
+}
+
+int LoopHandle::descriptor() const {
+  if (const std::optional<int> descriptor = role_->descriptor()) return *descriptor;
+  throw wrong_call("a client has no descriptor; wait with gossamer_next()");
 }
 
 const char* LoopHandle::setting(const std::string& key) {
@@ -179,16 +155,17 @@ const char* LoopHandle::setting(const std::string& key) {
   return settings_.insert(options.raw(key)).first->c_str();
 }
 
-void LoopHandle::require_last(std::uint64_t request) const {
+void LoopHandle::require_known(std::uint64_t id) const {
   if (end_) std::rethrow_exception(end_);
-  if (request == 0 || request != shown_.id)
-    throw wrong_call("request " + std::to_string(request) +
-                     ": expected the id of the last one from gossamer_next()");
+  if (id == 0 || id > shown_.id) throw fault_of_request(id, ": expected an id from gossamer_next()");
 }
 
-void LoopHandle::require_open(std::uint64_t request) const {
-  require_last(request);
-  if (!is_open_) throw wrong_call("request " + std::to_string(request) + " has its answer, or needs none");
+LoopHandle::Held& LoopHandle::open_request(std::uint64_t id) {
+  require_known(id);
+  const auto found = held_.find(id);
+  if (found == held_.end() || !needs_answer(found->second.request.task))
+    throw fault_of_request(id, " has its answer, or needs none");
+  return found->second;
 }
 
 }  // namespace gossamer

@@ -5,7 +5,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
+#include <vector>
 
+#include "client/journey.h"
 #include "core/evaluator.h"
 #include "core/options.h"
 #include "core/update.h"
@@ -23,10 +26,25 @@ struct LoopRequest {
   double learning_rate = 0;
   std::int64_t steps = 0;
   std::uint64_t seed = 0;
+  std::int64_t examples = 0;  // the client's, for a result that has no number
+  std::string state{};        // client/loop_state.h
+  std::string folder{};       // later requests repeat it
+  std::uint64_t ticket = 0;   // the role's own key
+};
+
+// GOSSAMER_TRAIN or GOSSAMER_EVALUATE with advice and state. It shares `work.model`, and has no `examples`.
+LoopRequest request_for(const Options& options, const Assignment& work);
+// For Journey::reply().
+CompressedUpdate evaluation_answer(const Evaluation& evaluation);
+
+// To GOSSAMER_TRAIN an Update, to GOSSAMER_EVALUATE an Evaluation, or to either the loop's reason as a Fault.
+struct LoopAnswer {
+  std::variant<std::monostate, Update, Evaluation, Fault> content{};  // monostate: called off
+  std::optional<std::string> state{};                                 // not set: unchanged
 };
 
 // The part that a process has in a run, behind a handle of gossamer.h. The handle checks the order of calls:
-// each answer is to the last request, and fits its task.
+// each answer is to an open request, and fits its task.
 class LoopRole {
  public:
   using Clock = std::chrono::steady_clock;
@@ -35,20 +53,22 @@ class LoopRole {
   // Not called again after GOSSAMER_FINISHED or an exception.
   virtual LoopRequest next(Clock::time_point deadline) = 0;
   virtual void declare(LoopTensors tensors, std::int64_t examples) = 0;
-  virtual void report(const Evaluation& evaluation) = 0;
-  // Only for a role that asks for training.
-  virtual void submit(Update update) = 0;
-  // To GOSSAMER_TRAIN or GOSSAMER_EVALUATE.
-  virtual void fail(const std::string& reason) = 0;
-  virtual bool called_off() = 0;
+  virtual void answer(const LoopRequest& request, LoopAnswer answer) = 0;
+  virtual bool called_off(const LoopRequest& request) = 0;
+  virtual void stop() = 0;
 
+  // Whether next() may be called while requests are open.
+  virtual bool allows_several() const = 0;
+  virtual std::optional<int> descriptor() const = 0;
   // From GOSSAMER_DECLARE on; a server has its tensors once they are declared.
   virtual const Options& options() const = 0;
   virtual RunTensors tensors() const = 0;
 };
 
-// Both throw ConfigError and FileError for faults that are known before the run.
+// All throw ConfigError and FileError for faults that are known before the run.
 std::unique_ptr<LoopRole> make_client_role(Options given, bool evaluates);
 std::unique_ptr<LoopRole> make_server_role(Options given, bool evaluates);
+std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
+                                               std::vector<std::int64_t> examples);
 
 }  // namespace gossamer

@@ -5,8 +5,10 @@
 #include <cmath>
 #include <map>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
+#include "core/checksum.h"
 #include "core/printable.h"
 
 namespace gossamer {
@@ -23,6 +25,7 @@ static_assert(GOSSAMER_FROZEN == static_cast<int>(TensorRole::frozen) &&
 
 constexpr std::size_t kHighestRank = 32;
 constexpr std::size_t kMostElements = std::size_t{1} << 40U;
+constexpr std::size_t kCachedFloats = std::size_t{1} << 14U;
 
 CallError fault_of(gossamer_status status, std::string_view tensor, const std::string& what) {
   return {status, "tensor " + std::string(tensor) + ": " + what};
@@ -45,7 +48,7 @@ struct Checked {
   std::span<std::byte> bytes;
 };
 
-Checked checked(const gossamer_tensor& tensor) {
+TensorSpec spec_of(const gossamer_tensor& tensor) {
   if (tensor.name == nullptr) throw CallError(GOSSAMER_ERROR_CALL, "a tensor's name is null");
   const auto invalid = [&](const std::string& what) {
     return fault_of(GOSSAMER_ERROR_CALL, tensor.name, what);
@@ -67,14 +70,20 @@ Checked checked(const gossamer_tensor& tensor) {
       throw invalid("shape " + text_of(spec.shape) +
                     "; expected extents from 0 on, and at most 2^40 elements");
   }
-  if (spec.size > 0 && tensor.data == nullptr) throw invalid("data is null");
+  return spec;
+}
+
+Checked checked(const gossamer_tensor& tensor) {
+  TensorSpec spec = spec_of(tensor);
+  if (spec.size > 0 && tensor.data == nullptr) throw fault_of(GOSSAMER_ERROR_CALL, spec.name, "data is null");
   const std::span bytes(static_cast<std::byte*>(tensor.data), spec.size * element_bytes(spec.type));
   return {std::move(spec), bytes};
 }
 
-std::map<std::string, Checked> by_name(LoopTensors loop) {
+std::map<std::string, Checked> by_name(LoopTensors loop, bool with_frozen) {
   std::map<std::string, Checked> all;
   for (const gossamer_tensor& tensor : loop) {
+    if (!with_frozen && tensor.role == GOSSAMER_FROZEN) continue;
     Checked one = checked(tensor);
     if (!all.emplace(tensor.name, std::move(one)).second)
       throw fault_of(GOSSAMER_ERROR_TENSOR, tensor.name, "comes twice; expected each name once");
@@ -90,9 +99,10 @@ void require_equal(const std::string& tensor, const char* property, const Proper
                  std::string(property) + " " + text_of(here) + " here, " + text_of(there) + " in the run");
 }
 
-// The loop's bytes of each tensor of the run; empty for a frozen one that is left out.
+// The loop's bytes of each tensor of the run; empty for a frozen one unless it is needed. Frozen tensors
+// that the run does not list are left to frozen_checksum().
 std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool needs_frozen) {
-  std::map<std::string, Checked> unmatched = by_name(loop);
+  std::map<std::string, Checked> unmatched = by_name(loop, needs_frozen);
   std::vector<std::span<std::byte>> bytes(run.size());
   const TensorSpec* missing = nullptr;
   for (std::size_t i = 0; i < run.size(); ++i) {
@@ -107,22 +117,25 @@ std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool n
     require_equal(own.name, "role", own.role, run[i].role);
     bytes[i] = found.mapped().bytes;
   }
+  std::erase_if(unmatched, [](const auto& one) { return one.second.spec.role == TensorRole::frozen; });
   const std::string wanted = missing == nullptr ? "" : missing->name + " " + text_of(missing->shape);
   if (!unmatched.empty())
-    throw fault_of(
-        GOSSAMER_ERROR_TENSOR, unmatched.begin()->first,
-        "not in the run's model" + (missing == nullptr ? "; leave it out" : ", which has " + wanted));
+    throw fault_of(GOSSAMER_ERROR_TENSOR, unmatched.begin()->first,
+                   "not in the run's model" +
+                       (missing == nullptr ? "; leave it out, or freeze it" : ", which has " + wanted));
   if (missing != nullptr)
     throw fault_of(GOSSAMER_ERROR_TENSOR, wanted, "is in the run's model, and missing here");
   return bytes;
 }
 
-void require_finite(const TensorSpec& tensor, std::span<const float> values) {
+// `first`: the place of these values in their tensor.
+void require_finite(const TensorSpec& tensor, std::span<const float> values, std::size_t first = 0) {
+  if (all_finite(std::as_bytes(values))) return;
   const auto bad = std::ranges::find_if(values, [](float value) { return !std::isfinite(value); });
-  if (bad == values.end()) return;
+  const std::size_t element = first + static_cast<std::size_t>(bad - values.begin());
   throw fault_of(GOSSAMER_ERROR_VALUE, tensor.name,
-                 "element " + std::to_string(bad - values.begin()) + " is " +
-                     (std::isnan(*bad) ? "NaN" : "infinite") + "; expected finite numbers");
+                 "element " + std::to_string(element) + " is " + (std::isnan(*bad) ? "NaN" : "infinite") +
+                     "; expected finite numbers");
 }
 
 void read_floats(const TensorSpec& tensor, std::span<const std::byte> bytes, std::span<float> values) {
@@ -140,6 +153,29 @@ FloatBuffer frozen_values(RunTensors run, std::span<const std::span<std::byte>> 
   return values;
 }
 
+std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
+  std::vector<TensorSpec> specs;
+  specs.reserve(loop.size());
+  for (const gossamer_tensor& tensor : loop) {
+    if (tensor.role == GOSSAMER_FROZEN) continue;
+    const TensorSpec& spec = specs.emplace_back(spec_of(tensor));
+    if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__")
+      throw fault_of(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
+                     "a model file cannot have this name; expected printable UTF-8");
+    if (spec.role == TensorRole::parameter && is_integer(spec.type))
+      throw fault_of(
+          GOSSAMER_ERROR_TENSOR, spec.name,
+          "a parameter of type " + text_of(spec.type) + "; expected a floating type, or GOSSAMER_BUFFER");
+  }
+  const auto is_trained = [](const TensorSpec& spec) {
+    return spec.role == TensorRole::parameter && spec.size > 0;
+  };
+  if (std::ranges::none_of(specs, is_trained))
+    throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a GOSSAMER_PARAMETER");
+  std::ranges::stable_sort(specs, {}, &TensorSpec::role);
+  return specs;
+}
+
 }  // namespace
 
 std::vector<gossamer_tensor> views_of(RunTensors run) {
@@ -154,35 +190,52 @@ std::vector<gossamer_tensor> views_of(RunTensors run) {
 }
 
 Parameters declared_model(LoopTensors loop) {
-  std::vector<TensorSpec> specs;
-  specs.reserve(loop.size());
-  for (const gossamer_tensor& tensor : loop) {
-    const TensorSpec& spec = specs.emplace_back(checked(tensor).spec);
-    if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__")
-      throw fault_of(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
-                     "a model file cannot have this name; expected printable UTF-8");
-    if (spec.role == TensorRole::parameter && is_integer(spec.type))
-      throw fault_of(
-          GOSSAMER_ERROR_TENSOR, spec.name,
-          "a parameter of type " + text_of(spec.type) + "; expected a floating type, or GOSSAMER_BUFFER");
-  }
-  std::ranges::stable_sort(specs, {}, &TensorSpec::role);
-  const auto bytes = match(specs, loop, true);
-  Parameters model{std::make_shared<const ParameterLayout>(specs, frozen_values(specs, bytes)), {}};
-  if (model.layout->parameter_count() == 0)
-    throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a GOSSAMER_PARAMETER");
-  model.values.resize(model.layout->size());
-  for (std::size_t i = 0; i < specs.size(); ++i) {
-    const TensorSpec& tensor = model.layout->tensors()[i];
-    const auto values = std::span(model.values).subspan(tensor.offset, tensor.size);
-    read_floats(tensor, bytes[i], values);
-    require_finite(tensor, values);
-  }
-  return model;
+  auto layout = std::make_shared<const ParameterLayout>(travelling_tensors(loop));
+  FloatBuffer values = values_of(*layout, loop);
+  return {std::move(layout), std::move(values)};
+}
+
+std::vector<TensorSpec> tensors_by_name(LoopTensors loop) {
+  std::vector<TensorSpec> specs = travelling_tensors(loop);
+  std::ranges::sort(specs, {}, [](const TensorSpec& spec) { return std::tie(spec.role, spec.name); });
+  return specs;
 }
 
 ParameterLayout declared_layout(RunTensors run, LoopTensors loop) {
   return ParameterLayout({run.begin(), run.end()}, frozen_values(run, match(run, loop, true)));
+}
+
+std::string frozen_checksum(LoopTensors loop) {
+  std::string listing;
+  std::size_t count = 0;
+  for (const auto& [name, tensor] : by_name(loop, true)) {
+    if (tensor.spec.role != TensorRole::frozen) continue;
+    ++count;
+    listing += name + ' ' + text_of(tensor.spec.shape) + ' ' + text_of(tensor.spec.type) + ' ' +
+               std::to_string(checksum_of(tensor.bytes)) + '\n';
+  }
+  return count == 0 ? "" : std::to_string(count) + ':' + std::to_string(checksum_of(listing));
+}
+
+void check_frozen(const Options& run, const std::string& checksum) {
+  const std::string& theirs = run.text(kFrozenChecksumKey);
+  if (theirs.empty() || checksum.empty() || theirs == checksum) return;
+  throw CallError(GOSSAMER_ERROR_TENSOR,
+                  "the frozen tensors have other values, names or types here than in the run (" +
+                      std::string(kFrozenChecksumKey) + " = " + checksum + " here, " + theirs +
+                      " there); load the same weights everywhere");
+}
+
+FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop) {
+  const auto bytes = match(layout.tensors(), loop, false);
+  FloatBuffer values(layout.size());
+  for (std::size_t i = 0; i < bytes.size(); ++i) {
+    const TensorSpec& tensor = layout.tensors()[i];
+    const auto own = std::span(values).subspan(tensor.offset, tensor.size);
+    read_floats(tensor, bytes[i], own);
+    require_finite(tensor, own);
+  }
+  return values;
 }
 
 void load_model(RunTensors run, std::span<const float> model, LoopTensors loop) {
@@ -195,21 +248,29 @@ void load_model(RunTensors run, std::span<const float> model, LoopTensors loop) 
 
 FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTensors loop) {
   const auto bytes = match(run, loop, false);
-  FloatBuffer difference(model.size(), 0.0F);
+  FloatBuffer difference(model.size());
   FloatBuffer rounded;
   for (std::size_t i = 0; i < run.size(); ++i) {
     const TensorSpec& tensor = run[i];
-    if (tensor.role == TensorRole::frozen) continue;
-    std::span<const float> received = model.subspan(tensor.offset, tensor.size);
-    if (tensor.type != TensorType::f32) {
-      rounded.assign(received.begin(), received.end());
-      round_to(tensor.type, rounded);
-      received = rounded;
+    if (tensor.role == TensorRole::frozen) {
+      std::ranges::fill(std::span(difference).subspan(tensor.offset, tensor.size), 0.0F);
+      continue;
     }
-    const auto values = std::span(difference).subspan(tensor.offset, tensor.size);
-    read_floats(tensor, bytes[i], values);
-    for (std::size_t k = 0; k < values.size(); ++k) values[k] -= received[k];
-    require_finite(tensor, values);
+    // In pieces that stay in the cache, so that a large model passes through memory once.
+    const std::size_t width = element_bytes(tensor.type);
+    for (std::size_t first = 0; first < tensor.size; first += kCachedFloats) {
+      const std::size_t count = std::min(kCachedFloats, tensor.size - first);
+      std::span<const float> received = model.subspan(tensor.offset + first, count);
+      if (tensor.type != TensorType::f32) {
+        rounded.assign(received.begin(), received.end());
+        round_to(tensor.type, rounded);
+        received = rounded;
+      }
+      const auto values = std::span(difference).subspan(tensor.offset + first, count);
+      read_floats(tensor, bytes[i].subspan(first * width, count * width), values);
+      for (std::size_t k = 0; k < count; ++k) values[k] -= received[k];
+      require_finite(tensor, values, first);
+    }
   }
   return difference;
 }

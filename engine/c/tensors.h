@@ -1,25 +1,16 @@
 #pragma once
 
 #include <span>
-#include <stdexcept>
 #include <string>
 #include <vector>
 
 #include "core/layout.h"
-#include "engine/c/gossamer.h"
+#include "engine/c/calls.h"
 
 // The edge between a loop's named tensors and the engine's flat floats. All of it throws CallError.
 namespace gossamer {
 
-// A fault of the caller of gossamer.h, after which the handle is as before.
-class CallError : public std::runtime_error {
- public:
-  CallError(gossamer_status status, const std::string& what) : std::runtime_error(what), status_(status) {}
-  gossamer_status status() const noexcept { return status_; }
-
- private:
-  gossamer_status status_;
-};
+inline constexpr const char* kFrozenChecksumKey = "model.frozen_checksum";
 
 using LoopTensors = std::span<const gossamer_tensor>;
 using RunTensors = std::span<const TensorSpec>;
@@ -27,11 +18,20 @@ using RunTensors = std::span<const TensorSpec>;
 // Without data. Names and shapes point into `run`.
 std::vector<gossamer_tensor> views_of(RunTensors run);
 
-// A server's model: the loop's tensors in the order of their roles.
+// A server's model: the loop's tensors in the order of their roles, without the frozen ones.
 Parameters declared_model(LoopTensors loop);
+// The same tensors, within a role in the order of their names. Their data is not read.
+std::vector<TensorSpec> tensors_by_name(LoopTensors loop);
 // A client's layout: the run's tensors, all of which the loop has, with the loop's frozen values.
 ParameterLayout declared_layout(RunTensors run, LoopTensors loop);
 
+// For kFrozenChecksumKey: over names, shapes, types and bytes, in any order. Empty without frozen tensors.
+std::string frozen_checksum(LoopTensors loop);
+// Compares it with the run's, if both have one.
+void check_frozen(const Options& run, const std::string& checksum);
+
+// The flat vector of the loop's tensors, which are finite.
+FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop);
 // Writes all tensors but the frozen ones, or none.
 void load_model(RunTensors run, std::span<const float> model, LoopTensors loop);
 // The loop's tensors minus those that load_model() has written; 0 for frozen ones.

@@ -99,7 +99,8 @@ void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetri
     const auto& [name, evaluation] = report.value();
     if (evaluation.count == 0) continue;
     all += evaluation;
-    metrics.client_accuracy[client] = evaluation.accuracy();
+    add_named_metrics(all.metrics, named_metrics_of(answer.info.notes));
+    if (evaluation.has_accuracy) metrics.client_accuracy[client] = evaluation.accuracy();
     metrics.sites.push_back(
         {name.empty() ? std::to_string(client) : printable(name), client, measures_of(evaluation)});
   }

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/error.h"
+#include "core/listing.h"
 #include "core/files.h"
 
 namespace gossamer {

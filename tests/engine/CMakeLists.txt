@@ -11,5 +11,9 @@ if(TARGET gossamer_c)
              "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
   gossamer_test(serve_tests THREADS LABELS zmq SOURCES serve_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
   gossamer_test(c_interface_tests THREADS LABELS zmq
-    SOURCES c_interface_test.cpp LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})
+    SOURCES c_interface_test.cpp c_runs_test.cpp c_tools_test.cpp
+    LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})
+  target_compile_options(c_interface_tests PRIVATE -Wno-missing-field-initializers)  # unused fields of C are 0
+  gossamer_test(loop_simulation_tests THREADS LABELS zmq
+    SOURCES simulate_test.cpp simulated_loop.cpp LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})
 endif()

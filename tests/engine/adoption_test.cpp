@@ -96,7 +96,8 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
       "client.class_weights", "compression.skip", "data.categorical",   "data.classes",
       "data.client_column",   "data.columns",     "data.deviation",     "data.drop",
       "data.label",           "data.mean",        "data.merge_classes", "model.file_checksum",
-      "model.mlp.hidden",     "model.personal",   "topology.tree.sync", "topology.tree.fanout"};
+      "model.mlp.hidden",     "model.personal",   "topology.tree.sync", "topology.tree.fanout",
+      "model.frozen_checksum"};
   auto schema = std::make_shared<OptionSchema>(*full_schema());
   schema->add(text_option("model.cache", "", "a key whose author has not thought of scopes"));
   const Options given(schema);

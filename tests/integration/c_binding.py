@@ -1,4 +1,4 @@
-"""gossamer.h for tests, through ctypes. GOSSAMER_LIBRARY names libgossamer.so."""
+"""Version 1.0 of gossamer.h for tests, through ctypes. GOSSAMER_LIBRARY names libgossamer.so."""
 
 import ctypes
 import os

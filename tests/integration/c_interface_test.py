@@ -224,7 +224,7 @@ class Calls(Loops):
         listed = subprocess.check_output(["nm", "-D", "--defined-only", c.LIBRARY], text=True)
         self.assertEqual({line.split()[2].split("@")[0] for line in listed.splitlines() if line.split()[1] != "A"},
                          set(re.findall(r"^\w[\w *]* (gossamer_\w+)\(", HEADER.read_text(), re.M)))
-        self.assertEqual(c.library.gossamer_interface_version(), 1000)
+        self.assertEqual(c.library.gossamer_interface_version(), 1001)
 
     def test_types_metrics_and_evaluations(self):
         model = {**small_model(), "half": np.ones(2, np.float16), "double": np.ones(1),
@@ -318,10 +318,9 @@ class Calls(Loops):
         self.refused(c.CALL, "known from GOSSAMER_DECLARE on", client.setting, "client.lr")
         request = self.expect(client, c.DECLARE)
         self.assertEqual([(t.name, t.role, t.shape[:t.rank]) for t in request.tensors[:request.tensor_count]],
-                         [(b"w", c.PARAMETER, [2, 3]), (b"frozen", c.FROZEN, [2]), (b"buffer", c.BUFFER, [])])
+                         [(b"w", c.PARAMETER, [2, 3]), (b"buffer", c.BUFFER, [])])
         self.refused(c.CONFIG, "nearest known one is client.lr", client.setting, "client.lrr")
         self.refused(c.CALL, "has no model to load", client.load, model)
-        self.refused(c.CALL, "result.examples = 0", client.answer, model)
         self.refused(c.TENSOR, "frozen tensors have other values", client.answer,
                      {**model, "frozen": model["frozen"] + 1}, examples=1)
         client.answer(model, examples=1)
@@ -361,7 +360,7 @@ class Calls(Loops):
                                  ("reason", "fail", here, number, None), ("key", "setting", here, None, out),
                                  ("called_off", "called_off", here, number, None)]:
             self.refused(c.CALL, f"{line} is null", c.call, *arguments)
-        self.refused(c.CALL, "expected the id of the last one", c.call, "fail", here, number - 1, b"")
+        self.refused(c.CALL, "expected an id from gossamer_next()", c.call, "fail", here, number + 1, b"")
 
         client.answer({**model, "w": w * 2})
         self.refused(c.CALL, "has its answer", client.answer, model)

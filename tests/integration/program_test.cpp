@@ -85,7 +85,7 @@ TEST(Program, MistakesAreOneLineAndTheirExitCode) {
   expect_refusal(say({"evaluate", "--model", (folder / "none.pt").string()}), 4, "none.pt");
   expect_refusal(say({"server", "--server.listen", "tcp://0.0.0.0:5555"}), 2, "security.insecure");
   expect_refusal(say({"bench", "trains"}), 2,
-                 "expected train, compression, allreduce, ddp, server or privacy");
+                 "expected train, compression, allreduce, ddp, server, privacy or secagg");
   expect_refusal(say({"bench", "server", "--json", (folder / "none/rows.json").string()}), 2,
                  "cannot be written");
   expect_refusal(say({"bench", "allreduce"}), 2, "start it with mpirun -n 2");
@@ -311,6 +311,13 @@ TEST(Program, AnIgnoredNumberOfEpochsIsWarnedOf) {
   const char* const warning = "client.local_epochs = 5: not used, since client.local_steps = 10";
   EXPECT_THAT(say(epochs + Words{"--algorithm.name", "local_sgd"}).text, HasSubstr(warning));
   EXPECT_THAT(say(epochs).text, ::testing::Not(HasSubstr("not used")));
+}
+
+TEST(Program, ATargetThatNobodyMeasuresIsWarnedOf) {
+  const Words target{"simulate", "--dry-run", "--run.target_accuracy", "0.9"};
+  EXPECT_THAT(say(target + Words{"--server.evaluate", "never"}).text,
+              HasSubstr("run.target_accuracy = 0.9: not used, since nobody measures it"));
+  EXPECT_THAT(say(target).text, ::testing::Not(HasSubstr("not used")));
 }
 
 TEST(Program, ADryRunCountsWhatClientsKeep) {

@@ -6,7 +6,7 @@ from pathlib import Path
 # Keys that the oracle sets itself, or that name devices, addresses and secrets.
 NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
                        r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients)$|data\.(path|own)$|"
-                       r"model\.(file_checksum|out)$|privacy\.(insecure_seed|not_covered)$|"
+                       r"model\.(file_checksum|frozen_checksum|out)$|privacy\.(insecure_seed|not_covered)$|"
                        r".*(listen|connect|timeout_s)$")
 
 # A run of a few hundredths of a second. These keys give way to features, and to refusals that name them.

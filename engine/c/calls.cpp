@@ -1,0 +1,77 @@
+#include "engine/c/calls.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <new>
+#include <string_view>
+
+#include "core/config_file.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/printable.h"
+#include "engine/configuration.h"
+
+namespace gossamer {
+namespace {
+
+// Not a string, so that it can be set without memory.
+thread_local std::array<char, 2048> last_error_line{};
+
+gossamer_status remember(gossamer_status status, std::string_view line) noexcept {
+  std::size_t size = std::min(line.size(), last_error_line.size() - 1);
+  const auto continues_character = [](char byte) {
+    return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
+  };
+  while (size > 0 && size < line.size() && continues_character(line[size])) --size;
+  std::memcpy(last_error_line.data(), line.data(), size);
+  last_error_line[size] = '\0';
+  return status;
+}
+
+}  // namespace
+
+gossamer_status status_of_exception() noexcept {
+  try {
+    try {
+      throw;
+    } catch (const CallError& error) {
+      return remember(error.status(), printable(error.what()));
+    } catch (const Error& error) {
+      return remember(error.exit_code(), printable(error.what()));
+    } catch (const std::bad_alloc&) {
+      throw;
+    } catch (const std::exception& error) {
+      return remember(GOSSAMER_ERROR_INTERNAL, "internal error: " + printable(error.what()));
+    }
+  } catch (const std::bad_alloc&) {
+    return remember(GOSSAMER_ERROR_MEMORY, "out of memory");
+  } catch (...) {
+    return remember(GOSSAMER_ERROR_INTERNAL, "internal error");
+  }
+}
+
+std::pair<std::string, std::string> key_and_value_of(const char* setting) {
+  const std::string text = not_null(setting, "one of the settings");
+  const std::size_t sign = text.find('=');
+  if (sign == std::string::npos) throw ConfigError(text + ": expected KEY=VALUE");
+  return {text.substr(0, sign), text.substr(sign + 1)};
+}
+
+Options options_of(const char* const* settings, std::size_t count) {
+  take_over_log();
+  Options options(full_schema());
+  for (const char* const setting : array_of(settings, count, "settings")) {
+    const auto [key, value] = key_and_value_of(setting);
+    if (key == "config") {
+      for (const std::string& warning : read_config_file(value, options)) log_warning(warning);
+    } else {
+      options.set(key, value);
+    }
+  }
+  return options;
+}
+
+}  // namespace gossamer
+
+const char* gossamer_last_error(void) { return gossamer::last_error_line.data(); }

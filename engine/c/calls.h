@@ -1,0 +1,58 @@
+#pragma once
+
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "core/options.h"
+#include "engine/c/gossamer.h"
+
+// The common parts of the functions of gossamer.h: pointers are checked, and exceptions become codes.
+namespace gossamer {
+
+// A fault of the caller of gossamer.h, after which the handle is as before.
+class CallError : public std::runtime_error {
+ public:
+  CallError(gossamer_status status, const std::string& what) : std::runtime_error(what), status_(status) {}
+  gossamer_status status() const noexcept { return status_; }
+
+ private:
+  gossamer_status status_;
+};
+
+inline CallError wrong_call(const std::string& what) { return {GOSSAMER_ERROR_CALL, what}; }
+
+template <class Pointee>
+Pointee* not_null(Pointee* pointer, const char* name) {
+  if (pointer == nullptr) throw wrong_call(std::string(name) + " is null");
+  return pointer;
+}
+
+// Throws CallError if the array is null but not empty.
+template <class Element>
+std::span<const Element> array_of(const Element* first, std::size_t count, const char* name) {
+  return {count > 0 ? not_null(first, name) : first, count};
+}
+
+// The code of the exception that is being handled. Its line becomes gossamer_last_error().
+gossamer_status status_of_exception() noexcept;
+
+template <class Call>
+gossamer_status status_of(Call call) noexcept {
+  try {
+    call();
+    return GOSSAMER_OK;
+  } catch (...) {
+    return status_of_exception();
+  }
+}
+
+// From now on the engine's log goes to the host, as gossamer_set_log() or gossamer_keep_log() has asked.
+void take_over_log();
+
+// The two sides of "KEY=VALUE". Both throw ConfigError.
+std::pair<std::string, std::string> key_and_value_of(const char* setting);
+Options options_of(const char* const* settings, std::size_t count);
+
+}  // namespace gossamer

@@ -1,0 +1,92 @@
+// The program's commands account, keygen and list as functions of gossamer.h.
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "comms/curve_keys.h"
+#include "core/error.h"
+#include "core/listing.h"
+#include "core/plain_text.h"
+#include "engine/c/calls.h"
+#include "engine/configuration.h"
+#include "engine/foreign_loop.h"
+#include "engine/key_folder.h"
+#include "privacy/accountants/account.h"
+
+namespace gossamer {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+// Each `make` has a type of its own, and so a text of its own.
+template <class Make>
+gossamer_status return_json(const char** json, Make make) noexcept {
+  return status_of([&] {
+    thread_local std::string text;
+    *not_null(json, "json") = nullptr;
+    take_over_log();
+    text = make().dump();
+    *json = text.c_str();
+  });
+}
+
+Json account_as_json(std::span<const char* const> settings) {
+  std::map<std::string, std::string> flags;
+  for (const char* const setting : settings) {
+    const auto [name, value] = key_and_value_of(setting);
+    flags[name] = value;
+  }
+  const AccountAnswer answer = account(flags);
+  return {{"epsilon", answer.epsilon},  // infinity becomes null
+          {"delta", answer.delta},
+          {"noise_multiplier", answer.noise},
+          {"steps", answer.steps},
+          {"explanation", answer.explanation}};
+}
+
+Json keys_as_json(const std::string& path, std::int64_t clients) {
+  if (path.empty() || !is_utf8(path))
+    throw ConfigError("folder = \"" + path + "\": expected a path in UTF-8");
+  if (clients < 1 || clients > kMostKeyedClients)
+    throw ConfigError("clients = " + std::to_string(clients) + ": expected 1 to " +
+                      std::to_string(kMostKeyedClients));
+  const KeyFolder folder(path);
+  Json keys;
+  keys["made"] = make_keys(folder, clients);
+  keys["server"] = {{"security.key_file", folder.server_secret().string()},
+                    {"security.clients", folder.clients().string()}};
+  for (ClientId client = 0; client < clients; ++client) {
+    keys["clients"].push_back({{"client.id", client},
+                               {"security.key_file", folder.client_secret(client).string()},
+                               {"security.server_key", folder.server_public().string()}});
+  }
+  return keys;
+}
+
+Json list_with_uses() {
+  constexpr std::array kUses{"honoured", "advice", "built_in", "limited"};  // in the order of ForeignUse
+  const auto schema = full_schema();
+  Json all = Json::parse(list_as_json(*schema, all_methods()));
+  for (Json& key : all["keys"]) {
+    const auto use = foreign_use(*schema, *schema->find(key["key"].get<std::string>()));
+    key["use"] = kUses.at(static_cast<std::size_t>(use.value_or(ForeignUse::built_in)));
+  }
+  all["version"] = GOSSAMER_VERSION;
+  return all;
+}
+
+}  // namespace
+}  // namespace gossamer
+
+gossamer_status gossamer_account(const char* const* settings, size_t count, const char** json) {
+  using namespace gossamer;
+  return return_json(json, [&] { return account_as_json(array_of(settings, count, "settings")); });
+}
+
+gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json) {
+  using namespace gossamer;
+  return return_json(json, [&] { return keys_as_json(not_null(folder, "folder"), clients); });
+}
+
+gossamer_status gossamer_list(const char** json) {
+  return gossamer::return_json(json, [] { return gossamer::list_with_uses(); });
+}

@@ -1,0 +1,114 @@
+// Runs a server or a simulation on a thread, whose calls of its host become the loop's requests.
+#include "engine/c/hosting_role.h"
+
+#include <atomic>
+#include <thread>
+#include <utility>
+
+#include "core/error.h"
+
+namespace gossamer {
+namespace {
+
+class HostingRole final : public LoopRole {
+ public:
+  HostingRole(Options given, bool evaluates, HostedRun hosted)
+      : options_(std::move(given)), evaluates_(evaluates), hosted_(std::move(hosted)) {
+    queue_.tell({.task = GOSSAMER_DECLARE});
+  }
+
+  ~HostingRole() override {
+    is_stopping_ = true;
+    queue_.call_off();
+  }
+
+  LoopRequest next(Clock::time_point deadline) override { return queue_.pop(deadline); }
+
+  void declare(LoopTensors tensors, std::int64_t) override {
+    RunSetup setup{.options = options_};
+    if (options_.text("model.initial").empty())
+      setup.initial = std::make_shared<const Parameters>(declared_model(tensors));
+    const std::string frozen = frozen_checksum(tensors);
+    check_frozen(options_, frozen);
+    if (!frozen.empty()) setup.options.set(kFrozenChecksumKey, frozen);
+    if (evaluates_) setup.evaluate = [this](const Parameters& model) { return have_evaluated(model); };
+    setup.stop_requested = [this] { return is_stopping_.load(); };
+    setup.recorded = [this](const RoundMetrics& metrics) {
+      queue_.tell({.task = GOSSAMER_RECORDED, .round = metrics.round, .text = to_json(metrics)});
+    };
+    hosted_.set_up(setup);
+    const ParameterLayout& layout = *setup.initial->layout;
+    if (declared_layout(layout.tensors(), tensors).fingerprint() != layout.fingerprint())
+      throw CallError(GOSSAMER_ERROR_TENSOR,
+                      "the frozen tensors have other values here than in model.initial");
+    options_ = setup.options;
+    layout_ = setup.initial->layout;
+    thread_ = std::jthread([this, own = std::move(setup)]() mutable { run(own); });
+  }
+
+  void answer(const LoopRequest& request, LoopAnswer answer) override {
+    queue_.answer(request.ticket, std::move(answer));
+  }
+
+  bool called_off(const LoopRequest& request) override { return queue_.is_called_off(request.ticket); }
+
+  void stop() override {
+    is_stopping_ = true;
+    if (!layout_) {
+      queue_.tell({.task = GOSSAMER_FINISHED, .text = "signal"});
+    } else if (hosted_.stop_calls_off) {
+      queue_.call_off();
+    } else {
+      queue_.wake();
+    }
+  }
+
+  bool allows_several() const override { return hosted_.allows_several; }
+  std::optional<int> descriptor() const override { return queue_.descriptor(); }
+  const Options& options() const override { return options_; }
+  RunTensors tensors() const override { return layout_ ? RunTensors(layout_->tensors()) : RunTensors(); }
+
+ private:
+  // The following two are called on the run's thread. The loop borrows the model while this thread waits.
+  Evaluation have_evaluated(const Parameters& model) {
+    LoopAnswer answer =
+        queue_.wait(queue_.ask({.task = GOSSAMER_EVALUATE, .model = {nullptr, model.values}}));
+    if (const auto* fault = std::get_if<Fault>(&answer.content))
+      throw RunError("the server's evaluation has failed: " + fault->reason);
+    if (auto* evaluation = std::get_if<Evaluation>(&answer.content)) return std::move(*evaluation);
+    return {.has_loss = false, .has_accuracy = false};
+  }
+
+  void run(RunSetup& setup) noexcept {
+    try {
+      LoopRequest finished{.task = GOSSAMER_FINISHED};
+      if (const std::optional<RunResult> result = hosted_.run(setup, queue_)) {
+        finished.round = result->model.version;
+        finished.model = result->model.values;
+        finished.text = result->summary.stopped_by;
+        finished.folder = result->folder.string();
+      }
+      queue_.call_off();
+      queue_.tell(std::move(finished));
+    } catch (...) {
+      queue_.call_off();
+      queue_.fail(std::current_exception());
+    }
+  }
+
+  Options options_;  // as given, until the model is declared
+  bool evaluates_;
+  HostedRun hosted_;
+  std::shared_ptr<const ParameterLayout> layout_;
+  std::atomic<bool> is_stopping_ = false;
+  RequestQueue queue_;
+  std::jthread thread_;  // last, so that it ends first
+};
+
+}  // namespace
+
+std::unique_ptr<LoopRole> make_hosting_role(Options given, bool evaluates, HostedRun hosted) {
+  return std::make_unique<HostingRole>(std::move(given), evaluates, std::move(hosted));
+}
+
+}  // namespace gossamer

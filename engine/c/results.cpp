@@ -1,0 +1,123 @@
+#include "engine/c/results.h"
+
+#include <cmath>
+#include <cstring>
+
+#include "core/named_metrics.h"
+#include "core/reported_loss.h"
+#include "core/site_report.h"
+#include "privacy/privacy_plan.h"
+#include "server/cohort/cohort_sampler.h"
+
+namespace gossamer {
+namespace {
+
+NamedMetrics metrics_of(const gossamer_result& result, double examples) {
+  NamedMetrics all;
+  for (const gossamer_metric& metric : array_of(result.metrics, result.metric_count, "result.metrics")) {
+    if (metric.name == nullptr) throw wrong_call("a metric's name is null");
+    const std::string subject = "metric " + std::string(metric.name);
+    if (!std::isfinite(metric.weight) || metric.weight < 0)
+      throw wrong_call(subject + ": weight = " + std::to_string(metric.weight) +
+                       "; expected a number from 0 on");
+    const double weight = metric.weight > 0 ? metric.weight : examples;
+    if (!all.emplace(metric.name, MetricSum{metric.value * weight, weight}).second)
+      throw wrong_call(subject + ": comes twice; expected each name once");
+  }
+  if (const auto refusal = refusal_of_names(all)) throw wrong_call(*refusal);
+  std::erase_if(all, [](const auto& metric) { return !std::isfinite(metric.second.mean()); });
+  return all;
+}
+
+Evaluation evaluation_of(const LoopRequest& request, const gossamer_result& result) {
+  Evaluation evaluation;
+  // A client's figures count by its examples. The server's stand alone.
+  if (result.examples == 0 && request.client >= 0) return evaluation;
+  evaluation.has_count = result.examples > 0;
+  evaluation.has_loss = (result.missing & GOSSAMER_NO_LOSS) == 0;
+  evaluation.has_accuracy = (result.missing & GOSSAMER_NO_ACCURACY) == 0;
+  if (evaluation.has_accuracy && (std::isnan(result.accuracy) || result.accuracy < 0 || result.accuracy > 1))
+    throw CallError(GOSSAMER_ERROR_VALUE,
+                    "result.accuracy = " + std::to_string(result.accuracy) + "; expected 0 to 1");
+  evaluation.count = evaluation.has_count ? result.examples : 1;
+  const auto examples = static_cast<double>(evaluation.count);
+  if (evaluation.has_loss) evaluation.loss_sum = result.loss * examples;
+  if (evaluation.has_accuracy) evaluation.correct = result.accuracy * examples;
+  evaluation.metrics = metrics_of(result, examples);
+  return evaluation;
+}
+
+double training_loss_of(const Options& options, const gossamer_result& result) {
+  if ((result.missing & GOSSAMER_NO_LOSS) == 0) {
+    if (std::isfinite(result.loss)) return result.loss == 0 ? 0.0 : result.loss;  // not kNoLoss
+    throw CallError(GOSSAMER_ERROR_VALUE,
+                    "result.loss = " + std::to_string(result.loss) + "; expected a finite number");
+  }
+  const auto needed_by = [&](const std::string& key) {
+    return wrong_call(key + " = " + options.text(key) + ": goes by the loss of training, which is missing");
+  };
+  if (options.text("compression.up") == "esgd") throw needed_by("compression.up");
+  if (cohort_samplers().make(options)->listens()) throw needed_by("cohort.sampler");
+  return kNoLoss;
+}
+
+Update update_of(const LoopRole& role, const LoopRequest& request, const gossamer_result& result,
+                 bool is_private) {
+  const std::int64_t examples = result.examples > 0 ? result.examples : request.examples;
+  if (examples == 0)
+    throw wrong_call("result.examples = 0, as in the declaration; expected the client's number of examples");
+  Update update;
+  update.info.weight = static_cast<double>(examples);
+  update.info.samples = result.samples > 0 ? result.samples : examples;
+  if (!is_private) set_named_metrics(update.info.notes, metrics_of(result, update.info.weight));
+  update.values = difference_to(role.tensors(), request.model.values,
+                                array_of(result.tensors, result.tensor_count, "result.tensors"));
+  update.info.train_loss = training_loss_of(role.options(), result);
+  return update;
+}
+
+}  // namespace
+
+gossamer_result complete_result(const gossamer_result* given) {
+  constexpr std::size_t kFirstSize = offsetof(gossamer_result, state);  // in version 1.0
+  std::size_t size = 0;
+  std::memcpy(&size, given, sizeof size);
+  if (size != sizeof(gossamer_result) && size != kFirstSize)
+    throw wrong_call("result.size = " + std::to_string(size) +
+                     "; expected sizeof(gossamer_result) = " + std::to_string(sizeof(gossamer_result)));
+  gossamer_result result{};
+  std::memcpy(&result, given, size);
+  for (const auto& [name, count] : {std::pair{"examples", result.examples}, {"samples", result.samples}}) {
+    if (count < 0 || count > SiteReport::kMostExamples)
+      throw wrong_call("result." + std::string(name) + " = " + std::to_string(count) +
+                       "; expected 0 to 2^32 - 1");
+  }
+  if (result.missing > (GOSSAMER_NO_LOSS | GOSSAMER_NO_ACCURACY))
+    throw wrong_call("result.missing = " + std::to_string(result.missing) +
+                     "; expected the bits GOSSAMER_NO_LOSS and GOSSAMER_NO_ACCURACY");
+  if (result.state == nullptr && result.state_size > 0) throw wrong_call("result.state is null");
+  return result;
+}
+
+LoopAnswer answer_of(const LoopRole& role, const LoopRequest& request, const gossamer_result& result) {
+  LoopAnswer answer;
+  if (result.state != nullptr) {
+    if (request.client < 0) throw wrong_call("result.state: only a client has a state; leave it out");
+    answer.state.emplace(static_cast<const char*>(result.state), result.state_size);
+  }
+  if (request.task == GOSSAMER_EVALUATE) {
+    answer.content = evaluation_of(request, result);
+    return answer;
+  }
+  const bool is_private = privacy_plan(role.options()).is_private();
+  try {
+    answer.content = update_of(role, request, result, is_private);
+  } catch (const CallError& error) {
+    // A loop that ended on this error would tell the server that its data has made it diverge.
+    if (error.status() != GOSSAMER_ERROR_VALUE || !is_private) throw;
+    return {Fault{FaultKind::failed, error.what()}};
+  }
+  return answer;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,31 @@
+#include "engine/c/role.h"
+
+#include "client/loop_state.h"
+#include "client/trainers/learning_rate.h"
+#include "core/rng.h"
+#include "core/site_report.h"
+
+namespace gossamer {
+
+LoopRequest request_for(const Options& options, const Assignment& work) {
+  LoopRequest request{GOSSAMER_EVALUATE, work.client, work.round, work.model};
+  if (work.state != nullptr) request.state = loop_state(*work.state);
+  if (work.terms.task != WorkTerms::kTrain) return request;
+  request.task = GOSSAMER_TRAIN;
+  request.learning_rate = LearningRate(options).at(work.round_of_schedules());
+  request.steps = work.terms.steps > 0 ? work.terms.steps : options.integer("client.local_steps");
+  request.seed = Rng(static_cast<std::uint64_t>(options.integer("run.seed")), Purpose::shuffle,
+                     static_cast<std::uint64_t>(work.client), static_cast<std::uint64_t>(work.round))
+                     .bits64();
+  return request;
+}
+
+CompressedUpdate evaluation_answer(const Evaluation& evaluation) {
+  CompressedUpdate answer;
+  answer.info.notes.set(AccuracyReport::of(evaluation));
+  set_named_metrics(answer.info.notes, evaluation.metrics);
+  answer.content.payload = SharedBytes::of(SiteReport{"", evaluation}.encode());
+  return answer;
+}
+
+}  // namespace gossamer

@@ -74,8 +74,8 @@ set(bench_links "")
 set(bench_packages "")
 if(GOSSAMER_WITH_BENCHMARKS)
   list(APPEND sources bench_aggregation.cpp bench_clipping.cpp bench_compression.cpp bench_privacy.cpp
-                      bench_server.cpp bench_train.cpp bench_virtual_time.cpp)
-  list(APPEND bench_links gossamer_compression_bench)
+                      bench_secagg.cpp bench_server.cpp bench_train.cpp bench_virtual_time.cpp)
+  list(APPEND bench_links gossamer_compression_bench gossamer_secure_sum)
   if(GOSSAMER_HAVE_MPI)
     list(APPEND sources bench_allreduce.cpp bench_ddp.cpp bench_job.cpp bench_sockets.cpp)
   endif()
@@ -98,7 +98,7 @@ gossamer_library(gossamer_cli SHARED
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
 # Each benchmark has its own words for much the same things.
 set_source_files_properties(bench_aggregation.cpp bench_allreduce.cpp bench_clipping.cpp bench_compression.cpp bench_ddp.cpp
-                            bench_privacy.cpp bench_train.cpp bench_transfer.cpp bench_virtual_time.cpp status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+                            bench_privacy.cpp bench_secagg.cpp bench_train.cpp bench_transfer.cpp bench_virtual_time.cpp status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT GOSSAMER_SANITIZE)
   target_link_options(gossamer_cli PRIVATE -Wl,-Bsymbolic-functions)  # its calls of itself go past the linker's table
   target_link_options(gossamer_cli PRIVATE -Wl,--no-undefined)

@@ -6,6 +6,7 @@
 #endif
 #include "cli/bench_compression.h"
 #include "cli/bench_privacy.h"
+#include "cli/bench_secagg.h"
 #include "cli/bench_server.h"
 #include "cli/bench_train.h"
 #endif
@@ -19,6 +20,7 @@ int bench_command(const CommandLine& line) {
   if (line.positional.at(0) == "train") return bench_train(line);
   if (line.positional[0] == "compression") return bench_compression(line);
   if (line.positional[0] == "privacy") return bench_privacy(line);
+  if (line.positional[0] == "secagg") return bench_secagg(line);
   if (line.positional[0] == "server") return bench_server(line);
   if (line.positional[0] == "allreduce" || line.positional[0] == "ddp") {
 #ifdef GOSSAMER_HAVE_MPI
@@ -29,7 +31,7 @@ int bench_command(const CommandLine& line) {
 #endif
   }
   throw ConfigError("gossamer bench " + line.positional[0] +
-                    ": expected train, compression, allreduce, ddp, server or privacy");
+                    ": expected train, compression, allreduce, ddp, server, privacy or secagg");
 }
 #else
 int bench_command(const CommandLine&) {

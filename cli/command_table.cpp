@@ -137,7 +137,7 @@ const std::vector<CommandSpec>& commands() {
         {"accountant", "rdp|pld", "how epsilon is bounded (default rdp)"},
         {"conversion", "improved|classic", "rdp: from Renyi divergence to epsilon (default improved)"}}},
       {"bench",
-       "benchmarks: train, compression, allreduce, ddp, server, privacy",
+       "benchmarks: train, compression, allreduce, ddp, server, privacy, secagg",
        true,
        "WHAT",
        1,
@@ -147,6 +147,7 @@ const std::vector<CommandSpec>& commands() {
         {"kept_memory", "", "allreduce: with memory kept in the process, as runs have it"},
         {"device", "cpu|cuda", "compression: where the methods run (default cpu)"},
         {"privacy", "", "train: steps by single examples' clipped gradients"},
+        {"cohort", "N", "secagg: only so many clients (default 100 and 1000)"},
         {"simulated", "", "server: only the queue of virtual time"}}},
   };
   return table;

@@ -12,3 +12,4 @@ gossamer_library(gossamer_privacy
 # Highway compiles it once for each kind of processor.
 set_source_files_properties(noise/noise.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
   COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
+add_subdirectory(secure_sum)

@@ -4,3 +4,4 @@ gossamer_test(distributed_noise_tests LABELS unit clockless SOURCES discrete_gau
 gossamer_test(privacy_audit_tests LABELS unit statistics SOURCES audit.cpp audit_test.cpp LINKS gossamer_privacy)
 gossamer_test(privacy_slow_tests LABELS slow SOURCES budget_slow_test.cpp random_budgets.cpp LINKS gossamer_privacy TIMEOUT 1800)
 add_subdirectory(order)
+add_subdirectory(secure_sum)

@@ -1,0 +1,34 @@
+#pragma once
+
+#include <optional>
+
+#include "privacy/secure_sum/messages.h"
+
+namespace gossamer::secure_sum {
+
+// Adds masked vectors as they arrive, and keeps none of them.
+class MaskedSum {
+ public:
+  explicit MaskedSum(const Context& context);
+
+  void expect_model(const Digest& model) noexcept { model_ = model; }
+  // Throws std::bad_optional_access before expect_model().
+  const Digest& model() const { return model_.value(); }
+
+  // Takes the end of an answer: the model's digest and the packed vector. A fault changes nothing.
+  std::optional<Fault> add(Cursor in);
+  const Residues& sum() const noexcept { return sum_; }
+
+  void save(Bytes& state) const;
+  void restore(Cursor& in);
+
+ private:
+  Shape shape_;
+  Residues sum_;
+  std::optional<Digest> model_;
+};
+
+// Throws ConfigError unless the context has this scheme, and a roster is there exactly if it is signed.
+void check_server_setup(const Context& context, Scheme scheme, const Roster* roster);
+
+}  // namespace gossamer::secure_sum

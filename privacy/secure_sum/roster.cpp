@@ -1,0 +1,82 @@
+#include "privacy/secure_sum/roster.h"
+
+#include <sodium.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace gossamer::secure_sum {
+namespace {
+
+constexpr std::size_t kKeyDigits = 2 * sizeof(PublicKey);
+
+std::optional<Fault> add_roster_line(Roster& roster, std::string_view line) {
+  ClientId client = 0;
+  PublicKey key;
+  const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), client);
+  line.remove_prefix(end - line.data());
+  if (error != std::errc() || line.size() != 1 + kKeyDigits || line[0] != ' ' ||
+      sodium_hex2bin(key.data(), key.size(), &line[1], kKeyDigits, nullptr, nullptr, nullptr) != 0)
+    return malformed("expected a client's id, a blank and 64 hexadecimal digits");
+  return roster.add(client, key);
+}
+
+}  // namespace
+
+SigningKey::SigningKey(const Key& seed) {
+  start_crypto();
+  crypto_sign_seed_keypair(public_.data(), secret_.value.data(), seed.value.data());
+}
+
+Signature SigningKey::sign(const Digest& statement) const {
+  Signature signature;
+  crypto_sign_detached(signature.data(), nullptr, statement.data(), statement.size(), secret_.value.data());
+  return signature;
+}
+
+Result<Roster> Roster::parse(std::string_view text) {
+  Roster roster;
+  for (std::size_t number = 1; !text.empty(); ++number) {
+    std::string_view line = text.substr(0, text.find('\n'));
+    text.remove_prefix(std::min(line.size() + 1, text.size()));
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (line.empty() || line[0] == '#') continue;
+    if (const auto fault = add_roster_line(roster, line))
+      return malformed("line " + std::to_string(number) + ": " + fault->reason);
+  }
+  return roster;
+}
+
+std::string Roster::text() const {
+  std::string lines;
+  for (const auto& [client, key] : keys_) {
+    std::array<char, kKeyDigits + 1> digits{};
+    lines += std::to_string(client) + ' ' +
+             sodium_bin2hex(digits.data(), digits.size(), key.data(), key.size()) + '\n';
+  }
+  return lines;
+}
+
+std::optional<Fault> Roster::add(ClientId client, const PublicKey& key) {
+  start_crypto();
+  const std::string name = "client " + std::to_string(client);
+  if (client < 0) return malformed(name + ": expected an id from 0");
+  if (keys_.contains(client)) return malformed(name + " is listed twice");
+  if (crypto_core_ed25519_is_valid_point(key.data()) != 1) return malformed(name + " has an invalid key");
+  if (!used_.insert(key).second) return malformed(name + " has the key of another client");
+  keys_.emplace(client, key);
+  return std::nullopt;
+}
+
+bool Roster::lists(ClientId client, const PublicKey& key) const {
+  const auto found = keys_.find(client);
+  return found != keys_.end() && found->second == key;
+}
+
+bool Roster::verifies(ClientId client, const Digest& statement, const Signature& signature) const {
+  const auto found = keys_.find(client);
+  return found != keys_.end() && crypto_sign_verify_detached(signature.data(), statement.data(),
+                                                             statement.size(), found->second.data()) == 0;
+}
+
+}  // namespace gossamer::secure_sum

@@ -1,0 +1,86 @@
+#pragma once
+
+#include <array>
+#include <optional>
+
+#include "privacy/secure_sum/contribution.h"
+#include "privacy/secure_sum/messages.h"
+
+namespace gossamer::secure_sum {
+
+// A client's side of Bonawitz et al., "Practical secure aggregation for privacy-preserving machine learning"
+// (2017), for all sums of one run, one at a time. No I/O, no clock; not thread-safe.
+//
+// Questions are untrusted. A refused one changes nothing. A repeated one gets the same answer, and a second,
+// different question for a step is refused. The caller must store save() durably before it sends an answer:
+// a client that falls back to an older state can be made to give both secrets of another.
+class SumClient {
+ public:
+  // Throws ConfigError if the identity's roster does not list this client with its key.
+  SumClient(ClientId self, SiteRules rules, std::optional<Identity> identity = std::nullopt);
+
+  // For all steps but `mask`. The terms of a later sum end the open one.
+  Result<Bytes> answer(ByteSpan question);
+  // A repeated question needs the same contribution, since two vectors under one mask give their difference.
+  Result<Bytes> mask(ByteSpan question, const Contribution& contribution);
+
+  // Null before the first sum, and after abandon().
+  const Context* context() const noexcept { return sum_ ? &sum_->context : nullptr; }
+  // Wipes the secrets of the open sum, which cannot be begun again.
+  void abandon() noexcept { sum_.reset(); }
+
+  // Holds the secrets of the open sum, unencrypted.
+  SecretBytes save() const;
+  // Throws FileError if the state is damaged, or belongs to another client or run.
+  void restore(ByteSpan state);
+
+ private:
+  struct Secrets {
+    std::array<unsigned char, 32> cipher_key;
+    Secret mask_key;
+    Secret seed;
+  };
+  // One of Context::holders(); the client itself is among them.
+  struct Peer {
+    Position position;
+    std::uint32_t has_shared;
+    PublicKey mask_key;
+    Digest inbound_key;
+    SharePair shares;
+  };
+  struct Answered {
+    Digest question{};
+    Bytes answer{};  // for `mask` only its hash
+  };
+  struct OpenSum {
+    Context context;
+    Position self;
+    Step next = Step::advertise;
+    Members members{};  // the latest list that the client has accepted
+    Digest model{};
+    Wiped<Secrets> secrets{};
+    WipedVector<Peer> peers{};
+    std::array<Answered, kSteps> answered{};
+  };
+
+  Result<OpenSum> admit(Result<Context> context) const;
+  Result<Bytes> advertise(ByteSpan question);
+  Result<Bytes> share(const Members& advertised, Cursor in);
+  Result<Bytes> confirm(const Members& survivors, Cursor in) const;
+  Result<Bytes> unmask(const Members& listed, Cursor in);
+
+  Result<Cursor> open_question(ByteSpan question, Step step, Members& listed) const;
+  Result<WipedVector<Peer>> receive_shares(const Members& senders, Cursor in) const;
+  Result<Bytes> masked(std::span<const Peer> peers, const Contribution& contribution) const;
+  Digest statement_of(const Members& survivors) const;
+  void finish_step(ByteSpan question, Bytes answer, Members listed);
+
+  ClientId self_;
+  SiteRules rules_;
+  std::optional<Identity> identity_;
+  SumId latest_{};
+  SpentModels spent_;
+  std::optional<OpenSum> sum_;
+};
+
+}  // namespace gossamer::secure_sum

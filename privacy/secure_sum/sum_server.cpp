@@ -1,0 +1,225 @@
+#include "privacy/secure_sum/sum_server.h"
+
+#include <string>
+
+#include "core/error.h"
+
+namespace gossamer::secure_sum {
+namespace {
+
+constexpr std::string_view kServerState = "server's state";
+
+}  // namespace
+
+SumServer::SumServer(Context context, std::shared_ptr<const Roster> roster)
+    : context_(std::move(context)), roster_(std::move(roster)), asked_(context_.size()), masked_(context_) {
+  check_server_setup(context_, Scheme::bonawitz, roster_.get());
+  answered_.fill(asked_);
+  bodies_.fill(std::vector<Bytes>(context_.size()));
+  for (Position position = 0; position < context_.size(); ++position) {
+    asked_.add(position);
+    holders_.push_back(context_.holders(position));
+  }
+}
+
+std::vector<ClientId> SumServer::asked() const {
+  return is_open() ? asked_.clients(context_) : std::vector<ClientId>();
+}
+
+std::optional<Position> SumServer::asked_position(ClientId client) const {
+  const std::optional<Position> position = context_.position_of(client);
+  return is_open() && position && asked_.has(*position) ? position : std::nullopt;
+}
+
+Bytes SumServer::question(ClientId client) const {
+  const std::optional<Position> position = asked_position(client);
+  if (!position) throw RunError("secure sum: there is no question for client " + std::to_string(client));
+  Bytes message = begin_message(step_, context_);
+  if (step_ == Step::advertise) {
+    put(message, context_.encoded());
+    return message;
+  }
+  put(message, asked_.bits());
+  if (step_ == Step::mask) put(message, inboxes_[*position]);
+  if (step_ == Step::share || (step_ == Step::unmask && roster_)) {
+    const Step before = step_ == Step::share ? Step::advertise : Step::consistency;
+    for (const Position holder : holders_[*position]) put(message, body(before, holder));
+  }
+  return message;
+}
+
+std::optional<Fault> SumServer::take(ClientId client, ByteSpan answer) {
+  const std::optional<Position> position = asked_position(client);
+  if (!position) return malformed("an answer of a client that was not asked");
+  const Result<Cursor> in = open_message(answer, step_, context_);
+  if (!in) return in.fault();
+  if (answered(step_).has(*position))
+    return malformed(std::string("a second answer in step ") + name_of(step_));
+  if (step_ != Step::mask) return take_body(*position, in.value());
+  if (auto fault = masked_.add(in.value())) return fault;
+  answered_[index_of(step_)].add(*position);
+  return std::nullopt;
+}
+
+std::optional<Fault> SumServer::take_body(Position position, Cursor in) {
+  if (auto fault = check_body(position, in)) return fault;
+  put(bodies_[index_of(step_)][position], in.rest());
+  answered_[index_of(step_)].add(position);
+  return std::nullopt;
+}
+
+// A wrong signature that was passed on would make every receiver leave the sum.
+std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
+  const auto signed_by_client = [&](const Digest& statement) -> std::optional<Fault> {
+    if (roster_->verifies(context_.terms().cohort[position], statement, in.get<Signature>()))
+      return std::nullopt;
+    return malformed("a signature that does not match the roster");
+  };
+  const std::vector<Position>& holders = holders_[position];
+  switch (step_) {
+    case Step::advertise:
+      if (!in.has_exactly(sizeof(Advert) + (roster_ ? sizeof(Signature) : 0))) break;
+      if (!roster_) return std::nullopt;
+      return signed_by_client(advert_statement(context_, position, in.get<Advert>()));
+    case Step::share:
+      if (!in.has_exactly(sizeof(Digest) + (asked_.count_among(holders) - 1) * kShareBoxBytes)) break;
+      return std::nullopt;
+    case Step::consistency:
+      if (!in.has_exactly(sizeof(Signature))) break;
+      return signed_by_client(survivors_statement(context_, adverts_, masked_.model(), asked_));
+    case Step::unmask:
+      if (!in.has_exactly(answered(Step::share).count_among(holders) * sizeof(Share))) break;
+      while (!in.has_exactly(0))
+        if (!is_in_field(in.get<Share>())) return malformed("a share outside the field");
+      return std::nullopt;
+    default:  // `mask` keeps no body
+      if (in.has_exactly(0)) return std::nullopt;
+  }
+  return wrong_length(step_);
+}
+
+std::optional<Fault> SumServer::close_step() {
+  if (!is_open()) throw RunError("secure sum: no step is open");
+  // In the last step the shares count, not their senders.
+  std::optional<Fault> fault = step_ == Step::unmask ? unmask() : check_enough(answered(step_), context_);
+  inboxes_.clear();
+  if (fault) {
+    fault->reason = std::string("step ") + name_of(step_) + ": " + fault->reason;
+    step_ = Step::given_up;
+    return fault;
+  }
+  if (step_ == Step::share) deliver_boxes();
+  asked_ = answered(step_);
+  step_ = step_after(step_, context_);
+  if (is_open()) asked_step_ = step_;
+  if (step_ == Step::share && roster_) adverts_ = question_digest(question(asked().front()));
+  return std::nullopt;
+}
+
+void SumServer::deliver_boxes() {
+  inboxes_.resize(context_.size());
+  for (Bytes& inbox : inboxes_) inbox.reserve(context_.plan().neighbours * kShareBoxBytes);
+  for (Position sender = 0; sender < context_.size(); ++sender) {
+    if (!answered(Step::share).has(sender)) continue;
+    Cursor in(body(Step::share, sender));
+    in.take(sizeof(Digest));
+    for (const Position holder : holders_[sender])
+      if (holder != sender && asked_.has(holder)) put(inboxes_[holder], in.take(kShareBoxBytes));
+  }
+}
+
+std::optional<Fault> SumServer::unmask() {
+  const std::uint32_t threshold = context_.plan().threshold;
+  std::vector<Cursor> answers;
+  answers.reserve(context_.size());
+  for (const Bytes& shares : bodies_[index_of(Step::unmask)]) answers.emplace_back(shares);
+  std::vector<Mask> masks;
+  WipedVector<Sharing::Point> points;
+  // Each answer lists its shares by ascending owner, so the next one always belongs to this owner.
+  for (Position owner = 0; owner < context_.size(); ++owner) {
+    if (!answered(Step::share).has(owner)) continue;
+    points.clear();
+    for (const Position holder : holders_[owner])
+      if (answered(Step::unmask).has(holder))
+        points.push_back({share_x(holder), answers[holder].get<Share>()});
+    if (points.size() < threshold)
+      return Fault{FaultKind::failed, std::to_string(points.size()) + " shares of client " +
+                                          std::to_string(context_.terms().cohort[owner]) +
+                                          " have come: expected at least " + std::to_string(threshold)};
+    const Wiped<Secret> secret{Sharing::combine(std::span(points).first(threshold))};
+    if (auto fault = add_masks_of(owner, secret.value, masks)) return fault;
+  }
+  sum_ = masked_.sum();
+  apply_masks(sum_, context_.terms().shape.bits, masks);
+  reduce(sum_, context_.terms().shape.bits);
+  return std::nullopt;
+}
+
+// The secret is checked first: a wrong share must not become a wrong sum.
+std::optional<Fault> SumServer::add_masks_of(Position owner, const Secret& secret,
+                                             std::vector<Mask>& masks) const {
+  const auto mask_key = [&](Position of) { return Cursor(body(Step::advertise, of)).get<Advert>().mask_key; };
+  const auto invalid = [&](const char* what, Position of) {
+    return malformed(what + std::to_string(context_.terms().cohort[of]));
+  };
+  const Members& survived = answered(Step::mask);
+  if (survived.has(owner)) {
+    if (seed_commitment(context_, owner, secret) != Cursor(body(Step::share, owner)).get<Digest>())
+      return invalid("the shares do not give the seed of client ", owner);
+    masks.push_back(own_mask(context_, masked_.model(), owner, bytes_of(secret)));
+    masks.back().subtract = true;
+    return std::nullopt;
+  }
+  const Key key = mask_key_of(secret);
+  if (public_key_of(key) != mask_key(owner))
+    return invalid("the shares do not give the key of client ", owner);
+  for (const Position neighbour : holders_[owner]) {
+    if (!survived.has(neighbour)) continue;
+    const auto mask = pair_mask(context_, masked_.model(), owner, key, neighbour, mask_key(neighbour));
+    if (!mask) return invalid("an invalid key of client ", neighbour);
+    masks.push_back(*mask);
+  }
+  return std::nullopt;
+}
+
+const Residues& SumServer::sum() const {
+  if (step_ != Step::done) throw RunError(std::string("secure sum: no result in step ") + name_of(step_));
+  return sum_;
+}
+
+// The state is the accepted answers, step by step, and restore() takes them again.
+Bytes SumServer::save() const {
+  Bytes state;
+  put(state, context_.digest());
+  masked_.save(state);
+  for (Step step = Step::advertise; step <= asked_step_; step = step_after(step, context_)) {
+    put(state, answered(step).bits());
+    for (Position position = 0; position < context_.size(); ++position)
+      if (answered(step).has(position))
+        put(state, std::uint64_t{body(step, position).size()}, body(step, position));
+    put(state, static_cast<std::uint8_t>(step < step_));
+  }
+  put_checksum(state, kServerState);
+  return state;
+}
+
+void SumServer::restore(ByteSpan state) {
+  Cursor in = checked_state(state, kServerState);
+  require_of_state(in.get<Digest>() == context_.digest(), kServerState);
+  SumServer restored(context_, roster_);
+  restored.masked_.restore(in);
+  while (restored.is_open()) {
+    const Members senders = Members::read(in, context_.size());
+    require_of_state(in.ok() && senders.is_within(restored.asked_), kServerState);
+    for (Position position = 0; position < context_.size(); ++position)
+      if (senders.has(position))
+        require_of_state(!restored.take_body(position, Cursor(in.take(in.get<std::uint64_t>()))),
+                         kServerState);
+    if (in.get<std::uint8_t>() == 0) break;
+    restored.close_step();
+  }
+  require_of_state(in.has_exactly(0), kServerState);
+  *this = std::move(restored);
+}
+
+}  // namespace gossamer::secure_sum

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <array>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "privacy/secure_sum/masked_sum.h"
+
+namespace gossamer::secure_sum {
+
+// The server's side of one sum of Scheme::bonawitz. No I/O, no clock and no randomness: the same answers, in
+// any order within a step, give the same questions and the same sum. Not thread-safe.
+//
+//   while (server.is_open()) {
+//     for (ClientId client : server.asked()) send(client, server.question(client));
+//     for (each answer that arrives in time) server.take(client, answer);
+//     server.close_step();
+//   }
+class SumServer {
+ public:
+  // Throws ConfigError unless there is a roster exactly if the context is signed.
+  explicit SumServer(Context context, std::shared_ptr<const Roster> roster = nullptr);
+
+  const Context& context() const noexcept { return context_; }
+  Step step() const noexcept { return step_; }
+  bool is_open() const noexcept { return step_ < Step::done; }
+  // Required before the first answer of `mask`, and not to be changed after it.
+  void expect_model(const Digest& model) noexcept { masked_.expect_model(model); }
+
+  // The clients of the open step, ascending.
+  std::vector<ClientId> asked() const;
+  // Throws RunError if the client is not asked.
+  Bytes question(ClientId client) const;
+  // An invalid, late, second or unasked answer is a fault, and changes nothing.
+  std::optional<Fault> take(ClientId client, ByteSpan answer);
+  // Clients without an answer are lost. Returns the reason if the sum is given up. Requires is_open().
+  std::optional<Fault> close_step();
+
+  // The clients whose vectors are in the sum, once `mask` is closed.
+  std::vector<ClientId> survivors() const { return answered(Step::mask).clients(context_); }
+  // Each value is below 2^bits. Throws RunError unless the step is `done`.
+  const Residues& sum() const;
+  // Whether clients may have sent shares. They then refuse this model in later sums without fresh noise.
+  bool has_spent_model() const noexcept { return asked_step_ == Step::unmask; }
+
+  // Possible between any two calls. Holds no single vector.
+  Bytes save() const;
+  // Throws FileError if the state is damaged or belongs to other terms.
+  void restore(ByteSpan state);
+
+ private:
+  const Members& answered(Step step) const noexcept { return answered_[index_of(step)]; }
+  const Bytes& body(Step step, Position position) const { return bodies_[index_of(step)][position]; }
+  std::optional<Position> asked_position(ClientId client) const;
+  std::optional<Fault> check_body(Position position, Cursor in) const;
+  std::optional<Fault> take_body(Position position, Cursor in);
+  void deliver_boxes();
+  std::optional<Fault> unmask();
+  std::optional<Fault> add_masks_of(Position owner, const Secret& secret, std::vector<Mask>& masks) const;
+
+  Context context_;
+  std::shared_ptr<const Roster> roster_;
+  std::vector<std::vector<Position>> holders_;
+  Step step_ = Step::advertise;
+  Step asked_step_ = Step::advertise;  // the latest that was open
+  Members asked_;
+  std::array<Members, kSteps> answered_;
+  std::array<std::vector<Bytes>, kSteps> bodies_;  // answers without their headers; empty for `mask`
+  std::vector<Bytes> inboxes_;                     // during `mask`: the boxes for each client
+  Digest adverts_{};  // in a signed sum all clients get the same question of `share`
+  MaskedSum masked_;
+  Residues sum_;
+};
+
+}  // namespace gossamer::secure_sum

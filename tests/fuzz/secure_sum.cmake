@@ -1,0 +1,1 @@
+gossamer_fuzzer(secure_sum_fuzz SOURCES secure_sum_fuzz.cpp LINKS gossamer_secure_sum)

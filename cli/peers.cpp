@@ -6,8 +6,10 @@
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
 #include "core/error.h"
+#include "engine/simulate.h"
 #include "peers/compressed_mean.h"
 #include "simulation/peer_simulation.h"
+#include "simulation/pooled_peers.h"
 
 namespace gossamer {
 
@@ -15,16 +17,10 @@ void simulate_peers(Federation& federation) {
   const Options& options = federation.options;
   RunFolder folder = RunFolder::create(options);
   TrainerPool pool(options, *federation.data, threads_for_peers(options, trainer_threads(options)));
-  PeerSimulation simulation(options, *federation.data, pool);
-
-  PeerCoordinator coordinator(options, federation.initial);
-  federation.evaluate_by([&](const Parameters& model) { return simulation.evaluate(model); });
-  Driving driving;
-  driving.clock = "virtual";
-  driving.drive = [&](RunKeeper& keeper) {
-    return simulation.run(coordinator, keeper, federation.stop_requested);
-  };
-  federation.report(run_to_end(federation, coordinator, std::move(folder), std::move(driving)));
+  PooledPeers peers(options, *federation.data, pool);
+  PoolEvaluator evaluator(pool, federation.data->test());
+  federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model); });
+  federation.report(simulate(federation, std::move(folder), peers));
 }
 
 namespace {

@@ -36,6 +36,14 @@ ClientState ClientStates::copy(ClientId client) {
   return entry.state;
 }
 
+TrainingState ClientStates::copy_training(ClientId client) const {
+  const auto found = entries_.find(client);
+  if (found == entries_.end()) return {};
+  if (found->second.place != Place::spilled) return found->second.state.training;
+  const bool has_only_residual = spill_->lengths(client).size() == 1;
+  return has_only_residual ? TrainingState() : spill_->read(client).training;
+}
+
 void ClientStates::put(ClientId client, ClientState state) {
   Entry& entry = entries_[client];
   take_out(client, entry);

@@ -38,6 +38,8 @@ class ClientStates {
 
   // Empty before the client's first round.
   ClientState copy(ClientId client);
+  // The same without the residual, and without counting as a use.
+  TrainingState copy_training(ClientId client) const;
   // In place of what the client had.
   void put(ClientId client, ClientState state);
   // In memory, at the same place, until release() or load().

@@ -8,6 +8,7 @@
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/kept_momentum.h"
+#include "core/reported_loss.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
 
@@ -188,7 +189,8 @@ PeerActions PeerCoordinator::close(Seconds now) {
   for (const auto& [place, report] : open.reports) {
     ++metrics.clients;
     metrics.samples += report.info.samples;
-    loss_sum += report.info.train_loss * static_cast<double>(report.info.samples);
+    loss_sum += loss_of(report.info) * static_cast<double>(report.info.samples);
+    add_named_metrics(metrics.named, named_metrics_of(report.info.notes));
     metrics.bytes_up += report.bytes_sent;
     metrics.bytes_down += report.bytes_received;
   }

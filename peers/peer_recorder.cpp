@@ -39,13 +39,16 @@ void PeerRecorder::leave(ClientId client, const std::string& reason) {
   perform(std::move(actions));
 }
 
-void PeerRecorder::take(const Frame& frame) {
+void PeerRecorder::take(const Frame& frame, const Notes& notes) {
   const ClientId client = frame.header.client;
   keeper_.count_control(frame.wire_bytes());
   if (client >= coordinator_.population() || !coordinator_.is_present(client)) return;
   switch (frame.header.type) {
     case FrameType::report:
-      if (const auto report = decode_report(frame)) perform(coordinator_.reported(report.value(), now_()));
+      if (auto report = decode_report(frame)) {
+        report.value().info.notes = notes;
+        perform(coordinator_.reported(report.value(), now_()));
+      }
       break;
     case FrameType::state:
       perform(coordinator_.shown(frame, now_()));

@@ -21,7 +21,9 @@ class PeerRecorder {
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
   // A report, a state or a leave. What it is not is dropped.
-  void take(const Frame& frame);
+  void take(const Frame& frame) { take(frame, {}); }
+  // From a peer in this process. `notes`: of the update behind a report, whose frame carries none.
+  void take(const Frame& frame, const Notes& notes);
   void stop();
 
   // Set once the run is over; the peers have been told.

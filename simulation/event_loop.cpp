@@ -20,6 +20,12 @@ namespace {
 
 constexpr const char* kBudgetSpent = "its energy.budget_j is spent";
 
+// Named metrics take no virtual time, so that the length of an update can be known before its training.
+std::size_t timed_bytes(const Parcel& update) {
+  const std::size_t metrics = update.header().notes.find(NoteKind::named_metrics).size();
+  return update.wire_bytes() - (metrics > 0 ? Notes::kHeadBytes + metrics : 0);
+}
+
 }  // namespace
 
 EventLoop::EventLoop(const Options& options, VirtualClients& clients, Lengths update_lengths)
@@ -131,6 +137,7 @@ Actions EventLoop::next_after(Commit commit, Coordinator& coordinator, RunKeeper
   const std::vector<ClientId> leaving = meter_round(commit, coordinator, keeper);
   const auto accuracy = keeper.commit(commit, coordinator);
   if (keeper.end() != nullptr) return {Finish{true, keeper.end()}};
+  if (!commit.last && stops_after_ && stops_after_(keeper.last())) return {Finish{true, "signal"}};
   for (const ClientId client : leaving)
     coordinator.left(client, kBudgetSpent, now_);  // between rounds: no actions
   return coordinator.committed(accuracy, now_);
@@ -375,7 +382,7 @@ Actions EventLoop::handle(const Due& event, Coordinator& coordinator, RunKeeper&
       if (!update) return lose(event.work, client, update.fault().reason, coordinator, keeper);
       slots_[event.work].update = std::move(update).value();
       // Not now_: in a resumed run the update may have left before the checkpoint.
-      push(event.work, slots_[event.work].update.wire_bytes(), event.time);
+      push(event.work, timed_bytes(slots_[event.work].update), event.time);
       return {};
     }
     case EventKind::pushed: {
@@ -410,10 +417,9 @@ Actions EventLoop::arrive(const Due& event, Coordinator& coordinator, RunKeeper&
   Result<Parcel> outcome = length_known ? outcome_of(work) : Result<Parcel>(std::move(slots_[work].update));
   if (!outcome) return lose(work, model.client, outcome.fault().reason, coordinator, keeper);
   clients_.arrived(work);
-  const std::size_t bytes = outcome.value().wire_bytes();
-  if (length_known && bytes != update_bytes_)
+  if (length_known && timed_bytes(outcome.value()) != update_bytes_)
     throw std::logic_error("simulation: an update is not as long as its compressor says");
-  keeper.count_up(bytes);
+  keeper.count_up(outcome.value().wire_bytes());
   auto received = pass_through(std::move(outcome).value());
   if (!received) return lose(work, model.client, received.fault().reason, coordinator, keeper);
   auto decoded = decode_update(std::move(received).value());

@@ -36,6 +36,10 @@ class EventLoop {
   // run could not finish.
   std::string run(Coordinator& coordinator, RunKeeper& keeper, const std::function<bool()>& stop_requested);
 
+  // `stops` is asked after each recorded round but the last. If it returns true, the run ends as after a
+  // signal, and the coordinator is still at its commit.
+  void stop_after_round(std::function<bool(const RoundMetrics&)> stops) { stops_after_ = std::move(stops); }
+
   // The coordinator for run(). With energy.modelled its checkpoints also have the joules of each device.
   std::unique_ptr<Coordinator> with_energy(std::unique_ptr<Coordinator> coordinator) const;
   static constexpr const char* kOutOfEnergy = "energy_budget";  // a run's stopped_by
@@ -131,6 +135,7 @@ class EventLoop {
   std::size_t begun_ = 0;
   std::optional<std::map<ClientId, Seconds>> busy_until_;  // where late work goes on: when it ends
   std::optional<Finish> finish_;
+  std::function<bool(const RoundMetrics&)> stops_after_;
 };
 
 }  // namespace gossamer

@@ -1,0 +1,95 @@
+#include "engine/c/loop_clients.h"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
+#include "client/loop_state.h"
+#include "core/error.h"
+#include "core/processors.h"
+
+namespace gossamer {
+namespace {
+
+// Requests beyond one per worker let the loop go on without waiting for the run's thread or for a slow
+// client. Each may hold an update, so they are limited by the size of the model.
+std::size_t open_requests(const Options& options, std::size_t floats) {
+  constexpr std::size_t kMostRequests = 64, kMostFloats = 16'000'000;
+  const std::int64_t threads = options.integer("run.threads");
+  const auto workers = static_cast<std::size_t>(threads > 0 ? threads : usable_threads());
+  return std::max(workers + 1, std::min(kMostRequests, kMostFloats / floats));
+}
+
+}  // namespace
+
+LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates states)
+    : SimulatedClients(setup.options, std::move(states)),
+      loop_(loop),
+      journey_(setup.options, setup.initial->layout),
+      ahead_(open_requests(setup.options, setup.initial->layout->size())) {
+  journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
+}
+
+void LoopClients::begin(Work work, const Parcel& model) {
+  ask(begun_.insert_or_assign(work, Begun{open(model)}).first->second);
+}
+
+// Without pass_through(): the model has not left this thread, and its checksum would be taken per client.
+Result<Assignment> LoopClients::open(const Parcel& model) {
+  auto opened = journey_.open(model, nullptr);
+  if (!opened) return opened.fault();
+  Assignment assignment = std::get<Assignment>(std::move(opened).value());
+  const std::span<const float> values = assignment.model.values;
+  if (!assignment.model.owner) assignment.model = SharedFloats::of(FloatBuffer(values.begin(), values.end()));
+  return assignment;
+}
+
+void LoopClients::ask(Begun& begun) {
+  if (begun.assignment) begun.ticket = loop_.ask(begun.assignment.value(), states());
+}
+
+Result<Parcel> LoopClients::outcome(Work work) {
+  Begun begun = std::move(begun_.extract(work).mapped());
+  if (!begun.assignment) return begun.assignment.fault();
+  Assignment& assignment = begun.assignment.value();
+  LoopAnswer answer = loop_.wait(begun.ticket, assignment, should_stop);
+  const bool has_residual = journey_.keeps_state() && assignment.terms.task == WorkTerms::kTrain;
+  std::optional<ClientState> state;
+  if (answer.state && *answer.state == loop_state({states().copy_training(assignment.client), {}}))
+    answer.state.reset();
+  if (has_residual || answer.state) state = states().copy(assignment.client);
+  if (answer.state) set_loop_state(*state, *answer.state);
+  assignment.state = state ? &*state : nullptr;
+  Result<Parcel> update = close(assignment, answer);
+  keep(work, assignment.client, update ? std::move(state) : std::nullopt);
+  return update;
+}
+
+Result<Parcel> LoopClients::close(const Assignment& assignment, LoopAnswer& answer) {
+  if (const auto* const evaluation = std::get_if<Evaluation>(&answer.content))
+    return Journey::reply(assignment, evaluation_answer(*evaluation));
+  if (assignment.terms.task != WorkTerms::kTrain) return std::get<Fault>(answer.content);
+  try {
+    return journey_.close(assignment, take_update(answer));
+  } catch (const RunError& error) {  // an update that its compressor refuses harms its client alone
+    return Fault{FaultKind::failed, error.what()};
+  }
+}
+
+void LoopClients::forget(Work work) { loop_.call_off(begun_.extract(work).mapped().ticket); }
+
+void LoopClients::go_on(Work, const FrameHeader&) {
+  throw std::logic_error("simulation: a foreign loop is asked to train between exchanges");
+}
+
+// A late client may have begun another round. That is asked again, so that its state does not depend on
+// ahead().
+void LoopClients::changed(ClientId client) {
+  for (auto& [work, begun] : begun_) {
+    if (!begun.assignment || begun.assignment.value().client != client) continue;
+    loop_.call_off(begun.ticket);
+    ask(begun);
+  }
+}
+
+}  // namespace gossamer

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "client/journey.h"
+#include "engine/c/loop_work.h"
+#include "engine/run_setup.h"
+#include "simulation/simulated_clients.h"
+
+namespace gossamer {
+
+// Simulated clients that a foreign loop trains. Their journeys are opened and closed on the run's thread, in
+// the order of virtual time, so no result depends on the order of the loop's answers.
+class LoopClients final : public SimulatedClients {
+ public:
+  // `loop` outlives it.
+  LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates states);
+
+  const ShardPlan& shards() const override { return journey_.shards(); }
+  std::int64_t examples(ClientId client) const override { return loop_.examples(client); }
+  std::size_t ahead() const override { return ahead_; }
+
+  void begin(Work work, const Parcel& model) override;
+  Result<Parcel> outcome(Work work) override;
+  void forget(Work work) override;
+  // A foreign loop has no sync.pull = on_request.
+  void go_on(Work work, const FrameHeader& model) override;
+  void wait(Work /*work*/) override {}
+
+ private:
+  struct Begun {
+    Result<Assignment> assignment;
+    RequestQueue::Ticket ticket = 0;  // 0: the assignment is a fault
+  };
+
+  Result<Assignment> open(const Parcel& model);
+  void ask(Begun& begun);
+  Result<Parcel> close(const Assignment& assignment, LoopAnswer& answer);
+  void changed(ClientId client) override;
+
+  LoopWork& loop_;
+  Journey journey_;
+  const std::size_t ahead_;
+  std::map<Work, Begun> begun_;
+};
+
+}  // namespace gossamer

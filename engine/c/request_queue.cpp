@@ -1,0 +1,129 @@
+#include "engine/c/request_queue.h"
+
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <system_error>
+#include <utility>
+
+#include "core/error.h"
+
+namespace gossamer {
+
+RequestQueue::RequestQueue() : descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  if (descriptor_ < 0)
+    throw RunError("no file descriptor for the loop's requests: " + std::generic_category().message(errno));
+}
+
+RequestQueue::~RequestQueue() { ::close(descriptor_); }
+
+void RequestQueue::tell(LoopRequest request) {
+  std::unique_lock lock(mutex_);
+  notices_.push_back(std::move(request));
+  announce(std::move(lock));
+}
+
+void RequestQueue::tell_folder(std::string folder) {
+  const std::scoped_lock lock(mutex_);
+  folder_ = std::move(folder);
+}
+
+RequestQueue::Ticket RequestQueue::ask(LoopRequest request) {
+  std::unique_lock lock(mutex_);
+  const Ticket ticket = request.ticket = ++tickets_;
+  if (is_called_off_) return ticket;
+  open_.try_emplace(ticket);
+  questions_.push_back(std::move(request));
+  announce(std::move(lock));
+  return ticket;
+}
+
+LoopAnswer RequestQueue::wait(Ticket ticket, const std::function<bool()>& gives_up) {
+  std::unique_lock lock(mutex_);
+  if (const auto queued = std::ranges::find(questions_, ticket, &LoopRequest::ticket);
+      queued != questions_.end())
+    std::rotate(questions_.begin(), queued, std::next(queued));
+  awaited_ = ticket;
+  LoopAnswer answer;
+  answered_.wait(lock, [&] {
+    const auto open = open_.find(ticket);
+    if (open == open_.end()) return true;
+    if (open->second) answer = *std::move(open->second);
+    return open->second.has_value() || (gives_up && gives_up());
+  });
+  withdraw(ticket, std::move(lock));
+  return answer;
+}
+
+void RequestQueue::call_off(Ticket ticket) { withdraw(ticket, std::unique_lock(mutex_)); }
+
+void RequestQueue::fail(std::exception_ptr failure) {
+  std::unique_lock lock(mutex_);
+  failure_ = std::move(failure);
+  announce(std::move(lock));
+}
+
+LoopRequest RequestQueue::pop(LoopRole::Clock::time_point deadline) {
+  std::unique_lock lock(mutex_);
+  if (!requested_.wait_until(lock, deadline, [&] { return has_news(); })) return {};
+  std::deque<LoopRequest>& first = notices_.empty() ? questions_ : notices_;
+  if (first.empty()) std::rethrow_exception(failure_);
+  LoopRequest request = std::move(first.front());
+  first.pop_front();
+  if (!folder_.empty()) request.folder = std::exchange(folder_, {});
+  announce(std::move(lock));
+  return request;
+}
+
+void RequestQueue::answer(Ticket ticket, LoopAnswer answer) {
+  std::unique_lock lock(mutex_);
+  const auto open = open_.find(ticket);
+  if (open == open_.end()) return;
+  open->second = std::move(answer);
+  if (ticket != awaited_) return;
+  lock.unlock();
+  answered_.notify_all();
+}
+
+bool RequestQueue::is_called_off(Ticket ticket) const {
+  const std::scoped_lock lock(mutex_);
+  return !open_.contains(ticket);
+}
+
+void RequestQueue::call_off() {
+  std::unique_lock lock(mutex_);
+  is_called_off_ = true;
+  std::erase_if(open_, [](const auto& open) { return !open.second; });
+  questions_.clear();
+  answered_.notify_all();
+  announce(std::move(lock));
+}
+
+void RequestQueue::wake() {
+  const std::scoped_lock lock(mutex_);
+  answered_.notify_all();
+}
+
+void RequestQueue::withdraw(Ticket ticket, std::unique_lock<std::mutex> lock) {
+  open_.erase(ticket);
+  std::erase_if(questions_, [&](const LoopRequest& request) { return request.ticket == ticket; });
+  announce(std::move(lock));
+}
+
+// Only a change between an empty and a filled queue costs system calls.
+void RequestQueue::announce(std::unique_lock<std::mutex> lock) {
+  if (has_news() == is_readable_) return;
+  is_readable_ = !is_readable_;
+  if (!is_readable_) {
+    eventfd_t count = 0;
+    ::eventfd_read(descriptor_, &count);
+    return;
+  }
+  ::eventfd_write(descriptor_, 1);
+  lock.unlock();
+  requested_.notify_all();
+}
+
+}  // namespace gossamer

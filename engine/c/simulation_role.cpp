@@ -1,0 +1,94 @@
+// gossamer_simulate(): runs simulate() with clients or peers whose work becomes the loop's requests.
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/loop_state.h"
+#include "core/error.h"
+#include "core/site_report.h"
+#include "engine/c/hosting_role.h"
+#include "engine/c/loop_clients.h"
+#include "engine/coordinators.h"
+#include "engine/simulate.h"
+#include "engine/tensor_server.h"
+
+namespace gossamer {
+namespace {
+
+class LoopPeers final : public VirtualPeers {
+ public:
+  LoopPeers(const RunSetup& setup, LoopWork& loop, ClientStates& states)
+      : loop_(loop), states_(states), journey_(setup.options, setup.initial->layout) {}
+
+  std::int64_t examples(ClientId client) const override { return loop_.examples(client); }
+
+  void begin(const PeerProtocol::Train& work) override {
+    Assignment assignment{.client = work.client, .round = work.round, .model = work.model};
+    const RequestQueue::Ticket ticket = loop_.ask(assignment, states_);
+    assignment.model = {};  // the peer changes its model in place if nobody shares it
+    begun_[work.client] = {std::move(assignment), ticket};
+  }
+
+  Result<PrivateUpdate> outcome(ClientId client) override {
+    const auto [assignment, ticket] = std::move(begun_.extract(client).mapped());
+    LoopAnswer answer = loop_.wait(ticket, assignment);
+    if (answer.state) {
+      ClientState state;
+      set_loop_state(state, *answer.state);
+      states_.put(client, std::move(state));
+    }
+    return journey_.privatize(assignment, take_update(answer));
+  }
+
+ private:
+  LoopWork& loop_;
+  ClientStates& states_;
+  Journey journey_;
+  std::map<ClientId, std::pair<Assignment, RequestQueue::Ticket>> begun_;
+};
+
+void count_clients(Options& options, const std::vector<std::int64_t>& examples) {
+  if (examples.empty()) throw ConfigError("examples: there is no client; expected one number per client");
+  const auto invalid = std::ranges::find_if(
+      examples, [](std::int64_t count) { return count < 1 || count > SiteReport::kMostExamples; });
+  if (invalid != examples.end())
+    throw ConfigError("examples[" + std::to_string(invalid - examples.begin()) +
+                      "] = " + std::to_string(*invalid) + ": expected 1 to 2^32 - 1");
+  const std::string clients = std::to_string(examples.size());
+  if (options.given("data.clients") && options.integer("data.clients") != std::ssize(examples))
+    throw ConfigError("data.clients = " + options.raw("data.clients") + ": examples has the numbers of " +
+                      clients + " clients; leave it out");
+  options.set("data.clients", clients);
+}
+
+RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<const std::int64_t> examples) {
+  RunFolder folder = RunFolder::create(setup.options);
+  queue.tell_folder(folder.path().string());
+  LoopWork loop(setup.options, queue, examples);
+  ClientStates states = client_states_in(folder, setup.options);
+  if (are_peers(setup.options)) {
+    LoopPeers peers(setup, loop, states);
+    return simulate(setup, std::move(folder), peers, &states);
+  }
+  LoopClients clients(setup, loop, std::move(states));
+  return simulate(setup, std::move(folder), clients, {.has_loop_states = true, .saves_at_stop = true});
+}
+
+}  // namespace
+
+std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
+                                               std::vector<std::int64_t> examples) {
+  count_clients(given, examples);
+  HostedRun hosted;
+  hosted.set_up = [](RunSetup& setup) { set_up_tensor_server(setup, RunsIn::simulation); };
+  hosted.run = [examples = std::move(examples)](RunSetup& setup, RequestQueue& queue) {
+    return std::optional(simulate_with_loop(setup, queue, examples));
+  };
+  hosted.allows_several = true;
+  hosted.stop_calls_off = false;
+  return make_hosting_role(std::move(given), evaluates, std::move(hosted));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,106 @@
+#include "engine/simulate.h"
+
+#include <string>
+#include <utility>
+
+#include "client/saved_states.h"
+#include "core/error.h"
+#include "engine/coordinators.h"
+#include "simulation/peer_loop.h"
+#include "simulation/shared_line.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kStoppedBySignal = "signal";
+
+void restore_into(ClientStates& states, Driving& driving, const Options& options, const RunFolder& folder,
+                  const VersionedModel& subject) {
+  driving.restore_clients = [&, checkpoints = folder.checkpoint_dir()](const CheckpointReader& reader) {
+    restore_simulated_states(options, reader, checkpoints, subject.version(), states);
+  };
+}
+
+void save_from(ClientStates& states, Driving& driving) {
+  driving.services.save_clients = [&states](CheckpointWriter& writer) { states.save(writer); };
+}
+
+// Returns whether the run ends with this round, with or without a stop.
+bool is_last_round(const Options& options, const RoundMetrics& round) {
+  const double target = options.real("run.target_accuracy");
+  return round.round >= options.integer("run.rounds") ||
+         (target > 0 && round.test_accuracy && *round.test_accuracy >= target);
+}
+
+}  // namespace
+
+ClientStates client_states_in(const RunFolder& folder, const Options& options) {
+  return {client_state_budget(options), folder.path() / "client_states.tmp"};
+}
+
+RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients, SimulationRules rules) {
+  const Options& options = setup.options;
+  ClientStates& states = clients.states();
+  EventLoop loop(options, clients, update_lengths(options, clients.shards()));
+  const auto coordinator = loop.with_energy(choose_coordinator(setup, {.link_times = link_times(options)}));
+
+  const bool saves_at_stop = rules.saves_at_stop && CheckpointSchedule(options).enabled();
+  Round recorded = 0;  // one behind the version while clients evaluate it
+  const auto can_save = [&] {
+    return coordinator->can_save() && coordinator->version() == recorded && !clients.has_changed();
+  };
+  clients.should_stop = [&] { return setup.stop_requested() && (!saves_at_stop || can_save()); };
+  if (saves_at_stop) {
+    loop.stop_after_round(
+        [&](const RoundMetrics& round) { return setup.stop_requested() && !is_last_round(options, round); });
+  }
+
+  Driving driving;
+  driving.clock = "virtual";
+  driving.services.spilled_bytes = [&] { return states.spilled_bytes(); };
+  driving.services.recorded = [&](const RoundMetrics& round) {
+    recorded = round.round;
+    clients.begin_round();
+  };
+  if (rules.has_loop_states || saves_client_state(options, true)) save_from(states, driving);
+  if (rules.has_loop_states || clients_keep_state(options))
+    restore_into(states, driving, options, folder, *coordinator);
+  driving.drive = [&](RunKeeper& keeper) {
+    recorded = coordinator->version();
+    std::string stopped_by = kStoppedBySignal;
+    try {
+      stopped_by = loop.run(*coordinator, keeper, clients.should_stop);
+    } catch (const SimulationStopped&) {
+    } catch (const RunError&) {
+      states.drop_file();  // on a disk that is full: room for the model
+      throw;
+    }
+    if (saves_at_stop && can_save()) keeper.save_now(*coordinator);
+    return stopped_by;
+  };
+  return run_to_end(setup, *coordinator, std::move(folder), std::move(driving));
+}
+
+RunResult simulate(RunSetup& setup, RunFolder folder, VirtualPeers& peers, ClientStates* states) {
+  PeerLoop loop(setup.options, *setup.initial->layout, peers);
+  PeerCoordinator coordinator(setup.options, setup.initial);
+  Driving driving;
+  driving.clock = "virtual";
+  if (states != nullptr) {
+    driving.services.spilled_bytes = [&] { return states->spilled_bytes(); };
+    save_from(*states, driving);
+    restore_into(*states, driving, setup.options, folder, coordinator);
+  }
+  driving.drive = [&](RunKeeper& keeper) -> std::string {
+    try {
+      std::string stopped_by = loop.run(coordinator, keeper, setup.stop_requested);
+      if (states != nullptr && coordinator.can_save()) keeper.save_now(coordinator);
+      return stopped_by;
+    } catch (const SimulationStopped&) {
+      return kStoppedBySignal;
+    }
+  };
+  return run_to_end(setup, coordinator, std::move(folder), std::move(driving));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,85 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "peers/peer_protocol.h"
+#include "peers/peer_recorder.h"
+#include "simulation/peer_wires.h"
+#include "simulation/virtual_peers.h"
+
+namespace gossamer {
+
+// The driver of a PeerProtocol in virtual time, with all peers in it. Training really runs; its duration and
+// that of every message come from the device model. A run does not depend on the order in which the training
+// of its peers really ends.
+class PeerLoop {
+ public:
+  // `options` and `peers` outlive it.
+  PeerLoop(const Options& options, const ParameterLayout& layout, VirtualPeers& peers);
+
+  // Runs to the end; returns the reason for the end. Throws RunError if the run failed.
+  std::string run(PeerCoordinator& coordinator, RunKeeper& keeper,
+                  const std::function<bool()>& stop_requested);
+
+  const PeerModel& model_of(ClientId client) const { return protocol_.model_of(client); }
+
+ private:
+  void hear(const Frame& frame);
+  void take(PeerProtocol::Actions actions);
+  void perform_all();
+  void perform(const PeerProtocol::Train& work);
+  void perform(PeerProtocol::Send& message);
+  void perform(const PeerProtocol::Sum& sum) { sums_.push_back(sum); }
+  void perform(const PeerProtocol::Tell& told) {
+    recorder_->take(told.frame, notes_[told.frame.header.client]);
+  }
+  void perform(const PeerProtocol::Leave& farewell) { recorder_->leave(farewell.client, farewell.reason); }
+  static void perform(const PeerProtocol::Warn& warning);
+
+  void end_training(ClientId client);
+  // In lockstep all peers are in the same phase: training, then messages or a sum.
+  void go_on_together();
+  void pass_time();
+  Round common_round() const;
+  void deliver();
+  void sum();
+  std::vector<ExchangeBytes> exchange_messages(const std::vector<PeerProtocol::Sum>& sums);
+  void time_steps(VirtualPeers::StepExchange floats);
+  // Otherwise one event comes after the other.
+  void go_on_freely();
+
+  const Options& options_;
+  VirtualPeers& peers_;
+  const DeviceModel devices_;
+  const bool lockstep_, overlaps_;
+  std::unique_ptr<Topology> topology_;
+  PeerWires wires_;
+  PeerProtocol protocol_;
+  std::optional<PeerRecorder> recorder_;
+
+  // By client: its round, when that began, and when its work so far ends.
+  std::vector<Round> round_;
+  std::vector<Seconds> began_, ready_;
+  std::map<ClientId, Notes> notes_;  // of its last update
+  std::map<Round, Seconds> granted_;
+  std::deque<PeerProtocol::Action> actions_;
+
+  std::vector<ClientId> trainers_;  // lockstep: at work, as are these
+  std::vector<PeerProtocol::Send> sent_;
+  std::vector<PeerProtocol::Sum> sums_;
+
+  Seconds now_ = 0;
+  std::uint64_t order_ = 0;
+  using Event = std::variant<ClientId, PeerProtocol::Send>;    // a peer that has trained, or a message
+  std::map<std::pair<Seconds, std::uint64_t>, Event> events_;  // by time, then by their making
+};
+
+}  // namespace gossamer

@@ -1,0 +1,72 @@
+#include "simulation/pooled_clients.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace gossamer {
+
+PooledClients::PooledClients(const Options& options, const FederatedData& data, TrainerPool& pool,
+                             ClientStates states)
+    : SimulatedClients(options, std::move(states)),
+      data_(data),
+      pool_(pool),
+      keeps_state_(pool.clients().front()->keeps_state()) {}
+
+PooledClients::~PooledClients() {
+  for (const auto& update : training_) {
+    if (update.valid()) update.wait();
+  }
+  for (const auto& end : going_on_) {
+    if (end.valid()) end.wait();
+  }
+}
+
+void PooledClients::begin(Work work, const Parcel& model) {
+  if (work >= training_.size()) {
+    training_.resize(work + 1);
+    going_on_.resize(work + 1);
+  }
+  std::optional<ClientState> copy;
+  if (keeps_state_) copy = states().copy(model.header().client);
+  training_[work] = pool_.submit([model, state = std::move(copy)](Client& worker) mutable {
+    const std::uint64_t bytes = state ? bytes_of(*state) : 0;
+    auto received = pass_through(model);
+    if (received) received = worker.take_part(received.value(), state ? &*state : nullptr);
+    const bool grown = state && bytes_of(*state) != bytes;
+    return Trained{model.header().client, std::move(state), grown, std::move(received)};
+  });
+}
+
+Result<Parcel> PooledClients::outcome(Work work) {
+  Trained trained = training_[work].get();
+  // Each thread has a heap, which keeps the memory that is freed in it. All states are to be in this
+  // thread's.
+  if (trained.grown) *trained.state = ClientState(*trained.state);
+  keep(work, trained.client, std::move(trained.state));
+  return std::move(trained.update);
+}
+
+void PooledClients::go_on(Work work, const FrameHeader& model) {
+  // As many states are borrowed as are worked on, and not those of all who wait for a thread.
+  while (keeps_state_ && !borrowed_.empty() && borrowed_.size() >= ahead()) give_back(borrowed_.front());
+  ClientState* state = nullptr;
+  if (keeps_state_) {
+    state = &states().borrow(model.client);
+    borrowed_.push_back({work, model.client});
+  }
+  going_on_[work] = pool_.submit([model, state](Client& worker) { worker.go_on(model, state); });
+}
+
+void PooledClients::wait(Work work) {
+  const auto borrowed = std::ranges::find(borrowed_, work, &Borrowed::work);
+  if (borrowed != borrowed_.end()) give_back(*borrowed);
+  going_on_[work].get();
+}
+
+void PooledClients::give_back(Borrowed borrowed) {
+  going_on_[borrowed.work].wait();
+  std::erase(borrowed_, borrowed);
+  states().release(borrowed.client);
+}
+
+}  // namespace gossamer

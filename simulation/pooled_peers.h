@@ -1,0 +1,40 @@
+#pragma once
+
+#include <atomic>
+#include <future>
+#include <memory>
+#include <vector>
+
+#include "client/trainers/gradient_exchange.h"
+#include "simulation/trainer_pool.h"
+#include "simulation/virtual_peers.h"
+
+namespace gossamer {
+
+// Peers whose training is done on the pool's threads.
+class PooledPeers final : public VirtualPeers {
+ public:
+  // All references outlive it. Requires threads_for_peers() in the pool.
+  PooledPeers(const Options& options, const FederatedData& data, TrainerPool& pool);
+
+  std::int64_t examples(ClientId client) const override { return data_.examples(client); }
+  void begin(const PeerProtocol::Train& work) override;
+  Result<PrivateUpdate> outcome(ClientId client) override;
+
+  bool exchanges_gradients() const override { return !exchanges_.empty(); }
+  StepExchange wait_for_all() override;
+  ExchangeBytes take_bytes(ClientId client) override;
+
+ private:
+  const Options& options_;
+  const FederatedData& data_;
+  TrainerPool& pool_;
+  std::unique_ptr<Topology> topology_;
+  std::atomic<bool> broken_{false};  // a peer's training threw, for which the others would wait
+  // By client; the first two are empty if peers exchange no gradients.
+  std::vector<std::unique_ptr<AllReduce>> gradient_sums_;
+  std::vector<std::unique_ptr<GradientExchange>> exchanges_;
+  std::vector<std::future<Result<PrivateUpdate>>> training_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,48 @@
+#include "simulation/simulated_clients.h"
+
+#include "client/descriptions.h"
+#include "comms/codec.h"
+#include "compression/compressor.h"
+#include "core/clip_report.h"
+#include "core/step_report.h"
+#include "core/tau_report.h"
+#include "privacy/privacy_plan.h"
+#include "server/phases/registry.h"
+
+namespace gossamer {
+
+SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
+    : saves_under_way_(options.text("sync.mode") != "bsp"), states_(std::move(states)) {}
+
+void SimulatedClients::keep(Work work, ClientId client, std::optional<ClientState> state) {
+  under_way_.erase(work);  // of earlier work under this number, which was called off on its way
+  if (state) under_way_.try_emplace(work, client, *std::move(state));
+  if (!saves_under_way_) arrived(work);
+}
+
+void SimulatedClients::arrived(Work work) {
+  auto done = under_way_.extract(work);
+  if (!done) return;
+  states_.put(done.mapped().first, std::move(done.mapped().second));
+  has_changed_ = true;
+  changed(done.mapped().first);
+}
+
+EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan) {
+  // Answers are of several kinds.
+  if (has_round_phases(options)) return {};
+  EventLoop::Lengths lengths;
+  for (const auto& up : one_a_shard(up_compressors(), options, plan)) {
+    const auto payload = up->payload_bytes();
+    if (!payload) return {};
+    lengths.push_back(kFrameHeaderBytes + *payload);
+  }
+  if (rules_of_algorithm(options).traits.reports_on_tau) lengths.front() += kNoteBytes<TauReport>;
+  if (privacy_plan(options).adaptive) lengths.front() += kNoteBytes<ClipReport>;
+  if (options.text("algorithm.name") == "fednova" &&
+      options.text("algorithm.fednova.effective_steps") == "mean")
+    lengths.front() += kNoteBytes<StepReport>;
+  return lengths;
+}
+
+}  // namespace gossamer

@@ -35,6 +35,8 @@ class Resource:
     def call(self, function: Any, *arguments: object) -> None:
         with self.locked():
             if self._is_closed:
+                if threading.current_thread().daemon and not threading.main_thread().is_alive():
+                    raise SystemExit  # closed at exit; a daemon that prints a traceback then can abort Python
                 raise UsageError("the run is closed; start another one")
             function(self._pointer, *arguments)
 

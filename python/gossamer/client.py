@@ -8,7 +8,7 @@ from typing import Any
 
 from . import adapters, evaluation
 from .config import Config
-from .errors import Error, UsageError
+from .errors import Error, RunError, UsageError
 from .evaluation import Evaluate, EvaluateClient
 from .handle import Handle
 from .layout import Layout
@@ -47,6 +47,7 @@ class Client:
         self._handle.close()
 
     def _works(self) -> Generator[Work, None, None]:
+        failure, has_submitted = None, False
         with self._handle as handle:
             while (request := handle.next()).task != FINISHED:
                 if request.task == DECLARE:
@@ -65,7 +66,13 @@ class Client:
                         work.fail("the loop's body has ended without work.submit()")
                         raise UsageError(f"{work}: the loop's body has ended without work.submit(); "
                                          "call it, or work.fail(), in each round")
+                    if work.failure is not None:
+                        failure = f"{work}: {work.failure}"
+                    elif work.is_answered:
+                        has_submitted = True
             self._finish(request)
+        if failure and not has_submitted:  # a private client stays after a failure, so a broken loop would seem to work
+            raise RunError(f"{failure}; this client has failed in each of its rounds")
 
     def _declare(self, request: Request) -> None:
         shown = self._handle.shown
@@ -110,7 +117,7 @@ def join(address: str | None, model: object = None, *, examples: int | None = No
     `evaluate(model)` or `evaluate_client(work)` tests the global model if server.evaluate is "clients".
     """
     if not isinstance(address, str | None):
-        raise UsageError(f"the address is a {type(address).__name__}; expected a text like 'tcp://127.0.0.1:5555'")
+        raise UsageError(f"the address has type {type(address).__name__}; expected one like 'tcp://127.0.0.1:5555'")
     if evaluate is not None:
         if evaluate_client is not None:
             raise UsageError("both evaluate and evaluate_client are given; leave one out")

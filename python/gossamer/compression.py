@@ -2,7 +2,6 @@
 
 import ctypes
 import math
-import weakref
 from collections.abc import Mapping
 
 import numpy as np
@@ -10,10 +9,10 @@ import numpy as np
 from . import adapters, log
 from .config import Config, settings_of
 from .errors import UsageError
-from .handle import Resource
 from .layout import Array
 from .library import TensorTable, copied, library, texts
 from .requests import count_of
+from .resources import Resource
 
 
 class Compressor:
@@ -32,8 +31,7 @@ class Compressor:
         settings, pointer = texts(settings_of([config, {"compression.up": method}])), ctypes.c_void_p()
         self._c.gossamer_compressor_open(settings, len(settings), self._table.at(None), len(self._layout.sent),
                                          ctypes.byref(pointer))
-        self._resource = Resource(pointer, self._c.gossamer_compressor_close)
-        weakref.finalize(self, self._resource.close)
+        self._resource = Resource(self, pointer, self._c.gossamer_compressor_close)
         log.pull()
 
     def encode(self, update: object, round: int | None = None, loss: float = math.nan) -> bytes:

@@ -38,7 +38,7 @@ def settings_of(config: Config, section: str = "") -> list[str]:
     if isinstance(config, (list, tuple)):
         return [setting for part in config for setting in settings_of(part)]
     if not isinstance(config, Mapping):
-        raise ConfigError(f"config is a {type(config).__name__}; expected a dict of keys, a file or a list of these")
+        raise ConfigError(f"config has type {type(config).__name__}; expected a dict, a file or a list of these")
     settings = []
     for name, value in config.items():
         key = f"{section}{name}"

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
+from .errors import UsageError
 from .handle import Handle
 from .interruption import Interruption
 from .requests import Request, Result
@@ -15,6 +16,8 @@ EvaluateClient: TypeAlias = Callable[[Work], Mapping[str, Any]]
 
 def of_model(evaluate: Evaluate, model: Any) -> EvaluateClient:
     """Returns a function that loads the request's model into `model`, or into a new dict, and evaluates it."""
+    if not callable(evaluate):
+        raise UsageError(f"evaluate has type {type(evaluate).__name__}; expected a function of the model")
     return lambda work: evaluate(work.arrays() if model is None else work.load(model))
 
 

@@ -3,58 +3,17 @@
 import ctypes
 import functools
 import os
-import threading
-import weakref
 from collections.abc import Sequence
-from typing import Any
 
 from . import adapters, log
 from .config import Config, Value, catalogue, settings_of, value_of
-from .errors import ForkError, UsageError
 from .layout import ROLES, TYPES, Array, Layout, Spec
 from .library import CMetric, CRequest, CResult, TensorTable, copied, decoded, encoded, library, texts
 from .requests import DECLARE, Request, Result
+from .resources import Resource
 
 WAIT_MS = 100  # Python handles signals only between calls of the library
 _NO_LOSS, _NO_ACCURACY = 1, 2
-
-
-class Resource:
-    """A pointer of the library, as a context that holds its lock. Only the process that made it uses or frees it."""
-
-    def __init__(self, pointer: ctypes.c_void_p, free: Any) -> None:
-        self._pointer, self._free = pointer, free
-        self._process = os.getpid()
-        self._lock = threading.RLock()
-        self._is_closed = False
-
-    @property
-    def is_usable(self) -> bool:
-        return not self._is_closed and os.getpid() == self._process
-
-    def call(self, function: Any, *arguments: object) -> None:
-        with self.locked():
-            if self._is_closed:
-                if threading.current_thread().daemon and not threading.main_thread().is_alive():
-                    raise SystemExit  # closed at exit; a daemon that prints a traceback then can abort Python
-                raise UsageError("the run is closed; start another one")
-            function(self._pointer, *arguments)
-
-    def locked(self) -> Any:
-        """Returns the lock. Hold it while reading memory that belongs to the pointer."""
-        if os.getpid() != self._process:
-            raise ForkError(f"process {os.getpid()} is a fork of process {self._process}, which owns the run; "
-                            "use the run only there")
-        return self._lock
-
-    def close(self) -> None:
-        if not self.is_usable:
-            return
-        self._is_closed = True  # before the lock, so that a thread that waits in a loop gives it up
-        with self._lock:
-            pointer, self._pointer = self._pointer, ctypes.c_void_p()
-            self._free(pointer)
-        log.pull()
 
 
 class Handle:
@@ -69,8 +28,7 @@ class Handle:
         settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
         sizes = () if examples is None else ((ctypes.c_int64 * len(examples))(*examples), len(examples))
         getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
-        self._resource = Resource(pointer, self._c.gossamer_close)
-        weakref.finalize(self, self._resource.close)
+        self._resource = Resource(self, pointer, self._c.gossamer_close)
         self.shown = Layout(())  # the run's tensors, as DECLARE shows them to a client
 
     @property

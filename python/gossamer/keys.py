@@ -11,7 +11,7 @@ from .requests import count_of
 
 class Keys(NamedTuple):
     server: dict[str, str]  # a config for serve()
-    clients: list[dict[str, str]]  # a config for each join()
+    clients: list[dict[str, int | str]]  # a config for each join()
     made: int  # the number of new pairs
 
 

@@ -54,13 +54,15 @@ def count_of(name: str, value: Any, least: int = 1) -> int:
 def numbers_of(metrics: Mapping[str, Any]) -> dict[str, float]:
     """Converts metrics, which may be scalars of any framework, to floats."""
     if not isinstance(metrics, Mapping):
-        raise UsageError(f"the metrics are a {type(metrics).__name__}; expected a dict such as {{'loss': 0.3}}")
+        raise UsageError(f"the metrics have type {type(metrics).__name__}; expected a dict such as {{'loss': 0.3}}")
     numbers = {}
     for name, value in metrics.items():
+        if not isinstance(name, str):
+            raise UsageError(f"metric {name!r}: expected a text as its name")
         try:
-            if not isinstance(name, str) or isinstance(value, (str, bytes)):
+            if isinstance(value, (str, bytes)):
                 raise TypeError
             numbers[name] = float(value.item() if hasattr(value, "item") else value)
         except (TypeError, ValueError, RuntimeError):
-            raise UsageError(f"metric {name!r} is a {type(value).__name__}; expected a name and one number") from None
+            raise UsageError(f"metric {name!r} has type {type(value).__name__}; expected one number") from None
     return numbers

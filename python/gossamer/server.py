@@ -23,8 +23,9 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
     Ctrl-C writes a checkpoint and raises KeyboardInterrupt.
     """
     layout = adapters.describe(model, roles)
+    test = None if evaluate is None else evaluation.of_model(evaluate, model)
     settings: Config = [config, None if listen is None else {"server.listen": listen}]
-    with Interruption() as interruption, Handle("serve", settings, evaluate is not None) as handle:
+    with Interruption() as interruption, Handle("serve", settings, test is not None) as handle:
         while (request := handle.next()).task != DECLARE:
             pass
         handle.declare(request.id, model, layout)
@@ -33,8 +34,8 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
                 interruption.check(handle.stop)
                 if request.task == LISTENING and listening is not None:
                     listening(request.text)
-                elif request.task == EVALUATE and evaluate is not None:
-                    evaluation.answer_server(request, handle, evaluation.of_model(evaluate, model), interruption)
+                elif request.task == EVALUATE and test is not None:
+                    evaluation.answer_server(request, handle, test, interruption)
                 elif request.task == RECORDED:
                     shown.show(json.loads(request.text))
         if request.has_model:

@@ -64,6 +64,8 @@ class Work:
         self.steps = request.steps
         """The advised number of local steps; 0 means client.local_epochs passes."""
         self.is_answered = False
+        self.failure: str | None = None
+        """The reason that was given to fail()."""
         self._request, self._source = request, source
         self._process = os.getpid()
         self._state: dict[str, Any] | None = None
@@ -141,7 +143,7 @@ class Work:
     def fail(self, reason: str) -> None:
         """Gives up. The server gets the reason and the client is out; a private client sends noise and stays."""
         self._require_open("fail()")
-        self.is_answered = True
+        self.is_answered, self.failure = True, reason
         self._source.fail(self._request.id, reason)
 
     def __enter__(self) -> "Work":

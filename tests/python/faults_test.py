@@ -83,6 +83,15 @@ class Loops(Federations):
         for path in self.folder.glob("*.*"):
             self.assertNotRegex(path.read_bytes(), b"secret row|KeyError|read_rows")
 
+    def test_a_private_loop_that_always_fails_raises_after_the_run(self):
+        def body(work):
+            with work:
+                read_rows()
+        server = self.serve(small_model(), PRIVATE)
+        self.refused(gossamer.RunError, "round 2: KeyError; this client has failed in each", self.site(body).result,
+                     LIMIT_S)
+        self.assertEqual([line["clients"] for line in server.result(LIMIT_S).records], [1, 1])
+
     def test_a_private_client_that_ends_on_an_exception_gives_no_reason(self):
         server = self.serve(small_model(), PRIVATE)
         self.assertRaises(KeyError, self.site(lambda _: read_rows()).result, LIMIT_S)
@@ -99,8 +108,8 @@ class Loops(Federations):
                                 ({"w": w}, "tensor b [2]: is in the run's model, and missing here"),
                                 ({"w": w.T, "b": b}, "tensor w: shape [3, 2] here, [2, 3] in the run"),
                                 ({"w": w.astype(float), "b": b}, "tensor w: type float64 here, float32 in the run"),
-                                ({"w": w.tolist(), "b": b}, "the model's entry 'w' is a list; expected"),
-                                (None, "the model is a NoneType; expected")]:
+                                ({"w": w.tolist(), "b": b}, "the model's entry 'w' has type list; expected"),
+                                (None, "the model has type NoneType; expected")]:
                 for function in (work.load, work.submit):
                     self.refused(gossamer.TensorError, f"client 0, round 1: {line}", function, model)
             good = {"w": w * 2, "b": b}
@@ -109,8 +118,8 @@ class Loops(Federations):
             self.refused(gossamer.NumberError, "loss", work.submit, good, 1, {"loss": np.inf})
             for line, *arguments in [("examples", None), ("examples = 0; expected", 0), ("examples = 1.5", 1.5),
                                      ("examples = 18446744073709551617", 2 ** 64 + 1),
-                                     ("the metrics are a float", 1, 0.3), ("'loss' is a NoneType", 1, {"loss": None}),
-                                     ("'f1' is a ndarray", 1, {"f1": w}), ("null character", 1, {"a\0": 1})]:
+                                     ("the metrics have type float", 1, 0.3), ("type NoneType", 1, {"loss": None}),
+                                     ("'f1' has type ndarray", 1, {"f1": w}), ("null character", 1, {"a\0": 1})]:
                 self.refused(gossamer.UsageError, line, work.submit, good, *arguments)
             work.state["lock"] = threading.Lock()
             self.refused(gossamer.UsageError, "work.state cannot be pickled", work.submit, good, 1)
@@ -124,12 +133,13 @@ class Loops(Federations):
         self.reserve_address()
         for kind, line, config in [(gossamer.ConfigError, "client.lr", {"client.lrr": 1}),
                                    (gossamer.ConfigError, "client.lr = None; expected", {"client.lr": None}),
-                                   (gossamer.ConfigError, "config is a int", 3),
+                                   (gossamer.ConfigError, "config has type int", 3),
                                    (gossamer.ConfigError, "algorithm.name = scaffold", {"algorithm.name": "scaffold"}),
                                    (gossamer.ConfigError, "absent.ini", self.top / "absent.ini")]:
             self.refused(kind, line, self.join, config=config)
             self.refused(kind, line, self.serve, small_model(), config)
-        self.refused(gossamer.UsageError, "the address is a dict", gossamer.join, small_model(), self.address)
+        self.refused(gossamer.UsageError, "the address has type dict", gossamer.join, small_model(), self.address)
+        self.refused(gossamer.UsageError, "evaluate has type dict", self.serve, small_model(), evaluate={})
         self.refused(gossamer.NumberError, "tensor w: element 0 is infinite", self.serve, {"w": np.array([np.inf])})
         server = self.serve(small_model())
         self.refused(gossamer.TensorError, "tensor b: shape [3] here, [2] in the run", list,

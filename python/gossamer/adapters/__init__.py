@@ -36,13 +36,13 @@ def _flattened(model: Any) -> tuple[str, Mapping[str, Any]]:
     """Returns the model's kind and its tensors by name."""
     if _is_torch(model, "module"):
         return "module", _adapter("pytorch").tensors_of(model)
-    problem = f"the model is a {type(model).__name__}"
+    problem = f"the model has type {type(model).__name__}"
     if isinstance(model, Mapping):
         has_torch = False
         for name, value in model.items():
             is_numpy = isinstance(value, (np.ndarray, np.generic))
             if not isinstance(name, str) or not (is_numpy or _is_torch(value, "tensor")):
-                problem = f"the model's entry {name!r} is a {type(value).__name__}"
+                problem = f"the model's entry {name!r} has type {type(value).__name__}"
                 break
             has_torch = has_torch or not is_numpy
         else:

@@ -4,7 +4,7 @@ import html
 import os
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from .log import logger
@@ -22,6 +22,12 @@ def columns_of(record: Mapping[str, Any]) -> dict[str, Any]:
             if value is not None:
                 columns.setdefault(prefix + name, value)
     return columns
+
+
+def measures_of(columns: Collection[str]) -> list[str]:
+    """Returns the columns that describe the model, those of tests first."""
+    return [key for kind in ("test_", "epsilon", "train_") for key in columns
+            if key.startswith(kind) and key not in ("test_examples", "test_classes")]
 
 
 def text_curve(title: str, points: Sequence[tuple[float, float]]) -> str:
@@ -95,8 +101,7 @@ class Progress:
         if self._start and self._start[0] < now < self._last_round:
             left = round((time.monotonic() - self._start[1]) / (now - self._start[0]) * (self._last_round - now))
             parts.append(f"{left // 3600}:{left // 60 % 60:02}:{left % 60:02} left")
-        parts += [f"{key} {value:.4g}" for key, value in self._figures.items()
-                  if key.startswith(("test_", "train_", "epsilon")) and key not in ("test_examples", "test_classes")]
+        parts += [f"{key} {self._figures[key]:.4g}" for key in measures_of(self._figures)]
         return "".join(letter if letter.isprintable() else "?" for letter in "  ".join(parts))
 
     def _draw(self) -> None:

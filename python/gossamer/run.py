@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .errors import FileError, UsageError
-from .progress import columns_of, text_curve
+from .progress import columns_of, measures_of, text_curve
 
 
 class Failure(NamedTuple):
@@ -74,9 +74,7 @@ class Run:
     def _column(self, name: str | None) -> str:
         known = {key: None for row in self._rows for key, value in row.items() if isinstance(value, (int, float))}
         if name is None:
-            own = [key for kind in ("test_", "train_") for key in known
-                   if key.startswith(kind) and key not in ("test_examples", "test_classes")]
-            wanted = ["test_accuracy", "test_loss", *own]
+            wanted = measures_of(known)
         else:
             wanted = [name, f"test_{name}", f"train_{name}"]
         for column in wanted:
@@ -94,7 +92,7 @@ class Run:
         return points
 
     def curve(self, metric: str | None = None) -> str:
-        """Returns a metric by round as a text chart. The default is the first of test accuracy, test and train loss."""
+        """Returns a metric by round as a text chart. By default a test metric, accuracy first."""
         column = self._column(metric)
         return text_curve(column, self._points("round", column))
 
@@ -114,11 +112,10 @@ class Run:
         return ax
 
     def __repr__(self) -> str:
-        if "summary.json" not in self._files:
+        if len(self._files) < 2:
             return f"<Run in {self.folder}>"
-        parts = [f"{self.summary['rounds']} rounds"]
-        parts += [f"{key.removeprefix('final_')} {self.summary[key]:.4g}"
-                  for key in ("final_test_accuracy", "final_test_loss", "epsilon") if self.summary.get(key) is not None]
+        newest = {key: value for row in self._rows for key, value in row.items()}
+        parts = [f"{self.summary['rounds']} rounds", *(f"{key} {newest[key]:.4g}" for key in measures_of(newest))]
         if self.failures:
             parts.append(f"failures {len(self.failures)}")
         return f"<Run in {self.folder}: {', '.join(parts)}>"

@@ -109,13 +109,15 @@ def federate(folder, keys, function=simulations.train, listen="tcp://127.0.0.1:*
                 with work:
                     function(work)
 
-    own = {key: value for key, value in keys.items() if key == "privacy.insecure_seed"}
+    own = {key: value for key, value in keys.items() if key.startswith("privacy.")}  # a site consents to them
     joined = [gossamer.join(connect or address.result(0), examples=len(simulations.rows(client)[1]),
                             evaluate_client=simulations.evaluate_client,
                             config=[PATIENT, own, {"client.id": client}]) for client in range(clients)]
     try:
         for future in concurrent.futures.as_completed([server, *(in_thread(loop, one) for one in joined)], LIMIT_S):
             future.result()
+    except gossamer.ConfigError as refusal:
+        raise Finding(f"the server has started, and then: {refusal}") from None
     finally:
         for client in joined:
             client.close()
@@ -197,6 +199,8 @@ class Trial:
         except KeyboardInterrupt:
             if len(calls) < last:
                 raise
+        if (stopped := gossamer.Run(self.folder / "resumed")).summary["stopped_by"] != "signal":
+            return compare("stopped in its last round", stopped, expected, RESULT)
         try:
             resumed = simulate(self.folder / "resumed", {**keys, "run.resume": True})
         except gossamer.Error as error:

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import select
 import signal
 import sys
@@ -57,6 +58,7 @@ class Exceptions(Federations):
                 "TensorError: tensor fc2.bias: shape [4] here, [3] in the run", "fc2.bias: element 0 is NaN",
                 "SystemExit: 3", "no data today", "32", "without work.submit()")):
             self.assertIn(line, failure.reason)
+            self.assertRegex(self.log.text, f"WARNING client {failure.client}.*{re.escape(line)}")
         self.assertEqual([record["clients"] for record in run.records], [1] * 4)
 
     def test_if_all_clients_fail_it_is_raised(self):

@@ -129,10 +129,10 @@ class Results(Federations):
     def test_wrong_arguments_leave_no_folder(self):
         file = self.enterContext(open(os.devnull, "w"))
         for kind, line, named in (
-                (gossamer.UsageError, "examples is a int; expected a list", {"examples": 4}),
+                (gossamer.UsageError, "examples has type int; expected a list", {"examples": 4}),
                 (gossamer.UsageError, "examples[1] = 0; expected an integer from 1", {"examples": [3, 0]}),
                 (gossamer.UsageError, "workers = -1", {"workers": -1}),
-                (gossamer.UsageError, "train_client is a dict", {"train_client": {}}),
+                (gossamer.UsageError, "train_client has type dict", {"train_client": {}}),
                 (gossamer.UsageError, "or use workers=0", {"train_client": lambda work: file.write("")}),
                 (gossamer.ConfigError, "compression.up", {"config": {"compression.upp": "one_bit"}}),
                 (gossamer.ConfigError, "algorithm.name = scaffold", {"config": {"algorithm.name": "scaffold"}}),

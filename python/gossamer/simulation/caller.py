@@ -23,6 +23,7 @@ from ..work import Work
 from .shipment import ALIGNMENT
 
 Outcome = Result | Failure  # a result's arrays stay in the slot
+CALLED_OFF, BEGUN = range(2)
 
 
 class Functions(NamedTuple):
@@ -41,28 +42,28 @@ class Terms(NamedTuple):
 class Slot:
     """One model in memory that two processes may share: first the request's, then the result's."""
 
-    def __init__(self, layout: Layout, descriptor: int = -1) -> None:
-        offsets = self.offsets(layout)
-        self._memory = mmap.mmap(descriptor, offsets[-1])
-        self.arrays: list[Array] = [np.ndarray(spec.shape, STORAGE[spec.type], self._memory, offset)
-                                    for spec, offset in zip(layout.sent, offsets)]
+    def __init__(self, layout: Layout, memory: memoryview) -> None:
+        self.flags = memory[:2]  # CALLED_OFF and BEGUN
+        self.arrays: list[Array] = [np.ndarray(spec.shape, STORAGE[spec.type], memory, offset)
+                                    for spec, offset in zip(layout.sent, _offsets(layout))]
 
-    @staticmethod
-    def offsets(layout: Layout) -> list[int]:
-        """Returns the offset of each array, and then the slot's size. Byte 0 is `called_off`."""
-        offsets = [ALIGNMENT]
-        for spec in layout.sent:
-            size = math.prod(spec.shape) * STORAGE[spec.type].itemsize
-            offsets.append(offsets[-1] + size + -size % ALIGNMENT)
-        return offsets
 
-    @property
-    def called_off(self) -> bool:
-        return bool(self._memory[0])
+def _offsets(layout: Layout) -> list[int]:
+    """Returns the offset of each array in a slot, and then the slot's size."""
+    offsets = [ALIGNMENT]
+    for spec in layout.sent:
+        size = math.prod(spec.shape) * STORAGE[spec.type].itemsize
+        offsets.append(offsets[-1] + size + -size % ALIGNMENT)
+    return offsets
 
-    @called_off.setter
-    def called_off(self, value: bool) -> None:
-        self._memory[0] = value
+
+def slot_size(layout: Layout) -> int:
+    return _offsets(layout)[-1]
+
+
+def slots_in(memory: mmap.mmap, layout: Layout) -> list[Slot]:
+    size = slot_size(layout)
+    return [Slot(layout, memoryview(memory)[start:start + size]) for start in range(0, len(memory), size)]
 
 
 def frozen_checksums(model: object, layout: Layout) -> dict[str, int]:
@@ -97,7 +98,7 @@ def kept_generators() -> Iterator[None]:
         np.random.set_state(numpy_state)
 
 
-class _Work(Work):
+class SimulatedWork(Work):
     _source: "Caller"
 
     def __exit__(self, *_: object) -> None:
@@ -112,17 +113,19 @@ class _Work(Work):
 class Caller:
     """The Source of each Work."""
 
-    def __init__(self, functions: Functions, terms: Terms, slot: Slot) -> None:
+    def __init__(self, functions: Functions, terms: Terms) -> None:
         self.layout, self.config, self._unchecked = terms
-        self._functions, self._slot = functions, slot
+        self._functions = functions
         self._outcome: Result | str = ""
 
-    def call(self, request: Request) -> Outcome:
+    def call(self, request: Request, slot: Slot) -> Outcome:
+        self._slot = slot
+        slot.flags[BEGUN] = 1
         _seed_generators(request.seed)
-        self._outcome = "train_client has returned without work.submit()"
+        self._outcome = "train_client has returned without work.submit(); a returned model is ignored"
         try:
             if request.task == TRAIN:
-                self._functions.train(_Work(request, self))
+                self._functions.train(SimulatedWork(request, self))
             else:
                 evaluation.answer(request, self, self._functions.evaluate)
         except (Exception, SystemExit) as error:
@@ -162,4 +165,4 @@ class Caller:
         self._outcome = reason
 
     def called_off(self, request: int) -> bool:
-        return self._slot.called_off
+        return bool(self._slot.flags[CALLED_OFF])

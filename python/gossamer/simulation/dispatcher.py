@@ -30,11 +30,10 @@ class Dispatcher:
         while True:
             self._interruption.check(self._handle.stop)
             for done in self._pool.wait():
-                if done is not None:
-                    self._complete(*done)
-                    self._start_waiting()
-                elif finished := self._take_requests():
-                    return finished
+                self._complete(*done)
+            if finished := self._take_requests():
+                return finished
+            self._start_waiting()
 
     def _take_requests(self) -> Request | None:
         while (request := self._next()).task != IDLE:
@@ -49,10 +48,10 @@ class Dispatcher:
                 self._failures.end_round()
                 self._pool.pass_on_call_offs()
             elif request.task == EVALUATE and request.client < 0:
+                self._start_waiting()
                 evaluation.answer_server(request, self._handle, self._evaluate, self._interruption)
             elif request.task in (TRAIN, EVALUATE):
                 self._waiting.append(request)
-                self._start_waiting()
         return None
 
     def _next(self) -> Request:
@@ -63,10 +62,10 @@ class Dispatcher:
             raise
 
     def _start_waiting(self) -> None:
-        while self._waiting and self._pool.has_room:
-            request = self._waiting.popleft()
-            if not self._release_if_called_off(request):
-                self._pool.start(request)
+        while self._waiting and (room := self._pool.room(len(self._waiting))):
+            taken = [self._waiting.popleft() for _ in range(min(room, len(self._waiting)))]
+            if needed := [request for request in taken if not self._release_if_called_off(request)]:
+                self._pool.start(needed)
 
     def _release_if_called_off(self, request: Request) -> bool:
         if is_called_off := self._handle.called_off(request.id):
@@ -77,7 +76,7 @@ class Dispatcher:
         if isinstance(outcome, WorkerError):
             # A death is not put down to the client, or the model would depend on the machine's free memory. A new
             # worker may complete the round for a checkpoint.
-            if self._death:
+            if self._death and self._death is not outcome:
                 raise self._with_advice(self._death)
             self._death = outcome
             self._handle.stop()
@@ -99,8 +98,8 @@ class Dispatcher:
             self._repeated.add(request.id)
             self._waiting.appendleft(request)
             return
-        self._failures.add(request.task, failure)
         is_private = self._handle.config["privacy.mechanism"] != "none"
+        self._failures.add(request.task, failure, is_private)
         self._handle.fail(request.id, "its function has failed" if is_private else failure.reason)
 
     def _with_advice(self, death: WorkerError) -> WorkerError:

@@ -50,7 +50,7 @@ class Failures:
         streak = self._streak(task)
         streak.has_new_success = streak.has_success = True
 
-    def add(self, task: int, failure: Failure) -> None:
+    def add(self, task: int, failure: Failure, is_private: bool) -> None:
         streak = self._streak(task)
         streak.clients.add(failure.client)
         streak.first = streak.first or failure
@@ -61,7 +61,8 @@ class Failures:
         if failure.traceback and failure.traceback not in self._logged and len(self._logged) < _MOST_TRACEBACKS:
             self._logged.add(failure.traceback)
             details = f"\n{failure.traceback}"
-        logger.warning("client %d, round %d: %s%s", failure.client, failure.round, failure.reason, details)
+        if details or is_private:  # otherwise the library's line has it all
+            logger.warning("client %d, round %d: %s%s", failure.client, failure.round, failure.reason, details)
 
     def end_round(self, is_last: bool = False) -> None:
         """Raises if nobody succeeds any more. A private run would otherwise go on with pure noise."""

@@ -2,19 +2,20 @@
 
 import contextlib
 import fcntl
+import mmap
 import os
 import pickle
 import select
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+import time
 from multiprocessing.connection import Pipe
 from typing import Protocol
 
 from ..handle import WAIT_MS, Handle
 from ..requests import Request
-from .caller import Caller, Functions, Outcome, Slot, Terms
+from .caller import BEGUN, CALLED_OFF, Caller, Functions, Outcome, Slot, Terms, slot_size, slots_in
 from .failures import WorkerError
 
 # Unlike multiprocessing, this does not run the user's script again, so the script needs no __main__ guard.
@@ -24,18 +25,20 @@ _THREADS = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "BLIS_
 # Sets of texts have one order in all workers, and freed tensors are used again without page faults.
 _DEFAULTS = {"PYTHONHASHSEED": "0", "MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
 _EXIT_S = 5  # for the user's atexit functions
+# Short calls go to a worker in batches, since waking a process with cold caches costs as much as a small model's step.
+_BATCH_S, _BATCH_BYTES, _LARGEST_BATCH = 0.04, 4_000_000, 16
 
 Done = tuple[Request, "Outcome | WorkerError", Slot]
 
 
 class Pool(Protocol):
-    @property
-    def has_room(self) -> bool: ...
+    def room(self, waiting: int) -> int:
+        """Returns how many of the waiting requests the next start() may take."""
 
-    def start(self, request: Request) -> None: ...
+    def start(self, requests: list[Request]) -> None: ...
 
-    def wait(self) -> Iterator[Done | None]:
-        """Waits briefly, and yields completed work, and None if the library may have a request."""
+    def wait(self) -> list[Done]:
+        """Waits briefly for completed work or for the library. The slots are valid until the next start()."""
 
     def pass_on_call_offs(self) -> None: ...
 
@@ -43,13 +46,14 @@ class Pool(Protocol):
 
 
 class _Worker:
-    def __init__(self, shipment: int, terms: Terms, environment: dict[str, str]) -> None:
-        self.request: Request | None = None
+    def __init__(self, shipment: int, terms: Terms, slots: int, environment: dict[str, str]) -> None:
+        self.requests: list[Request] = []
+        self.began = 0.0
         with contextlib.ExitStack() as passed:
             memory = os.memfd_create("gossamer-model")
             passed.callback(os.close, memory)
-            os.ftruncate(memory, Slot.offsets(terms.layout)[-1])
-            self.slot = Slot(terms.layout, memory)
+            os.ftruncate(memory, slots * slot_size(terms.layout))
+            self.slots = slots_in(mmap.mmap(memory, 0), terms.layout)
             self.connection, other_end = Pipe()
             passed.callback(other_end.close)
             lifeline, held = os.pipe()
@@ -70,23 +74,24 @@ class _Worker:
         with contextlib.suppress(ConnectionError):  # receive() reports the death
             self.connection.send_bytes(pickle.dumps(message, protocol=5))
 
-    def receive(self) -> Outcome | WorkerError:
+    def receive(self) -> list[Outcome] | WorkerError:
         try:
-            outcome = pickle.loads(self.connection.recv_bytes())
+            message = pickle.loads(self.connection.recv_bytes())
         except (EOFError, OSError):
             return self._death()
-        if isinstance(outcome, str):
-            error = WorkerError(f"a worker cannot load the clients' functions: {outcome.splitlines()[-1]}")
-            error.add_note(outcome)
+        if isinstance(message, str):
+            error = WorkerError(f"a worker cannot load the clients' functions: {message.splitlines()[-1]}")
+            error.add_note(message)
             raise error
-        return outcome
+        return message
 
     def _death(self) -> WorkerError:
         code = self.end(_EXIT_S)
         cause = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
         if code == -signal.SIGKILL:
             cause += ", as when memory runs out"
-        place = f"client {self.request.client}, round {self.request.round}: its" if self.request else "an idle"
+        begun = [request for request, slot in zip(self.requests, self.slots) if slot.flags[BEGUN]]
+        place = f"client {begun[-1].client}, round {begun[-1].round}: its" if begun else "a"
         return WorkerError(f"{place} worker has died with {cause}")
 
     def end(self, patience_s: float) -> int:
@@ -107,60 +112,66 @@ class Processes:
         self._environment = {**_DEFAULTS, **os.environ, **dict.fromkeys(_THREADS, str(threads))}
         self._workers: dict[int, _Worker] = {}  # by the descriptor of their connection
         self._idle: list[_Worker] = []
+        self._slots = max(1, min(_LARGEST_BATCH, _BATCH_BYTES // slot_size(terms.layout)))
+        self._call_s = _BATCH_S  # in the last batch
         self._owner = os.getpid()
         self._poll = select.poll()
         self._poll.register(handle.fileno(), select.POLLIN)
 
-    @property
-    def has_room(self) -> bool:
-        return bool(self._idle) or len(self._workers) < self._size
+    def room(self, waiting: int) -> int:
+        if not self._idle and len(self._workers) >= self._size:
+            return 0
+        share = -(-(waiting + sum(len(worker.requests) for worker in self._workers.values())) // self._size)
+        return max(1, min(share, self._slots, int(_BATCH_S / self._call_s)))
 
-    def start(self, request: Request) -> None:
+    def start(self, requests: list[Request]) -> None:
         if self._idle:
             worker = self._idle.pop()
         else:
-            worker = _Worker(self._shipment, self._terms, self._environment)
+            worker = _Worker(self._shipment, self._terms, self._slots, self._environment)
             self._workers[worker.connection.fileno()] = worker
             self._poll.register(worker.connection, select.POLLIN)
-        worker.request, worker.slot.called_off = request, False
-        self._handle.load(request.id, worker.slot.arrays)
-        worker.send(request)
+        for request, slot in zip(requests, worker.slots):
+            slot.flags[CALLED_OFF] = slot.flags[BEGUN] = 0
+            self._handle.load(request.id, slot.arrays)
+        worker.requests, worker.began = requests, time.perf_counter()
+        worker.send(requests)
 
-    def wait(self) -> Iterator[Done | None]:
+    def wait(self) -> list[Done]:
+        done: list[Done] = []
         events = self._poll.poll(WAIT_MS)
-        for descriptor, _ in events:
-            worker = self._workers.get(descriptor)
-            if worker is None:
-                continue
-            outcome = worker.receive()
-            request, worker.request = worker.request, None
-            if isinstance(outcome, WorkerError):
-                self._poll.unregister(descriptor)
-                del self._workers[descriptor]
-            else:
-                self._idle.append(worker)
-            if request is not None:
-                yield request, outcome, worker.slot
-            elif isinstance(outcome, WorkerError):  # no work is lost
-                self._idle.remove(worker)
         if not events:
             self.pass_on_call_offs()
-        if not events or any(descriptor not in self._workers for descriptor, _ in events):
-            yield None
+        for descriptor, _ in events:
+            if (worker := self._workers.get(descriptor)) is None:
+                continue
+            outcomes = worker.receive()
+            if isinstance(outcomes, WorkerError):
+                self._poll.unregister(descriptor)
+                del self._workers[descriptor]
+                if not worker.requests:  # no work is lost
+                    self._idle.remove(worker)
+                done += [(request, outcomes, slot) for request, slot in zip(worker.requests, worker.slots)]
+            else:
+                self._call_s = (time.perf_counter() - worker.began) / len(outcomes)
+                done += zip(worker.requests, outcomes, worker.slots)
+                worker.requests = []
+                self._idle.append(worker)
+        return done
 
     def pass_on_call_offs(self) -> None:
         for worker in self._workers.values():
-            if worker.request is not None:
-                worker.slot.called_off = self._handle.called_off(worker.request.id)
+            for request, slot in zip(worker.requests, worker.slots):
+                slot.flags[CALLED_OFF] = self._handle.called_off(request.id)
 
     def close(self) -> None:
         if os.getpid() != self._owner:
             return
         with contextlib.ExitStack() as ends:
             for worker in self._workers.values():
-                ends.callback(worker.end, 0 if worker.request else _EXIT_S)
+                ends.callback(worker.end, 0 if worker.requests else _EXIT_S)
             for worker in self._idle:
-                worker.send(None)
+                worker.send([])
 
 
 class InProcess:
@@ -168,27 +179,24 @@ class InProcess:
 
     def __init__(self, handle: Handle, terms: Terms, functions: Functions) -> None:
         self._handle = handle
-        self._slot = Slot(terms.layout)
-        self._caller = Caller(functions, terms, self._slot)
-        self._request: Request | None = None
+        (self._slot,) = slots_in(mmap.mmap(-1, slot_size(terms.layout)), terms.layout)
+        self._caller = Caller(functions, terms)
+        self._requests: list[Request] = []
         self._poll = select.poll()
         self._poll.register(handle.fileno(), select.POLLIN)
 
-    @property
-    def has_room(self) -> bool:
-        return self._request is None
+    def room(self, waiting: int) -> int:
+        return 1 - len(self._requests)
 
-    def start(self, request: Request) -> None:
-        self._handle.load(request.id, self._slot.arrays)
-        self._request = request
+    def start(self, requests: list[Request]) -> None:
+        self._handle.load(requests[0].id, self._slot.arrays)
+        self._requests = requests
 
-    def wait(self) -> Iterator[Done | None]:
-        request, self._request = self._request, None
-        if request is None:
+    def wait(self) -> list[Done]:
+        requests, self._requests = self._requests, []
+        if not requests:
             self._poll.poll(WAIT_MS)
-        else:
-            yield request, self._caller.call(request), self._slot
-        yield None
+        return [(request, self._caller.call(request, self._slot), self._slot) for request in requests]
 
     def pass_on_call_offs(self) -> None:
         """The caller has returned whenever this is called."""

@@ -34,7 +34,7 @@ _MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
 
 def _sizes_of(examples: Any) -> list[int]:
     if isinstance(examples, (Mapping, str, bytes)) or not np.iterable(examples):
-        raise UsageError(f"examples is a {type(examples).__name__}; expected a list with each client's number")
+        raise UsageError(f"examples has type {type(examples).__name__}; expected a list with each client's number")
     sizes = [count_of(f"examples[{client}]", size) for client, size in enumerate(examples)]
     if not sizes:
         raise UsageError("examples is empty; expected a list with each client's number")
@@ -88,7 +88,7 @@ def run_simulation(train_client: Callable[[Work], object], model: Any, examples:
     given = {"train_client": train_client, "evaluate": evaluate, "evaluate_client": evaluate_client}
     for name, function in given.items():
         if not callable(function) and (function is not None or name == "train_client"):
-            raise UsageError(f"{name} is a {type(function).__name__}; expected a function")
+            raise UsageError(f"{name} has type {type(function).__name__}; expected a function")
     sizes, threads = _sizes_of(examples), count_of("threads", threads)
     layout = adapters.describe(model, roles)
     settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config]

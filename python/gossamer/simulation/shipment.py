@@ -45,8 +45,10 @@ class _Pickler(cloudpickle.CloudPickler):
     def _reduce_tensor(self, torch: Any, tensor: Any) -> Any:
         """PyTorch's own pickle copies the whole storage for each view, such as each client's slice of a data set."""
         if (not tensor.is_cpu or tensor.layout is not torch.strided or tensor.requires_grad or tensor.is_quantized
-                or tensor.is_nested or tensor.is_conj() or tensor.is_neg() or tensor.__dict__ or not tensor.numel()):
+                or tensor.is_nested or tensor.is_conj() or tensor.is_neg() or tensor.__dict__):
             return None
+        if not tensor.numel():
+            return functools.partial(torch.empty, dtype=tensor.dtype), (tuple(tensor.shape),)
         storage = tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage()
         self._storages.append(storage)
         size = storage.nbytes() - storage.nbytes() % tensor.element_size()

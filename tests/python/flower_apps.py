@@ -6,7 +6,7 @@ from flwr.app import ArrayRecord, Message, MetricRecord, RecordDict
 from flwr.client import NumPyClient
 from flwr.clientapp import ClientApp
 
-CLIENTS, ROUNDS, FEATURES, CLASSES = 3, 4, 200, 10
+CLIENTS, ROUNDS, FEATURES, CLASSES = 3, 4, 784, 10
 TRAIN_CONFIG = {"lr": 0.05}
 
 
@@ -15,7 +15,7 @@ def data_of(context):
     random = np.random.default_rng([part, parts])
     labels = random.integers(CLASSES, size=40 * (part + 1))
     centres = np.random.default_rng(0).normal(size=(CLASSES, FEATURES))
-    return (0.3 * centres[labels] + random.normal(size=(len(labels), FEATURES))).astype(np.float32), labels
+    return (0.2 * centres[labels] + random.normal(size=(len(labels), FEATURES))).astype(np.float32), labels
 
 
 def new_net():

@@ -11,7 +11,7 @@ import unittest
 import numpy as np
 
 import gossamer
-from federations import LIMIT_S, PATIENT, Federations, in_thread
+from federations import LIMIT_S, PATIENT, Federations
 
 MISSING = [name for name in ("flwr", "torch") if importlib.util.find_spec(name) is None]
 if not MISSING:
@@ -36,7 +36,7 @@ class BesideFlower(Federations):
             self.skipTest("this kernel permits no network namespace")
         script = pathlib.Path(__file__).with_name("flower_reference.py")
         flower = subprocess.run([*ALONE, sys.executable, script, self.top], capture_output=True, text=True,
-                                timeout=6 * LIMIT_S, env=os.environ | {"FLWR_HOME": str(self.top / "home")})
+                                timeout=1500, env=os.environ | {"FLWR_HOME": str(self.top / "home")})
         self.assertEqual(flower.returncode, 0, flower.stderr)
         for name, app, model in (("message", apps.message_app, apps.new_net()),
                                  ("numpy", apps.numpy_app, apps.new_arrays())):
@@ -62,10 +62,10 @@ class BesideFlower(Federations):
     def test_workers_and_sites_give_the_same_model(self):
         simulated = self.simulate("simulated", apps.numpy_app, apps.new_arrays(), workers=2)
         self.reserve_address()
-        server = in_thread(gossamer.flower.serve, apps.new_arrays(), self.address, progress=False,
-                           config=[self.server_keys(apps.CLIENTS, apps.ROUNDS), {"server.evaluate": "clients"}])
-        sites = [in_thread(gossamer.flower.run, apps.numpy_app, self.address, config=PATIENT,
-                           train_config=apps.TRAIN_CONFIG) for _ in range(apps.CLIENTS)]
+        server = self.in_thread(gossamer.flower.serve, apps.new_arrays(), self.address, progress=False,
+                                config=[self.server_keys(apps.CLIENTS, apps.ROUNDS), {"server.evaluate": "clients"}])
+        sites = [self.in_thread(gossamer.flower.run, apps.numpy_app, self.address, config=PATIENT,
+                                train_config=apps.TRAIN_CONFIG) for _ in range(apps.CLIENTS)]
         for site in sites:
             self.assert_equal_models(site.result(LIMIT_S), simulated.model)
         self.assertEqual(server.result(LIMIT_S).model_sha256, simulated.model_sha256)

@@ -9,7 +9,7 @@ import unittest.mock
 import numpy as np
 
 import gossamer
-from federations import LIMIT_S, PATIENT, PRIVATE, Federations, in_thread, small_model
+from federations import LIMIT_S, PATIENT, PRIVATE, Federations, small_model
 
 HAS_FLOWER = importlib.util.find_spec("flwr") is not None
 if HAS_FLOWER:
@@ -122,6 +122,35 @@ class Simulations(Apps):
         self.assertEqual(last["test_metrics"], {"eval_loss": 2, "eval_acc": 0.25})
         self.assertEqual(self.log.text.count("the app's metric 'steps' is a list"), 1)
 
+    def test_all_clients_train_unless_the_configuration_has_a_cohort(self):
+        (self.top / "few.ini").write_text("[cohort]\nsize = 3\n")
+        for config, clients in ((None, 4), ({"cohort.fraction": 0.25}, 1), ({"cohort": {"size": 2}}, 2),
+                                (self.top / "few.ini", 3)):
+            self.assertEqual(self.simulate(app_of(), config=config, clients=4).records[-1]["clients"], clients)
+
+    def test_runs_without_evaluation_by_clients_need_no_further_key(self):
+        app = app_of(evaluate=lambda message, _: measured(message, {"num-examples": 1, "loss": 1}))
+        for config in (PRIVATE, {"sync.mode": "async"}):
+            run = self.simulate(app, config=config)
+            self.assertEqual((run.summary["rounds"], run.summary["final_test_loss"]), (2, None))
+        self.assertEqual(self.log.text.count("the app's evaluation cannot be used"), 2)
+        self.refused(gossamer.ConfigError, "server.evaluate = clients", self.simulate, app,
+                     config=PRIVATE | {"server.evaluate": "clients"})
+
+    def test_a_loss_of_nan_is_left_out(self):
+        run = self.simulate(app_of(lambda message, _: added(message, 1, {"num-examples": 1, "loss": float("nan")})))
+        self.assert_moved(run.model, 2)
+        self.assertIsNone(run.records[-1]["train_loss"])
+
+    def test_replies_get_the_models_types(self):
+        def adding(step):
+            return app_of(lambda message, _: added(message, np.full((), step)))
+
+        model = {"w": np.zeros(2, np.float32), "count": np.zeros((2,), np.uint8)}
+        self.assert_equal_models(self.simulate(adding(0.75), model).model,
+                                 {"w": np.full(2, 1.5, np.float32), "count": np.full(2, 2, np.uint8)})
+        self.refused(gossamer.RunError, "tensor count: type float64 here", self.simulate, adding(300.0), model)
+
     def test_an_accuracy_in_percent_is_not_the_runs(self):
         run = self.simulate(app_of(evaluate=lambda message, _: measured(message, {"num-examples": 1, "accuracy": 80})))
         self.assertIsNone(run.records[-1].get("test_accuracy"))
@@ -190,7 +219,7 @@ class Simulations(Apps):
         self.refused(gossamer.UsageError, "expected a ClientApp", self.simulate, NumPyClient)
         self.refused(gossamer.UsageError, "expected either clients", self.simulate, app_of(), clients=None)
         self.refused(gossamer.UsageError, "'frozen' tensors", self.simulate, app_of(), roles={"w": "frozen"})
-        self.refused(gossamer.TensorError, "the model is a int", self.simulate, app_of(), 3)
+        self.refused(gossamer.TensorError, "the model has type int", self.simulate, app_of(), 3)
         self.refused(gossamer.TensorError, "tensor 0: Flower cannot send a str", self.simulate, app_of(), ["w"])
         self.refused(gossamer.FileError, "expected the folder of a Flower project", self.simulate, self.top)
 
@@ -228,7 +257,7 @@ class Sites(Apps):
     def test_a_list_keeps_its_order_beside_buffers(self):
         model = [np.zeros(2, np.int64 if index == 3 else np.float32) for index in range(12)]
         self.reserve_address()
-        server = in_thread(gossamer.flower.serve, model, self.address, config=self.server_keys(), progress=False)
+        server = self.in_thread(gossamer.flower.serve, model, self.address, config=self.server_keys())
         self.run_app(client_of(lambda arrays: ([array + index for index, array in enumerate(arrays)], 1, {})))
         self.assert_equal_models(server.result(LIMIT_S).model,
                                  {str(index): array + 2 * index for index, array in enumerate(model)})
@@ -242,20 +271,20 @@ class Sites(Apps):
             return Message(RecordDict({"arrays": arrays, "n": MetricRecord({"num-examples": 1})}), reply_to=message)
 
         server = self.serve(dict(model), clients=3)
-        right = in_thread(self.run_app, client, model)
-        for wrong in [in_thread(self.run_app, app) for app in (client, app_of(by_position))]:
+        right = self.in_thread(self.run_app, client, model)
+        for wrong in [self.in_thread(self.run_app, app) for app in (client, app_of(by_position))]:
             self.refused(gossamer.UsageError, "give gossamer.flower.run() the model", wrong.result, LIMIT_S)
         right.result(LIMIT_S)
         self.assertEqual([array[0] for array in server.result(LIMIT_S).model.values()], [2, 4])
 
     def test_an_error_reply_reaches_site_and_server(self):
         server = self.serve(small_model(), clients=2)
-        other = in_thread(self.run_app, app_of())
+        other = self.in_thread(self.run_app, app_of())
         self.refused(gossamer.flower.AppError, "error 7: no disk", self.run_app,
                      app_of(lambda message, _: Message(Error(7, "no disk"), reply_to=message)))
         self.assert_moved(other.result(LIMIT_S), 2)
         server.result(LIMIT_S)
-        self.assertIn("error 7: no disk (at replies.py", self.log.text)
+        self.assertIn("error 7: no disk (at replies.py", self.logged())
 
     def test_a_private_site_sends_neither_metrics_nor_errors(self):
         def train(message, context):

@@ -32,7 +32,7 @@ def arrays_of(model: Any) -> dict[str, Array]:
     if isinstance(model, (list, tuple)):
         model = {str(index): array for index, array in enumerate(model)}
     if not isinstance(model, Mapping):
-        raise TensorError(f"the model is a {type(model).__name__}; "
+        raise TensorError(f"the model has type {type(model).__name__}; "
                           "expected a PyTorch module, a state_dict, an ArrayRecord, or a list or dict of arrays")
     return {name: _copied(name, value) for name, value in model.items()}
 

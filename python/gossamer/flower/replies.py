@@ -1,6 +1,7 @@
 """Reads an app's replies, by the rules of Flower's FedAvg."""
 
 import functools
+import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -39,6 +40,8 @@ def _metrics_of(values: Mapping[str, Any], trains: bool) -> dict[str, float]:
     for name, value in values.items():
         if not isinstance(value, (int, float)):
             _warn_once(f"the app's metric {name!r} is a {type(value).__name__}; only numbers are recorded")
+        elif not math.isfinite(value):
+            _warn_once(f"the app's metric {name!r} is {value}; only finite numbers are recorded")
         elif len(metrics) == _MOST_METRICS:
             _warn_once(f"the app has more than {_MOST_METRICS} metrics; the later ones are not recorded")
         else:
@@ -106,17 +109,24 @@ def read_legacy(message: Any, trains: bool) -> Reply:
     return Reply(None, examples, _metrics_of({"loss": content["evaluateres.loss"]["loss"], **values}, trains))
 
 
+def _converted(values: Array, wanted: np.dtype[Any]) -> Array:
+    """Flower accepts any type. Values that do not fit keep theirs, and submit() refuses it."""
+    if values.dtype == wanted or values.dtype.kind not in "fiu":
+        return values
+    if wanted.kind == "f":
+        return values.astype(wanted)
+    rounded = np.rint(values)
+    with np.errstate(invalid="ignore"):
+        integers = rounded.astype(wanted)
+    return integers if np.array_equal(integers, rounded) else values
+
+
 def trained_model(record: Any, types: Mapping[str, np.dtype[Any]]) -> dict[str, Array]:
-    """Returns an ArrayRecord's arrays with the run's names, and with its floating-point types: Flower accepts any."""
+    """Returns an ArrayRecord's arrays with the run's names and types."""
     names = list(record)
     if names == positions(len(names)) and set(names) != types.keys():
         if len(names) != len(types):
             raise TensorError(f"the app has returned {len(names)} arrays; the run's model has {len(types)}")
         names = list(types)
-    arrays = {}
-    for name, array in zip(names, record.values()):
-        values = array.numpy()
-        wanted = types.get(name, values.dtype)
-        is_cast = wanted.kind == "f" and values.dtype.kind in "fiu"
-        arrays[name] = values.astype(wanted, copy=False) if is_cast else values
-    return arrays
+    arrays = (array.numpy() for array in record.values())
+    return {name: _converted(values, types.get(name, values.dtype)) for name, values in zip(names, arrays)}

@@ -1,20 +1,26 @@
 """run(), serve() and simulate() for Flower's apps and models."""
 
+import functools
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from .. import client, server, simulation
-from ..config import Config
-from ..errors import UsageError
+from ..config import Config, settings_of
+from ..errors import ConfigError, UsageError
 from ..evaluation import Evaluate
 from ..layout import Array
+from ..log import logger
 from ..requests import count_of
 from ..run import Run
 from .apps import app_of, is_one_client
 from .bridge import Bridge, Values
 from .models import arrays_of, roles_of
 
-_AS_FEDAVG = {"cohort.fraction": 1}
+
+def _with_all_clients(config: Config) -> list[Any]:
+    """Adds Flower's default cohort. A file means the same as everywhere, and a size excludes a fraction."""
+    is_chosen = any(setting.startswith(("config=", "cohort.size=")) for setting in settings_of(config))
+    return [None if is_chosen else {"cohort.fraction": 1}, config]
 
 
 def run(app: Any, address: str | None, model: object = None, *, config: Config = None,
@@ -41,11 +47,11 @@ def run(app: Any, address: str | None, model: object = None, *, config: Config =
 def serve(model: object, listen: str | None = None, *, config: Config = None, roles: Mapping[str, str] | None = None,
           evaluate: Evaluate | None = None, listening: Callable[[str], object] | None = None,
           progress: bool | None = None) -> Run:
-    """gossamer.serve() with all clients in each round, for a module, a state_dict, an ArrayRecord or a list of arrays.
+    """gossamer.serve() with Flower's cohort, for a module, a state_dict, an ArrayRecord or a list of arrays.
 
     All entries travel, as in Flower. `evaluate` gets a dict of arrays, and the result's model is one.
     """
-    return server.serve(arrays_of(model), listen, config=[_AS_FEDAVG, config], roles=roles_of(model, roles),
+    return server.serve(arrays_of(model), listen, config=_with_all_clients(config), roles=roles_of(model, roles),
                         evaluate=evaluate, listening=listening, progress=progress)
 
 
@@ -66,7 +72,15 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
     arrays = arrays_of(model)
     bridge = Bridge(app_of(app, run_config), list(arrays), node_config, train_config, evaluate_config, weighted_by_key,
                     arrayrecord_key, configrecord_key)
-    return simulation.simulate(bridge.train, arrays, config=[_AS_FEDAVG, config], roles=roles_of(model, roles),
-                               examples=[1] * count_of("clients", clients) if examples is None else examples,
-                               evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,
-                               workers=workers, threads=threads, progress=progress)
+    start = functools.partial(simulation.simulate, bridge.train, arrays, roles=roles_of(model, roles),
+                              examples=[1] * count_of("clients", clients) if examples is None else examples,
+                              evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,
+                              workers=workers, threads=threads, progress=progress)
+    try:
+        return start(config=_with_all_clients(config))
+    except ConfigError as error:
+        # Only the library knows which runs rule this out. If the user has set the key, it is refused again.
+        if not str(error).startswith("server.evaluate = clients: "):
+            raise
+        logger.warning("the app's evaluation cannot be used; pass evaluate= to test at the server (%s)", error)
+    return start(config=[{"server.evaluate": "never"}, *_with_all_clients(config)])

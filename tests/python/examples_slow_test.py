@@ -1,0 +1,78 @@
+"""Runs the files of examples/python for a few rounds."""
+
+import importlib.util
+import os
+import pathlib
+import sys
+import unittest
+
+import gossamer
+from federations import Federations
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+DATA = pathlib.Path(os.environ.get("GOSSAMER_DATA", ROOT.parent / "shared" / "data")).absolute()
+
+
+def needs(*packages):
+    missing = [name for name in packages if importlib.util.find_spec(name) is None]
+    return unittest.skipIf(missing, f"not installed: {', '.join(missing)}")
+
+
+class Examples(Federations):
+    def example(self, name, *arguments):
+        return self.start(sys.executable, ROOT / "examples" / "python" / f"{name}.py", *arguments)
+
+    def data(self, name):
+        if not (DATA / name).is_dir():
+            self.skipTest(f"{DATA / name} is missing")
+        return DATA / name
+
+    def finished(self, name, *arguments):
+        self.out, _ = self.end_of(self.example(name, *arguments, f"run.out={self.folder}"))
+        return gossamer.Run(self.folder)
+
+    def assert_names_source(self, name, source):
+        self.assertIn(source, self.end_of(self.example(name, "nowhere"), 1)[1].splitlines()[-1])
+
+    @needs("torch")
+    def test_cnn(self):
+        self.assert_names_source("cnn", "scripts/get_data.sh mnist nowhere")
+        run = self.finished("cnn", self.data("mnist"), "run.rounds=4", "cohort.size=3")
+        self.assertGreater(run.summary["final_test_accuracy"], 0.7)
+
+    @needs("torch", "transformers", "peft")
+    def test_lora(self):
+        self.assert_names_source("lora", "scripts/get_data.sh shakespeare nowhere")
+        run = self.finished("lora", self.data("shakespeare"), "run.rounds=1", "cohort.size=1")
+        before, after = (float(line.split()[-1]) for line in self.out.splitlines() if line.startswith("perplexity"))
+        self.assertLess(after, 0.9 * before)
+        adapter_bytes = 4 * 6 * 8 * (768 + 3 * 768)
+        for direction in ("bytes_up", "bytes_down"):
+            self.assertAlmostEqual(run.records[-1][direction] / adapter_bytes, 1, delta=0.01)
+        self.assertTrue((self.folder / "adapter" / "adapter_model.safetensors").is_file())
+
+    @needs("torch")
+    def test_unet(self):
+        self.assertGreater(self.finished("unet", "run.rounds=5").records[-1]["test_metrics"]["dice"], 0.6)
+
+    @needs("jax")
+    def test_spirals(self):
+        self.assertGreater(self.finished("spirals_jax", "run.rounds=20").summary["final_test_accuracy"], 0.8)
+
+    @needs("sklearn")
+    def test_hospitals_simulated_and_at_their_sites(self):
+        self.assert_names_source("hospitals", "UCI Machine Learning Repository")
+        folder = self.data("heart")
+        simulated = self.finished("hospitals", folder)
+        self.assertGreater(simulated.summary["final_test_accuracy"], 0.75)
+        self.reserve_address()
+        processes = [self.example("hospitals", folder, "--serve", self.address, f"run.out={self.top / 'fleet'}")]
+        processes += [self.example("hospitals", folder, "--join", self.address, f"client.id={client}",
+                                   "client.server_timeout_s=200") for client in range(4)]
+        for process in processes:
+            self.end_of(process)
+        self.assertEqual(gossamer.Run(self.top / "fleet").model_sha256, simulated.model_sha256)
+
+
+if __name__ == "__main__":
+    unittest.main()

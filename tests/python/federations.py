@@ -120,6 +120,8 @@ class Federations(unittest.TestCase):
         descriptor, path = tempfile.mkstemp(".py", "site_", self.top)
         with os.fdopen(descriptor, "w") as file:
             file.write("import os, signal, sys\nimport numpy as np\nimport gossamer\n")
+            # A shell's background job inherits an ignored SIGINT.
+            file.write("signal.signal(signal.SIGINT, signal.default_int_handler)\n")
             file.writelines(f"{name} = {value!r}\n" for name, value in values.items())
             file.write(textwrap.dedent(text))
         return self.start(sys.executable, path)

@@ -1,5 +1,6 @@
 #include "server/farewell.h"
 
+#include <algorithm>
 #include <set>
 
 #include "comms/codec.h"
@@ -26,7 +27,11 @@ std::uint64_t send_off(const Farewell& farewell, const Options& options, Transpo
     static_cast<void>(transport.flush(Clock::now() + kDriverFlush));
     return 0;
   }
-  const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(*farewell.patience);
+  auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(*farewell.patience);
+  if (farewell.is_brief) {
+    static_cast<void>(transport.flush(deadline));
+    deadline = std::min(deadline, Clock::now() + std::chrono::seconds(1));
+  }
   const auto misses_anybody = [&] {
     return farewell.awaits_returning && connections.returning().misses_anybody();
   };

@@ -15,6 +15,8 @@ struct Farewell {
   std::optional<std::chrono::duration<double>> patience;
   // Whether the clients of a killed server are waited for too: the run may end before all are back.
   bool awaits_returning = false;
+  // Whether clients are only waited for until they have the news. A foreign loop reads it after its training.
+  bool is_brief = false;
 };
 
 // Tells every client that the run is over, also those who come while it waits. Returns the bytes that it has

@@ -54,7 +54,7 @@ std::string limit_named(const std::string& name, const Options& options, const P
            (plan.placement == Placement::central
                 ? ", metrics.jsonl tells who took part, and a journal has the updates"
                 : "") +
-           "; publish model.pt and epsilon";
+           "; publish the model and epsilon";
   if (name == "repeats") return limit_of_repeats(options, plan);
   if (name == "row_count")
     return "the lots follow from the number of examples, which privacy does not cover; give "

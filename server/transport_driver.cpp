@@ -229,7 +229,10 @@ void TransportDriver::say_goodbye(const Finish& end) {
   const bool is_given_up = end.reason == "signal" && options_.text("sync.mode") == "bsp";
   if (parent_ != nullptr && !run_->has_begun() && end.success && !is_given_up)
     connections_->returning().expect(absent_children(run_->coordinator()));
-  const Farewell farewell{end, settings_.farewell, finish_.has_value()};
+  const bool has_foreign_loops =
+      options_.schema().find("server.tensors_only") != nullptr && options_.flag("server.tensors_only");
+  const Farewell farewell{end, settings_.farewell, finish_.has_value(),
+                          end.reason == "signal" && has_foreign_loops};
   run_->count_control(transport_.traffic(), send_off(farewell, options_, transport_, *connections_));
 }
 

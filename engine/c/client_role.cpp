@@ -28,8 +28,7 @@ constexpr const char* kStopped = "its loop has stopped";
 void check_joining(const Options& options, bool evaluates) {
   check_foreign_loop(options, {.side = ForeignLoop::Side::client, .evaluates = evaluates});
   if (const std::string& out = options.text("model.out"); !out.empty())
-    throw ConfigError("model.out = " + out +
-                      ": the loop loads the final model at GOSSAMER_FINISHED; leave it out");
+    throw ConfigError("model.out = " + out + ": the loop loads the final model at the end; leave it out");
   if (options.text("server.evaluate") == "clients" && options.text("data.target") == "number")
     throw ConfigError(
         "server.evaluate = clients: a loop reports an accuracy, which data.target = number does not have; "
@@ -49,9 +48,7 @@ void announce_preparation(const Options& options) {
                           "data.standardize_target", "data.mean", "data.deviation"}) {
     if (options.changed(key)) keys.emplace_back(key);
   }
-  if (!keys.empty())
-    log_info("the loop has to prepare its examples by the run's " + joined(keys) +
-             "; gossamer_setting() has them");
+  if (!keys.empty()) log_info("the loop has to prepare its examples by the run's " + joined(keys));
 }
 
 void warn_of_unchecked_frozen(const Options& options, RunTensors run, LoopTensors loop) {

@@ -6,6 +6,7 @@
 #include "core/named_metrics.h"
 #include "core/reported_loss.h"
 #include "core/site_report.h"
+#include "core/text.h"
 #include "privacy/privacy_plan.h"
 #include "server/cohort/cohort_sampler.h"
 
@@ -37,8 +38,7 @@ Evaluation evaluation_of(const LoopRequest& request, const gossamer_result& resu
   evaluation.has_loss = (result.missing & GOSSAMER_NO_LOSS) == 0;
   evaluation.has_accuracy = (result.missing & GOSSAMER_NO_ACCURACY) == 0;
   if (evaluation.has_accuracy && (std::isnan(result.accuracy) || result.accuracy < 0 || result.accuracy > 1))
-    throw CallError(GOSSAMER_ERROR_VALUE,
-                    "result.accuracy = " + std::to_string(result.accuracy) + "; expected 0 to 1");
+    throw CallError(GOSSAMER_ERROR_VALUE, "accuracy = " + shortest(result.accuracy) + "; expected 0 to 1");
   evaluation.count = evaluation.has_count ? result.examples : 1;
   const auto examples = static_cast<double>(evaluation.count);
   if (evaluation.has_loss) evaluation.loss_sum = result.loss * examples;
@@ -50,8 +50,7 @@ Evaluation evaluation_of(const LoopRequest& request, const gossamer_result& resu
 double training_loss_of(const Options& options, const gossamer_result& result) {
   if ((result.missing & GOSSAMER_NO_LOSS) == 0) {
     if (std::isfinite(result.loss)) return result.loss == 0 ? 0.0 : result.loss;  // not kNoLoss
-    throw CallError(GOSSAMER_ERROR_VALUE,
-                    "result.loss = " + std::to_string(result.loss) + "; expected a finite number");
+    throw CallError(GOSSAMER_ERROR_VALUE, "loss = " + shortest(result.loss) + "; expected a finite number");
   }
   const auto needed_by = [&](const std::string& key) {
     return wrong_call(key + " = " + options.text(key) + ": goes by the loss of training, which is missing");
@@ -64,8 +63,7 @@ double training_loss_of(const Options& options, const gossamer_result& result) {
 Update update_of(const LoopRole& role, const LoopRequest& request, const gossamer_result& result,
                  bool is_private) {
   const std::int64_t examples = result.examples > 0 ? result.examples : request.examples;
-  if (examples == 0)
-    throw wrong_call("result.examples = 0, as in the declaration; expected the client's number of examples");
+  if (examples == 0) throw wrong_call("the client's number of examples is missing; give it with the update");
   Update update;
   update.info.weight = static_cast<double>(examples);
   update.info.samples = result.samples > 0 ? result.samples : examples;

@@ -165,13 +165,13 @@ std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
     if (spec.role == TensorRole::parameter && is_integer(spec.type))
       throw fault_of(
           GOSSAMER_ERROR_TENSOR, spec.name,
-          "a parameter of type " + text_of(spec.type) + "; expected a floating type, or GOSSAMER_BUFFER");
+          "a parameter of type " + text_of(spec.type) + "; expected a floating type, or the role buffer");
   }
   const auto is_trained = [](const TensorSpec& spec) {
     return spec.role == TensorRole::parameter && spec.size > 0;
   };
   if (std::ranges::none_of(specs, is_trained))
-    throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a GOSSAMER_PARAMETER");
+    throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a parameter");
   std::ranges::stable_sort(specs, {}, &TensorSpec::role);
   return specs;
 }

@@ -77,7 +77,7 @@ void check_evaluation(const Options& options) {
     refuse(
         "a private run tells nobody how well a model does at a client; use server.evaluate = server or "
         "never");
-  check_round_phase(options, "server.evaluate = clients");
+  check_round_phase(options, "server.evaluate = clients", "server.evaluate = server or never");
   if (sends_differences(options))
     refuse("compression.down = " + options.text("compression.down") +
            " sends differences between models; use fp16, bf16, int8 or none");

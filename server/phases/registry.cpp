@@ -45,8 +45,10 @@ std::uint64_t most_answer_bytes(const Options& options, std::size_t features, st
   return most_bundle_bytes(options.integer("data.clients"), most);
 }
 
-void check_round_phase(const Options& options, const std::string& setting) {
-  const auto refuse = [&](const std::string& why) { throw ConfigError(setting + ": " + why); };
+void check_round_phase(const Options& options, const std::string& setting, const std::string& otherwise) {
+  const auto refuse = [&](const std::string& why) {
+    throw ConfigError(setting + ": " + why + (otherwise.empty() ? "" : ", or " + otherwise));
+  };
   const auto require_lockstep = [&](const std::string& key) {
     const std::string& modes = options.text(key);
     if (!std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; }))

@@ -27,6 +27,7 @@ constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::
 // Whether the task is that of a prepare phase: it has the first of an aggregator's rounds, others the last.
 constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
 // Throws ConfigError, which begins with `setting`, if the run's rounds cannot have phases.
-void check_round_phase(const Options& options, const std::string& setting);
+// `otherwise`, if not empty, is a further remedy.
+void check_round_phase(const Options& options, const std::string& setting, const std::string& otherwise = {});
 
 }  // namespace gossamer

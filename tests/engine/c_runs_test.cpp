@@ -168,6 +168,16 @@ TEST_F(CRuns, AStopCallsOffTheEvaluationAndLeavesACheckpoint) {
   EXPECT_FALSE(rounds()[0].is_evaluated());
 }
 
+TEST_F(CRuns, ABusyClientLearnsOfAStopAfterItsServerHasGone) {
+  TestLoop server = serve("run.rounds=5"), client = join();
+  client.expect(GOSSAMER_TRAIN);
+  require_ok(gossamer_stop(server.handle()));
+  EXPECT_EQ(finish(server), "signal");
+  server.close();
+  client.answer();
+  EXPECT_STREQ(client.expect(GOSSAMER_FINISHED).text, "signal");
+}
+
 TEST_F(CRuns, AStoppedClientLeavesWithoutAnAnswer) {
   TestLoop server = serve("run.rounds=5"), client = join();
   client.expect(GOSSAMER_TRAIN);
@@ -251,7 +261,7 @@ TEST_F(CRuns, AResultWithoutExamplesOrANeededLossIsRefused) {
   TestLoop server = serve("run.rounds=1 compression.up=esgd"), client(gossamer_join, connect);
   require_ok(client.try_declare(0));
   client.expect(GOSSAMER_TRAIN);
-  expect_error(client.try_answer(), GOSSAMER_ERROR_CALL, "result.examples = 0");
+  expect_error(client.try_answer(), GOSSAMER_ERROR_CALL, "number of examples is missing");
   expect_error(client.try_answer({.examples = 1, .missing = GOSSAMER_NO_LOSS}), GOSSAMER_ERROR_CALL,
                "compression.up = esgd: ");
   expect_error(client.try_answer({.examples = 1, .missing = 4}), GOSSAMER_ERROR_CALL, "result.missing = 4");

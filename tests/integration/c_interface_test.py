@@ -304,7 +304,7 @@ class Calls(Loops):
             self.expect(server, c.EVALUATE)
             np.testing.assert_array_equal(server.loaded(model)["w"], model["w"] + number)
             if number == 1:
-                self.refused(c.VALUE, "result.accuracy = 75", server.answer, {}, examples=4, accuracy=75)
+                self.refused(c.VALUE, "accuracy = 75;", server.answer, {}, examples=4, accuracy=75)
                 server.answer({}, examples=4, accuracy=0.75)
                 self.assertEqual(json.loads(self.expect(server, c.RECORDED).text)["test_accuracy"], 0.75)
         server.fail("no test rows")
@@ -339,7 +339,7 @@ class Calls(Loops):
         model["w"] = w
         self.refused(c.VALUE, "tensor w: element 4 is NaN", client.answer, {**model, "w": np.where(w == 5, np.nan, w)})
         self.refused(c.VALUE, "tensor buffer: has the integer", client.answer, {**model, "buffer": np.array(2 ** 24)})
-        self.refused(c.VALUE, "result.loss = inf", client.answer, model, loss=np.inf)
+        self.refused(c.VALUE, "loss = inf", client.answer, model, loss=np.inf)
         self.refused(c.CALL, "result.size = 0", client.answer, model, size=0)
         self.refused(c.CALL, "result.examples = -1", client.answer, model, examples=-1)
         self.refused(c.CALL, "result.tensors is null", client.answer, model, tensors=None)

@@ -28,20 +28,24 @@ start = time.perf_counter()
 import gossamer
 print(time.perf_counter() - start)
 """
+BINDING = re.compile(r"binding file (\S+) \[\d+\] to (\S+) \[\d+\]: \w+ symbol `(\w+)")
+# Type information and static constants from the standard library's headers, which C++ wants once per process. No code.
+COMMON = re.compile(r"_ZT[IS]N?St|_ZZNK?St")
 
 
 def crossed_bindings(code):
-    """Returns the pairs of libraries, one of them Gossamer's and one another package's, that share a symbol."""
+    """Returns the symbols that one of Gossamer's libraries shares with another package's, and the two libraries."""
     ours = os.environ["PYTHONPATH"]
-    pairs = set()
+    bindings = set()
     with tempfile.TemporaryDirectory() as folder:
         environment = os.environ | {"LD_DEBUG": "bindings", "LD_DEBUG_OUTPUT": f"{folder}/bindings", "LD_BIND_NOW": "1"}
         subprocess.run([sys.executable, "-c", code], env=environment, cwd=folder, check=True, stdout=subprocess.DEVNULL)
         for log in Path(folder).glob("bindings.*"):
-            pairs.update(re.findall(r"binding file (\S+) \[\d+\] to (\S+) ", log.read_text(errors="replace")))
+            bindings.update(BINDING.findall(log.read_text(errors="replace")))
     for name in ("/libgossamer.so", "/libtorch_cpu.so", "/zmq/"):
-        assert any(name in user for user, _ in pairs), f"{name} was not loaded"
-    return [pair for pair in pairs if ours in " ".join(pair) and "site-packages" in " ".join(pair)]
+        assert any(name in user for user, _, _ in bindings), f"{name} was not loaded"
+    return [(symbol, user, owner) for user, owner, symbol in bindings
+            if ours in user + owner and "site-packages" in user + owner and not COMMON.match(symbol)]
 
 
 def main():

@@ -37,6 +37,7 @@ class Trees(Federations):
             ("layers.0.bias", "bfloat16", "parameter"), ("step", "int32", "buffer")])
         self.refused(gossamer.TensorError, "tensor a.b: two paths", adapters.describe,
                      {"a.b": jnp.ones(1), "a": {"b": jnp.ones(1)}})
+        self.refused(gossamer.TensorError, "entry 'b' has type float", adapters.describe, {"w": np.ones(1), "b": 0.0})
         self.refused(gossamer.TensorError, "tensor key: type key", adapters.describe, {"key": jax.random.key(0)})
 
     def test_a_run_returns_new_trees(self):

@@ -16,14 +16,18 @@ def _named_leaves(tree: Any) -> tuple[list[tuple[str, Any]], Any]:
 
 
 def tensors_of(tree: Any) -> dict[str, Any]:
-    """Returns the arrays by their paths, such as "layers.0.kernel". Other leaves are not part of the model."""
-    tensors = {}
-    for name, leaf in _named_leaves(tree)[0]:
+    """Returns the arrays by their paths, such as "layers.0.kernel", or nothing if the value is not a model.
+
+    Beside JAX's arrays other leaves are static. Beside NumPy's alone they are a mistake, as they are without JAX.
+    """
+    tensors, leaves = {}, _named_leaves(tree)[0]
+    for name, leaf in leaves:
         if name in tensors:
             raise TensorError(f"tensor {name}: two paths of the tree have this name; rename one")
         if isinstance(leaf, (jax.Array, np.ndarray, np.generic)):
             tensors[name] = leaf
-    return tensors
+    is_model = len(tensors) == len(leaves) or any(isinstance(leaf, jax.Array) for leaf in tensors.values())
+    return tensors if is_model else {}
 
 
 def rebuilt(tree: Any, values: Mapping[str, Array]) -> Any:

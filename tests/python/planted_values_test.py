@@ -42,6 +42,11 @@ def train(work):
     work.submit(model, EXAMPLES, {"loss": NUMBER, "planted_name": NUMBER}, samples=EXAMPLES)
 
 
+def simulate_if_private(folder, keys):
+    """A refusal may have removed the draw's privacy."""
+    return combinations.simulate(folder, keys, train) if keys.get("privacy.mechanism", "none") != "none" else None
+
+
 def found_in(contents):
     return {kind for kind, forms in PLANTED.items() for form in forms for content in contents if form in content}
 
@@ -84,9 +89,9 @@ class PlantedValues(Federations):
         combinations.write_inputs(self.top)
         for seed in self.seeds:
             draw, folder = combinations.Draw(seed, self.top, ["private"]), self.top / str(seed)
-            run = combinations.first_run(draw, folder, counts, lambda *given: combinations.simulate(*given, train))
+            run = combinations.first_run(draw, folder, counts, simulate_if_private)
             keys = draw.all_keys()
-            if run is None or run.summary["epsilon"] is None:
+            if run is None:
                 continue
             with self.subTest(seed=seed, keys=draw.keys):
                 counts["simulated"] += 1

@@ -1,5 +1,6 @@
 """Exceptions, deaths and signals in simulate()."""
 
+import linecache
 import os
 import pathlib
 import re
@@ -8,6 +9,7 @@ import signal
 import sys
 import threading
 import unittest
+import unittest.mock
 
 import numpy as np
 
@@ -22,15 +24,17 @@ def descriptors():
 
 class Exceptions(Federations):
     def test_an_exception_harms_only_its_client(self):
-        def picky(work):
-            if (work.client, work.round) == (2, 2):
-                work.state["missing"]
-            train(work)
+        cell = ["def picky(work):\n", "    if (work.client, work.round) == (2, 2):\n",
+                '        work.state["missing"]\n', "    train(work)\n"]
+        self.enterContext(unittest.mock.patch.dict(linecache.cache, {"cell-7": (0, None, cell, "cell-7")}))
+        notebook = {"train": train, "__name__": "__main__"}
+        exec(compile("".join(cell), "cell-7", "exec"), notebook)
+        picky = notebook["picky"]
 
         run = simulate(self.folder, picky, workers=1)
         (failure,) = run.failures
         self.assertEqual(failure[:3], (2, 2, "KeyError: 'missing'"))
-        self.assertRegex(failure.traceback, r'in picky\n +work.state\["missing"\]')
+        self.assertRegex(failure.traceback, r'"cell-7", line 3, in picky\n +work.state\["missing"\]')
         self.assertIn(f"WARNING client 2, round 2: KeyError: 'missing'\n{failure.traceback}", self.log.text)
         self.assertEqual([record["clients"] for record in run.records], [4, 3, 3, 3])
         self.assertIn("KeyError", run.summary["faults"][0]["reason"])

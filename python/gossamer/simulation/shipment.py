@@ -3,10 +3,13 @@
 import ctypes
 import functools
 import io
+import linecache
+import marshal
 import mmap
 import os
 import pickle
 import sys
+import types
 from typing import Any
 
 import cloudpickle
@@ -25,6 +28,13 @@ def _cached(function: Any, parameters: dict[str, Any]) -> Any:
     return functools.lru_cache(**parameters)(function)
 
 
+def _code(marshalled: bytes, cell: list[str] | None) -> types.CodeType:
+    code = marshal.loads(marshalled)
+    if cell is not None:
+        linecache.cache[code.co_filename] = (0, None, cell, code.co_filename)
+    return code
+
+
 class _Pickler(cloudpickle.CloudPickler):
     def __init__(self, file: io.BytesIO) -> None:
         self.buffers: list[pickle.PickleBuffer] = []
@@ -36,6 +46,9 @@ class _Pickler(cloudpickle.CloudPickler):
         torch = sys.modules.get("torch")
         if torch is not None and type(value) is torch.Tensor and (reduced := self._reduce_tensor(torch, value)):
             return reduced
+        if isinstance(value, types.CodeType):  # cloudpickle drops the file's name, which a traceback needs
+            cell = None if os.path.isfile(value.co_filename) else linecache.getlines(value.co_filename)
+            return _code, (marshal.dumps(value), cell)
         if isinstance(value, _CACHED_FUNCTION) and value.__module__ == "__main__":
             return _cached, (value.__wrapped__, value.cache_parameters())  # type: ignore[attr-defined]
         if isinstance(value, type) and getattr(sys.modules["__main__"], value.__name__, None) is value:

@@ -1,0 +1,199 @@
+"""What experiments/bench/python_table.sh runs: starts the subjects, gives them turns, and prints a table."""
+
+import argparse
+import contextlib
+import importlib.metadata
+import json
+import os
+import select
+import signal
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from python_task import Case, require_isolation
+
+PATIENCE_S = 600
+ENVIRONMENT = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30),
+               "OPENBLAS_NUM_THREADS": "1", "OMP_WAIT_POLICY": "PASSIVE",
+               "FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1",
+               "RAY_USAGE_STATS_ENABLED": "0", "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
+
+
+class Plan(NamedTuple):
+    name: str
+    case: Case
+    commands: list[str]  # a script of this folder with its arguments, for each process
+    timers: int = 1  # processes that take turns
+    threads: int = 1
+    polls: bool = False  # it works between its turns, and is suspended for that time
+
+
+def round_plans(case: Case) -> list[Plan]:
+    # Flower's rounds of the small model take much longer than the others.
+    few = case._replace(rounds=max(1, case.rounds // 20))
+    plans = [Plan("bare loop", case, ["subjects bare 0", "subjects bare 1"], 2),
+             Plan("Gossamer", case, ["subjects simulate"], threads=2),
+             Plan("pfl-research, two processes", case, ["subjects pfl 2 0", "subjects pfl 2 1"], 2),
+             Plan("pfl-research, one process", case, ["subjects pfl 1 0"]),
+             Plan("Flower", few, ["flower simulation"], polls=True)]
+    return [plan for plan in plans if case.model != "cnn" or "one process" not in plan.name]
+
+
+def large_plans(case: Case) -> list[Plan]:
+    def ours(name: str, port: int, settings: str = "") -> Plan:
+        address = f"tcp://127.0.0.1:{port}"
+        return Plan(name, case, [f"subjects serve {address} {settings}", *[f"subjects join {address}"] * 2])
+
+    return [ours("Gossamer", 5555), ours("Gossamer without its journal", 5556, "server.journal=false"),
+            Plan("Flower, start_server", case, ["flower legacy_server", *["flower legacy_client"] * 2]),
+            Plan("Flower, SuperLink", case, ["flower deployment"], polls=True)]
+
+
+def groups(tiny: bool) -> dict[str, list[Plan]]:
+    small = Case("logistic", 1000, 20 if tiny else 100, 60, 10_000)
+    return {"cnn": round_plans(Case("cnn", 100, 1, *((10, 200) if tiny else (600, 10_000)))),
+            "logistic": round_plans(small),
+            "untested": round_plans(small._replace(tests=0))[:2],
+            "clients": [Plan(f"Gossamer, {clients:,} clients", small._replace(clients=clients, parts=100),
+                             ["subjects simulate"]) for clients in (100, 100_000)],
+            "large": large_plans(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
+
+
+def descendants(pid: int) -> list[int]:
+    """Returns a process and all below it."""
+    found = [pid]
+    for path in Path(f"/proc/{pid}/task").glob("*/children"):
+        with contextlib.suppress(OSError):
+            found += [below for child in path.read_text().split() for below in descendants(int(child))]
+    return found
+
+
+class Subject:
+    def __init__(self, plan: Plan, ends: contextlib.ExitStack) -> None:
+        self.plan = plan
+        self.seconds: list[float] = []
+        self.processor_s: list[float] = []
+        self.accuracy = 0.0
+        self.peaks_mb: dict[int, float] = {}
+        folder = ends.enter_context(tempfile.TemporaryDirectory(prefix="b"))  # Ray's sockets need a short path
+        self._log = Path(folder, "log")
+        listener = ends.enter_context(socket.socket(socket.AF_UNIX))
+        listener.bind(f"{folder}/turns")
+        listener.listen()
+        environment = {**os.environ, **ENVIRONMENT, "OMP_NUM_THREADS": str(plan.threads),
+                       "BENCH_CASE": json.dumps(plan.case), "BENCH_SOCKET": f"{folder}/turns"}
+        if plan.case.model == "large":  # kept memory would count as copies
+            del environment["MALLOC_MMAP_THRESHOLD_"], environment["MALLOC_TRIM_THRESHOLD_"]
+        with open(self._log, "w") as log:
+            self._processes = [
+                subprocess.Popen([sys.executable, Path(__file__).with_name(f"python_{script}.py"), *words], cwd=folder,
+                                 env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                for script, *words in map(str.split, plan.commands)]
+        ends.callback(self._end)
+        self._timers = [self._readable(listener).accept()[0] for _ in range(plan.timers)]
+        self._collect()
+
+    def _pids(self) -> list[int]:
+        return [pid for process in self._processes if process.returncode is None for pid in descendants(process.pid)]
+
+    def _signal(self, number: int) -> None:
+        for pid in self._pids():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    def _end(self) -> None:
+        self._signal(signal.SIGSTOP)  # so that none starts another
+        self._signal(signal.SIGKILL)
+        for process in self._processes:
+            process.wait()
+
+    def _failed(self) -> SystemExit:
+        return SystemExit(f"{self.plan.name} has failed:\n{self._log.read_text()[-4000:]}")
+
+    def _readable(self, file: Any) -> Any:
+        for _ in range(PATIENCE_S):
+            if select.select([file], [], [], 1)[0]:
+                return file
+            if any(process.poll() is not None for process in self._processes):
+                break
+        raise self._failed()
+
+    def _collect(self) -> float:
+        lines = [self._readable(timer).recv(100).split() for timer in self._timers]
+        if not all(lines):
+            raise self._failed()
+        if self.plan.polls:
+            self._signal(signal.SIGSTOP)
+        for pid in self._pids():
+            with contextlib.suppress(OSError, IndexError):
+                status = Path(f"/proc/{pid}/status").read_text()
+                self.peaks_mb[pid] = int(status.split("VmHWM:")[1].split()[0]) * 1024e-6
+        self.accuracy = float(lines[0][1])
+        return max(float(line[0]) for line in lines)
+
+    def _processor_s(self) -> float:
+        ticks = 0
+        for pid in self._pids():
+            with contextlib.suppress(OSError):  # user and system time, with those of ended children
+                ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+    def take_turn(self) -> None:
+        self._signal(signal.SIGCONT)
+        time.sleep(0.5)  # the last subject's threads fall asleep, and this one's overdue timers run
+        before = self._processor_s()
+        for timer in self._timers:
+            timer.send(b"g")
+        self.seconds.append(self._collect())
+        self.processor_s.append((self._processor_s() - before) / self.plan.case.rounds)
+
+
+def measure(group: str, plans: list[Plan], repeats: int) -> list[dict[str, Any]]:
+    with contextlib.ExitStack() as ends:
+        subjects = [Subject(plan, ends) for plan in plans]
+        for _ in range(repeats):
+            for subject in subjects:
+                subject.take_turn()
+    first = statistics.median(subjects[0].seconds)
+    for subject in subjects:
+        times = [1e3 * seconds for seconds in subject.seconds]
+        low, median, high = min(times), statistics.median(times), max(times)
+        peaks = ", ".join(f"{peak:.0f}" for peak in list(subject.peaks_mb.values())[:12])
+        print(f"| {group} | {subject.plan.name} | {median:.1f} ({low:.1f} to {high:.1f}) | "
+              f"{median / 1e3 / first:.2f} | {1e3 * statistics.median(subject.processor_s):.1f} | "
+              f"{subject.accuracy:.3f} | {peaks} |", flush=True)
+    return [{"group": group, "subject": subject.plan.name, "round_s": subject.seconds, "accuracy": subject.accuracy,
+             "processor_s": subject.processor_s, "peaks_mb": list(subject.peaks_mb.values())} for subject in subjects]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="experiments/bench/python_table.sh")
+    parser.add_argument("--tiny", action="store_true", help="little data and a small model, to check the scripts")
+    parser.add_argument("--only", action="append", metavar="SUBJECT", help="subjects whose names begin so")
+    parser.add_argument("--json", help="writes all values to this file")
+    parser.add_argument("groups", nargs="*", metavar="GROUP", help=", ".join(groups(False)))
+    arguments = parser.parse_args()
+    require_isolation()
+    known = groups(arguments.tiny)
+    if unknown := [group for group in arguments.groups if group not in known]:
+        parser.error(f"{unknown[0]}: expected {', '.join(known)}")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # ends the subjects
+    print(", ".join(f"{name} {importlib.metadata.version(name)}" for name in ("torch", "flwr", "ray", "pfl")))
+    print("| Group | Subject | Milliseconds per round | Over the first | Processor ms | Accuracy | Peak MB per process |\n"
+          "|---|---|---:|---:|---:|---:|---|", flush=True)
+    rows = []
+    for group in arguments.groups or known:
+        if plans := [plan for plan in known[group] if plan.name.startswith(tuple(arguments.only or [""]))]:
+            rows += measure(group, plans, int(os.environ.get("REPEATS", "5")))
+        if arguments.json:
+            Path(arguments.json).write_text(json.dumps(rows, indent=2) + "\n")
+
+
+if __name__ == "__main__":
+    main()

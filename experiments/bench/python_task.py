@@ -1,0 +1,112 @@
+"""The work that every subject of python_table.py does, and its side of the turns."""
+
+import functools
+import gzip
+import json
+import os
+import socket
+import time
+from typing import Any, NamedTuple
+
+import numpy as np
+
+BATCH, LR, COHORT = 10, 0.1, 10
+
+
+class Case(NamedTuple):
+    model: str  # "cnn", "logistic", or "large": arrays that a client only shifts
+    clients: int
+    rounds: int  # per turn
+    examples: int = 0  # per client
+    tests: int = 0
+    floats: int = 0  # of "large"
+    parts: int = 0  # of MNIST, if several clients have the same one
+
+
+@functools.cache
+def case() -> Case:
+    return Case(*json.loads(os.environ["BENCH_CASE"]))
+
+
+def require_isolation() -> None:
+    if [name for _, name in socket.if_nameindex()] != ["lo"]:
+        raise SystemExit("this needs a network namespace with only loopback; use experiments/bench/python_table.sh")
+
+
+class Turns:
+    """Times blocks of rounds, and waits for the table between them. The first round only warms up."""
+
+    def __init__(self) -> None:
+        self._table = socket.socket(socket.AF_UNIX)
+        self._table.connect(os.environ["BENCH_SOCKET"])
+        self._left, self._began = 1, time.perf_counter()
+
+    def end_round(self, accuracy: float = 0) -> None:
+        self._left -= 1
+        if self._left == 0:
+            self._table.send(f"{(time.perf_counter() - self._began) / case().rounds} {accuracy}".encode())
+            if not self._table.recv(1):
+                os._exit(0)
+            self._left, self._began = case().rounds, time.perf_counter()
+
+
+def large_model() -> dict[str, Any]:
+    return {f"layer{number}": np.full(case().floats // 25, number, np.float32) for number in range(25)}
+
+
+def shift(arrays: Any) -> None:
+    for array in arrays:
+        array += np.float32(0.001)
+
+
+@functools.cache
+def mnist(split: str) -> tuple[Any, Any]:
+    import torch
+
+    def read(kind: str, header: int) -> Any:
+        with gzip.open(f"{os.environ['GOSSAMER_DATA']}/mnist/{split}-{kind}-ubyte.gz") as file:
+            return np.frombuffer(file.read(), np.uint8, offset=header)
+
+    count = case().tests if split == "t10k" else (case().parts or case().clients) * case().examples
+    images = read("images-idx3", 16).reshape(-1, 1, 28, 28)[:count].astype(np.float32)
+    images /= 255
+    return torch.from_numpy(images), torch.from_numpy(read("labels-idx1", 8)[:count].astype(np.int64))
+
+
+def part_of(data: tuple[Any, Any], client: int) -> tuple[Any, Any]:
+    start = client % (case().parts or case().clients) * case().examples
+    return data[0][start:start + case().examples], data[1][start:start + case().examples]
+
+
+def network() -> Any:
+    """The CNN is that of McMahan et al. (2017), with 1,663,370 parameters."""
+    import torch
+    from torch import nn
+    torch.manual_seed(1)
+    if case().model == "logistic":
+        return nn.Sequential(nn.Flatten(), nn.Linear(784, 10))
+    return nn.Sequential(nn.Conv2d(1, 32, 5, padding=2), nn.ReLU(), nn.MaxPool2d(2),
+                         nn.Conv2d(32, 64, 5, padding=2), nn.ReLU(), nn.MaxPool2d(2),
+                         nn.Flatten(), nn.Linear(3136, 512), nn.ReLU(), nn.Linear(512, 10))
+
+
+def train(net: Any, images: Any, labels: Any) -> None:
+    import torch
+    optimizer = torch.optim.SGD(net.parameters(), LR)
+    for x, y in zip(images.split(BATCH), labels.split(BATCH)):
+        optimizer.zero_grad()
+        torch.nn.functional.cross_entropy(net(x), y).backward()
+        optimizer.step()
+
+
+def test_batch() -> int:
+    return 100 if case().model == "cnn" else 5000
+
+
+def accuracy_of(net: Any, images: Any, labels: Any) -> float:
+    import torch
+    if not len(labels):
+        return 0
+    with torch.no_grad():
+        batches = zip(images.split(test_batch()), labels.split(test_batch()))
+        return sum((net(x).argmax(1) == y).sum().item() for x, y in batches) / len(labels)

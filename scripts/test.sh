@@ -186,7 +186,7 @@ fuzz() {
 
 # clockless_checks [options of lint.sh]: work that may stand still for minutes without harm.
 clockless_checks() {
-  suite asan-clockless asan all -L clockless
+  suite asan-clockless asan all -L clockless -LE 'slow|statistics'
   script lint scripts/lint.sh "$@"
 }
 

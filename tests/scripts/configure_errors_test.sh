@@ -25,13 +25,13 @@ expect() {
 install='was not found\. Install it with: apt-get install'
 expect "spdlog $install libspdlog-dev" -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON
 expect "libtorch $install libtorch-dev libopenblas0-pthread" -DCMAKE_DISABLE_FIND_PACKAGE_Torch=ON
+# pip's user is told all packages at once.
+PKG_CONFIG_LIBDIR=$work PKG_CONFIG_PATH='' \
+  expect "libsodium $install g\+\+ .*libzmq3-dev .*libcereal-dev" -DGOSSAMER_WHEEL=ON
 expect "Open MPI $install libopenmpi-dev openmpi-bin" -DCMAKE_DISABLE_FIND_PACKAGE_MPI=ON \
   -DGOSSAMER_WITH_MPI=ON -DGOSSAMER_WITH_TORCH=OFF
 PKG_CONFIG_LIBDIR=$work PKG_CONFIG_PATH='' \
   expect "libsodium $install libsodium-dev" -DGOSSAMER_WITH_TORCH=OFF
-# pip's user is told all packages at once.
-PKG_CONFIG_LIBDIR=$work PKG_CONFIG_PATH='' \
-  expect "libsodium $install g\+\+ .*libzmq3-dev .*libcereal-dev" -DGOSSAMER_WHEEL=ON
 
 # Each optional transport may be absent: the configuration goes on without it.
 cmake -S "$source" -B "$work/build" -G Ninja -DGOSSAMER_WITH_TORCH=OFF -DGOSSAMER_WITH_MPI=OFF \

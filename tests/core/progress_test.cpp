@@ -56,6 +56,17 @@ TEST(Progress, OneClientIsNoPluralAndNaNHasNoSign) {
   EXPECT_THAT(out.str(), HasSubstr("  loss nan  train loss 0.5000  1 client  1.50 MB"));
 }
 
+TEST(Progress, ALoopsOwnFiguresTakeThePlaceOfThoseThatItLacks) {
+  std::ostringstream out;
+  ProgressPrinter progress(out, ProgressStyle::lines, 1);
+  RoundMetrics metrics;
+  metrics.round = 1;
+  metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
+  metrics.test_named["dice"] = {1, 4};
+  progress.round_done(metrics);
+  EXPECT_THAT(out.str(), HasSubstr("round 1/1  dice 0.25  0 clients"));
+}
+
 TEST(Progress, TrafficBetweenPeersIsWhatTheySent) {
   std::ostringstream out;
   ProgressPrinter progress(out, ProgressStyle::lines, 1);

@@ -16,8 +16,8 @@ from flwr.clientapp import ClientApp
 from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import FedAvg
 
-from python_task import (COHORT, Turns, accuracy_of, case, large_model, mnist, network, part_of, require_isolation,
-                         shift, train)
+from python_task import (COHORT, Turns, case, large_model, mnist, network, part_of, require_isolation, shift,
+                         test_in_two_threads, train)
 
 ENDLESS = 1_000_000
 PROJECT = """
@@ -76,16 +76,13 @@ class StrictFedAvg(FedAvg):
 @server_app.main()
 def main(grid: Any, context: Any) -> None:
     turns, net = Turns(), None if case().model == "large" else network()
-    if net is not None:
-        import torch
-        torch.set_num_threads(2)
 
     def evaluate(number: int, arrays: Any) -> None:
         if number > 0 and net is None:
             turns.end_round()
         elif number > 0 and net is not None:
             net.load_state_dict(arrays.to_torch_state_dict())
-            turns.end_round(accuracy_of(net, *mnist("t10k")))
+            turns.end_round(test_in_two_threads(net))
 
     cohort = min(COHORT, case().clients)
     strategy = StrictFedAvg(fraction_train=cohort / case().clients, fraction_evaluate=0, min_train_nodes=cohort,

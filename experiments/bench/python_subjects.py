@@ -7,7 +7,7 @@ import sys
 from typing import Any
 
 from python_task import (BATCH, COHORT, LR, Turns, accuracy_of, case, large_model, mnist, network, part_of, shift,
-                         test_batch, train)
+                         test_batch, test_in_two_threads, train)
 
 ENDLESS = 1_000_000  # rounds; the table ends the processes
 
@@ -24,7 +24,7 @@ def bare(rank: str) -> None:
 
 def simulate() -> None:
     import gossamer
-    net, data, tests, turns = network(), mnist("train"), mnist("t10k"), Turns()
+    net, data, turns = network(), mnist("train"), Turns()
 
     def train_client(work: Any) -> None:
         work.load(net)
@@ -32,12 +32,16 @@ def simulate() -> None:
         work.submit(net)
 
     def evaluate(model: Any) -> dict[str, float]:
-        accuracy = accuracy_of(model, *tests)
+        if not case().tests:
+            turns.end_turn()
+            return {}
+        accuracy = test_in_two_threads(model)
         turns.end_round(accuracy)
         return {"accuracy": accuracy}
 
     gossamer.simulate(train_client, net, examples=[case().examples] * case().clients, workers=2, evaluate=evaluate,
-                      config={"cohort.size": COHORT, "run.rounds": ENDLESS, "server.checkpoint_every": 0})
+                      config={"cohort.size": COHORT, "run.rounds": ENDLESS, "server.checkpoint_every": 0,
+                              "run.eval_every": 1 if case().tests else case().rounds})
 
 
 def pfl(processes: str, rank: str) -> None:

@@ -20,7 +20,7 @@ from python_task import Case, require_isolation
 
 PATIENCE_S = 600
 ENVIRONMENT = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30),
-               "OPENBLAS_NUM_THREADS": "1", "OMP_WAIT_POLICY": "PASSIVE",
+               "OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "1",
                "FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1",
                "RAY_USAGE_STATS_ENABLED": "0", "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
 
@@ -30,15 +30,14 @@ class Plan(NamedTuple):
     case: Case
     commands: list[str]  # a script of this folder with its arguments, for each process
     timers: int = 1  # processes that take turns
-    threads: int = 1
     polls: bool = False  # it works between its turns, and is suspended for that time
 
 
 def round_plans(case: Case) -> list[Plan]:
     # Flower's rounds of the small model take much longer than the others.
-    few = case._replace(rounds=max(1, case.rounds // 20))
+    few = case._replace(rounds=max(1, case.rounds // 10))
     plans = [Plan("bare loop", case, ["subjects bare 0", "subjects bare 1"], 2),
-             Plan("Gossamer", case, ["subjects simulate"], threads=2),
+             Plan("Gossamer", case, ["subjects simulate"]),
              Plan("pfl-research, two processes", case, ["subjects pfl 2 0", "subjects pfl 2 1"], 2),
              Plan("pfl-research, one process", case, ["subjects pfl 1 0"]),
              Plan("Flower", few, ["flower simulation"], polls=True)]
@@ -56,7 +55,7 @@ def large_plans(case: Case) -> list[Plan]:
 
 
 def groups(tiny: bool) -> dict[str, list[Plan]]:
-    small = Case("logistic", 1000, 20 if tiny else 100, 60, 10_000)
+    small = Case("logistic", 1000, 20 if tiny else 50, 60, 10_000)
     return {"cnn": round_plans(Case("cnn", 100, 1, *((10, 200) if tiny else (600, 10_000)))),
             "logistic": round_plans(small),
             "untested": round_plans(small._replace(tests=0))[:2],
@@ -86,8 +85,8 @@ class Subject:
         listener = ends.enter_context(socket.socket(socket.AF_UNIX))
         listener.bind(f"{folder}/turns")
         listener.listen()
-        environment = {**os.environ, **ENVIRONMENT, "OMP_NUM_THREADS": str(plan.threads),
-                       "BENCH_CASE": json.dumps(plan.case), "BENCH_SOCKET": f"{folder}/turns"}
+        environment = {**os.environ, **ENVIRONMENT, "BENCH_CASE": json.dumps(plan.case),
+                       "BENCH_SOCKET": f"{folder}/turns"}
         if plan.case.model == "large":  # kept memory would count as copies
             del environment["MALLOC_MMAP_THRESHOLD_"], environment["MALLOC_TRIM_THRESHOLD_"]
         with open(self._log, "w") as log:
@@ -185,7 +184,7 @@ def main() -> None:
         parser.error(f"{unknown[0]}: expected {', '.join(known)}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # ends the subjects
     print(", ".join(f"{name} {importlib.metadata.version(name)}" for name in ("torch", "flwr", "ray", "pfl")))
-    print("| Group | Subject | Milliseconds per round | Over the first | Processor ms | Accuracy | Peak MB per process |\n"
+    print("| Group | Subject | Round, ms | Over the first | Processor ms | Accuracy | Peak MB per process |\n"
           "|---|---|---:|---:|---:|---:|---|", flush=True)
     rows = []
     for group in arguments.groups or known:

@@ -6,11 +6,13 @@ import json
 import os
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 import numpy as np
 
 BATCH, LR, COHORT = 10, 0.1, 10
+_HELPER = ThreadPoolExecutor(1)
 
 
 class Case(NamedTuple):
@@ -44,10 +46,13 @@ class Turns:
     def end_round(self, accuracy: float = 0) -> None:
         self._left -= 1
         if self._left == 0:
-            self._table.send(f"{(time.perf_counter() - self._began) / case().rounds} {accuracy}".encode())
-            if not self._table.recv(1):
-                os._exit(0)
-            self._left, self._began = case().rounds, time.perf_counter()
+            self.end_turn(accuracy)
+
+    def end_turn(self, accuracy: float = 0) -> None:
+        self._table.send(f"{(time.perf_counter() - self._began) / case().rounds} {accuracy}".encode())
+        if not self._table.recv(1):
+            os._exit(0)
+        self._left, self._began = case().rounds, time.perf_counter()
 
 
 def large_model() -> dict[str, Any]:
@@ -110,3 +115,10 @@ def accuracy_of(net: Any, images: Any, labels: Any) -> float:
     with torch.no_grad():
         batches = zip(images.split(test_batch()), labels.split(test_batch()))
         return sum((net(x).argmax(1) == y).sum().item() for x, y in batches) / len(labels)
+
+
+def test_in_two_threads(net: Any) -> float:
+    """A server's evaluation, in halves as in the bare loop. OpenMP gains little on the small model."""
+    images, labels = mnist("t10k")
+    other = _HELPER.submit(accuracy_of, net, images[len(labels) // 2:], labels[len(labels) // 2:])
+    return (accuracy_of(net, images[:len(labels) // 2], labels[:len(labels) // 2]) + other.result()) / 2

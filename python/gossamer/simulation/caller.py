@@ -1,6 +1,7 @@
 """Calls the user's functions for one request at a time, in a worker or in the simulation's own process."""
 
 import contextlib
+import functools
 import math
 import mmap
 import random
@@ -74,13 +75,18 @@ def frozen_checksums(model: object, layout: Layout) -> dict[str, int]:
             if spec.role == "frozen"}
 
 
+@functools.cache
+def _has_gpu(torch: Any) -> bool:
+    return torch.cuda.is_available()
+
+
 def _seed_generators(seed: int) -> None:
     """Without this, shuffles and dropout would depend on the worker's earlier clients."""
     random.seed(seed)
     np.random.seed(seed)
     if torch := sys.modules.get("torch"):
         torch.default_generator.manual_seed(seed)  # torch.manual_seed() formats a stack trace per kind of device
-        if torch.cuda.is_available():
+        if _has_gpu(torch):
             torch.cuda.manual_seed_all(seed)
 
 

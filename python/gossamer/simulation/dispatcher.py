@@ -2,13 +2,14 @@
 
 import collections
 import json
+import select
 
-from .. import evaluation
+from .. import evaluation, log
 from ..errors import NumberError, RunError, UsageError
 from ..handle import Handle
 from ..interruption import Interruption
 from ..progress import Progress
-from ..requests import EVALUATE, FINISHED, IDLE, RECORDED, TRAIN, Request, Result
+from ..requests import EVALUATE, FINISHED, RECORDED, TRAIN, Request, Result
 from ..run import Failure
 from .caller import Outcome, Slot
 from .failures import Failures, WorkerError
@@ -24,6 +25,8 @@ class Dispatcher:
         self._repeated: set[int] = set()
         self._death: WorkerError | None = None
         self._folder = ""
+        self._news = select.poll()
+        self._news.register(handle.fileno(), select.POLLIN)
 
     def run(self) -> Request:
         """Returns FINISHED."""
@@ -36,7 +39,9 @@ class Dispatcher:
             self._start_waiting()
 
     def _take_requests(self) -> Request | None:
-        while (request := self._next()).task != IDLE:
+        # A call of next() that finds nothing sleeps for the system's timer slack, 50 microseconds or more.
+        while self._news.poll(0):
+            request = self._next()
             self._folder = request.folder
             if request.task == FINISHED:
                 if self._death:
@@ -52,6 +57,7 @@ class Dispatcher:
                 evaluation.answer_server(request, self._handle, self._evaluate, self._interruption)
             elif request.task in (TRAIN, EVALUATE):
                 self._waiting.append(request)
+        log.pull()
         return None
 
     def _next(self) -> Request:

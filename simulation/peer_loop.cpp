@@ -143,6 +143,7 @@ void PeerLoop::sum() {
     bytes = exchange_messages(sums);
   } else {
     std::vector<std::span<float>> vectors;
+    vectors.reserve(sums.size());
     for (const PeerProtocol::Sum& each : sums) vectors.push_back(each.vector);
     all_reduce_in_process(*topology_, vectors);
     const std::size_t count = vectors.front().size();

@@ -5,6 +5,7 @@
 
 #include "cli/peers.h"
 #include "compression/model_codec.h"
+#include "engine/compression_notices.h"
 #include "engine/method_notices.h"
 #include "simulation/device_model.h"
 
@@ -15,6 +16,7 @@ int print_plan(const Federation& federation, std::uint64_t state_budget) {
   announce_choices(options);
   const DeviceModel devices(options);
   const ParameterLayout& layout = *federation.initial->layout;
+  announce_uncompressed(options, layout);
   const std::int64_t clients = options.integer("data.clients");
   Seconds slowest = 0;
   for (ClientId client = 0; client < std::min<ClientId>(clients, 1000); ++client)

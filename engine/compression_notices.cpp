@@ -1,8 +1,10 @@
 #include "engine/compression_notices.h"
 
+#include <algorithm>
 #include <string>
 
 #include "client/descriptions.h"
+#include "compression/tensor_ways.h"
 #include "core/logging.h"
 
 namespace gossamer {
@@ -41,6 +43,17 @@ bool is_one_step(const Options& options) {
 void announce_compression(const Options& options) {
   announce_dgc_momentum(options);
   announce_companions(options);
+}
+
+void announce_uncompressed(const Options& options, const ParameterLayout& layout) {
+  const TensorWays ways(options);
+  const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
+  if (options.text("compression.up") == "none" || std::ranges::any_of(layout.tensors(), is_compressed))
+    return;
+  log_warning("compression.up = " + options.text("compression.up") +
+              ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
+              "compression.min_size = " +
+              options.raw("compression.min_size"));
 }
 
 }  // namespace gossamer

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "core/layout.h"
 #include "core/options.h"
 
 namespace gossamer {
@@ -9,5 +10,7 @@ bool is_one_step(const Options& options);
 
 // Warns if compression will not do what its name promises with the rest of a resolved configuration.
 void announce_compression(const Options& options);
+// Warns if compression.up compresses no tensor of this model.
+void announce_uncompressed(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -7,6 +7,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "engine/compression_notices.h"
 #include "engine/method_notices.h"
 #include "server/phases/scaling.h"
 
@@ -42,6 +43,7 @@ FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
 
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {
   const Options& options = setup.options;
+  if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);

@@ -25,6 +25,7 @@ class Readme(unittest.TestCase):
         self.assertGreater(len(curve.splitlines()), 8)
         self.assertLess(records[0]["test_accuracy"], 0.8)
         self.assertGreater(records[-1]["test_accuracy"], 0.9)
+        self.assertLess(records[-1]["bytes_up"], records[-1]["bytes_down"] / 5)
 
 
 if __name__ == "__main__":

@@ -126,6 +126,14 @@ class Results(Federations):
         """))
         self.assertEqual(out, "started\n[9.0, 12.0] runs/run\n")
 
+    def test_a_model_that_is_too_small_to_compress_is_named(self):
+        config = {"compression.up": "one_bit", "run.rounds": 1}
+        with self.assertLogs("gossamer", "WARNING") as log:
+            simulate(self.top / "small", config=config)
+        self.assertIn("compression.up = one_bit: compresses nothing", "".join(log.output))
+        with self.assertNoLogs("gossamer", "WARNING"):
+            simulate(self.top / "large", config={**config, "compression.min_size": 48})
+
     def test_wrong_arguments_leave_no_folder(self):
         file = self.enterContext(open(os.devnull, "w"))
         for kind, line, named in (

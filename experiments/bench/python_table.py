@@ -159,6 +159,7 @@ def measure(group: str, plans: list[Plan], repeats: int) -> list[dict[str, Any]]
         for _ in range(repeats):
             for subject in subjects:
                 subject.take_turn()
+                print(f"{group}, {subject.plan.name}: {subject.seconds[-1]:.4g} s", file=sys.stderr)
     first = statistics.median(subjects[0].seconds)
     for subject in subjects:
         times = [1e3 * seconds for seconds in subject.seconds]

@@ -190,11 +190,11 @@ PeerActions PeerCoordinator::close(Seconds now) {
     ++metrics.clients;
     metrics.samples += report.info.samples;
     loss_sum += loss_of(report.info) * static_cast<double>(report.info.samples);
-    add_named_metrics(metrics.named, named_metrics_of(report.info.notes));
+    if (!conceals_) add_named_metrics(metrics.named, named_metrics_of(report.info.notes));
     metrics.bytes_up += report.bytes_sent;
     metrics.bytes_down += report.bytes_received;
   }
-  if (conceals_) metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
+  metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
   if (metrics.samples > 0) metrics.train_loss = loss_sum / static_cast<double>(metrics.samples);
   if (shows) {
     states_.clear();

@@ -258,7 +258,8 @@ Actions EdgeAggregator::count(const Commit& commit, Seconds now) {
   ++commits_;
   weight_ += commit.weight;
   samples_ += commit.metrics.samples;
-  loss_ += commit.metrics.train_loss * static_cast<double>(commit.metrics.samples);
+  if (commit.metrics.samples > 0)
+    loss_ += commit.metrics.train_loss * static_cast<double>(commit.metrics.samples);
   add_named_metrics(named_, commit.metrics.named);
   below_.clients += static_cast<double>(commit.metrics.clients);
   below_.dropped += static_cast<double>(commit.metrics.dropped);

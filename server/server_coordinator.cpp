@@ -115,7 +115,7 @@ Commit ServerCoordinator::close_round(Seconds now) {
   version_ = progress_.round;
   metrics_.time_s = now;
   metrics_.reclipped = server_.reclipped();
-  if (conceals_) metrics_.train_loss = std::numeric_limits<double>::quiet_NaN();
+  metrics_.train_loss = std::numeric_limits<double>::quiet_NaN();
   if (metrics_.samples > 0) metrics_.train_loss = loss_sum_ / static_cast<double>(metrics_.samples);
   if (updates_ > 0) metrics_.staleness_mean = staleness_sum_ / static_cast<double>(updates_);
   return {metrics_, false, weight_sum_};

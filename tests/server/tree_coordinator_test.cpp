@@ -162,6 +162,7 @@ TEST(TreeCoordinator, GoesOnWithoutAnAggregatorThatHasTooFewClients) {
   // Aggregator 0 finds that it has too few when it is asked again.
   actions = coordinator.committed(std::nullopt, 2);
   EXPECT_EQ(commit_in(actions)->metrics.clients, 0);
+  EXPECT_TRUE(std::isnan(commit_in(actions)->metrics.train_loss));
   actions = coordinator.committed(std::nullopt, 2);
   const auto& finish = std::get<Finish>(actions.at(0));
   EXPECT_FALSE(finish.success);

@@ -21,8 +21,8 @@ class Case(NamedTuple):
     rounds: int  # per turn
     examples: int = 0  # per client
     tests: int = 0
-    floats: int = 0  # of "large"
-    parts: int = 0  # of MNIST, if several clients have the same one
+    floats: int = 0  # in the case "large"
+    parts: int = 0  # MNIST has so many, if several clients share one
 
 
 @functools.cache

@@ -17,7 +17,7 @@ inline constexpr std::uint64_t kMostHonestClients = 1'000'000;
 struct DistributedGaussian {
   double clip_norm = 1;              // L2, before rounding
   std::uint64_t dimension = 1;       // number of rounded values
-  double sigma = 1;                  // of one client's noise
+  double sigma = 1;                  // per client
   std::uint64_t honest_clients = 1;  // whose noise is in the sum and unknown to the adversary
 };
 
@@ -48,7 +48,7 @@ EpsilonAtOrder distributed_epsilon(const DistributedGaussian& release, double sa
                                    Conversion conversion = Conversion::improved);
 
 struct Participation {
-  std::uint64_t rounds = 0;         // of the run
+  std::uint64_t rounds = 0;         // in the run
   std::uint64_t client_rounds = 0;  // in which the protected client sent a masked update
   double hidden_sampling_rate = 1;  // below 1 only under the conditions of distributed_epsilon()
 };

@@ -24,8 +24,8 @@ class DiscreteGaussian {
   std::int64_t draw(ExactCoins& coins) const;
 
  private:
-  // sigma^2 = laplace_scale_ * peak_ / 2^shift_. In this form the probability of acceptance has a denominator
-  // of at most 2^61.
+  // sigma^2 = laplace_scale_ * peak_ / 2^shift_. In this form the probability of acceptance has a
+  // denominator of at most 2^61.
   std::uint32_t laplace_scale_;
   unsigned shift_;
   std::uint64_t peak_;

@@ -31,6 +31,7 @@ std::optional<RunResult> serve_with_status_page(RunSetup& setup) {
   StatusBoard board(options.integer("data.clients"), options.integer("run.rounds"));
   std::optional<StatusServer> page;
   const auto open_page = [&](const std::string&, const std::filesystem::path& folder) {
+    if (folder.empty()) return;  // only the root has the page
     page.emplace(address, options.flag("security.insecure"),
                  [&board, name = folder.filename().string()](std::string_view path) {
                    return status_page(path, name, board.status());

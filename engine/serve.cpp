@@ -93,13 +93,14 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
   return {transport, [layers = first_layers_of(setup)] { return layers; }, final_model};
 }
 
-void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan) {
+void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerWatch& watch) {
   const Options& options = setup.options;
   const TreeNode& node = plan.aggregator(options.integer("server.id"));
   const auto below = listen_for(setup, node.children);
   const auto above = at_a_distance(options, make_zmq_client(upward_settings(setup)));
   log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
+  if (watch.listening) watch.listening(below->endpoint(), {});
   const auto aggregator = make_edge_aggregator(setup, plan, node);
   ModelInbox inbox(*above);
   ModelOutbox outbox(
@@ -111,7 +112,7 @@ void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan) {
   driver.run(*aggregator, parent, setup.stop_requested);
 }
 
-void serve_as_shard(const RunSetup& setup) {
+void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
   const Options& options = setup.options;
   check_reachable("server.listen", options.text("server.listen"), "clients");
   allow_connections(options.integer("data.clients"));
@@ -119,6 +120,7 @@ void serve_as_shard(const RunSetup& setup) {
   hub->connect(upward_settings(setup));
   const auto transport = at_a_distance(options, std::move(hub));
   log_info("shard " + options.raw("server.id") + ": listening on " + transport->endpoint());
+  if (watch.listening) watch.listening(transport->endpoint(), {});
   ShardProcess process(options, *setup.initial, static_cast<std::size_t>(options.integer("server.id")),
                        *transport);
   process.run(transport->endpoint(), patience(options, "client.server_timeout_s"),
@@ -189,11 +191,11 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   const Options& options = setup.options;
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   if (tree && options.integer("server.id") >= 0) {
-    serve_as_aggregator(setup, *tree);
+    serve_as_aggregator(setup, *tree, watch);
     return std::nullopt;
   }
   if (options.integer("server.shards") > 1 && options.integer("server.id") > 0) {
-    serve_as_shard(setup);
+    serve_as_shard(setup, watch);
     return std::nullopt;
   }
   if (options.text("server.evaluate") == "server" && !setup.evaluate)

@@ -10,11 +10,12 @@
 
 namespace gossamer {
 
-// How a host watches the root of a fleet. Both are optional.
+// How a host watches a server of a fleet. Both are optional.
 struct ServerWatch {
-  // Called once clients can connect, with the address (a port * is replaced) and the run's folder.
+  // Called once clients can connect, with the address (a port * is replaced) and the run's folder, which is
+  // empty at an aggregator and a further shard.
   std::function<void(const std::string& endpoint, const std::filesystem::path& folder)> listening{};
-  StatusBoard* board = nullptr;
+  StatusBoard* board = nullptr;  // the root's
 };
 
 // Serves a run over ZeroMQ on the calling thread, in the role that the configuration gives this process:

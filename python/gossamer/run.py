@@ -119,3 +119,23 @@ class Run:
         if self.failures:
             parts.append(f"failures {len(self.failures)}")
         return f"<Run in {self.folder}: {', '.join(parts)}>"
+
+
+class NoRun(Run):
+    """The result of serve() at an aggregator or a further shard, which has neither folder nor final model."""
+
+    def __init__(self) -> None:
+        self.model, self.failures = None, []
+
+    def _refusal(self) -> UsageError:
+        return UsageError("this server has a server.id and writes no results; the server without one has them")
+
+    @property
+    def folder(self) -> Path:  # type: ignore[override]
+        raise self._refusal()
+
+    def _file(self, name: str) -> bytes:
+        raise self._refusal()
+
+    def __repr__(self) -> str:
+        return "<Run without results>"

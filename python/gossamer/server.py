@@ -10,7 +10,7 @@ from .handle import Handle
 from .interruption import Interruption
 from .progress import Progress
 from .requests import DECLARE, EVALUATE, FINISHED, LISTENING, RECORDED
-from .run import Run
+from .run import NoRun, Run
 
 
 def serve(model: object, listen: str | None = None, *, config: Config = None, roles: Mapping[str, str] | None = None,
@@ -41,4 +41,4 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
         if request.has_model:
             model = adapters.write(model, layout, lambda arrays: handle.load(request.id, arrays))
     interruption.raise_if_requested(request.folder)
-    return Run(request.folder, model)
+    return Run(request.folder, model) if request.folder else NoRun()

@@ -131,10 +131,11 @@ std::shared_ptr<const OptionSchema> full_schema() {
                           "set by the program: the checksum of the code of model.file, which the processes "
                           "of a run compare in place of its path")
                   .local());
-  schema->add(text_option("model.frozen_checksum", "",
-                          "set by the library: the number and the checksum of the frozen tensors of a training "
-                          "loop of your own, which the processes of a run compare in place of their values")
-                  .newer());
+  schema->add(
+      text_option("model.frozen_checksum", "",
+                  "set by the library: the number and the checksum of the frozen tensors of a training "
+                  "loop of your own, which the processes of a run compare in place of their values")
+          .newer());
   add_methods(*schema, algorithm_descriptions());
   add_client_options(*schema);
   add_attack_options(*schema);

@@ -95,8 +95,12 @@ apt() {
 }
 apt update
 
-# The faster linter, if the distribution has it.
-[[ -z $(apt-cache search --names-only '^clang-tidy-22$') ]] || missing=("${missing[@]/%clang-tidy/clang-tidy-22}")
+# The faster linter if the distribution has it, also beside an older one.
+if [[ " ${packages[*]} " == *" clang-tidy "* && -n $(apt-cache search --names-only '^clang-tidy-22$') ]] &&
+  ! grep -qxF clang-tidy-22 <<<"$installed"; then
+  missing=("${missing[@]/%clang-tidy/clang-tidy-22}")
+  [[ " ${missing[*]} " == *" clang-tidy-22 "* ]] || missing+=(clang-tidy-22)
+fi
 
 # Where apt has no libtorch there is none for Python either; the tests that need it are skipped.
 fetch_libtorch=false

@@ -127,8 +127,8 @@ std::string listed_column(const ColumnProfile& column, Role role) {
   for (const auto& [text, value] : column.values)
     feature.categories.push_back(plain_category(text, value.number));
   std::ranges::sort(feature.categories);
-  const auto repeated = std::ranges::unique(feature.categories);
-  feature.categories.erase(repeated.begin(), repeated.end());
+  feature.categories.erase(std::unique(feature.categories.begin(), feature.categories.end()),
+                           feature.categories.end());
   return column_text(feature);
 }
 

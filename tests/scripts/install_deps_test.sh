@@ -34,6 +34,13 @@ pretend dpkg-query "cat $work/packages"
 pretend sudo 'exec "$@"'
 pretend apt-get "echo \"\$*\" >>$work/calls"
 
+pretend apt-cache 'echo "clang-tidy-22 - a linter"'
+"$script" --tests >"$work/out"
+grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev clang-tidy-22' "$work/calls" ||
+  fail "an older linter keeps the faster one away: $(cat "$work/calls")"
+echo "installed clang-tidy-22, " >>"$work/packages"
+rm "$work/calls"
+
 "$script" --tests >"$work/out"
 grep -qx -- '-q update' "$work/calls" || fail "no apt-get update: $(cat "$work/calls")"
 grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev' "$work/calls" ||

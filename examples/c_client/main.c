@@ -63,9 +63,9 @@ static size_t position_in(const char* list, const char* name) {
 }
 
 // Features and classes in the run's order. If it has no names: in the file's order, and classes by number.
-static struct examples examples_of(const struct table* table, const struct model* model) {
+static struct Examples examples_of(const struct Table* table, const struct Model* model) {
   const char *columns = setting("data.columns"), *classes = setting("data.classes");
-  struct examples data = {table->rows, allocate(table->rows * model->features, sizeof(float)),
+  struct Examples data = {table->rows, allocate(table->rows * model->features, sizeof(float)),
                           allocate(table->rows, sizeof(size_t))};
   char* is_filled = allocate(model->features, 1);
   for (size_t column = 0; column < model->features; ++column) {
@@ -97,7 +97,7 @@ static size_t classes_in(const gossamer_request* request) {
   return 0;
 }
 
-static void print_model(const struct model* model) {
+static void print_model(const struct Model* model) {
   for (size_t c = 0; c < model->classes; ++c) {
     for (size_t f = 0; f < model->features; ++f) printf("%.9g,", model->weight[c * model->features + f]);
     printf("%.9g\n", model->bias[c]);
@@ -109,9 +109,9 @@ int main(int argc, char** argv) {
     fputs("usage: c_client FILE.csv server.connect=ADDRESS [KEY=VALUE...]\n", stderr);
     return GOSSAMER_ERROR_CONFIG;
   }
-  struct table table = read_table(argv[1]);
-  struct model model = {.features = table.columns - 1};
-  struct examples data = {0};
+  struct Table table = read_table(argv[1]);
+  struct Model model = {.features = table.columns - 1};
+  struct Examples data = {0};
   int64_t shape[2] = {0, (int64_t)model.features};
   gossamer_tensor tensors[2] = {{.name = "fc.weight", .type = GOSSAMER_F32, .rank = 2, .shape = shape},
                                 {.name = "fc.bias", .type = GOSSAMER_F32, .rank = 1, .shape = shape}};
@@ -134,7 +134,7 @@ int main(int argc, char** argv) {
       check(gossamer_answer(run, request->id, &result));
       data = examples_of(&table, &model);
     } else if (request->task == GOSSAMER_TRAIN) {
-      const struct training how = {request->learning_rate, number_setting("client.batch_size"),
+      const struct Training how = {request->learning_rate, number_setting("client.batch_size"),
                                    number_setting("client.local_epochs"), (size_t)request->steps,
                                    request->seed};
       check(gossamer_load(run, request->id, tensors, 2));

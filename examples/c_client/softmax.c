@@ -15,7 +15,7 @@ static void shuffle(size_t* order, size_t count, uint64_t* state) {
 }
 
 // Returns the example's loss, and writes its derivatives by the logits.
-static double loss_of(const struct model* model, const float* x, size_t label, double* errors) {
+static double loss_of(const struct Model* model, const float* x, size_t label, double* errors) {
   double largest = -INFINITY, sum = 0;
   for (size_t c = 0; c < model->classes; ++c) {
     errors[c] = model->bias[c];
@@ -30,7 +30,7 @@ static double loss_of(const struct model* model, const float* x, size_t label, d
 }
 
 // One step on these rows. Returns the sum of their losses.
-static double step(struct model* model, const struct examples* data, const size_t* rows, size_t count,
+static double step(struct Model* model, const struct Examples* data, const size_t* rows, size_t count,
                    double rate) {
   const size_t classes = model->classes, features = model->features;
   double* errors = allocate(count * classes, sizeof(double));
@@ -50,7 +50,7 @@ static double step(struct model* model, const struct examples* data, const size_
   return loss;
 }
 
-double train(struct model* model, const struct examples* data, struct training how, int64_t* samples) {
+double train(struct Model* model, const struct Examples* data, struct Training how, int64_t* samples) {
   const size_t batch = how.batch_size == 0 || how.batch_size > data->count ? data->count : how.batch_size;
   const size_t per_epoch = (data->count + batch - 1) / batch;
   const size_t steps = how.steps > 0 ? how.steps : how.epochs * per_epoch;

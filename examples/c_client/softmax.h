@@ -5,19 +5,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct model {
+struct Model {
   size_t classes, features;
   float* weight;  // [classes, features]
   float* bias;    // [classes]
 };
 
-struct examples {
+struct Examples {
   size_t count;
   float* features;  // [count, the model's features]
   size_t* labels;
 };
 
-struct training {
+struct Training {
   double rate;
   size_t batch_size;  // 0: all examples
   size_t epochs;
@@ -26,6 +26,6 @@ struct training {
 };
 
 // Returns the mean loss of the examples processed, each before its step, and their number in *samples.
-double train(struct model* model, const struct examples* data, struct training how, int64_t* samples);
+double train(struct Model* model, const struct Examples* data, struct Training how, int64_t* samples);
 
 #endif

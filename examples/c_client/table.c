@@ -51,12 +51,12 @@ static char* without_blanks(char* text) {
   return text;
 }
 
-struct table read_table(const char* path) {
-  struct table table = {.path = path, .text = read_text(path)};
+struct Table read_table(const char* path) {
+  struct Table table = {.path = path, .text = read_text(path)};
   char* start = table.text + (strncmp(table.text, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0);  // a byte-order mark
   size_t separators = 0, filled = 0;
   for (const char* at = start; (at = strpbrk(at, ",\r\n")) != NULL; ++at) ++separators;
-  table.cells = allocate(separators + 1, sizeof(char*));
+  table.cells = (char**)allocate(separators + 1, sizeof(char*));
   for (char* line = strtok(start, "\r\n"); line != NULL; line = strtok(NULL, "\r\n")) {
     size_t columns = 0;
     for (char* next = line; next != NULL; ++columns) {
@@ -76,18 +76,18 @@ struct table read_table(const char* path) {
   return table;
 }
 
-void free_table(struct table* table) {
-  free(table->cells);
+void free_table(struct Table* table) {
+  free((void*)table->cells);
   free(table->text);
 }
 
-const char* column_name(const struct table* table, size_t column) { return table->cells[column]; }
+const char* column_name(const struct Table* table, size_t column) { return table->cells[column]; }
 
-const char* cell(const struct table* table, size_t row, size_t column) {
+const char* cell(const struct Table* table, size_t row, size_t column) {
   return table->cells[(row + 1) * table->columns + column];
 }
 
-float number_in(const struct table* table, size_t row, size_t column) {
+float number_in(const struct Table* table, size_t row, size_t column) {
   const char* text = cell(table, row, column);
   char* end = NULL;
   const float number = strtof(text, &end);

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-struct table {
+struct Table {
   const char* path;
   size_t rows, columns;  // without the header
   char* text;
@@ -16,11 +16,11 @@ void refuse_file(const char* path, const char* format, ...);
 // Zeroed memory; without it the program ends.
 void* allocate(size_t count, size_t size);
 
-struct table read_table(const char* path);
-void free_table(struct table* table);
+struct Table read_table(const char* path);
+void free_table(struct Table* table);
 
-const char* column_name(const struct table* table, size_t column);
-const char* cell(const struct table* table, size_t row, size_t column);
-float number_in(const struct table* table, size_t row, size_t column);
+const char* column_name(const struct Table* table, size_t column);
+const char* cell(const struct Table* table, size_t row, size_t column);
+float number_in(const struct Table* table, size_t row, size_t column);
 
 #endif

@@ -185,10 +185,11 @@ AccountAnswer account_central(const AccountSettings& settings, NoiseKind mechani
 // Bisects between a number that keeps to the target and one that does not, and returns the last good one.
 template <class Number, class Keeps>
 Number last_keeping(Number good, Number bad, const Keeps& keeps) {
-  for (Number middle = std::midpoint(good, bad); middle != good && middle != bad;
-       middle = std::midpoint(good, bad))
+  while (true) {
+    const Number middle = std::midpoint(good, bad);
+    if (middle == good || middle == bad) return good;
     (keeps(middle) ? good : bad) = middle;
-  return good;
+  }
 }
 
 DistributedGaussian distributed_release(const AccountSettings& settings) {

@@ -25,7 +25,7 @@ export PATH=$work/bin:$PATH
 all=$(sed -n '/packages=(/,/^)/p; /^test_packages=/p; /^slow_packages=/p' "$script" | sed 's/^[a-z_]*=//; s/[()]//g; s/#.*//' | tr -s ' \n' '\n')
 grep -qx libzmq3-dev <<<"$all" || fail "could not read the package list of $script"
 {
-  grep -vxE 'libxxhash-dev|pkg-config|' <<<"$all" | sed 's/.*/installed &, /'
+  grep -vxE 'libxxhash-dev|pkg-config|clang-tidy-22|' <<<"$all" | sed 's/.*/installed &, /'
   echo "installed pkgconf, pkg-config (= 1.8.1)"
   echo "config-files libxxhash-dev, "
 } >"$work/packages"

@@ -136,8 +136,8 @@ TEST(LyingServer, CannotShrinkTheSumOrBringALostClientBack) {
   ASSERT_LT(fleet.context().plan().threshold, 10U);
   SumServer server = fleet.new_server();
   ASSERT_FALSE(fleet.run(server, Step::unmask, {{fleet.id(29), Step::share}}));
-  std::vector<Position> listed;
-  for (Position position = 0; position < 27; ++position) listed.push_back(position);
+  std::vector<Position> listed(27);
+  for (Position position = 0; position < 27; ++position) listed[position] = position;
   EXPECT_THAT(reason_of(fleet.ask(5, forge(fleet, Step::unmask, listed))), HasSubstr("expected at least 28"));
   listed.push_back(29);
   EXPECT_THAT(reason_of(fleet.ask(5, forge(fleet, Step::unmask, listed))), HasSubstr("was lost before"));

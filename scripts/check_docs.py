@@ -86,7 +86,7 @@ class Names:
     files: set[str]
     folders: set[str]  # the uppermost
     made: set[str]
-    attributes: set[str]  # of the Python package's classes: run.metrics for Run.metrics
+    attributes: set[str]  # in the Python package's classes: run.metrics for Run.metrics
 
     def has_key(self, key: str) -> bool:
         return key in self.keys or any(known.startswith(key + ".") for known in self.keys)

@@ -68,7 +68,7 @@ class PeerLoop {
   // By client: its round, when that began, and when its work so far ends.
   std::vector<Round> round_;
   std::vector<Seconds> began_, ready_;
-  std::map<ClientId, Notes> notes_;  // of its last update
+  std::map<ClientId, Notes> notes_;  // from each client's last update
   std::map<Round, Seconds> granted_;
   std::deque<PeerProtocol::Action> actions_;
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from .log import logger
 
-_WIDTH, _HEIGHT = 60, 12  # of a text curve, in characters
+_WIDTH, _HEIGHT = 60, 12  # a text curve, in characters
 _ERASE = "\r\x1b[K"
 _PAUSE_S = {"terminal": 0.1, "notebook": 0.25, "log": 10.0}
 

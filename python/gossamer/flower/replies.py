@@ -15,7 +15,7 @@ from ..log import logger
 from ..requests import count_of
 from .models import positions
 
-_MOST_METRICS = 32  # of gossamer_result
+_MOST_METRICS = 32  # per gossamer_result
 _PREFIXES = {True: ("", "train_", "train-"), False: ("", "eval_", "eval-", "test_", "test-", "val_", "val-")}
 
 

@@ -33,7 +33,9 @@ Values plain_algorithms() {
 const std::vector<ValueLimit>& value_limits() {
   static const std::vector<ValueLimit> limits{
       {"algorithm.name", plain_algorithms(), "changes the local steps"},
-      {"privacy.placement", {"none", "client", "central"}, "adds its noise inside the local steps"},
+      {"privacy.placement",
+       {"none", "client", "central", "distributed"},
+       "adds its noise inside the local steps"},
       {"privacy.sampling_rate", {}, "is for noise inside the local steps"},
       {"privacy.lot_size", {}, "is for noise inside the local steps"},
       {"privacy.setup_noise", {}, "is for noise inside the local steps"},
@@ -76,9 +78,9 @@ KeyUses classify_keys() {
   add(Use::honoured, "server",
       "id tensors_only lr aggregator neighbour_mixing weighting outlier_factor status_listen "
       "start_clients end_clients shards listen connect checkpoint_every journal client_timeout_s "
-      "crawl_timeout_s");
+      "crawl_timeout_s second");
   add(Use::honoured, "train", "coordinator_trains aggregator_ranks");
-  add(Use::honoured, "security", "insecure key_file clients server_key");
+  add(Use::honoured, "security", "insecure key_file clients server_key roster signing_key second_server_key");
   add(Use::honoured, "cohort", "sampler fraction size min_size wait_s deadline_s");
   add(Use::honoured, "sync", "mode staleness_weight");
   add(Use::honoured, "compression",
@@ -86,7 +88,8 @@ KeyUses classify_keys() {
       "nesterov factor_masking local_clip");
   add(Use::honoured, "privacy",
       "mechanism clipping clip_norm noise_multiplier target_epsilon delta accountant weight_cap "
-      "total_weight insecure_seed repeats not_covered");
+      "total_weight insecure_seed repeats not_covered secure_aggregation colluding least_colluding lost "
+      "signed least_cohort sum_bits sum_bound largest_weight");
   add(Use::honoured, "devices",
       "straggler_fraction straggler_slowdown speed distribution drawn spread shape trace jitter "
       "slow_step_probability slow_step_factor availability availability_period_s dropout");

@@ -10,6 +10,7 @@
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
 #include "privacy/privacy_plan.h"
+#include "privacy/secure_sum/settings.h"
 #include "server/aggregators/aggregator.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/filters/update_filter.h"
@@ -145,6 +146,7 @@ std::shared_ptr<const OptionSchema> full_schema() {
   add_server_options(*schema);
   add_compression_options(*schema);
   add_privacy_options(*schema);
+  secure_sum::add_options(*schema);
   add_device_options(*schema);
   return schema;
 }

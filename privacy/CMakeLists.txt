@@ -8,7 +8,7 @@ gossamer_library(gossamer_privacy
           accountants/account.cpp accountants/distributed_gaussian.cpp fixed_point/bounded_encoding.cpp
           fixed_point/noisy_encoding.cpp fixed_point/random_rotation.cpp fixed_point/residues.cpp
           fixed_point/total_encoding.cpp noise/discrete_gaussian.cpp noise/exact_coins.cpp
-  LINKS gossamer_core PACKAGES PkgConfig::HWY)
+  LINKS gossamer_core gossamer_secure_sum PACKAGES PkgConfig::HWY)
 # Highway compiles it once for each kind of processor.
 set_source_files_properties(noise/noise.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
   COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")

@@ -1,0 +1,150 @@
+#include "privacy/secure_sum/settings.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "core/error.h"
+#include "core/files.h"
+#include "core/plain_text.h"
+#include "privacy/secure_sum/key_files.h"
+
+namespace gossamer::secure_sum {
+namespace {
+
+constexpr std::size_t kLongestRoster = 100'000'000;
+
+void add_site_options(OptionSchema& schema) {
+  schema.add(integer_option("privacy.least_cohort", 3,
+                            "secure aggregation: this process helps to unmask only sums of at least so many "
+                            "clients")
+                 .at_least(2)
+                 .at_most(kMostClients)
+                 .local());
+  schema.add(text_option("security.roster", "",
+                         "secure aggregation: the file with the public signing keys of all clients, obtained "
+                         "outside the run; empty: the server is trusted to follow the protocol")
+                 .local());
+  schema.add(text_option("security.signing_key", "",
+                         "for a client with security.roster: the file with its secret signing key, or the "
+                         "folder that `gossamer keygen` has put it in")
+                 .local());
+  schema.add(text_option("security.second_server_key", "",
+                         "two_servers: the second server's public key, or the file that has it; obtained "
+                         "from its operator, not from the first server")
+                 .local());
+  schema.add(text_option("server.second", "",
+                         "two_servers: the address of `gossamer second-server`, for the first server; empty, "
+                         "in a simulation and under mpirun: a stand-in that protects nothing")
+                 .local());
+}
+
+}  // namespace
+
+std::uint32_t Settings::colluding_of(std::size_t clients) const {
+  return std::max(least_colluding, count_of_share(colluding, clients));
+}
+
+std::uint32_t Settings::lost_of(std::size_t clients) const { return count_of_share(lost, clients); }
+
+Result<Context> Settings::context(std::uint64_t run, SumId id, std::vector<ClientId> cohort,
+                                  Shape shape) const {
+  const std::size_t size = cohort.size();
+  if (size < std::size_t{least_cohort} + lost_of(size))
+    return malformed(std::to_string(size) + " clients with " + std::to_string(lost_of(size)) +
+                     " lost: expected at least privacy.least_cohort = " + std::to_string(least_cohort) +
+                     " others");
+  return Context::of({scheme, threat, run, id, std::move(cohort), colluding_of(size), lost_of(size), shape});
+}
+
+SiteRules Settings::rules(std::uint64_t run) const {
+  return {run, least_cohort, colluding, lost, least_colluding};
+}
+
+bool is_chosen(const Options& options) {
+  return options.schema().find("privacy.secure_aggregation") != nullptr &&
+         options.text("privacy.secure_aggregation") != "none";
+}
+
+std::optional<Settings> settings_of(const Options& options) {
+  if (!is_chosen(options)) return std::nullopt;
+  const auto count = [&](const char* key) { return static_cast<std::uint32_t>(options.integer(key)); };
+  const bool is_signed = options.flag("privacy.signed") || !options.text("security.roster").empty();
+  return Settings{.scheme = options.text("privacy.secure_aggregation") == "bonawitz" ? Scheme::bonawitz
+                                                                                     : Scheme::two_servers,
+                  .threat = is_signed ? Threat::lying : Threat::curious,
+                  .colluding = options.real("privacy.colluding"),
+                  .least_colluding = count("privacy.least_colluding"),
+                  .lost = options.real("privacy.lost"),
+                  .least_cohort = count("privacy.least_cohort"),
+                  .bits = count("privacy.sum_bits"),
+                  .bound = options.real("privacy.sum_bound"),
+                  .most_weight = static_cast<std::uint64_t>(options.integer("privacy.largest_weight"))};
+}
+
+std::shared_ptr<const Roster> roster_of(const Options& options) {
+  const std::string& file = options.text("security.roster");
+  if (file.empty()) return nullptr;
+  Result<Roster> roster = Roster::parse(plain_text(read_text(file, kLongestRoster)));
+  if (!roster) throw FileError(file + ": " + roster.fault().reason);
+  return std::make_shared<const Roster>(std::move(roster).value());
+}
+
+PublicKey second_server_key(const Options& options) {
+  const std::string& given = options.text("security.second_server_key");
+  if (given.empty()) return public_key_of(stand_in_secret());
+  const std::optional<PublicKey> key = key_of_hex(given);
+  return key ? *key : read_public_file(given);
+}
+
+Key stand_in_secret() {
+  start_crypto();
+  return Key{hash("stand-in", kMostClients)};
+}
+
+void add_options(OptionSchema& schema) {
+  schema.add(text_option("privacy.secure_aggregation", "none",
+                         "the server reads only the sum of a cohort: bonawitz (clients mask their updates "
+                         "pairwise), two_servers (a second server, which does not collude, holds the masks)")
+                 .one_of({"none", "bonawitz", "two_servers"})
+                 .newer());
+  schema.add(real_option("privacy.colluding", 0.1,
+                         "secure aggregation: the share of a cohort that may collude with the server")
+                 .at_least(0)
+                 .at_most(1)
+                 .newer());
+  schema.add(integer_option("privacy.least_colluding", 0,
+                            "secure aggregation: so many clients of a cohort may collude, if that is more "
+                            "than privacy.colluding; a lying server can put all of them into one cohort")
+                 .at_least(0)
+                 .at_most(kMostClients)
+                 .newer());
+  schema.add(real_option("privacy.lost", 0.25,
+                         "secure aggregation: the share of a cohort that may be lost or late; a round that "
+                         "loses more is given up")
+                 .at_least(0)
+                 .at_most(1)
+                 .newer());
+  schema.add(flag_option("privacy.signed", false,
+                         "secure aggregation: clients sign, so every process needs security.roster; true if "
+                         "the server has one")
+                 .newer());
+  schema.add(integer_option("privacy.sum_bits", 32, "secure aggregation: bits per value of a masked update")
+                 .at_least(2)
+                 .at_most(32)
+                 .newer());
+  schema.add(real_option("privacy.sum_bound", 0,
+                         "secure aggregation without distributed noise: values of an update are clamped to "
+                         "this size; 0: chosen by the run")
+                 .at_least(0)
+                 .newer());
+  schema.add(integer_option("privacy.largest_weight", 0,
+                            "secure aggregation: a client counts as at most so many examples; 0: chosen by "
+                            "the run")
+                 .at_least(0)
+                 .at_most(1e9)
+                 .newer());
+  add_site_options(schema);
+}
+
+}  // namespace gossamer::secure_sum

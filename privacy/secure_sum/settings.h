@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/options.h"
+#include "privacy/secure_sum/context.h"
+#include "privacy/secure_sum/roster.h"
+
+namespace gossamer::secure_sum {
+
+// The keys of secure aggregation. All but `least_cohort` are the same in every process of a run.
+struct Settings {
+  Scheme scheme = Scheme::bonawitz;
+  Threat threat = Threat::curious;  // `lying` exactly if there is a roster
+  double colluding = 0;             // share of a cohort
+  std::uint32_t least_colluding = 0;
+  double lost = 0;                 // share of a cohort, in all steps together
+  std::uint32_t least_cohort = 3;  // this process's own demand
+  std::uint32_t bits = 32;
+  double bound = 0;               // of a value, without noise; 0: chosen by the encoding
+  std::uint64_t most_weight = 0;  // 0: chosen by the encoding
+
+  std::uint32_t colluding_of(std::size_t clients) const;
+  std::uint32_t lost_of(std::size_t clients) const;
+  // The server's terms for one sum. Fails if the cohort, which must ascend, is too small for the settings.
+  Result<Context> context(std::uint64_t run, SumId id, std::vector<ClientId> cohort, Shape shape) const;
+  // The demands of a client or a second server.
+  SiteRules rules(std::uint64_t run) const;
+};
+
+// False also if the schema lacks the keys.
+bool is_chosen(const Options& options);
+// Not set unless is_chosen(). Reads no file.
+std::optional<Settings> settings_of(const Options& options);
+
+// The file of security.roster; null if the key is not set. Throws FileError.
+std::shared_ptr<const Roster> roster_of(const Options& options);
+
+// The key for which clients seal their seeds: security.second_server_key, or else that of the stand-in.
+// resolve() permits a stand-in only in a simulation and under mpirun. Throws FileError.
+PublicKey second_server_key(const Options& options);
+// The secret of a second server inside the first one's process. It is public, and protects nothing.
+Key stand_in_secret();
+
+void add_options(OptionSchema& schema);
+
+}  // namespace gossamer::secure_sum

@@ -218,6 +218,8 @@ Json object_of(const RunSummary& summary) {
   object["best_metric"] = number(summary.best_metric);
   write_energy(object, summary.energy);
   if (!summary.advisory_keys.empty()) object["advisory_keys"] = summary.advisory_keys;
+  if (summary.epsilon_outsiders) object["epsilon_outsiders"] = number(summary.epsilon_outsiders);
+  if (summary.sums_given_up) object["sums_given_up"] = *summary.sums_given_up;
   object["sites"] = object_of(summary.sites);
   return object;
 }
@@ -251,6 +253,8 @@ RunSummary summary_of(const Json& object) {
   summary.best_round = optional_integer(object, "best_round");
   summary.best_metric = optional_number(object, "best_metric");
   summary.energy = read_energy(object);
+  summary.epsilon_outsiders = optional_number(object, "epsilon_outsiders");
+  summary.sums_given_up = optional_integer(object, "sums_given_up");
   summary.sites = read_sites(object);
   if (const auto keys = object.find("advisory_keys"); keys != object.end() && !keys->is_null())
     summary.advisory_keys = keys->get<std::vector<std::string>>();
@@ -345,6 +349,8 @@ std::string to_json(const RoundMetrics& m) {
   write_energy(object, m.energy);
   if (m.gradient_max) object["gradient_max"] = number(m.gradient_max);
   if (m.exchanges) object["exchanges"] = *m.exchanges;
+  if (m.epsilon_outsiders) object["epsilon_outsiders"] = number(m.epsilon_outsiders);
+  if (m.sums_given_up) object["sums_given_up"] = *m.sums_given_up;
   write_named(object, "metrics", m.named);
   write_named(object, "test_metrics", m.test_named);
   object["sites"] = m.sites.size() <= RoundMetrics::kMostWrittenSites ? object_of(m.sites) : Json(nullptr);
@@ -384,6 +390,8 @@ RoundMetrics round_from_json(std::string_view json) {
     m.energy = read_energy(object);
     m.gradient_max = optional_number(object, "gradient_max");
     m.exchanges = optional_integer(object, "exchanges");
+    m.epsilon_outsiders = optional_number(object, "epsilon_outsiders");
+    m.sums_given_up = optional_integer(object, "sums_given_up");
     m.named = read_named(object, "metrics");
     m.test_named = read_named(object, "test_metrics");
     m.sites = read_sites(object);

@@ -60,6 +60,9 @@ struct RoundMetrics {
   std::optional<double> gradient_max{};
   std::optional<std::int64_t> exchanges{};
   NamedMetrics test_named{};  // reported with the evaluation, and stored like `named`
+  // With secure aggregation: the round's sums that were given up.
+  std::optional<std::int64_t> sums_given_up{};
+  std::optional<double> epsilon_outsiders{};  // SpentEpsilons::outsiders
 
   static constexpr std::size_t kMostWrittenSites = 32;
 
@@ -108,6 +111,8 @@ struct RunSummary {
   std::optional<Energy> energy{};
   std::vector<std::string> advisory_keys{};  // a foreign loop need not have followed them
   NamedMetrics final_named{};                // RoundMetrics::test_named of the last evaluation
+  std::optional<std::int64_t> sums_given_up{};  // with secure aggregation
+  std::optional<double> epsilon_outsiders{};    // SpentEpsilons::outsiders
 
   static constexpr std::size_t kMostFaults = 100;
 
@@ -157,6 +162,7 @@ class RunRecorder {
 
   bool target_reached() const noexcept { return totals_.rounds_to_target.has_value(); }
   Round last_round() const noexcept { return last_round_; }
+  std::int64_t sums_given_up() const noexcept { return totals_.sums_given_up.value_or(0); }
   // The best of the evaluations so far; not set before the first.
   const std::optional<double>& best_accuracy() const noexcept { return totals_.best_test_accuracy; }
   // When that was reached. Where a resumed run has lost its metrics.jsonl: when it was resumed.

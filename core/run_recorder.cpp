@@ -36,7 +36,10 @@ void RunRecorder::add(const RoundMetrics& metrics) {
   totals_.time_s = metrics.time_s;
   totals_.wall_s = metrics.wall_s;
   totals_.epsilon = metrics.epsilon;
+  totals_.epsilon_outsiders = metrics.epsilon_outsiders;
   totals_.compression = metrics.compression;
+  if (metrics.sums_given_up)
+    totals_.sums_given_up = totals_.sums_given_up.value_or(0) + *metrics.sums_given_up;
   if (metrics.energy) {
     const Energy before = totals_.energy.value_or(Energy{});
     totals_.energy =

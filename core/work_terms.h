@@ -15,6 +15,8 @@ struct WorkTerms {
   // kMeasure: sums over the client's features. kScale: examples are scaled by what the model's place holds.
   static constexpr std::int64_t kTrain = 0, kEvaluate = 1, kMeasure = 2, kScale = 3;
   static constexpr std::int64_t kTrial = 4;    // loss and gradient at a trial point of a line search
+  static constexpr std::int64_t kSum = 5;      // a step of a secure sum
+  static constexpr std::int64_t kUnmask = 6;   // of two servers, the first one's question to the second
   static constexpr std::int64_t kTasks = 256;  // below it: room for further ones
 
   std::int64_t task = kTrain;

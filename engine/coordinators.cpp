@@ -13,8 +13,9 @@ bool are_peers(const Options& options) { return topologies().make(options)->kind
 std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts) {
   const Options& options = setup.options;
   if (parts.shards) return std::make_unique<ShardedCoordinator>(options, setup.initial, parts.shards);
-  RoundPhases phases = make_round_phases(options, *setup.initial->layout,
-                                         {setup.examples.scale_width, setup.examples.given_scale});
+  RoundPhases phases =
+      make_round_phases(options, *setup.initial->layout,
+                        {setup.examples.scale_width, setup.examples.given_scale, setup.examples.classes});
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   if (tree && parts.aggregators_apart)
     return make_node_coordinator(options, *tree, tree->root(), setup.initial, std::move(phases));

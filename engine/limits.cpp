@@ -12,6 +12,7 @@
 #include "engine/coordinators.h"
 #include "peers/peer_coordinator.h"
 #include "server/phases/registry.h"
+#include "server/sums/secure_sums.h"
 
 namespace gossamer {
 
@@ -39,7 +40,9 @@ std::uint64_t max_payload_bytes(const RunSetup& setup) {
   const bool shows_more = are_peers(options) && peers_show_more(options);
   const std::uint64_t model =
       (shows_more ? kMostPeerVectors : 1) * floats * sizeof(float) + floats / 4 + kSlack;
-  return std::max(model, most_answer_bytes(options, setup.examples.scale_width, setup.examples.classes));
+  const ExampleFacts& facts = setup.examples;
+  return std::max({model, most_answer_bytes(options, facts.scale_width, facts.classes),
+                   most_sum_bytes(options, *setup.initial->layout, model, facts.scale_width, facts.classes)});
 }
 
 ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {

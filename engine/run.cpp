@@ -9,6 +9,7 @@
 #include "core/logging.h"
 #include "engine/compression_notices.h"
 #include "engine/method_notices.h"
+#include "engine/second_link.h"
 #include "server/phases/scaling.h"
 
 namespace gossamer {
@@ -20,9 +21,10 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
     if (driver) driver(metrics);
     if (setup.recorded) setup.recorded(metrics);
   };
+  services.second_server = second_link(setup.options, setup.stop_requested);
   services.advisory_keys = setup.advisory_keys;
   services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {
-    setup.save_model(version, path, keeper.epsilon());
+    setup.save_model(version, path, {keeper.epsilon(), keeper.epsilon_outsiders()});
   };
   services.scaled = [&](std::span<const float> scale) {
     if (setup.scaled) setup.scaled(scale, keeper.folder());
@@ -36,9 +38,13 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
 
 FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
   const std::shared_ptr<const Parameters>& model = subject.model();
-  std::optional<double> epsilon = keeper.epsilon();
-  if (epsilon && !std::isfinite(*epsilon)) epsilon.reset();
-  return {{model, model->values}, subject.version(), epsilon};
+  const auto if_finite = [](std::optional<double> epsilon) {
+    return epsilon && std::isfinite(*epsilon) ? epsilon : std::nullopt;
+  };
+  return {{model, model->values},
+          subject.version(),
+          if_finite(keeper.epsilon()),
+          if_finite(keeper.epsilon_outsiders())};
 }
 
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {

@@ -28,4 +28,6 @@ gossamer_library(gossamer_server
     optimizers/search_directions.cpp optimizers/step_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
     phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp
+    lockstep_sums.cpp sums/second_server_turn.cpp sums/secure_sums.cpp sums/sum_exchange.cpp sums/sum_series.cpp
+    sums/summed_phase.cpp sums/used_digests.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

@@ -56,6 +56,12 @@ bool JournaledRun::begin_work(const SendModel& send) {
   return true;
 }
 
+Actions JournaledRun::ask_second_server(const SendModel& question) {
+  // It answers one question per sum, so a replay has to come to the same one.
+  if (journal_ != nullptr) journal_->sync();
+  return tell(keeper_->ask_second_server(question));
+}
+
 Actions JournaledRun::record(const Commit& commit) {
   clock_.clear_deadline();
   // The accuracy of a noisy model is a release, so its key has to survive a power failure.

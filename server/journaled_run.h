@@ -26,6 +26,8 @@ class JournaledRun {
   Actions tell(Event event);
   // Before a model leaves. Returns false if that would pass privacy.target_epsilon.
   bool begin_work(const SendModel& send);
+  // In place of begin_work() and the sending. Returns what follows the answer.
+  Actions ask_second_server(const SendModel& question);
   // Records the round and returns what follows it.
   Actions record(const Commit& commit);
   // A run that has failed is not replayed: whoever starts it again wants another outcome.

@@ -7,6 +7,7 @@
 #include "core/straggler.h"
 #include "core/text.h"
 #include "server/phases/append.h"
+#include "server/sums/secure_sums.h"
 
 namespace gossamer {
 namespace {
@@ -26,15 +27,23 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
 
 LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                                          Children children, RoundPhases phases)
+    : LockstepCoordinator(options, initial, children, std::move(phases),
+                          children.are_aggregators ? nullptr : make_secure_sums(options, *initial->layout)) {}
+
+LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
+                                         Children children, RoundPhases phases, std::unique_ptr<SecureSums> sums)
     : ServerCoordinator(options, std::move(initial), children),
       sampler_(cohort_samplers().make(options)),
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
       chosen_(make_round_terms(options, server_)),
       examples_per_step_(examples_per_step(options)),
-      phases_(std::move(phases), members_) {
-  if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
+      sums_(std::move(sums)),
+      phases_(sums_ ? sums_->around(std::move(phases)) : std::move(phases), members_) {
+  if (const double factor = outlier_factor(options); factor > 0 && !sums_) guard_.emplace(factor);
 }
+
+LockstepCoordinator::~LockstepCoordinator() = default;
 
 // Not re-entrant: from within, one event leads to another by hear().
 Actions LockstepCoordinator::handle(Event event, Seconds now) {
@@ -109,6 +118,10 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
     return {};
   }
   if (found->second.slot != Slot::waiting) return {};  // a duplicate: applied at most once
+  if (sums_) {
+    take_masked(update, found->second);
+    return commit_if_ready(now);
+  }
   found->second.slot = Slot::held;
   if (guard_ && guard_->compares()) {
     // One that cannot be read is refused in its turn.
@@ -136,6 +149,7 @@ Actions LockstepCoordinator::hear(const Ready&, Seconds) { return {}; }
 Actions LockstepCoordinator::hear(const Keyed& event, Seconds) {
   server_.use_key(event.key);
   sampler_->use_key(event.key);
+  if (sums_) sums_->use_key(event.key);
   return {};
 }
 
@@ -157,7 +171,7 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   participants_.clear();
   first_open_ = 0;
   server_.begin(progress_.round);
-  terms_ = {};
+  terms_ = {.model_round = model_round_};
   for (const auto& chosen : chosen_) chosen->propose(terms_, metrics_);
   since_ = now;
 
@@ -172,6 +186,8 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   progress_.started = static_cast<std::int64_t>(cohort.size());
   progress_.needed = sampler_->fixed_size() ? std::min(progress_.started, cohort_size_) : progress_.started;
   phases_.open_round({progress_.round, server_, metrics_, std::move(cohort)});
+  phases_.view().present = [this] { return phases_.still_here(members_); };
+  if (sums_) sums_->open_round(phases_.view(), std::min(min_size_, cohort_size_));
   return run_phases(Moment::prepare, now);
 }
 
@@ -185,6 +201,8 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
   const std::optional<Verdict> verdict = phases_.advance(members_, now, actions);
   if (!verdict) return actions;
   const RoundView& view = phases_.view();
+  if (sums_ && phases_.moment() == Moment::prepare) keep_only(view.cohort);
+  if (sums_ && verdict == Verdict::give_up) note_lost_round(view.note);
   if (verdict == Verdict::fail) {
     append(actions, finish(false, view.note));
   } else if (phases_.moment() == Moment::review) {
@@ -193,6 +211,9 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
     actions.emplace_back(std::move(commit_));
   } else if (phases_.moment() == Moment::settle || verdict == Verdict::give_up) {
     append(actions, make_model(verdict == Verdict::give_up, now));
+  } else if (phases_.moment() == Moment::unmask) {
+    take_sum();
+    append(actions, run_phases(Moment::settle, now));
   } else {
     if (!phases_.empty()) not_before_ = deadline_s_ > 0 ? now + deadline_s_ : Phase::kNoDeadline;
     append(actions, view.cohort.empty() ? commit_if_ready(now) : send_model(view.cohort, now));
@@ -201,7 +222,13 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
 }
 
 Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Seconds now) {
-  broadcast_ = server_.broadcast(progress_.round);
+  if (sums_) {
+    SecureSums::Requests requests = sums_->requests(server_, progress_.round, terms_);
+    broadcast_ = std::move(requests.broadcast);
+    if (requests.has_skipped) up_to_date_.clear();
+  } else {
+    broadcast_ = server_.broadcast(progress_.round);
+  }
   const std::set<ClientId> holders = std::exchange(up_to_date_, {});
   SendModel differences{progress_.round, {}, {}, std::nullopt, now, false, terms_};
   SendModel models = differences;
@@ -232,7 +259,11 @@ Actions LockstepCoordinator::commit_if_ready(Seconds now) {
   add_in_client_order(true);
   Actions actions = refusals();
   if (!abandon.clients.empty()) actions.emplace_back(std::move(abandon));
-  append(actions, has_enough_updates() ? run_phases(Moment::settle, now) : make_model(false, now));
+  if (sums_) {
+    append(actions, run_phases(Moment::unmask, now));
+  } else {
+    append(actions, has_enough_updates() ? run_phases(Moment::settle, now) : make_model(false, now));
+  }
   return actions;
 }
 
@@ -240,6 +271,7 @@ Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
   RoundView& view = phases_.view();
   RoundEnd end{server_.model(), since_, now, updates_, gives_up};
   if (!gives_up) end.goes_back_to = std::move(view.next_model);
+  end.denominator = std::exchange(denominator_, std::nullopt);
   for (const auto& chosen : chosen_) chosen->close(end);
   const bool enough = server_.noises_empty_rounds() || has_enough_updates();
   if (end.goes_back_to) {
@@ -287,6 +319,7 @@ void LockstepCoordinator::save(CheckpointWriter& writer) {
   sampler_->save(writer);
   for (const auto& chosen : chosen_) chosen->save(writer);
   phases_.save(writer);
+  if (sums_) sums_->save(writer, version_);
 }
 
 void LockstepCoordinator::restore(const CheckpointReader& reader) {
@@ -294,6 +327,7 @@ void LockstepCoordinator::restore(const CheckpointReader& reader) {
   sampler_->restore(reader);
   for (const auto& chosen : chosen_) chosen->restore(reader, *model());
   phases_.restore(reader);
+  if (sums_) sums_->restore(reader);
 }
 
 // Floating-point sums depend on their order, so updates are added in client order whatever the order of

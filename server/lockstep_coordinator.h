@@ -18,6 +18,10 @@ class LockstepCoordinator final : public ServerCoordinator {
                       Children children = {});
   LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children,
                       RoundPhases phases);
+  // `sums`: null for plain sums. The other constructors follow privacy.secure_aggregation.
+  LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children,
+                      RoundPhases phases, std::unique_ptr<SecureSums> sums);
+  ~LockstepCoordinator() override;
 
   Actions handle(Event event, Seconds now) override;
   std::vector<Event> take_held_events() override { return phases_.take_held_events(); }
@@ -52,6 +56,10 @@ class LockstepCoordinator final : public ServerCoordinator {
   // The round's model to its cohort, as each needs it.
   Actions send_model(const std::vector<ClientId>& cohort, Seconds now);
   Actions commit_if_ready(Seconds now);
+  // Secure sums: those who have no keys get no model; an update is added at once; the unmasked sum counts.
+  void keep_only(const std::vector<ClientId>& cohort);
+  void take_masked(const CompressedUpdate& update, Participant& participant);
+  void take_sum();
   // Makes the next model of what was added, unless the round's terms say otherwise.
   Actions make_model(bool gives_up, Seconds now);
   bool has_enough_updates() const;
@@ -71,6 +79,8 @@ class LockstepCoordinator final : public ServerCoordinator {
   std::optional<OutlierGuard> guard_;
   Seconds since_ = 0;   // when the round began
   Seconds not_before_ = 0;  // an earlier Deadline is that of a prepare phase
+  const std::unique_ptr<SecureSums> sums_;  // null: updates are not masked
+  std::optional<double> denominator_;       // of the round's secure sum
   PhaseRunner phases_;
   Commit commit_;  // during the review
   ModelStream::Broadcast broadcast_;

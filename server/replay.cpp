@@ -7,6 +7,7 @@
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "server/sums/second_server_turn.h"
 
 namespace gossamer {
 namespace {
@@ -47,6 +48,7 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
   std::optional<Round> open;  // a round whose record comes next
   std::set<ClientId> lobby;
   bool same_models = true;
+  std::optional<SendModel> unanswered;  // by the second server
   while (const auto entry = journal.next()) {
     result.now = entry->now;
     if (entry->metrics) {
@@ -57,13 +59,20 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
       journal.passed(entry->metrics->round, coordinator.roll_call(), entry->now);
       result.left.clear();
     }
-    if (entry->wire_bytes > 0) keeper.count_up(entry->wire_bytes);
+    if (client_of(entry->event) == kSecondServer) {
+      unanswered.reset();
+    } else if (entry->wire_bytes > 0) {
+      keeper.count_up(entry->wire_bytes);
+    }
     if (const auto* left = std::get_if<Left>(&entry->event))
       keeper.note({coordinator.children().name_of(left->client), coordinator.progress().round, left->reason});
     if (std::holds_alternative<Deadline>(entry->event)) result.deadline.reset();
     result.begun = result.begun || begins_run(entry->event, coordinator, lobby);
     for (Action& action : coordinator.handle(entry->event, entry->now)) {
-      if (const auto* send = std::get_if<SendModel>(&action)) {
+      const auto* send = std::get_if<SendModel>(&action);
+      if (send != nullptr && is_for_second_server(*send)) {
+        unanswered = *send;
+      } else if (send != nullptr) {
         keeper.count_down(wire_bytes(*send));
         if (send->deadline) result.deadline = {send->round, *send->deadline};
       } else if (const auto* refusal = std::get_if<Refuse>(&action)) {
@@ -90,6 +99,7 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
   }
   if (result.left.empty() && !keeper.open_round(next))
     result.left.emplace_back(Finish{true, RunKeeper::kOutOfBudget});
+  if (result.left.empty() && unanswered) result.left.emplace_back(std::move(*unanswered));
   return result;
 }
 

@@ -10,6 +10,7 @@
 #include "core/not_covered.h"
 #include "server/changed_keys.h"
 #include "server/privacy_limits.h"
+#include "server/sums/second_server_turn.h"
 
 namespace gossamer {
 namespace {
@@ -63,6 +64,8 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   const bool goes_on = metrics.round < rounds_ && !commit.last;
   if (privacy_) {
     metrics.epsilon = privacy_->epsilon();
+    gave_up_sum_ = gave_up_sum_ || metrics.sums_given_up > 0;
+    metrics.epsilon_outsiders = epsilon_outsiders();
     if (goes_on && !open_round(metrics.round + 1)) end_ = kOutOfBudget;
   }
   metrics.wall_s = wall_s();
@@ -75,6 +78,11 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   if (!commit.note.empty()) log_info("round " + std::to_string(metrics.round) + ": " + commit.note);
   if (schedule_.due(metrics.round)) checkpoint(subject);
   return metrics.test_accuracy;
+}
+
+std::optional<double> RunKeeper::epsilon_outsiders() const {
+  if (!privacy_ || privacy_plan(options_).placement != Placement::distributed) return std::nullopt;
+  return privacy_->epsilon_outsiders(options_, gave_up_sum_ || recorder_->sums_given_up() > 0);
 }
 
 bool RunKeeper::tests_on_protected_rows() const { return privacy_ && is_not_covered(options_, "test_rows"); }
@@ -116,6 +124,12 @@ void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& 
   progress_.start_at(metrics.round, metrics.wall_s);
 }
 
+Arrived RunKeeper::ask_second_server(const SendModel& question) {
+  Arrived answer = gossamer::ask_second_server(question, services_.second_server);
+  count_control(question.model.payload.size() + answer.update.content.payload.size());
+  return answer;
+}
+
 void RunKeeper::note(ClientFault fault) { recorder_->note(std::move(fault)); }
 
 void RunKeeper::save_now(VersionedModel& subject) {
@@ -145,6 +159,11 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   }
   if (const auto seed = privacy_plan(options_).insecure_seed)
     summary.insecure_seed = static_cast<std::int64_t>(*seed);
+  if (summary.epsilon_outsiders) {
+    // The clients of a round that was stopped have sent their updates too.
+    summary.epsilon = epsilon();
+    summary.epsilon_outsiders = epsilon_outsiders();
+  }
   summary.not_covered = privacy_limits(options_);
   summary.advisory_keys = services_.advisory_keys;
   if (services_.spilled_bytes) summary.spilled_mb = static_cast<double>(services_.spilled_bytes()) * 1e-6;
@@ -203,7 +222,7 @@ void RunKeeper::begin_privacy(bool goes_on, const LedgerMark& mark, bool journal
 }
 
 std::optional<std::uint64_t> RunKeeper::ledger_bytes() const {
-  if (privacy_plan(options_).placement != Placement::central) return std::nullopt;
+  if (!has_secret_draws(options_)) return std::nullopt;
   return privacy_->bytes();
 }
 
@@ -225,8 +244,9 @@ bool RunKeeper::noted(bool allowed) {
 }
 
 bool RunKeeper::spend(const SendModel& send) {
+  // The steps of a secure sum release nothing.
   return !privacy_ || privacy_->counting() != Counting::participations ||
-         noted(privacy_->spend(send.round, send.clients));
+         send.terms.task != WorkTerms::kTrain || noted(privacy_->spend(send.round, send.clients));
 }
 
 bool RunKeeper::spend_grant(Round round) {

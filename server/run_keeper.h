@@ -37,6 +37,8 @@ struct RunServices {
   // Bytes of clients' states that have been written to a file for want of memory; empty where none can be.
   std::function<std::uint64_t()> spilled_bytes;
   std::vector<std::string> advisory_keys{};  // for the summary
+  // privacy.secure_aggregation = two_servers: waits for the second server's answer to a question.
+  std::function<Result<std::vector<std::byte>>(std::span<const std::byte>)> second_server{};
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,
@@ -53,7 +55,7 @@ class RunKeeper {
   // where none is whole.
   // `journaled`: the driver replays a journal next, and then calls open_round().
   std::optional<CheckpointReader> resume(VersionedModel& subject, bool journaled = false);
-  // privacy.placement = central: the ledger's length; otherwise not set.
+  // The ledger's length if the server draws noise or secret cohorts; otherwise not set.
   std::optional<std::uint64_t> ledger_bytes() const;
   // The ledger's lines from this byte on have paid for the rounds of a journal. Returns the last such round.
   Round continue_ledger(std::uint64_t origin);
@@ -64,6 +66,9 @@ class RunKeeper {
   void count_up(std::uint64_t bytes) noexcept { bytes_up_ += bytes; }
   void count_down(std::uint64_t bytes) noexcept { bytes_down_ += bytes; }
   void count_control(std::uint64_t bytes) noexcept { bytes_control_ += bytes; }
+
+  // For a SendModel of WorkTerms::kUnmask. Waits, and throws as RunServices::second_server.
+  Arrived ask_second_server(const SendModel& question);
 
   // For the summary.
   void note(ClientFault fault);
@@ -101,6 +106,8 @@ class RunKeeper {
 
   // Spent so far; not set unless the run is private.
   std::optional<double> epsilon() { return privacy_ ? std::optional(privacy_->epsilon()) : std::nullopt; }
+  // Likewise; only with privacy.placement = distributed.
+  std::optional<double> epsilon_outsiders() const;
   const RunFolder& folder() const noexcept { return folder_; }
 
  private:
@@ -122,6 +129,7 @@ class RunKeeper {
   ProgressPrinter& progress_;
   CheckpointSchedule schedule_;
   std::optional<RunPrivacy> privacy_;
+  bool gave_up_sum_ = false;  // in this process
   const char* end_ = nullptr;
   std::optional<RunRecorder> recorder_;  // from the constructor, or from resume()
   std::chrono::steady_clock::time_point start_;

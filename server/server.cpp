@@ -38,6 +38,7 @@ void Server::begin(Round round) {
 void Server::clear() {
   if (received_ == 0) return;
   if (private_sum_) private_sum_->begin();
+  unmasked_.reset();
   has_begun_ = false;
   received_ = 0;
   received_weight_ = 0;
@@ -85,6 +86,12 @@ void Server::receive_stale(const UpdateInfo& info, FloatBuffer values, double we
   note(ShardOrder::Kind::add_stale, info.client, info.round, weight);
 }
 
+void Server::receive_mean(FloatBuffer mean, std::int64_t updates, double weight) {
+  unmasked_ = std::move(mean);
+  received_ = updates;
+  received_weight_ = weight;
+}
+
 Result<std::monostate> Server::check(const Compressed& update) const {
   auto decoded = decode(update);
   if (!decoded) return decoded.fault();
@@ -123,20 +130,29 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
 void Server::commit(std::optional<double> denominator) {
   if (received_ == 0 && !private_sum_) return;
   note(denominator ? ShardOrder::Kind::commit_over : ShardOrder::Kind::commit, 0, 0, denominator.value_or(0));
+  model_ = moved_along(take_direction(denominator));
+  clear();
+}
+
+// The round's sum as a mean, whether it was plain, private or masked.
+FloatBuffer Server::take_direction(std::optional<double> denominator) {
   if (private_sum_) {
     FloatBuffer mean(model_->layout->size());
     private_sum_->finish(mean, static_cast<std::uint64_t>(round_));
-    model_ = moved_along(std::move(mean));
-  } else {
-    FloatBuffer direction = aggregator_->take_result(model_->layout->size(), denominator);
-    if (denominator && *denominator < received_weight_) {
-      // Beyond its mean a running variance may be negative.
-      const auto back = static_cast<float>(*denominator / received_weight_);
-      for (float& value : std::span(direction).subspan(model_->layout->parameter_count())) value *= back;
-    }
-    model_ = moved_along(std::move(direction));
+    return mean;
   }
-  clear();
+  FloatBuffer direction =
+      unmasked_ ? std::move(*unmasked_) : aggregator_->take_result(model_->layout->size(), denominator);
+  if (unmasked_ && denominator) {
+    const auto factor = static_cast<float>(received_weight_ / *denominator);
+    for (float& value : direction) value *= factor;
+  }
+  if (denominator && *denominator < received_weight_) {
+    // Beyond its mean a running variance may be negative.
+    const auto back = static_cast<float>(*denominator / received_weight_);
+    for (float& value : std::span(direction).subspan(model_->layout->parameter_count())) value *= back;
+  }
+  return direction;
 }
 
 // A companion is a mean over all clients, who scale their changes for a cohort of the configured size.

@@ -29,6 +29,10 @@ class Server {
   Compressed encode(const std::shared_ptr<const Parameters>& version) const { return stream_.whole(version); }
   // The model as it is now, for a cohort that begins a round together. Once a round.
   ModelStream::Broadcast broadcast(Round round) { return stream_.next(model_, round); }
+  // The same with another version in its place.
+  ModelStream::Broadcast broadcast(const std::shared_ptr<const Parameters>& version, Round round) {
+    return stream_.next(version, round);
+  }
   const ModelStream& stream() const noexcept { return stream_; }
   // Forgets what was received since the last commit(). What comes next belongs to this round.
   void begin(Round round = 0);
@@ -37,6 +41,8 @@ class Server {
   Result<std::monostate> receive(const CompressedUpdate& update);
   Result<std::monostate> receive(const CompressedUpdate& update, double weight);
   Result<std::monostate> receive_stale(const CompressedUpdate& update, double weight, const Parameters& base);
+  // Takes in all updates of the round at once: the mean that a secure sum has given, and its weight.
+  void receive_mean(FloatBuffer mean, std::int64_t updates, double weight);
   // The floats of an update, and receive_stale() of floats that the caller has decoded and changed.
   Result<FloatBuffer> decode(const Compressed& update) const;
   void receive_stale(const UpdateInfo& info, FloatBuffer values, double weight, const Parameters& base);
@@ -86,6 +92,7 @@ class Server {
 
  private:
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
+  FloatBuffer take_direction(std::optional<double> denominator);
   std::shared_ptr<const Parameters> moved_along(FloatBuffer direction);
   void scale_companions(std::span<float> direction) const;
   Aggregator& aggregator();
@@ -101,6 +108,7 @@ class Server {
   ModelStream stream_;
   std::unique_ptr<Aggregator> aggregator_;
   std::optional<PrivateSum> private_sum_;   // privacy.placement = central: in place of the aggregator
+  std::optional<FloatBuffer> unmasked_;     // secure aggregation: in place of both
   std::unique_ptr<Correction> correction_;  // null: none
   std::unique_ptr<ServerOptimizer> optimizer_;
   StaleStatistics statistics_;

@@ -9,6 +9,7 @@
 #include "core/subtree_report.h"
 #include "server/flow_coordinator.h"
 #include "server/lockstep_coordinator.h"
+#include "server/sums/secure_sums.h"
 
 namespace gossamer {
 
@@ -21,10 +22,19 @@ std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& option
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children, RoundPhases phases) {
+  auto sums = children.are_aggregators ? nullptr : make_secure_sums(options, *initial->layout);
+  return make_server_coordinator(options, std::move(initial), children, std::move(phases), std::move(sums));
+}
+
+std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
+                                                           std::shared_ptr<const Parameters> initial,
+                                                           Children children, RoundPhases phases,
+                                                           std::unique_ptr<SecureSums> sums) {
   if (sync_policies().make(options)->lockstep()) {
-    return std::make_unique<LockstepCoordinator>(options, std::move(initial), children, std::move(phases));
+    return std::make_unique<LockstepCoordinator>(options, std::move(initial), children, std::move(phases),
+                                                 std::move(sums));
   }
-  if (!phases.empty()) throw std::logic_error("phases of a round need sync.mode = bsp");
+  if (!phases.empty() || sums) throw std::logic_error("phases of a round need sync.mode = bsp");
   return std::make_unique<FlowCoordinator>(options, std::move(initial), children);
 }
 
@@ -109,6 +119,16 @@ void ServerCoordinator::count_update(const UpdateInfo& info, Round staleness) {
   loss_sum_ += loss_of(info) * static_cast<double>(info.samples);
   staleness_sum_ += static_cast<double>(staleness);
   metrics_.staleness_max = std::max(metrics_.staleness_max, staleness);
+}
+
+void ServerCoordinator::count_sum(const UpdateInfo& info, std::int64_t updates, double weight) {
+  count_update(info, 0);
+  metrics_.clients = updates_ = updates;
+  weight_sum_ = weight;
+}
+
+void ServerCoordinator::note_lost_round(const std::string& reason) {
+  last_refusal_ = "in round " + std::to_string(progress_.round) + ' ' + reason;
 }
 
 Commit ServerCoordinator::close_round(Seconds now) {

@@ -16,6 +16,8 @@
 
 namespace gossamer {
 
+class SecureSums;
+
 // A round of work that a client is at, and which version of the model it was given, versions being numbered
 // from 0 in the order in which they first appear: as a checkpoint numbers them.
 struct HeldWork {
@@ -35,6 +37,8 @@ class ServerCoordinator : public Coordinator {
   // Of an aggregator, after a commit or before the first round: goes on from its parent's model. In lockstep
   // the next round is the one after `version`.
   virtual void rebase(std::shared_ptr<const Parameters> model, Round version);
+  // Of an aggregator with secure sums: WorkTerms::model_round of its next rounds, which their masks cover.
+  void follow_round(Round model_round) noexcept { model_round_ = model_round; }
   // The children's updates are encoded otherwise than compression.up says.
   void read_updates_with(std::unique_ptr<Compressor> codec) { server_.read_updates_with(std::move(codec)); }
 
@@ -76,6 +80,10 @@ class ServerCoordinator : public Coordinator {
   // Opens the metrics of the round after this version.
   void open_round();
   void count_update(const UpdateInfo& info, Round staleness);
+  // All updates of a secure sum; `info` is that of one client with all their data.
+  void count_sum(const UpdateInfo& info, std::int64_t updates, double weight);
+  // For the end of a run in which no update has counted.
+  void note_lost_round(const std::string& reason);
   Commit close_round(Seconds now);
 
   const std::unique_ptr<SyncPolicy> sync_;
@@ -87,6 +95,7 @@ class ServerCoordinator : public Coordinator {
   Members members_;
   bool running_ = false;
   Round version_ = 0;
+  Round model_round_ = 0;
   Progress progress_;
   RoundMetrics metrics_;
   std::int64_t updates_ = 0;  // that count in the round
@@ -113,5 +122,10 @@ std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& option
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children, RoundPhases phases);
+// The same for an aggregator, whose `sums` follow the run's options and not its own. Null: plain sums.
+std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
+                                                           std::shared_ptr<const Parameters> initial,
+                                                           Children children, RoundPhases phases,
+                                                           std::unique_ptr<SecureSums> sums);
 
 }  // namespace gossamer

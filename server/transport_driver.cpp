@@ -10,6 +10,7 @@
 #include "core/run_ended.h"
 #include "server/farewell.h"
 #include "server/intervals.h"
+#include "server/sums/second_server_turn.h"
 
 namespace gossamer {
 namespace {
@@ -190,7 +191,10 @@ void TransportDriver::tell(std::vector<Event> events) {
 void TransportDriver::perform(Actions actions) {
   Actions following;
   const Overloaded carry_out{
-      [&](const SendModel& send) { start(send); },
+      [&](const SendModel& send) {
+        if (!is_for_second_server(send)) return start(send);
+        following = run_->ask_second_server(send);
+      },
       [&](const Abandon& abandon) { actions_->call_off(abandon); },
       [&](const Refuse& refusal) { actions_->refuse(refusal); },
       [&](const Commit& commit) { following = record(commit); },

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "server/sums/second_server_turn.h"
+
 namespace gossamer {
 namespace {
 
@@ -65,7 +67,7 @@ Actions Briefing::pass(Actions actions, Seconds now) {
   std::set<ClientId> asked;
   for (const Action& action : actions) {
     const auto* send = std::get_if<SendModel>(&action);
-    if (send == nullptr) continue;
+    if (send == nullptr || is_for_second_server(*send)) continue;
     round_ = send->round;
     for (const ClientId child : send->clients) {
       if (states_[index_of(child)] == State::unbriefed && !waiting_.contains(child)) asked.insert(child);
@@ -99,7 +101,7 @@ void Briefing::leave_out_returning(Actions& actions) {
   };
   for (auto action = actions.begin(); action != actions.end();) {
     auto* const send = std::get_if<SendModel>(&*action);
-    if (send != nullptr) {
+    if (send != nullptr && !is_for_second_server(*send)) {
       const auto unsent = std::exchange(unsent_deadline_, std::nullopt);
       if (unsent && unsent->first == send->round && !send->deadline) send->deadline = unsent->second;
       std::erase_if(send->clients, returns);

@@ -32,8 +32,9 @@ void make_names_unique(std::vector<SiteMeasures>& sites) {
 
 class EvaluationPhase final : public RoundPhase {
  public:
-  EvaluationPhase(const Options& options, const ParameterLayout& layout)
-      : down_(down_compressors().make(options, layout)),
+  EvaluationPhase(const Options& options, const ParameterLayout& layout, std::int64_t classes)
+      : classes_(static_cast<std::size_t>(classes)),
+        down_(down_compressors().make(options, layout)),
         seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
         clients_(options.integer("data.clients")),
         every_(options.integer("run.eval_every")),
@@ -44,15 +45,31 @@ class EvaluationPhase final : public RoundPhase {
     if (view.round % every_ != 0 && !view.last) return {};
     const auto& model = view.server.model();
     Rng rng(seed_, Purpose::compression);
-    return {
-        WorkTerms::kEvaluate, {Question{down_->compress({model, model->values}, {}, {}, rng)}}, patience_s_};
+    return {.task = WorkTerms::kEvaluate,
+            .questions = {Question{down_->compress({model, model->values}, {}, {}, rng)}},
+            .patience_s = patience_s_,
+            .width = classes_};
   }
   Verdict close(const Answers& answers, RoundView& view) override {
     record_evaluations(answers, clients_, view.metrics, view.actions);
     return Verdict::next;
   }
+  Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
+    RoundMetrics& metrics = view.metrics;
+    record_evaluations({{sum.clients.front(), sum.pooled}}, clients_, metrics, view.actions);
+    metrics.bytes_control -= sum.pooled.content.payload.size();  // it has not travelled
+    metrics.absent_clients = clients_ - std::ssize(sum.clients);
+    metrics.client_accuracy.clear();
+    metrics.sites.clear();
+    return Verdict::next;
+  }
+  Verdict miss_sum(bool, RoundView& view) override {
+    view.metrics.absent_clients = clients_;
+    return Verdict::next;
+  }
 
  private:
+  const std::size_t classes_;
   const std::unique_ptr<Compressor> down_;
   const std::uint64_t seed_;
   const std::int64_t clients_;
@@ -62,8 +79,9 @@ class EvaluationPhase final : public RoundPhase {
 
 }  // namespace
 
-std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout) {
-  return std::make_unique<EvaluationPhase>(options, layout);
+std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout,
+                                                  std::int64_t classes) {
+  return std::make_unique<EvaluationPhase>(options, layout, classes);
 }
 
 void check_evaluation(const Options& options) {

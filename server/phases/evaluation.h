@@ -9,8 +9,9 @@
 namespace gossamer {
 
 // server.evaluate = clients: before a round is recorded, all clients that are here evaluate its model, each
-// on its own test examples.
-std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout);
+// on its own test examples. `classes`: those that a secure sum counts.
+std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout,
+                                                  std::int64_t classes = 0);
 // Throws ConfigError if the configuration has no such evaluation.
 void check_evaluation(const Options& options);
 

@@ -76,6 +76,11 @@ class LineSearchPhase final : public RoundPhase {
     origin_.add(update, weights_.back());
   }
 
+  void observe_sum(const AnswerSum& sum) override {
+    clients_ = sum.clients;
+    origin_.add(sum.pooled, 1);
+  }
+
   Poll ask(RoundView& view) override {
     if (!search_ && !begin_search(view)) return {};
     trial_ = point_at(search_->step(), *view.next_model);
@@ -88,7 +93,11 @@ class LineSearchPhase final : public RoundPhase {
       trial_ = point_at(search_->step(), *view.next_model);
     }
     ++*view.metrics.exchanges;
-    return {WorkTerms::kTrial, {Question{view.server.encode(trial_), clients_}}, patience_s_};
+    return {.task = WorkTerms::kTrial,
+            .questions = {Question{view.server.encode(trial_), clients_, trial_}},
+            .patience_s = patience_s_,
+            .width = trial_->values.size(),
+            .needs_all = true};
   }
 
   Verdict close(const Answers& answers, RoundView& view) override {
@@ -106,17 +115,16 @@ class LineSearchPhase final : public RoundPhase {
         return interrupt(clients_[i], "gave an invalid answer", view);
       }
     }
-    if (is_finite) there.finish();
-    const auto outcome =
-        search_->hear(is_finite ? there.loss : kBeyondFloats, inner_product(there.gradient, line_.direction));
-    if (outcome == StepSearch::Outcome::try_again) return Verdict::again;
-    if (outcome == StepSearch::Outcome::accepted) {
-      move_to(there, view);
-    } else {
-      stay(view);
-    }
-    return Verdict::next;
+    return judge(std::move(there), is_finite, view);
   }
+
+  Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
+    PooledLoss there{0, std::vector<double>(parameters_)};
+    const bool is_finite = sum.pooled.content.payload.size() > 0;
+    if (is_finite) there.add(sum.pooled, 1);
+    return judge(std::move(there), is_finite, view);
+  }
+  Verdict miss_sum(bool, RoundView& view) override { return interrupt(view); }
 
   std::optional<std::string> ends_run() const override {
     if (record_.end == kGoesOn) return std::nullopt;
@@ -162,6 +170,19 @@ class LineSearchPhase final : public RoundPhase {
     return true;
   }
 
+  Verdict judge(PooledLoss there, bool is_finite, RoundView& view) {
+    if (is_finite) there.finish();
+    const auto outcome =
+        search_->hear(is_finite ? there.loss : kBeyondFloats, inner_product(there.gradient, line_.direction));
+    if (outcome == StepSearch::Outcome::try_again) return Verdict::again;
+    if (outcome == StepSearch::Outcome::accepted) {
+      move_to(there, view);
+    } else {
+      stay(view);
+    }
+    return Verdict::next;
+  }
+
   std::shared_ptr<const Parameters> point_at(double step, const Parameters& from) const {
     auto point = std::make_shared<Parameters>(from);
     for (std::size_t i = 0; i < parameters_; ++i) {
@@ -195,6 +216,9 @@ class LineSearchPhase final : public RoundPhase {
   // those who are there.
   Verdict interrupt(ClientId client, const std::string& fault, RoundView& view) {
     view.note = "client " + std::to_string(client) + ' ' + fault + " in the line search";
+    return interrupt(view);
+  }
+  Verdict interrupt(RoundView& view) {
     if (++record_.interruptions >= kMostInterruptions) {
       view.note +=
           ", and " + std::to_string(kMostInterruptions) + " rounds in a row have ended without a step";

@@ -7,6 +7,7 @@
 
 #include "server/phases/answer_bundle.h"
 #include "server/phases/append.h"
+#include "server/sums/second_server_turn.h"
 
 namespace gossamer {
 namespace {
@@ -57,6 +58,10 @@ void PhaseRunner::observe(const CompressedUpdate& update) {
   for (const auto& phase : phases_) phase->observe(update);
 }
 
+void PhaseRunner::observe_sum(const AnswerSum& sum) {
+  for (const auto& phase : phases_) phase->observe_sum(sum);
+}
+
 void PhaseRunner::begin(Moment moment) {
   moment_ = moment;
   current_ = 0;
@@ -88,7 +93,8 @@ std::optional<Verdict> PhaseRunner::advance(const Members& members, Seconds now,
 }
 
 void PhaseRunner::open_poll(Poll poll, const Members& members, Seconds now, Actions& actions) {
-  const std::vector<ClientId> here = still_here(members);
+  const std::vector<ClientId> here =
+      poll.task == WorkTerms::kUnmask ? std::vector{kSecondServer} : still_here(members);
   std::set<ClientId> asked;
   for (Question& question : poll.questions) {
     if (!question.clients) question.clients = here;
@@ -97,7 +103,8 @@ void PhaseRunner::open_poll(Poll poll, const Members& members, Seconds now, Acti
     asked.insert(question.clients->begin(), question.clients->end());
   }
   poll_.open(view_->round, poll.task, std::move(asked),
-             poll.patience_s > 0 ? now + poll.patience_s : Phase::kNoDeadline, polls_);
+             poll.patience_s > 0 ? now + poll.patience_s : Phase::kNoDeadline,
+             poll.number > 0 ? poll.number : polls_);
   for (Question& question : poll.questions) {
     if (!question.clients->empty())
       actions.emplace_back(poll_.ask(std::move(*question.clients), std::move(question.content), now));

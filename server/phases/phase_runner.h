@@ -33,11 +33,14 @@ class PhaseRunner {
   void open_round(RoundView view);
   RoundView& view() { return *view_; }
   void observe(const CompressedUpdate& update);
+  void observe_sum(const AnswerSum& sum);
   void begin(Moment moment);
   Moment moment() const noexcept { return moment_; }
   // Goes on with the phases of the moment, until one waits for answers (not set) or all are over.
   std::optional<Verdict> advance(const Members& members, Seconds now, Actions& actions);
   std::optional<std::string> ends_run() const;
+  // The members without those whose leaving is held back.
+  std::vector<ClientId> still_here(const Members& members) const;
 
   // Adds the held events, and who has the brief.
   void complete(std::vector<Event>& roll_call) const;
@@ -48,7 +51,6 @@ class PhaseRunner {
  private:
   void open_poll(Poll poll, const Members& members, Seconds now, Actions& actions);
   Verdict close_poll(const Children& children, Actions& actions);
-  std::vector<ClientId> still_here(const Members& members) const;
 
   const RoundPhases phases_;
   Briefing briefing_;

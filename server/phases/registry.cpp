@@ -8,6 +8,7 @@
 #include "core/line_search.h"
 #include "core/site_report.h"
 #include "core/text.h"
+#include "privacy/secure_sum/settings.h"
 #include "server/phases/answer_bundle.h"
 #include "server/phases/evaluation.h"
 #include "server/phases/line_search.h"
@@ -28,12 +29,13 @@ RoundPhases make_round_phases(const Options& options, const ParameterLayout& lay
   if (inputs.features > 0 && has_scaling_phase(options))
     phases.push_back(make_scaling_phase(inputs.features, std::move(inputs.scale)));
   if (has_line_search(options)) phases.push_back(make_line_search_phase(options, layout));
-  if (has_evaluation_phase(options)) phases.push_back(make_evaluation_phase(options, layout));
+  if (has_evaluation_phase(options)) phases.push_back(make_evaluation_phase(options, layout, inputs.classes));
   return phases;
 }
 
 bool has_round_phases(const Options& options) {
-  return has_scaling_phase(options) || has_line_search(options) || has_evaluation_phase(options);
+  return has_scaling_phase(options) || has_line_search(options) || has_evaluation_phase(options) ||
+         secure_sum::is_chosen(options);
 }
 
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes) {

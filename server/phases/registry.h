@@ -14,6 +14,7 @@ namespace gossamer {
 struct PhaseInputs {
   std::size_t features = 0;    // that are scaled together; 0: the caller sees to data.standardize = shared
   std::vector<float> scale{};  // data.shared_scale
+  std::int64_t classes = 0;    // that a secure sum of evaluations counts
 };
 
 // The phases of a run, for its server or the root of its tree.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,9 +16,10 @@ namespace gossamer {
 
 class Server;
 
-// A round in lockstep: prepare* -> training -> settle* -> the model changes -> review* -> Commit.
+// A round in lockstep: prepare* -> training -> unmask* -> settle* -> the model changes -> review* -> Commit.
 enum class Moment : std::uint8_t {
   prepare,  // the cohort is drawn, and has no model yet
+  unmask,   // the server holds the masked sum of the round's updates
   settle,   // the server holds the round's updates; skipped if they are too few
   review,   // the new model is there, and is not recorded yet
 };
@@ -27,17 +29,29 @@ struct Question {
   // Ascending, and in one question of a poll at most. Not set: everybody. Those who are away are left out. In
   // a tree these are the root's children, and each passes the question to all clients below it.
   std::optional<std::vector<ClientId>> clients{};
+  // The model in `content`, if a secure sum may ask for a neighbouring one in place of a repetition.
+  std::shared_ptr<const Parameters> point{};
 };
 
 // Questions that leave together. A client that returns is asked its own question again.
 struct Poll {
   std::int64_t task = WorkTerms::kTrain;  // names the client's handler
   std::vector<Question> questions{};
-  Seconds patience_s = 0;  // 0: until all have answered or left
+  Seconds patience_s = 0;   // 0: until all have answered or left
+  std::int64_t number = 0;  // that the answers repeat; 0: the count of the phase's earlier polls
+  // For a secure sum: the features, classes or floats of an answer, and whether a part of them is of no use.
+  std::size_t width = 0;
+  bool needs_all = false;
 };
 
 // Always by the clients' own ids, also in a tree. Those who left, gave up or were late are missing.
 using Answers = std::map<ClientId, CompressedUpdate>;
+
+// The answers in a secure sum, as that of one client with all their data.
+struct AnswerSum {
+  std::vector<ClientId> clients;  // ascending
+  CompressedUpdate pooled;
+};
 
 enum class Verdict : std::uint8_t {
   next,     // the phase is over
@@ -58,6 +72,10 @@ struct RoundView {
   std::shared_ptr<const Parameters> next_model{};
   std::string note{};  // for people
   Actions actions{};   // for the driver, such as a Refuse of an invalid answer
+  // Those who are here now, ascending.
+  std::function<std::vector<ClientId>()> present{};
+
+  void add_note(const std::string& more) { note += (note.empty() ? "" : "; ") + more; }
 };
 
 // Content that each client must have acknowledged since it joined, before it is sent anything else.
@@ -78,10 +96,17 @@ class RoundPhase {
   // The answers come from peers, and may be invalid or missing altogether.
   virtual Verdict close(const Answers& answers, RoundView& view) = 0;
 
+  // With secure aggregation, in place of close(): the sum is there, or it is given up, with the reason in the
+  // round's note. `is_spent`: clients refuse the same question from now on.
+  virtual Verdict close_sum(const AnswerSum& /*sum*/, RoundView& /*view*/) { return Verdict::next; }
+  virtual Verdict miss_sum(bool /*is_spent*/, RoundView& /*view*/) { return Verdict::next; }
+
   // A round begins; the earlier one may have ended without this phase.
   virtual void open_round() {}
   // An update counts in the round. Called in client order, before the settle phases.
   virtual void observe(const CompressedUpdate& /*update*/) {}
+  // With secure aggregation, in its place: all updates that count.
+  virtual void observe_sum(const AnswerSum& /*sum*/) {}
   // At most one phase of a run has one, and it does not change once it is there.
   virtual std::optional<Brief> brief() const { return std::nullopt; }
   // Why the run ends after the open round, if it does: the summary's stopped_by.

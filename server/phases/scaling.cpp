@@ -18,7 +18,7 @@ class ScalingPhase final : public RoundPhase {
 
   Moment moment() const override { return Moment::prepare; }
   Poll ask(RoundView& view) override {
-    if (scale_.empty()) return {WorkTerms::kMeasure, {Question{}}};
+    if (scale_.empty()) return {.task = WorkTerms::kMeasure, .questions = {Question{}}, .width = features_};
     announce(view);
     return {};
   }
@@ -30,6 +30,17 @@ class ScalingPhase final : public RoundPhase {
     }
     announce(view);
     return Verdict::next;
+  }
+  Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
+    return close({{sum.clients.front(), sum.pooled}}, view);
+  }
+  // No round can begin without a scale.
+  Verdict miss_sum(bool is_spent, RoundView& view) override {
+    constexpr int kMostTries = 3;
+    if (!is_spent && ++misses_ < kMostTries) return Verdict::again;
+    view.add_note(is_spent ? "clients send these sums once, so data.standardize = shared needs a new run"
+                           : "data.standardize = shared needs it");
+    return Verdict::fail;
   }
   std::optional<Brief> brief() const override {
     if (scale_.empty()) return std::nullopt;
@@ -47,6 +58,7 @@ class ScalingPhase final : public RoundPhase {
   const std::size_t features_;
   std::vector<float> scale_;  // empty: not settled
   bool announced_ = false;    // to the driver
+  int misses_ = 0;
 };
 
 }  // namespace

@@ -1,0 +1,231 @@
+#include "server/sums/secure_sums.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "core/cohort_size.h"
+#include "core/error.h"
+#include "core/line_search.h"
+#include "privacy/privacy_plan.h"
+#include "privacy/secure_sum/messages.h"
+#include "privacy/secure_sum/two_servers.h"
+#include "privacy/sum_wire.h"
+#include "privacy/summed_answers.h"
+#include "server/server.h"
+#include "server/sums/summed_phase.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kBoundsSection = "sum bounds";
+constexpr const char* kOfUpdates = "the updates";
+
+bool serves_foreign_loops(const Options& options) {
+  return options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only");
+}
+
+}  // namespace
+
+// The polls of the updates' sum at one moment.
+class SecureSums::Steps final : public RoundPhase {
+ public:
+  Steps(SecureSums& sums, Moment moment) : sums_(sums), moment_(moment) {}
+
+  Moment moment() const override { return moment_; }
+  Poll ask(RoundView& view) override { return sums_.ask(moment_, view); }
+  Verdict close(const Answers& answers, RoundView& view) override { return sums_.close(answers, view); }
+
+ private:
+  SecureSums& sums_;
+  const Moment moment_;
+};
+
+SecureSums::SecureSums(const Options& options, const ParameterLayout& layout)
+    : series_(options),
+      form_(make_summed_form(options, layout)),
+      encoding_(make_round_encoding(options, form_->layout())),
+      notes_(options),
+      with_names_(serves_foreign_loops(options)),
+      has_noise_(privacy_plan(options).placement == Placement::distributed),
+      gradient_(has_line_search(options) ? layout.size() : 0),
+      cohort_size_(cohort_size(options)) {}
+
+RoundPhases SecureSums::around(RoundPhases phases) {
+  for (auto& phase : phases) phase = make_summed_phase(std::move(phase), series_);
+  // The last of the prepare phases: a client takes part in one sum at a time.
+  phases.push_back(std::make_unique<Steps>(*this, Moment::prepare));
+  phases.push_back(std::make_unique<Steps>(*this, Moment::unmask));
+  return phases;
+}
+
+void SecureSums::open_round(RoundView& view, std::int64_t fewest) {
+  series_.open_round(view.round);
+  view.metrics.sums_given_up = 0;
+  fewest_ = fewest;
+  exchange_.reset();
+  unbegun_.reset();
+}
+
+Poll SecureSums::ask(Moment moment, RoundView& view) {
+  if (!exchange_) begin(view);
+  if (moment == Moment::unmask && exchange_->stage() == SumExchange::Stage::vectors)
+    exchange_->close_vectors(static_cast<std::size_t>(fewest_));
+  if (!exchange_ || exchange_->stage() == SumExchange::Stage::given_up) return poll_of_nobody();
+  return exchange_->has_poll() ? series_.stamp(exchange_->ask()) : Poll{};
+}
+
+Verdict SecureSums::close(const Answers& answers, RoundView& view) {
+  if (unbegun_) return *unbegun_;
+  if (exchange_->has_poll()) exchange_->close(answers, view.actions);
+  view.cohort = exchange_->clients();
+  if (exchange_->stage() < SumExchange::Stage::done) return Verdict::again;
+
+  std::optional<Fault> fault;
+  if (exchange_->stage() == SumExchange::Stage::given_up) {
+    fault = Fault{FaultKind::failed, exchange_->failure()};
+  } else if (gradient_ > 0) {
+    return read_gradient(view);
+  } else {
+    fault = read_mean(view);
+  }
+  if (fault) note_given_up(view, kOfUpdates, fault->reason);
+  return fault ? Verdict::give_up : Verdict::next;
+}
+
+void SecureSums::begin(RoundView& view) {
+  auto terms = terms_for(view.cohort, view.round);
+  if (terms) {
+    exchange_ = series_.begin(std::move(terms).value());
+    return;
+  }
+  // A cohort may be small by chance. If no cohort can do, further rounds would only be used up.
+  std::vector<ClientId> present = view.present();
+  const std::size_t here = present.size();
+  present.resize(std::min(here, static_cast<std::size_t>(cohort_size_)));
+  if (const auto usual = terms_for(std::move(present), view.round); !usual) {
+    view.note = "no secure sum is possible with the " + std::to_string(here) +
+                " clients that are here: " + usual.fault().reason;
+    unbegun_ = Verdict::fail;
+    return;
+  }
+  note_given_up(view, kOfUpdates, terms.fault().reason);
+  unbegun_ = Verdict::give_up;
+}
+
+Result<secure_sum::Context> SecureSums::terms_for(std::vector<ClientId> cohort, Round round) {
+  if (gradient_ > 0)
+    return series_.next_terms(std::move(cohort), SummedAnswers(WorkTerms::kTrial, gradient_).shape());
+  const secure_sum::Settings& settings = series_.settings();
+  const auto size = static_cast<std::uint32_t>(cohort.size());
+  sum_ = {round, size, settings.colluding_of(size), settings.lost_of(size), bounds_};
+  sum_.lost = encoding_->tolerated_losses(sum_);
+  secure_sum::Shape shape = encoding_->shape(bounds_);
+  shape.totals += static_cast<std::uint32_t>(notes_.size(with_names_));
+  auto terms = series_.next_terms(std::move(cohort), shape, sum_.lost);
+  if (!terms) return terms;
+  sum_.colluding = terms.value().terms().colluding;
+  sum_.lost = terms.value().terms().lost;
+  if (auto fault = encoding_->refuse(sum_)) return *fault;
+  return terms;
+}
+
+SecureSums::Requests SecureSums::requests(Server& server, Round round, const WorkTerms& terms) {
+  const std::vector<std::byte> encoding =
+      gradient_ > 0 ? std::vector<std::byte>() : encoding_->settings(bounds_);
+  Requests requests;
+  int broadcasts = 0;
+  const auto encode = [&](const std::shared_ptr<const Parameters>& model) {
+    requests.has_skipped = ++broadcasts > 1;
+    requests.broadcast = server.broadcast(model, round);
+    return series_.digest_of(terms, requests.broadcast.whole, encoding);
+  };
+  const SharedBytes invitation =
+      exchange_->expect(has_noise_ ? encode(server.model())
+                                   : series_.digests().add_fresh(server.model(), series_.salt(), encode));
+  const auto wrap = [&](Compressed& model) {
+    model.payload = SumRequest{model.payload, invitation, bounds_}.encode();
+  };
+  wrap(requests.broadcast.whole);
+  if (requests.broadcast.difference) wrap(*requests.broadcast.difference);
+  return requests;
+}
+
+std::optional<Fault> SecureSums::read_mean(RoundView& view) {
+  const secure_sum::Residues& sum = exchange_->sum();
+  const std::span<const std::uint64_t> totals = sum.totals;
+  const std::size_t own = encoding_->shape(bounds_).totals;
+  const auto survivors = static_cast<std::uint32_t>(exchange_->clients().size());
+  auto decoded = encoding_->decode(sum.values, totals.first(own), survivors, sum_, key_);
+  if (!decoded) return decoded.fault();
+  MeanUpdate& mean = decoded.value();
+  if (mean.shortfall >= kNotedShortfall)
+    view.add_note("updates beyond the range of the secure sum have lost " +
+                  std::to_string(std::lround(100 * mean.shortfall)) + "% of the round's weight");
+  bounds_ = mean.next;
+  const SummedNotes::Sums notes = notes_.read(totals.subspan(own));
+  set_named_metrics(mean.info.notes, notes.named);
+  outcome_ = {{exchange_->clients(), {std::move(mean.info), {}}},
+              form_->unpack(std::move(mean.values), view.round),
+              mean.mean_weight,
+              notes.denominator};
+  exchange_.reset();
+  return std::nullopt;
+}
+
+Verdict SecureSums::read_gradient(RoundView& view) {
+  auto pooled = SummedAnswers(WorkTerms::kTrial, gradient_).pooled(exchange_->sum().totals);
+  if (!pooled) {
+    note_given_up(view, kOfUpdates, pooled.fault().reason);
+    return Verdict::give_up;
+  }
+  if (pooled.value().content.payload.size() == 0) {
+    view.note = "a client's gradient is beyond the range of the secure sum; standardise the data";
+    return Verdict::fail;
+  }
+  const double weight = pooled.value().info.weight;
+  outcome_ = {{exchange_->clients(), std::move(pooled).value()}, {}, weight};
+  return Verdict::next;
+}
+
+void SecureSums::save(CheckpointWriter& writer, Round version) const {
+  writer.add_pod(kBoundsSection, bounds_);
+  series_.digests().save(writer, version);
+}
+
+void SecureSums::restore(const CheckpointReader& reader) {
+  bounds_ = reader.pod<SumBounds>(kBoundsSection);
+  if (!bounds_.is_sane()) throw FileError("checkpoint: the bounds of its secure sums are invalid");
+  series_.digests().restore(reader);
+}
+
+std::unique_ptr<SecureSums> make_secure_sums(const Options& options, const ParameterLayout& layout) {
+  return secure_sum::is_chosen(options) ? std::make_unique<SecureSums>(options, layout) : nullptr;
+}
+
+std::uint64_t most_sum_bytes(const Options& options, const ParameterLayout& layout, std::uint64_t model_bytes,
+                             std::size_t features, std::int64_t classes) {
+  if (!secure_sum::is_chosen(options)) return 0;
+  secure_sum::Shape update =
+      make_round_encoding(options, make_summed_form(options, layout)->layout())->largest_shape();
+  update.totals += static_cast<std::uint32_t>(SummedNotes(options).size(true));
+  const std::size_t clients = std::min<std::size_t>(static_cast<std::size_t>(options.integer("data.clients")),
+                                                    secure_sum::kMostClients);
+  std::uint64_t most = 0;
+  for (const secure_sum::Shape& shape :
+       {update, SummedAnswers(WorkTerms::kMeasure, features).shape(),
+        SummedAnswers(WorkTerms::kEvaluate, static_cast<std::size_t>(classes)).shape(),
+        SummedAnswers(WorkTerms::kTrial, has_line_search(options) ? layout.size() : 0).shape()}) {
+    const secure_sum::TwoServerLimits two = secure_sum::two_server_limits(clients, shape);
+    most = std::max(
+        {most, model_bytes + two.invitation + SumRequest::kOwnBytes, std::uint64_t{two.client_answer}});
+    for (std::size_t index = 0; index < secure_sum::kSteps; ++index) {
+      const auto step = static_cast<secure_sum::Step>(index);
+      most = std::max<std::uint64_t>(
+          {most, most_question_bytes(step, clients), secure_sum::most_answer_bytes(step, clients, shape)});
+    }
+  }
+  return most;
+}
+
+}  // namespace gossamer

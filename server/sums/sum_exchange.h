@@ -1,0 +1,79 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "privacy/secure_sum/context.h"
+#include "privacy/secure_sum/roster.h"
+#include "server/phases/round_phase.h"
+
+namespace gossamer {
+
+// One secure sum as polls before and after the request whose answers it adds, the same for both schemes.
+// No I/O, no clock and no randomness.
+class SumExchange {
+ public:
+  enum class Stage : std::uint8_t {
+    keys,       // ask() and close()
+    vectors,    // expect(), take() for each answer, close_vectors()
+    unmasking,  // ask() and close()
+    done,
+    given_up,
+  };
+
+  virtual ~SumExchange() = default;
+
+  Stage stage() const noexcept { return stage_; }
+  bool has_poll() const noexcept { return stage_ == Stage::keys || stage_ == Stage::unmasking; }
+  // Those who are still in the sum, ascending. After close_vectors() the survivors.
+  const std::vector<ClientId>& clients() const noexcept { return clients_; }
+  // Whether anybody may have helped to unmask it, and so refuses its digest from now on.
+  bool has_spent_digest() const noexcept { return has_spent_digest_; }
+  // Why it is given up.
+  const std::string& failure() const noexcept { return failure_; }
+  // Requires Stage::done.
+  virtual const secure_sum::Residues& sum() const = 0;
+
+  Poll ask();
+  // Adds a Refuse per invalid or declining answer to `actions`.
+  virtual void close(const Answers& answers, Actions& actions) = 0;
+
+  // Returns SumRequest::invitation.
+  virtual SharedBytes expect(const secure_sum::Digest& digest) = 0;
+  // Adds a masked vector, or returns why it does not count.
+  std::optional<std::string> take(const CompressedUpdate& answer);
+  // Gives the sum up if it has fewer vectors than `least`, or than its terms demand.
+  void close_vectors(std::size_t least);
+
+ protected:
+  SumExchange(Stage first, const secure_sum::Context& context);
+
+  virtual Poll poll() const = 0;
+  virtual std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) = 0;
+  // Called with enough survivors.
+  virtual void end_vectors() = 0;
+  // add() for an answer that may decline. Both return why it does not count.
+  std::optional<std::string> read(const CompressedUpdate& answer);
+  static std::optional<std::string> declined(const CompressedUpdate& answer);
+  void give_up(std::string reason);
+  // Gives the sum up unless clients() are enough. Returns whether they are.
+  bool require_clients(const char* step, std::size_t least = 0);
+
+  Stage stage_;
+  std::vector<ClientId> clients_;
+
+ private:
+  std::size_t cohort_size_, least_survivors_;
+  std::vector<ClientId> survivors_;
+  bool has_spent_digest_ = false;
+  std::string failure_;
+};
+
+// `roster` is null unless the context is signed.
+std::unique_ptr<SumExchange> make_sum_exchange(secure_sum::Context context,
+                                               std::shared_ptr<const secure_sum::Roster> roster);
+
+}  // namespace gossamer

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/options.h"
+#include "privacy/agreed_settings.h"
+#include "privacy/secure_sum/settings.h"
+#include "server/sums/sum_exchange.h"
+#include "server/sums/used_digests.h"
+
+namespace gossamer {
+
+// The part that all secure sums of one coordinator share: settings, and numbers and digests that never
+// repeat.
+class SumSeries {
+ public:
+  // Requires secure aggregation. Reads the roster, and throws FileError.
+  explicit SumSeries(const Options& options);
+
+  const secure_sum::Settings& settings() const noexcept { return settings_; }
+  UsedDigests& digests() noexcept { return digests_; }
+  const UsedDigests& digests() const noexcept { return digests_; }
+  void open_round(Round round);
+
+  // The terms of the round's next sum, with at most `most_lost` lost clients. Fails if the cohort is too
+  // small.
+  Result<secure_sum::Context> next_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
+                                         std::uint32_t most_lost = secure_sum::kMostClients) const;
+  std::unique_ptr<SumExchange> begin(secure_sum::Context terms);
+  // Gives a poll its number and its deadline.
+  Poll stamp(Poll poll);
+
+  // The content of the run's Brief, which the digests of later sums cover.
+  void use_scale(SharedBytes scale) noexcept { scale_ = std::move(scale); }
+  secure_sum::Digest digest_of(const WorkTerms& terms, const Compressed& content,
+                               secure_sum::ByteSpan encoding = {}) const;
+  // For UsedDigests::add_fresh().
+  std::uint64_t salt() const noexcept { return static_cast<std::uint64_t>(next_.round + next_.number); }
+
+ private:
+  secure_sum::Settings settings_;
+  std::shared_ptr<const secure_sum::Roster> roster_;
+  std::uint64_t run_;
+  AgreedSettings agreed_;
+  SharedBytes scale_;
+  Seconds patience_s_;
+  secure_sum::SumId next_;
+  std::int64_t polls_ = 0;  // in this round
+  UsedDigests digests_;
+};
+
+// Asks nobody, so that a phase's close() gives its verdict at once.
+inline Poll poll_of_nobody() { return {WorkTerms::kSum, {Question{{}, std::vector<ClientId>()}}}; }
+// Counts a sum that is given up in the round's metrics, and adds the reason to its note.
+void note_given_up(RoundView& view, const std::string& subject, const std::string& reason);
+
+}  // namespace gossamer

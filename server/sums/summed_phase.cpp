@@ -1,0 +1,124 @@
+#include "server/sums/summed_phase.h"
+
+#include <utility>
+
+#include "privacy/sum_wire.h"
+#include "privacy/summed_answers.h"
+#include "server/server.h"
+
+namespace gossamer {
+namespace {
+
+std::string subject_of_task(std::int64_t task) {
+  if (task == WorkTerms::kMeasure) return "the features";
+  return task == WorkTerms::kEvaluate ? "the evaluation" : "a trial point";
+}
+
+class SummedPhase final : public RoundPhase {
+ public:
+  SummedPhase(std::unique_ptr<RoundPhase> phase, SumSeries& series)
+      : phase_(std::move(phase)), series_(series) {}
+
+  Moment moment() const override { return phase_->moment(); }
+
+  Poll ask(RoundView& view) override {
+    if (!exchange_ && !begin(view)) return {};
+    if (!exchange_) return poll_of_nobody();
+    if (exchange_->has_poll()) return series_.stamp(exchange_->ask());
+    const Compressed& content = poll_.questions.front().content;
+    const SumRequest request{content.payload, exchange_->expect(digest_)};
+    return series_.stamp({poll_.task,
+                          {Question{{content.elements, request.encode()}, exchange_->clients()}},
+                          poll_.patience_s});
+  }
+
+  Verdict close(const Answers& answers, RoundView& view) override {
+    if (!exchange_) return give_up(refusal_, view);
+    if (exchange_->has_poll()) {
+      exchange_->close(answers, view.actions);
+    } else {
+      for (const auto& [client, answer] : answers) {
+        if (auto reason = exchange_->take(answer))
+          view.actions.emplace_back(Refuse{client, view.round, std::move(*reason)});
+      }
+      exchange_->close_vectors(poll_.needs_all ? cohort_size_ : 0);
+    }
+    if (exchange_->stage() < SumExchange::Stage::done) return Verdict::again;
+
+    const std::unique_ptr<SumExchange> ended = std::move(exchange_);
+    is_spent_ = ended->has_spent_digest();
+    if (is_spent_) series_.digests().add(digest_);
+    if (ended->stage() == SumExchange::Stage::given_up) return give_up(ended->failure(), view);
+    auto pooled = SummedAnswers(poll_.task, poll_.width).pooled(ended->sum().totals);
+    if (!pooled) return give_up(pooled.fault().reason, view);
+    const Verdict verdict = phase_->close_sum({ended->clients(), std::move(pooled).value()}, view);
+    pass_on_brief();
+    return verdict;
+  }
+
+  void open_round() override {
+    phase_->open_round();
+    pass_on_brief();
+  }
+  void observe_sum(const AnswerSum& sum) override { phase_->observe_sum(sum); }
+  std::optional<Brief> brief() const override { return phase_->brief(); }
+  std::optional<std::string> ends_run() const override { return phase_->ends_run(); }
+  void save(CheckpointWriter& writer) const override { phase_->save(writer); }
+  void restore(const CheckpointReader& reader) override { phase_->restore(reader); }
+
+ private:
+  // Returns false if the phase is over.
+  bool begin(RoundView& view) {
+    poll_ = phase_->ask(view);
+    if (poll_.questions.empty()) return false;
+    Question& question = poll_.questions.front();
+    const WorkTerms terms{poll_.task};
+    if (question.point) {
+      digest_ = series_.digests().add_fresh(question.point, series_.salt(), [&](const auto& point) {
+        question.content = view.server.encode(point);
+        return series_.digest_of(terms, question.content);
+      });
+    } else {
+      digest_ = series_.digest_of(terms, question.content);
+      if (series_.digests().has(digest_)) return false;  // it has been answered
+    }
+    is_spent_ = false;
+    std::vector<ClientId> cohort = question.clients ? *question.clients : view.present();
+    cohort_size_ = cohort.size();
+    auto context = series_.next_terms(std::move(cohort), SummedAnswers(poll_.task, poll_.width).shape());
+    if (context) {
+      exchange_ = series_.begin(std::move(context).value());
+    } else {
+      refusal_ = context.fault().reason;
+    }
+    return true;
+  }
+
+  void pass_on_brief() {
+    if (const auto brief = phase_->brief()) series_.use_scale(brief->content.payload);
+  }
+
+  Verdict give_up(const std::string& reason, RoundView& view) {
+    note_given_up(view, subject_of_task(poll_.task), reason);
+    return phase_->miss_sum(is_spent_, view);
+  }
+
+  const std::unique_ptr<RoundPhase> phase_;
+  SumSeries& series_;
+
+  // The open sum.
+  Poll poll_;
+  std::size_t cohort_size_ = 0;
+  secure_sum::Digest digest_{};
+  bool is_spent_ = false;
+  std::unique_ptr<SumExchange> exchange_;
+  std::string refusal_;  // in place of the exchange
+};
+
+}  // namespace
+
+std::unique_ptr<RoundPhase> make_summed_phase(std::unique_ptr<RoundPhase> phase, SumSeries& series) {
+  return std::make_unique<SummedPhase>(std::move(phase), series);
+}
+
+}  // namespace gossamer

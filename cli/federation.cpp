@@ -84,7 +84,7 @@ void Federation::evaluate_by(std::function<Evaluation(const Parameters&)> evalua
 }
 
 void Federation::report(const RunResult& result) const {
-  announce_lacks(for_release(*this, describe_model(*this), std::nullopt),
+  announce_lacks(for_release(*this, describe_model(*this), {}),
                  RunFolder::described(RunFolder(result.folder).model()));
   announce_outcome(options, result.summary, examples.classes);
   print_outcome(result, "model.pt, model.safetensors");

@@ -28,7 +28,7 @@ void leave_out_scale(ModelDescription& description) {
 }
 
 bool trains_personal_layers_without_noise(const Options& options) {
-  return !options.text("model.personal").empty() && privacy_plan(options).placement == Placement::client;
+  return !options.text("model.personal").empty() && privacy_plan(options).placement != Placement::example;
 }
 
 void save_module(Model& model, const Parameters& version, const std::filesystem::path& path) {
@@ -53,7 +53,8 @@ bool measures_own_scale(const Options& options) {
 
 bool is_key_of_model_file(const OptionSpec& spec) {
   for (const char* key : {"model.name", "model.loss", "data.dataset", "data.target", "data.emnist.split",
-                          "data.shakespeare.window", "data.pictures.size"}) {
+                          "data.shakespeare.window", "data.pictures.size", "model.arrays", "data.inputs",
+                          "data.ignore_index"}) {
     if (spec.key == key) return true;
   }
   return std::ranges::find(spec.choosers, "model.name") != spec.choosers.end();
@@ -65,6 +66,10 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   description.is_torchscript = !options.text("model.file").empty();
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!is_key_of_model_file(spec)) continue;
+    // Earlier releases read a file without these.
+    const bool is_of_arrays =
+        spec.key == "model.arrays" || spec.key == "data.inputs" || spec.key == "data.ignore_index";
+    if (is_of_arrays && !options.changed(spec.key)) continue;
     const std::string& chooser = spec.choosers.empty() ? spec.key : spec.choosers.front();
     if (description.is_torchscript && chooser == "model.name") continue;
     if (spec.choosers.empty() || options.raw(chooser) == spec.method)
@@ -87,7 +92,7 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
 }
 
 ModelDescription for_release(const Federation& federation, ModelDescription description,
-                             std::optional<double> epsilon) {
+                             SpentEpsilons spent) {
   const Options& options = federation.options;
   const PrivacyPlan plan = privacy_plan(options);
   if (!plan.is_private()) return description;
@@ -101,7 +106,8 @@ ModelDescription for_release(const Federation& federation, ModelDescription desc
   guarantee.mechanism = options.text("privacy.mechanism");
   guarantee.placement = options.text("privacy.placement");
   guarantee.unit = plan.placement == Placement::example ? "example" : "client";
-  if (epsilon && std::isfinite(*epsilon)) guarantee.epsilon = epsilon;
+  if (spent.epsilon && std::isfinite(*spent.epsilon)) guarantee.epsilon = spent.epsilon;
+  if (spent.outsiders && std::isfinite(*spent.outsiders)) guarantee.epsilon_outsiders = spent.outsiders;
   guarantee.delta = plan.delta;
   guarantee.not_covered = not_covered(options);
   if (plan.insecure_seed) guarantee.not_covered.emplace_back("insecure_seed");
@@ -125,8 +131,8 @@ void announce_lacks(const ModelDescription& description, const std::filesystem::
 }
 
 void save_run_model(Federation& federation, const Parameters& version, const std::filesystem::path& path,
-                    std::optional<double> epsilon) {
-  ModelDescription description = for_release(federation, describe_model(federation), epsilon);
+                    SpentEpsilons spent) {
+  ModelDescription description = for_release(federation, describe_model(federation), spent);
   describe_weights(*version.layout, version.values, description);
   save_module(*federation.model, version, path);
   if (description.is_torchscript) describe_module_file(path, description);
@@ -139,7 +145,8 @@ void save_client_model(const Federation& federation, Model& model, const FinalMo
   Parameters version{model.layout(), {final_model.values.values.begin(), final_model.values.values.end()}};
   ModelDescription description = describe_model(federation, client);
   description.has_personal_layers = personal && put_personal_part(*version.layout, *personal, version.values);
-  description = for_release(federation, std::move(description), final_model.epsilon);
+  description =
+      for_release(federation, std::move(description), {final_model.epsilon, final_model.epsilon_outsiders});
   describe_weights(*version.layout, version.values, description);
   if (description.is_torchscript) {
     const auto module = std::filesystem::path(path).replace_extension(".pt");

@@ -21,14 +21,13 @@ bool is_key_of_model_file(const OptionSpec& spec);
 // Describes the model of the run, or that of one of its clients, but not its weights.
 ModelDescription describe_model(const Federation& federation, std::optional<ClientId> client = std::nullopt);
 // Removes the statistics that a private run's file must not have, and adds the guarantee.
-ModelDescription for_release(const Federation& federation, ModelDescription description,
-                             std::optional<double> epsilon);
+ModelDescription for_release(const Federation& federation, ModelDescription description, SpentEpsilons spent);
 // Logs how a file that lacks a scale or fill values can be used.
 void announce_lacks(const ModelDescription& description, const std::filesystem::path& file);
 
 // Writes `path`, which ends with .pt, and the .safetensors file beside it. Throws RunError.
 void save_run_model(Federation& federation, const Parameters& version, const std::filesystem::path& path,
-                    std::optional<double> epsilon);
+                    SpentEpsilons spent);
 
 // Writes a client's model to `path`, and a TorchScript module beside it as .pt. `personal`: its personal
 // layers, if it has trained some. `model` is a replica. Throws RunError.

@@ -73,7 +73,7 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
     return;
   }
   log_info("the final model is in " + path.string());
-  announce_lacks(for_release(federation, describe_model(federation, client), std::nullopt), path);
+  announce_lacks(for_release(federation, describe_model(federation, client), {}), path);
   if (!options.text("model.personal").empty() && !personal)
     log_warning(path.string() +
                 ": this client has not trained its layers of model.personal, or has lost them");

@@ -114,11 +114,12 @@ void save_models_of_rank(Federation& federation, const MpiSession& session, RunR
   };
   FloatBuffer values(model->layout()->size());
   std::string folder;
-  std::array<double, 2> head{};  // the length of the folder's name, and epsilon or -1
+  std::array<double, 3> head{};  // the length of the folder's name, and each epsilon or -1
   if (session.rank() == 0) {
     std::ranges::copy(result.model.values.values, values.begin());
     folder = result.folder.string();
-    head = {static_cast<double>(folder.size()), result.model.epsilon.value_or(-1)};
+    head = {static_cast<double>(folder.size()), result.model.epsilon.value_or(-1),
+            result.model.epsilon_outsiders.value_or(-1)};
   }
   share(head);
   folder.resize(static_cast<std::size_t>(head[0]));
@@ -126,6 +127,7 @@ void save_models_of_rank(Federation& federation, const MpiSession& session, RunR
   share(values);
   result.model = FinalModel{SharedFloats::of(std::move(values))};
   if (head[1] >= 0) result.model.epsilon = head[1];
+  if (head[2] >= 0) result.model.epsilon_outsiders = head[2];
   result.folder = folder;
   std::vector<ClientId> clients;
   clients.reserve(layers.size());

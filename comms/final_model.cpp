@@ -17,6 +17,7 @@ Frame encode_final_model(std::uint64_t run_id, const FinalModel& model) {
   Frame frame = encode_state(run_id, 0, model.version, model.values);
   frame.header.sequence = model.epsilon ? kFinalWithEpsilon : 0;
   frame.header.weight = model.epsilon.value_or(0);
+  frame.header.train_loss = model.epsilon_outsiders.value_or(0);
   return frame;
 }
 
@@ -25,6 +26,7 @@ Result<FinalModel> decode_final_model(const Frame& frame, std::size_t floats) {
   if (const auto read = read_floats(frame, values); !read) return read.fault();
   FinalModel model{SharedFloats::of(std::move(values)), frame.header.round};
   if (frame.header.sequence == kFinalWithEpsilon) model.epsilon = frame.header.weight;
+  if (frame.header.train_loss > 0) model.epsilon_outsiders = frame.header.train_loss;
   return model;
 }
 

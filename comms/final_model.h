@@ -16,6 +16,7 @@ struct FinalModel {
   SharedFloats values;
   Round version = 0;
   std::optional<double> epsilon{};  // set in a private run, if it is finite
+  std::optional<double> epsilon_outsiders{};  // likewise, with privacy.placement = distributed
 };
 Frame encode_final_model(std::uint64_t run_id, const FinalModel& model);
 // `malformed` unless the frame has so many floats, all of them finite.

@@ -39,6 +39,9 @@ class LowRank final : public Method {
   std::size_t most_bytes(std::size_t floats) const noexcept override {
     return shape_.factorizes(floats) ? shape_.factor_bytes() : dense_->most_bytes(floats);
   }
+  std::optional<std::size_t> summable_floats(std::size_t floats) const noexcept override {
+    return shape_.factorizes(floats) ? shape_.rank * shape_.columns : floats;
+  }
 
   std::optional<std::size_t> encode(std::span<const float> values, std::span<float> state,
                                     EncodeContext context, std::span<std::byte> payload) const override {

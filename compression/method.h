@@ -86,6 +86,10 @@ class Method {
   virtual bool is_valid(std::span<const std::byte> payload, std::size_t floats) const noexcept = 0;
   // sum += weight * decoded, of a valid payload.
   virtual void add(std::span<const std::byte> payload, float weight, std::span<float> sum) const noexcept = 0;
+
+  // Set for a `linear` method whose payload ends with so many floats that add up under one key. Before them
+  // is EncodeContext::key, or nothing. Such a method works under a secure sum (summed_form.h).
+  virtual std::optional<std::size_t> summable_floats(std::size_t) const noexcept { return std::nullopt; }
 };
 
 // A method without state that takes a residual into account in the same passes: all it writes is write().

@@ -26,6 +26,9 @@ class RandomK final : public FusedMethod {
   std::size_t most_bytes(std::size_t floats) const noexcept override {
     return sizeof(std::uint64_t) + kept(floats) * sizeof(float);
   }
+  std::optional<std::size_t> summable_floats(std::size_t floats) const noexcept override {
+    return kept(floats);
+  }
 
   bool is_valid(std::span<const std::byte> payload, std::size_t floats) const noexcept override {
     if (payload.size() != most_bytes(floats)) return false;

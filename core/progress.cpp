@@ -113,6 +113,7 @@ std::string ProgressPrinter::details_of(const RoundMetrics& m) const {
   if (m.rejected > 0) line += format(" (%lld rejected)", static_cast<long long>(m.rejected));
   line += "  " + readable_bytes(static_cast<double>(bytes_));
   if (m.epsilon) line += format("  epsilon %.3g", *m.epsilon);
+  if (m.epsilon_outsiders) line += format(" (outsiders %.3g)", *m.epsilon_outsiders);
   if (m.wall_s > previous_wall_s_ && !concealed) {
     line += format("  %.0f samples/s", static_cast<double>(m.samples) / (m.wall_s - previous_wall_s_));
   }

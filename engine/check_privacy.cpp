@@ -95,18 +95,17 @@ void list_run_limits(Options& options) {
 void check_private_states(Options& options, RunsIn place) {
   // With placement = example a state is made of noisy gradients, and with client so is a residual.
   const Placement placement = privacy_plan(options).placement;
-  if (placement != Placement::client && placement != Placement::central) return;
+  if (placement != Placement::client && !has_noisy_sums(placement)) return;
   const bool without_noise =
-      trainer_keeps_state(options) || (placement == Placement::central && keeps_state(options));
+      trainer_keeps_state(options) || (has_noisy_sums(placement) && keeps_state(options));
   const bool in_folder =
       place == RunsIn::simulation || (place == RunsIn::mpi && options.text("client.state_dir").empty());
   const bool stored = without_noise && in_folder && options.integer("server.checkpoint_every") > 0 &&
                       saves_client_state(options, place == RunsIn::simulation);
-  if (stored && place == RunsIn::mpi && placement == Placement::client && !options.flag("run.resume"))
-    refuse(
-        "client.state_dir is missing: with privacy.placement = client the coordinator is not trusted, and "
-        "its checkpoints would have the clients' states without noise; give a folder that only the clients "
-        "read, or server.checkpoint_every = 0");
+  if (stored && place == RunsIn::mpi && placement != Placement::central && !options.flag("run.resume"))
+    refuse("client.state_dir is missing: with privacy.placement = " + options.text("privacy.placement") +
+           " the coordinator is not trusted, and its checkpoints would have the clients' states without "
+           "noise; give a folder that only the clients read, or server.checkpoint_every = 0");
   set_not_covered(options, "states", stored);
 }
 

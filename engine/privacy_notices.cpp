@@ -2,8 +2,11 @@
 
 #include <unistd.h>
 #include <algorithm>
+#include <cmath>
 
 #include "core/logging.h"
+#include "core/text.h"
+#include "privacy/noise_shares.h"
 #include "privacy/privacy_plan.h"
 #include "server/privacy_limits.h"
 
@@ -14,6 +17,20 @@ bool has_running_statistics(const ParameterLayout& layout) {
   return std::ranges::any_of(layout.tensors(), [](const TensorSpec& tensor) {
     return tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean");
   });
+}
+
+void announce_shares(const Options& options) {
+  const NoiseShares shares = noise_shares(options);
+  const double excess = std::sqrt(static_cast<double>(shares.most_clients) / shares.honest);
+  log_info("distributed noise: the shares of " + std::to_string(shares.honest) +
+           " honest clients give privacy.noise_multiplier, so a full sum has " +
+           shortest(std::round(100 * excess) / 100) +
+           " times that noise; epsilon holds against the server and the cohort, epsilon_outsiders against "
+           "those who see only the models");
+  if (shares.hides_cohorts && !counts_sampling(options))
+    log_warning(
+        "cohort.sampler = poisson: with privacy.target_epsilon or cohort.deadline_s the models depend on who "
+        "was drawn, so sampling lowers no epsilon; cohort.sampler = uniform needs less noise");
 }
 
 }  // namespace
@@ -34,6 +51,7 @@ void announce_privacy(const Options& options, const ParameterLayout& layout, std
                 std::to_string(records) + (plan.placement == Placement::example ? " examples" : " clients") +
                 ", so that publishing one of them whole would count as private; give less");
   if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
+  if (plan.placement == Placement::distributed && plan.noise_multiplier > 0) announce_shares(options);
   for (const auto& [name, line] : privacy_limits(options)) {
     // Every private run has records, and no key changes that.
     (name == "records" ? log_info : log_warning)(line);

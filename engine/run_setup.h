@@ -14,6 +14,7 @@
 #include "core/metrics.h"
 #include "core/options.h"
 #include "core/run_folder.h"
+#include "core/spent_epsilons.h"
 
 namespace gossamer {
 
@@ -35,9 +36,8 @@ struct RunSetup {
   std::vector<std::string> advisory_keys{};
 
   // Required. Writes a model version; `path` ends with .pt, and RunFolder::described() names the file beside
-  // it. `epsilon`: spent so far, in a private run. Throws RunError.
-  std::function<void(const Parameters&, const std::filesystem::path& path, std::optional<double> epsilon)>
-      save_model{};
+  // it. Throws RunError.
+  std::function<void(const Parameters&, const std::filesystem::path& path, SpentEpsilons spent)> save_model{};
   // Required with server.evaluate = server.
   std::function<Evaluation(const Parameters&)> evaluate{};
 

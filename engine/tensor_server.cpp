@@ -16,7 +16,7 @@ namespace gossamer {
 namespace {
 
 // Replaces the guarantee of the run that wrote model.initial with that of this run.
-TensorFileForm with_guarantee(TensorFileForm form, const Options& options, std::optional<double> epsilon) {
+TensorFileForm with_guarantee(TensorFileForm form, const Options& options, SpentEpsilons spent) {
   constexpr const char* kEntry = "gossamer_privacy";
   form.metadata.erase(kEntry);
   const PrivacyPlan plan = privacy_plan(options);
@@ -27,7 +27,8 @@ TensorFileForm with_guarantee(TensorFileForm form, const Options& options, std::
   guarantee["mechanism"] = options.text("privacy.mechanism");
   guarantee["placement"] = options.text("privacy.placement");
   guarantee["unit"] = "client";
-  guarantee["epsilon"] = epsilon ? nlohmann::json(*epsilon) : nlohmann::json();  // infinity becomes null too
+  guarantee["epsilon"] = spent.epsilon ? nlohmann::json(*spent.epsilon) : nlohmann::json();  // infinity: null
+  if (spent.outsiders) guarantee["epsilon_outsiders"] = *spent.outsiders;
   guarantee["delta"] = plan.delta;
   guarantee["not_covered"] = limits;
   form.metadata[kEntry] = guarantee.dump();
@@ -81,10 +82,9 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
       CheckpointSchedule(options).enabled())
     set_not_covered(options, "states");
   setup.advisory_keys = advisory_keys(options);
-  setup.save_model = [options, form = std::move(form)](const Parameters& model,
-                                                       const std::filesystem::path& path,
-                                                       std::optional<double> epsilon) {
-    write_tensor_file(RunFolder::described(path), model, with_guarantee(form, options, epsilon));
+  setup.save_model = [options, form = std::move(form)](
+                         const Parameters& model, const std::filesystem::path& path, SpentEpsilons spent) {
+    write_tensor_file(RunFolder::described(path), model, with_guarantee(form, options, spent));
   };
 }
 

@@ -42,6 +42,7 @@ std::string PrivacyLedger::head() const {
             {"steps", plan_.steps},
             {"delta", plan_.delta}};
   if (plan_.setup_noise > 0) line["setup_noise"] = plan_.setup_noise;
+  if (plan_.placement == Placement::distributed) line["placement"] = "distributed";
   return line.dump() + '\n';
 }
 
@@ -72,6 +73,7 @@ std::string PrivacyLedger::spend(Round round, std::span<const ClientId> clients)
   for (const ClientId client : clients) count(client);
   note_paid(round, clients);
   last_round_ = round;
+  ++lines_;
   Json line{{"round", round}, {"clients", Json::array()}};
   for (const ClientId client : clients) line["clients"].push_back(client);
   return line.dump() + '\n';
@@ -81,6 +83,7 @@ std::string PrivacyLedger::spend_round(Round round) {
   most_ += counting_.releases_a_round;
   note_paid(round, {});
   last_round_ = round;
+  ++lines_;
   return Json{{"round", round}, {"releases", counting_.releases_a_round}}.dump() + '\n';
 }
 
@@ -99,6 +102,7 @@ std::size_t PrivacyLedger::restore(std::string_view text, const std::string& nam
           throw FileError(name + ": not a ledger of privacy: values are nested too deeply");
         const Json entry = Json::parse(line);
         last_round_ = static_cast<Round>(count_of(entry.at("round"), name));
+        ++lines_;
         if (!entry.contains("clients")) most_ += count_of(entry.at("releases"), name);
         std::vector<ClientId> clients;
         for (const Json& client : entry.value("clients", Json::array())) {

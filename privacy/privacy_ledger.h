@@ -60,6 +60,10 @@ class PrivacyLedger {
   // Of the last line; 0 where nothing was released.
   Round last_round() const noexcept { return last_round_; }
 
+  // The releases of the client with the most, and the lines after the head.
+  std::uint64_t most_releases() const noexcept { return most_; }
+  std::uint64_t lines() const noexcept { return lines_; }
+
   // At privacy.delta, spent so far; the most over clients. Infinite without noise.
   double epsilon();
 
@@ -73,6 +77,7 @@ class PrivacyLedger {
   std::uint64_t allowed_;  // releases for one client
   std::vector<std::uint32_t> participations_;
   std::uint64_t most_ = 0;  // releases for one client so far
+  std::uint64_t lines_ = 0;
   Round last_round_ = 0;
   Round paid_round_ = 0;
   std::set<ClientId> paid_;

@@ -13,6 +13,8 @@
 #include "privacy/adaptive_clip.h"
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
+#include "privacy/noise_shares.h"
+#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -30,10 +32,11 @@ constexpr double kChosen = -1;  // of the noise multiplier: for the target
 Placement placement_of(const Options& options) {
   if (options.text("privacy.mechanism") == "none") return Placement::none;
   const std::string& name = options.text("privacy.placement");
-  return name == "example"   ? Placement::example
-         : name == "client"  ? Placement::client
-         : name == "central" ? Placement::central
-                             : Placement::none;
+  return name == "example"       ? Placement::example
+         : name == "client"      ? Placement::client
+         : name == "central"     ? Placement::central
+         : name == "distributed" ? Placement::distributed
+                                 : Placement::none;
 }
 
 NoiseKind noise_of(const Options& options) {
@@ -47,7 +50,8 @@ void check_missing(const Options& options) {
   const std::string chosen = "privacy.mechanism = " + options.text("privacy.mechanism");
   if (options.text("privacy.placement") == "none")
     refuse("privacy.placement is missing: " + chosen +
-           " needs to know who is trusted; expected example, client or central (docs/privacy_guarantees.md)");
+           " needs to know who is trusted; expected example, client, central or distributed "
+           "(docs/privacy_guarantees.md)");
   if (options.real("privacy.clip_norm") == 0)
     refuse(
         (options.given("privacy.clip_norm") ? "privacy.clip_norm = 0: " : "privacy.clip_norm is missing: ") +
@@ -113,16 +117,43 @@ void check_placement(const Options& options) {
            ": of the examples of a lot, so only used with privacy.placement = example; with placement = "
            "central cohort.fraction is a rate where cohort.sampler = poisson");
   for (const char* key : {"privacy.weight_cap", "privacy.total_weight"}) {
-    if (placement != Placement::central && options.real(key) > 0)
+    if (!has_noisy_sums(placement) && options.real(key) > 0)
       refuse(std::string(key) + " = " + options.raw(key) +
-             ": only used with privacy.placement = central; here privacy.placement = " +
+             ": only used with privacy.placement = central or distributed; here privacy.placement = " +
              options.text("privacy.placement"));
   }
-  if (placement == Placement::central && options.text("cohort.sampler") == "poisson" &&
+  if (has_noisy_sums(placement) && options.text("cohort.sampler") == "poisson" &&
       options.integer("cohort.size") == 0 && options.real("cohort.fraction") == 0)
     refuse(
         "cohort.fraction = 0: with cohort.sampler = poisson nobody would take part; expected a number above "
         "0");
+}
+
+void check_secure_sums(const Options& options) {
+  const Placement placement = placement_of(options);
+  const bool is_secure = secure_sum::is_chosen(options);
+  if (is_secure && options.text("privacy.clipping") == "adaptive")
+    refuse(
+        "privacy.clipping = adaptive: the server needs each client's report, which secure aggregation "
+        "hides; use privacy.clipping = flat or per_layer");
+  if (is_secure && placement == Placement::central)
+    refuse(
+        "privacy.placement = central: the server bounds each update, which secure aggregation hides; use "
+        "privacy.placement = distributed");
+  if (placement != Placement::distributed) return;
+  if (!is_secure)
+    refuse(
+        "privacy.secure_aggregation is missing: with privacy.placement = distributed one client's noise "
+        "does not hide its update; expected bonawitz or two_servers");
+  if (noise_of(options) != NoiseKind::gaussian)
+    refuse("privacy.mechanism = " + options.text("privacy.mechanism") +
+           ": with privacy.placement = distributed the clients' shares are discrete Gaussians; use "
+           "privacy.mechanism = gaussian");
+  if (options.text("privacy.accountant") != "rdp")
+    refuse("privacy.accountant = " + options.text("privacy.accountant") +
+           ": with privacy.placement = distributed only Renyi divergences are known; use "
+           "privacy.accountant = rdp");
+  static_cast<void>(noise_shares(options));
 }
 
 // As written in config.ini: six digits, rounded up, so that processes on different machines agree.
@@ -178,14 +209,14 @@ PrivacyPlan privacy_plan(const Options& options) {
         steps > 0 ? static_cast<double>(steps)
                   : a_pass * static_cast<double>(options.integer("client.local_epochs")));
   }
-  if (plan.placement == Placement::central) {
+  if (has_noisy_sums(plan.placement)) {
     const auto clients = static_cast<double>(options.integer("data.clients"));
     const bool poisson = options.text("cohort.sampler") == "poisson";
     double share = options.real("cohort.fraction");
     if (!poisson) share = std::max(1.0, std::round(share * clients)) / clients;
     if (options.integer("cohort.size") > 0)
       share = std::min(1.0, static_cast<double>(options.integer("cohort.size")) / clients);
-    if (poisson) plan.sampling_rate = share;
+    if (poisson && plan.placement == Placement::central) plan.sampling_rate = share;
     plan.weight_cap = options.real("privacy.weight_cap");
     const double total = options.real("privacy.total_weight");
     plan.denominator = share * (total > 0 ? total : clients);
@@ -194,11 +225,13 @@ PrivacyPlan privacy_plan(const Options& options) {
 }
 
 MakeAccountant make_accountants(const Options& options) {
-  return [options, before = privacy_plan(options).setup_noise] {
+  const PrivacyPlan plan = privacy_plan(options);
+  MakeAccountant make = [options, before = plan.setup_noise] {
     auto accountant = accountants().make(options);
     if (before > 0) accountant->add({NoiseKind::gaussian, before, 1, 1});
     return accountant;
   };
+  return plan.placement == Placement::distributed ? counting_failed_sums(make) : make;
 }
 
 std::unique_ptr<NoiseSource> make_noise_source(const PrivacyPlan& plan, std::uint64_t client,
@@ -211,8 +244,9 @@ void add_privacy_options(OptionSchema& schema) {
   add_methods(schema, privacy_mechanisms().describe());
   schema.add(text_option("privacy.placement", "none",
                          "where noise is added, and so who is trusted: example (in a client's training), "
-                         "client (to its update, before it leaves), central (by the server)")
-                 .one_of({"none", "example", "client", "central"}));
+                         "client (to its update, before it leaves), central (by the server), "
+                         "distributed (by a cohort together, with privacy.secure_aggregation)")
+                 .one_of({"none", "example", "client", "central", "distributed"}));
   add_methods(schema, clippers().describe());
   schema.add(real_option("privacy.clip_norm", 0,
                          "the most that one example (placement = example) or client contributes to a sum: L2 "
@@ -248,12 +282,13 @@ void add_privacy_options(OptionSchema& schema) {
           .at_least(0));
   schema.add(
       real_option("privacy.weight_cap", 0,
-                  "placement = central: an update of n examples counts min(n / this, 1); 0: each counts 1")
+                  "placement = central or distributed: an update of n examples counts min(n / this, 1); 0: "
+                  "each counts 1")
           .at_least(0));
   schema.add(
       real_option("privacy.total_weight", 0,
-                  "placement = central: what all clients together count; a round's sum is divided by the "
-                  "share of it that a cohort is expected to have; 0: data.clients")
+                  "placement = central or distributed: what all clients together count; a round's sum is "
+                  "divided by the share of it that a cohort is expected to have; 0: data.clients")
           .at_least(0));
   schema.add(integer_option("privacy.insecure_seed", -1,
                             "noise from this seed: for tests and identical reruns, without any privacy; -1: "
@@ -300,6 +335,7 @@ void settle_privacy(Options& options, std::uint64_t releases) {
     return;
   }
   check_missing(options);
+  check_secure_sums(options);
   check_noise(options);
   check_clipping(options);
   check_placement(options);

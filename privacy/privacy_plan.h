@@ -16,7 +16,13 @@ enum class Placement {
   example,  // in every step of a client's training: protects each example of it
   client,   // to each update before it leaves: protects a client from everybody, the server included
   central,  // by the server, to the sum of a round's updates: protects a client from who sees the models
+  distributed,  // by all clients together, under a secure sum: protects a client from the server too
 };
+
+// Whether updates are clipped, and the noise is for their sum.
+constexpr bool has_noisy_sums(Placement placement) noexcept {
+  return placement == Placement::central || placement == Placement::distributed;
+}
 
 // privacy.clipping = adaptive (privacy/adaptive_clip.h).
 struct AdaptiveClipping {
@@ -44,9 +50,9 @@ struct PrivacyPlan {
   std::optional<double> target_epsilon;
   // Noise multiplier of a Gaussian release that was made of the same examples before the run; 0: none.
   double setup_noise = 0;
-  // placement = central: an update counts min(its examples / weight_cap, 1) (McMahan et al. 2018); 0: 1.
+  // has_noisy_sums(): an update counts min(its examples / weight_cap, 1) (McMahan et al. 2018); 0: 1.
   double weight_cap = 0;
-  // placement = central: what the sum of a round is divided by, whoever took part.
+  // has_noisy_sums(): what the sum of a round is divided by, whoever took part.
   double denominator = 1;
   std::optional<std::uint64_t> insecure_seed;
   // Set by a server with a journal, anew for each event, so that a replay draws the same noise and cohorts.

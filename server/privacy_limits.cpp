@@ -53,6 +53,7 @@ std::string limit_named(const std::string& name, const Options& options, const P
     return std::string("the run's records are for its operator: times and bytes are without noise") +
            (plan.placement == Placement::central
                 ? ", metrics.jsonl tells who took part, and a journal has the updates"
+            : plan.placement == Placement::distributed ? ", and they tell who took part"
                 : "") +
            "; publish the model and epsilon";
   if (name == "repeats") return limit_of_repeats(options, plan);

@@ -6,6 +6,8 @@
 #include "comms/topologies/topology.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
+#include "privacy/noise_shares.h"
+#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -35,11 +37,11 @@ std::uint64_t participations_in_flow(const Options& options, std::uint64_t round
 }
 
 // Whether each round of the run has a line in its ledger. Clients with clocks of their own have other rounds,
-// and a Poisson cohort, or one of stragglers, may be empty.
+// and a Poisson cohort, or one of stragglers, may be empty. A secure sum may be given up before its release.
 bool has_every_round(const Options& options, Counting counting) {
   return counting != Counting::participations ||
          (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") != "poisson" &&
-          options.real("devices.straggler_fraction") == 0);
+          options.real("devices.straggler_fraction") == 0 && !secure_sum::is_chosen(options));
 }
 
 // A ledger with half a head could not be resumed.
@@ -79,6 +81,12 @@ CountingPlan counting_plan(const Options& options) {
   return plan;
 }
 
+bool has_secret_draws(const Options& options) {
+  const Placement placement = privacy_plan(options).placement;
+  return placement == Placement::central ||
+         (placement == Placement::distributed && noise_shares(options).hides_cohorts);
+}
+
 RunPrivacy::RunPrivacy(const Options& options, const std::filesystem::path& file)
     : ledger_(options, counting_plan(options)),
       file_(with_head(file, ledger_.head())),
@@ -111,6 +119,11 @@ bool RunPrivacy::spend(Round round, std::span<const ClientId> clients) {
   if (!ledger_.allows(unpaid)) return false;
   if (!unpaid.empty()) append(ledger_.spend(round, unpaid));
   return true;
+}
+
+// Each round that was begun has at least one line.
+double RunPrivacy::epsilon_outsiders(const Options& options, bool any_given_up) const {
+  return epsilon_against_outsiders(options, {ledger_.most_releases(), ledger_.lines(), any_given_up});
 }
 
 bool RunPrivacy::open_round(Round round) {

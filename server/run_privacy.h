@@ -14,6 +14,9 @@ namespace gossamer {
 // How this run's releases are counted. Requires a configuration whose topology is settled.
 CountingPlan counting_plan(const Options& options);
 
+// Whether the server draws noise or cohorts that must stay secret.
+bool has_secret_draws(const Options& options);
+
 // Up to where a ledger has to go to belong to a checkpoint.
 struct LedgerMark {
   Round version = 0;        // of the checkpoint; 0: there is none
@@ -46,6 +49,8 @@ class RunPrivacy {
   Counting counting() const noexcept { return ledger_.counting(); }
   // Infinite without noise.
   double epsilon() { return ledger_.epsilon(); }
+  // Requires privacy.placement = distributed.
+  double epsilon_outsiders(const Options& options, bool any_given_up) const;
 
  private:
   RunPrivacy(PrivacyLedger ledger, AppendFile file, std::uint64_t bytes)

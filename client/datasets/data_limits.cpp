@@ -34,7 +34,7 @@ bool finds_categories(const Options& options, const ExampleShape& shape) {
 
 bool finds_classes(const Options& options, const ExampleShape& shape) {
   constexpr std::int64_t kClassesOfMnist = 10;
-  if (shape.has_numbers() || shape.kind == FeatureKind::tokens) return false;
+  if (shape.has_numbers() || shape.is_multi_label || shape.kind == FeatureKind::tokens) return false;
   const std::string& name = options.text("data.dataset");
   if (name == "pictures") return chosen_classes(options).names.empty();
   if (!options.text("data.classes").empty() || name == "cifar10" || name == "emnist") return false;
@@ -71,7 +71,8 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   const bool dealt = !one_site && !natural && options.integer("data.clients") > 1;
   list_if(held_out && user != DataUser::client, "test_rows");
   list_if(!splits_by_content(options) && (held_out || dealt), "split");
-  list_if(natural && (placement == "central" || examples_name_owners(options)), "clients");
+  list_if(natural && (placement == "central" || placement == "distributed" || examples_name_owners(options)),
+          "clients");
   list_if(dealt && placement != "example" && examples_name_owners(options), "shares");
 }
 

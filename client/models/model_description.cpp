@@ -7,8 +7,10 @@
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
+#include "client/datasets/array_options.h"
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -73,12 +75,24 @@ DescriptionJson input_json(const DataDescription& data) {
   return input;
 }
 
+DescriptionJson arrays_json(const std::vector<InputArray>& arrays) {
+  DescriptionJson list = DescriptionJson::array();
+  for (const InputArray& array : arrays) {
+    DescriptionJson& entry = list.emplace_back();
+    entry["name"] = text_json(array.name);
+    entry["shape"] = array.extents;
+    entry["type"] = std::string(kArrayTypeNames.at(static_cast<std::size_t>(array.type)));
+  }
+  return list;
+}
+
 DescriptionJson privacy_json(const PrivacyGuarantee& guarantee) {
   DescriptionJson privacy;
   privacy["mechanism"] = guarantee.mechanism;
   privacy["placement"] = guarantee.placement;
   privacy["unit"] = guarantee.unit;
   privacy["epsilon"] = guarantee.epsilon ? DescriptionJson(*guarantee.epsilon) : DescriptionJson();
+  if (guarantee.epsilon_outsiders) privacy["epsilon_outsiders"] = *guarantee.epsilon_outsiders;
   privacy["delta"] = guarantee.delta;
   privacy["not_covered"] = guarantee.not_covered;
   return privacy;
@@ -94,6 +108,7 @@ class DescribedField {
     if (!value_->contains(key)) throw std::invalid_argument(name + " is missing");
     return {value_->at(key), name};
   }
+  bool has(const std::string& key) const { return value_->contains(key); }
   bool is_null() const { return value_->is_null(); }
   void expect(bool holds, const std::string& what) const {
     if (!holds) throw std::invalid_argument(name_ + " is invalid; expected " + what);
@@ -124,11 +139,11 @@ class DescribedField {
     for (const DescribedField& byte : list()) bytes += static_cast<char>(byte.integer(0, 255));
     return bytes;
   }
-  template <class Enum>
-  Enum choice(const std::array<std::string_view, 3>& names) const {
+  template <class Enum, std::size_t kCount>
+  Enum choice(const std::array<std::string_view, kCount>& names) const {
     const auto found = std::ranges::find(names, text());
-    expect(found != names.end(),
-           std::string(names[0]) + ", " + std::string(names[1]) + " or " + std::string(names[2]));
+    expect(found != names.end(), joined(std::vector<std::string>(names.begin(), names.end() - 1)) + " or " +
+                                     std::string(names.back()));
     return static_cast<Enum>(found - names.begin());
   }
 
@@ -138,6 +153,16 @@ class DescribedField {
     fields.reserve(value_->size());
     for (const DescriptionJson& element : *value_) fields.emplace_back(element, name_);
     return fields;
+  }
+  // Their product is at most kMostDescribed.
+  std::vector<std::int64_t> extents() const {
+    std::vector<std::int64_t> values;
+    std::int64_t product = 1;
+    for (const DescribedField& field : list()) {
+      values.push_back(field.integer(1, kMostDescribed / product));
+      product *= values.back();
+    }
+    return values;
   }
   std::vector<float> singles() const {
     std::vector<float> values;
@@ -177,10 +202,11 @@ void read_described_table(const DescribedField& table, DataDescription& data) {
 DataDescription described_data(const DescribedField& input, const DescribedField& output) {
   DataDescription data;
   data.shape.kind = input["kind"].choice<FeatureKind>(kFeatureKindNames);
-  std::int64_t features = 1;
-  for (const DescribedField& extent : input["shape"].list()) {
-    data.shape.features.push_back(extent.integer(1, kMostDescribed / features));
-    features *= data.shape.features.back();
+  data.shape.features = input["shape"].extents();
+  if (input.has("arrays")) {
+    for (const DescribedField& array : input["arrays"].list())
+      data.shape.arrays.push_back({array["name"].text(), array["shape"].extents(),
+                                   array["type"].choice<InputArray::Type>(kArrayTypeNames)});
   }
   input["shape"].expect(!data.shape.features.empty(), "at least one extent");
   for (const DescribedField& column : input["columns"].list())
@@ -191,7 +217,12 @@ DataDescription described_data(const DescribedField& input, const DescribedField
     data.preparation.scales.push_back({scale["mean"].singles(), scale["factor"].singles()});
   read_described_table(input["table"], data);
   data.shape.classes = output["classes"].integer(1);
-  data.shape.labels = output["labels"].integer(1, features);
+  if (output.has("shape")) {
+    data.shape.label_extents = output["shape"].extents();
+    data.shape.is_multi_label = output["multi_label"].flag();
+  }
+  data.shape.labels =
+      output["labels"].integer(1, data.shape.has_label_array() ? kMostDescribed : data.shape.feature_count());
   data.shape.class_names = output["names"].texts();
   data.preparation.target.mean = output["mean"].single();
   data.preparation.target.deviation = output["deviation"].single();
@@ -204,6 +235,7 @@ PrivacyGuarantee described_privacy(const DescribedField& privacy) {
   guarantee.placement = privacy["placement"].text();
   guarantee.unit = privacy["unit"].text();
   if (!privacy["epsilon"].is_null()) guarantee.epsilon = privacy["epsilon"].number();
+  if (privacy.has("epsilon_outsiders")) guarantee.epsilon_outsiders = privacy["epsilon_outsiders"].number();
   guarantee.delta = privacy["delta"].number();
   guarantee.not_covered = privacy["not_covered"].texts();
   return guarantee;
@@ -238,7 +270,14 @@ std::string to_json(const ModelDescription& description) {
   for (const auto& [key, value] : description.keys) root["keys"][key] = text_json(value);
   root["torchscript"] = description.is_torchscript;
   root["input"] = input_json(data);
+  // A built-in model takes any single array with as many values.
+  if (data.shape.arrays.size() > (description.is_torchscript ? 0U : 1U))
+    root["input"]["arrays"] = arrays_json(data.shape.arrays);
   DescriptionJson& output = root["output"];
+  if (data.shape.has_label_array()) {
+    output["shape"] = data.shape.label_extents;
+    output["multi_label"] = data.shape.is_multi_label;
+  }
   output["classes"] = data.shape.classes;
   output["labels"] = data.shape.labels;
   output["names"] = texts_json(data.shape.class_names);

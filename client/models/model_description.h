@@ -17,6 +17,7 @@ struct PrivacyGuarantee {
   std::optional<double> epsilon;  // not set if there is no finite one
   double delta = 0;
   std::vector<std::string> not_covered;
+  std::optional<double> epsilon_outsiders{};  // SpentEpsilons::outsiders
 };
 
 // Everything but the weights that is needed to use a model (docs/model_file.md). It names no file.

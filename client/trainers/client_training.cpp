@@ -31,8 +31,7 @@ void check_finite(const TrainTask& task, const Update& update) {
 
 ClientTraining::ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer)
     : is_private_(privacy_plan(options).is_private()),
-      streams_by_content_(privacy_plan(options).placement == Placement::central &&
-                          splits_by_content(options)),
+      streams_by_content_(has_noisy_sums(privacy_plan(options).placement) && splits_by_content(options)),
       augmentation_(options),
       trainer_(std::move(trainer)) {}
 

@@ -1,66 +1,61 @@
 #include "privacy/fixed_point/bounded_encoding.h"
 
 #include <algorithm>
-#include <cmath>
+#include <bit>
 #include <string>
 
 #include "core/error.h"
-#include "core/text.h"
+#include "core/simd.h"
 #include "privacy/fixed_point/residues.h"
 
 namespace gossamer {
+namespace {
 
-BoundedEncoding::BoundedEncoding(const BoundedSettings& settings) : settings_(settings) {
-  check_residue_bits(settings.bits);
-  const std::uint64_t most_sum = (std::uint64_t{1} << (settings.bits - 1)) - 1;
-  const std::string width = std::to_string(settings.bits) + " bits";
-  if (settings.clients == 0 || settings.clients > most_sum)
-    throw ConfigError("clients = " + std::to_string(settings.clients) + ": expected 1 to " +
-                      std::to_string(most_sum) + " with " + width);
-  if (!(settings.bound >= 1e-30 && settings.bound <= 1e30))
-    throw ConfigError("bound = " + shortest(settings.bound) + ": expected 1e-30 to 1e30");
-  if (settings.most_weight == 0) throw ConfigError("most_weight = 0: expected at least 1");
-
-  const std::uint64_t most_units = most_sum / settings.clients;
-  most_units_ = static_cast<double>(most_units);
-  const double most_scale = most_units_ / (static_cast<double>(settings.most_weight) * settings.bound);
-  scale_ = settings.scale.value_or(most_scale);
-  if (!(scale_ > 0 && scale_ <= most_scale))
-    throw ConfigError("scale = " + shortest(scale_) + ": expected a number above 0 and at most " +
-                      shortest(most_scale) + ", or the sum of " + std::to_string(settings.clients) +
-                      " clients could overflow " + width);
-  if (settings.nearest && scale_ * settings.bound < 128)
-    throw ConfigError("scale = " + shortest(scale_) + ": expected at least " +
-                      shortest(128 / settings.bound) +
-                      ", or random rounding; a light client's values would be rounded to zero");
-}
-
-BoundedUpdate BoundedEncoding::encode(std::span<const float> values, std::uint64_t weight,
-                                      NoiseSource& rounding, const RandomRotation* rotation) const {
-  if (!std::ranges::all_of(values, [](float value) { return std::isfinite(value); }))
-    throw RunError("secure sum: the update has a value that is not finite");
-  std::vector<double> rotated(values.begin(), values.end());
-  if (rotation != nullptr) rotation->apply(rotated);
-  ExactCoins coins(rounding);
-
-  BoundedUpdate update{std::vector<std::uint32_t>(values.size()), std::min(weight, settings_.most_weight)};
-  const double factor = scale_ * static_cast<double>(update.weight);
-  // The product may lie one unit in the last place above the limit, and would then be rounded up.
-  const double limit = std::min(factor * settings_.bound, most_units_);
-  for (std::size_t i = 0; i < rotated.size(); ++i) {
-    update.clamped += std::abs(rotated[i]) > settings_.bound ? 1 : 0;
-    const double units = std::clamp(factor * rotated[i], -limit, limit);
-    update.residues[i] =
-        residue_of(settings_.nearest ? std::llround(units) : round_at_random(units, coins), settings_.bits);
+// Magnitudes are ordered as their bits are, with infinity and NaN at the top.
+GOSSAMER_MULTIVERSION
+VectorSurvey survey_floats(const float* values, std::size_t count) {
+  std::uint32_t peak = 0, sum = 0, parity = 0;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto bits = std::bit_cast<std::uint32_t>(values[i]);
+    peak = std::max(peak, bits & 0x7FFFFFFFU);
+    sum += bits;
+    parity ^= bits;
   }
-  return update;
+  return {std::bit_cast<float>(peak), std::uint64_t{sum} << 32U | parity};
 }
 
-std::optional<std::vector<float>> BoundedEncoding::decode(std::span<const std::uint32_t> sum,
-                                                          std::uint64_t total_weight,
-                                                          const RandomRotation* rotation) const {
-  if (total_weight == 0) return {};
-  return decode_residues(sum, settings_.bits, rotation, scale_ * static_cast<double>(total_weight));
+// A sum with 1.5 * 2^52 is rounded to an integer, and has that integer's residue in its low bits. The dither
+// stays 2^-17 inside +-1/2, so integers stay, and the error of the product cannot pass the last unit.
+GOSSAMER_MULTIVERSION
+void round_with_dither(const float* __restrict values, std::size_t count, double factor, std::uint64_t key,
+                       std::uint32_t mask, std::uint32_t* __restrict residues) {
+  const auto low = static_cast<std::uint32_t>(key), high = static_cast<std::uint32_t>(key >> 32U);
+  for (std::size_t i = 0; i < count; ++i) {
+    std::uint32_t draw = (static_cast<std::uint32_t>(i) + low) * 0x9E3779B1U;
+    draw = (draw ^ draw >> 16U ^ high) * 0x85EBCA6BU;
+    draw = (draw ^ draw >> 13U) * 0xC2B2AE35U;
+    const double dither = (static_cast<std::int32_t>(draw >> 16U) - 32767.5) * 0x1p-16;
+    const double shifted = (factor * values[i] + dither) + 0x1.8p52;
+    residues[i] = static_cast<std::uint32_t>(std::bit_cast<std::uint64_t>(shifted)) & mask;
+  }
+}
+
+}  // namespace
+
+VectorSurvey survey_of(std::span<const float> values) { return survey_floats(values.data(), values.size()); }
+
+BoundedEncoding::BoundedEncoding(unsigned bits, std::uint64_t clients, double bound) : bits_(bits) {
+  check_residue_bits(bits);
+  if (clients == 0 || units_per_client(bits, clients) == 0)
+    throw ConfigError("clients = " + std::to_string(clients) + ": expected 1 to " +
+                      std::to_string(units_per_client(bits, 1)) + " with " + std::to_string(bits) + " bits");
+  scale_ = static_cast<double>(units_per_client(bits, clients)) / bound;
+}
+
+void BoundedEncoding::encode(std::span<const float> values, double weight, std::uint64_t key,
+                             std::span<std::uint32_t> residues) const {
+  round_with_dither(values.data(), values.size(), scale_ * weight, key, residue_of(-1, bits_),
+                    residues.data());
 }
 
 }  // namespace gossamer

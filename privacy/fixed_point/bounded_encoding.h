@@ -1,53 +1,40 @@
 // Fixed point for a secure sum without noise: the sum cannot overflow.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
-#include <vector>
-
-#include "privacy/fixed_point/random_rotation.h"
-#include "privacy/noise/noise_source.h"
 
 namespace gossamer {
 
-struct BoundedSettings {
-  unsigned bits = 32;
-  std::uint64_t clients = 1;      // most summands
-  double bound = 1;               // values are clamped to +-bound, after the rotation if there is one
-  std::uint64_t most_weight = 1;  // larger weights are capped
-  std::optional<double> scale{};  // integer units per 1; by default the largest that cannot overflow
-  bool nearest = false;           // round to the nearest integer, which loses small values, and not at random
+// One pass over a vector.
+struct VectorSurvey {
+  float peak = 0;          // the largest magnitude; not finite if a value is not
+  std::uint64_t mark = 0;  // depends on all values
 };
-
-struct BoundedUpdate {
-  std::vector<std::uint32_t> residues;
-  std::uint64_t weight = 0;  // after the cap; to be summed securely too (total_encoding.h)
-  std::size_t clamped = 0;   // values beyond the bound; depends on the data, so never sent unmasked
-};
+VectorSurvey survey_of(std::span<const float> values);
 
 // Immutable.
 class BoundedEncoding {
  public:
-  // Throws ConfigError if a setting is out of range, unless clients * ceil(scale * most_weight * bound) <
-  // 2^(bits-1), or if `nearest` is set and scale * bound < 128.
-  explicit BoundedEncoding(const BoundedSettings& settings);
+  // The largest magnitude that each of `clients` summands may have. Requires 2 <= bits <= 63 and clients > 0.
+  static std::uint64_t units_per_client(unsigned bits, std::uint64_t clients) noexcept {
+    return ((std::uint64_t{1} << (bits - 1)) - 1) / clients;
+  }
 
+  // For weighted values within +-bound. Throws ConfigError if the bits leave no unit per client.
+  BoundedEncoding(unsigned bits, std::uint64_t clients, double bound);
+
+  // Integer units per 1.
   double scale() const noexcept { return scale_; }
 
-  // Rounds scale * weight * value. Throws RunError if a value is not finite.
-  BoundedUpdate encode(std::span<const float> values, std::uint64_t weight, NoiseSource& rounding,
-                       const RandomRotation* rotation = nullptr) const;
-
-  // The weighted mean. Returns nothing if the total weight is 0.
-  std::optional<std::vector<float>> decode(std::span<const std::uint32_t> sum, std::uint64_t total_weight,
-                                           const RandomRotation* rotation = nullptr) const;
+  // Rounds scale * weight * value at random, without bias; `key` names the draws. Requires finite values,
+  // weight * |value| <= bound, and as many residues as values.
+  void encode(std::span<const float> values, double weight, std::uint64_t key,
+              std::span<std::uint32_t> residues) const;
 
  private:
-  BoundedSettings settings_;
+  unsigned bits_;
   double scale_;
-  double most_units_;  // that one client may add to a value
 };
 
 }  // namespace gossamer

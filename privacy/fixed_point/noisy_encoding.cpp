@@ -15,7 +15,7 @@ namespace {
 
 static_assert(DiscreteGaussian::kLeast == kLeastSigma);
 
-constexpr double kFittedDeviations = 4;
+constexpr unsigned kAmpleBits = 24;         // from here on eight deviations of a sum fit, and not four
 constexpr double kMostScaledNorm = 0x1p31;  // squared norms then fit 64 bits
 
 std::uint64_t honest_survivors(const NoisySettings& settings) {
@@ -51,7 +51,8 @@ double fitting_scale(const NoisySettings& settings) {
   const auto clients = static_cast<double>(settings.clients);
   const double deviation = share_deviation(settings), most_norm = clients * settings.clip_norm;
   const double signal = most_norm * most_norm / static_cast<double>(RandomRotation::window(settings.values));
-  const double fitted = std::ldexp(1.0, static_cast<int>(settings.bits) - 1) / kFittedDeviations;
+  const double fitted =
+      std::ldexp(1.0, static_cast<int>(settings.bits) - 1) / (settings.bits < kAmpleBits ? 4 : 8);
   const double room = std::max(0.0, fitted * fitted - clients / 4);
   const double scale = std::min(std::sqrt(room / (signal + clients * deviation * deviation)),
                                 kMostScaledNorm / settings.clip_norm);
@@ -100,11 +101,23 @@ std::vector<std::int64_t> NoisyEncoding::round(std::span<const float> update, co
 std::vector<std::uint32_t> NoisyEncoding::encode(std::span<const float> update,
                                                  const RandomRotation& rotation, NoiseSource& secret) const {
   ExactCoins coins(secret);
+  // The noise comes first, so that with privacy.insecure_seed it does not depend on the update.
+  std::vector<std::uint32_t> residues(settings_.values);
+  for (std::uint32_t& residue : residues) residue = residue_of(noise_.draw(coins), settings_.bits);
   const std::vector<std::int64_t> rounded = round(update, rotation, coins);
-  std::vector<std::uint32_t> residues(rounded.size());
   for (std::size_t i = 0; i < rounded.size(); ++i)
-    residues[i] = residue_of(rounded[i] + noise_.draw(coins), settings_.bits);
+    residues[i] = residue_of(rounded[i] + residues[i], settings_.bits);
   return residues;
+}
+
+void NoisyEncoding::add_shares(std::span<std::uint32_t> sum, std::uint64_t shares,
+                               NoiseSource& secret) const {
+  ExactCoins coins(secret);
+  for (std::uint32_t& residue : sum) {
+    std::int64_t value = residue;
+    for (std::uint64_t share = 0; share < shares; ++share) value += noise_.draw(coins);
+    residue = residue_of(value, settings_.bits);
+  }
 }
 
 std::vector<float> NoisyEncoding::decode(std::span<const std::uint32_t> sum,

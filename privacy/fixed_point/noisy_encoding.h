@@ -26,9 +26,9 @@ struct NoisySettings {
 // Immutable.
 class NoisyEncoding {
  public:
-  // Chooses the scale so that four deviations of the sum fit. A value beyond them wraps, which costs accuracy
-  // and no privacy. Throws ConfigError if a setting is out of range, no honest client is left, or the bits
-  // are too few for a sigma of 1/2.
+  // Chooses the scale so that four deviations of the sum fit, or eight from 24 bits on. A value beyond them
+  // wraps, which costs accuracy and no privacy. Throws ConfigError if a setting is out of range, no honest
+  // client is left, or the bits are too few for a sigma of 1/2.
   explicit NoisyEncoding(const NoisySettings& settings);
 
   // Integer units per 1.
@@ -47,6 +47,9 @@ class NoisyEncoding {
   // release().honest_clients.
   std::vector<std::uint32_t> encode(std::span<const float> update, const RandomRotation& rotation,
                                     NoiseSource& secret) const;
+
+  // Adds the noise of so many further clients to a sum.
+  void add_shares(std::span<std::uint32_t> sum, std::uint64_t shares, NoiseSource& secret) const;
 
   // The noisy sum of the clipped updates; not their mean.
   std::vector<float> decode(std::span<const std::uint32_t> sum, const RandomRotation& rotation) const;

@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <string>
 
+#include "core/simd.h"
 #include "privacy/noise/noise_source.h"
 
 namespace gossamer {
@@ -12,24 +13,44 @@ namespace {
 
 constexpr std::uint64_t kRotationStream = ~std::uint64_t{0};  // no client has this number
 
-// Without the factor. Recursion keeps the short distances within the cache.
-void walsh_hadamard(std::span<double> values) {
-  constexpr std::size_t kCached = 1024;
-  std::size_t distance = 1;
-  if (values.size() > kCached) {
-    distance = values.size() / 2;
-    walsh_hadamard(values.first(distance));
-    walsh_hadamard(values.last(distance));
+// Two stages at once, on four runs of `count` values.
+GOSSAMER_MULTIVERSION
+void hadamard_of_quarters(double* __restrict a, double* __restrict b, double* __restrict c,
+                          double* __restrict d, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i) {
+    const double ab = a[i] + b[i], ba = a[i] - b[i], cd = c[i] + d[i], dc = c[i] - d[i];
+    a[i] = ab + cd;
+    b[i] = ba + dc;
+    c[i] = ab - cd;
+    d[i] = ba - dc;
   }
-  for (; distance < values.size(); distance *= 2) {
-    for (std::size_t begin = 0; begin < values.size(); begin += 2 * distance) {
-      for (std::size_t i = begin; i < begin + distance; ++i) {
-        const double a = values[i], b = values[i + distance];
-        values[i] = a + b;
-        values[i + distance] = a - b;
-      }
+}
+
+// A constant size lets the compiler unroll all stages.
+template <std::size_t kSize>
+void small_hadamard(double* values) {
+  if constexpr (kSize > 1) {
+    small_hadamard<kSize / 2>(values);
+    small_hadamard<kSize / 2>(values + kSize / 2);
+    for (std::size_t i = 0; i < kSize / 2; ++i) {
+      const double a = values[i], b = values[i + kSize / 2];
+      values[i] = a + b;
+      values[i + kSize / 2] = a - b;
     }
   }
+}
+
+// Without the factor. Recursion keeps the short distances within the cache.
+void walsh_hadamard(std::span<double> values) {
+  double* const first = values.data();
+  if (values.size() < 2) return;
+  if (values.size() == 2) return small_hadamard<2>(first);
+  if (values.size() == 16) return small_hadamard<16>(first);
+  if (values.size() == 32) return small_hadamard<32>(first);
+  const std::size_t quarter = values.size() / 4;
+  for (std::size_t begin = 0; begin < values.size(); begin += quarter)
+    walsh_hadamard(values.subspan(begin, quarter));
+  hadamard_of_quarters(first, first + quarter, first + 2 * quarter, first + 3 * quarter, quarter);
 }
 
 }  // namespace

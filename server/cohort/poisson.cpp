@@ -37,7 +37,7 @@ class PoissonSampler final : public CohortSampler {
    public:
     Draws(const PrivacyPlan& plan, std::uint64_t seed, Round round)
         : rng_(seed, Purpose::cohort, 0, static_cast<std::uint64_t>(round)) {
-      if (plan.placement == Placement::central)
+      if (has_noisy_sums(plan.placement))
         source_ = make_noise_source(plan, kCohortDraws, static_cast<std::uint64_t>(round));
     }
     std::uint64_t next() {

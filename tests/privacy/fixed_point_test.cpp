@@ -90,70 +90,59 @@ TEST(RandomRotation, DependsOnSeedAndRoundAndChecksTheSize) {
   EXPECT_THROW(RandomRotation(101, 1, 2).undo(first), std::logic_error);
 }
 
+ResidueSum residues_of(const BoundedEncoding& encoding, const std::vector<float>& values, double weight,
+                       std::uint64_t key) {
+  ResidueSum residues(values.size());
+  encoding.encode(values, weight, key, residues);
+  return residues;
+}
+
 TEST(BoundedEncoding, WorkedExample) {
-  const BoundedEncoding encoding({.bits = 16, .clients = 3, .bound = 2, .scale = 256, .nearest = true});
-  EXPECT_EQ(encoding.encode(std::vector{0.5F, -1.25F, 0.3F}, 1, *make_insecure_noise_source(1)).residues,
-            (ResidueSum{128, 65216, 77}));
-  EXPECT_EQ(encoding.decode(ResidueSum{65421}, 1), std::vector{-0.44921875F});
-  EXPECT_FALSE(encoding.decode(ResidueSum{0}, 0).has_value());
+  const BoundedEncoding encoding(16, 3, 10922 / 256.0);
+  EXPECT_EQ(encoding.scale(), 256);
+  int rounded_up = 0;
+  for (std::uint64_t key = 0; key < 10'000; ++key) {
+    const ResidueSum residues = residues_of(encoding, {0.5F, -1.25F, 0.3F}, 1, key);
+    ASSERT_TRUE((residues == ResidueSum{128, 65216, 77}) || (residues == ResidueSum{128, 65216, 76}));
+    rounded_up += residues[2] == 77 ? 1 : 0;
+  }
+  EXPECT_NEAR(rounded_up, 8000, 160);  // of 76.8; four standard errors
+  EXPECT_EQ(decode_residues(ResidueSum{65421}, 16, nullptr, 256), std::vector{-0.44921875F});
 }
 
 TEST(BoundedEncoding, ExtremeCohortsDoNotOverflow) {
-  const auto rounding = make_insecure_noise_source(1);
+  std::vector<float> values(200'000, 0.3F);
+  std::fill(values.begin() + 100'000, values.end() - 1, -0.3F);
+  values.back() = 0;
   for (const unsigned bits : {4U, 8U, 16U, 31U, 32U}) {
-    const BoundedEncoding encoding({.bits = bits, .clients = 7, .bound = 0.3, .most_weight = 11});
+    const BoundedEncoding encoding(bits, 7, 11 * static_cast<double>(0.3F));
     ResidueSum sum;
-    for (int client = 0; client < 7; ++client) {
-      const BoundedUpdate update = encoding.encode(std::vector{3e38F, -0.31F, 0.0F}, 1000, *rounding);
-      EXPECT_EQ(update.weight, 11U);
-      EXPECT_EQ(update.clamped, 2U);
-      add_modulo(sum, update.residues, bits);
-    }
-    EXPECT_EQ(encoding.decode(sum, 77), (std::vector{0.3F, -0.3F, 0.0F})) << bits;
+    for (std::uint64_t client = 0; client < 7; ++client)
+      add_modulo(sum, residues_of(encoding, values, 11, client), bits);
+    EXPECT_EQ(decode_residues(sum, bits, nullptr, 77 * encoding.scale()), values) << bits;
   }
 }
 
-TEST(BoundedEncoding, RefusesAPossibleOverflowAndValuesThatAreNotFinite) {
-  EXPECT_NO_THROW(BoundedEncoding({.bits = 16, .clients = 127, .scale = 258}));  // 32766
-  EXPECT_THROW(BoundedEncoding({.bits = 16, .clients = 127, .scale = 258.001}), ConfigError);
-  EXPECT_THROW(BoundedEncoding({.bits = 16, .clients = 128, .scale = 256}), ConfigError);  // 32768
-  EXPECT_THROW(BoundedEncoding({.bits = 16, .clients = 64, .most_weight = 2, .scale = 256}), ConfigError);
-  EXPECT_THROW(BoundedEncoding({.bits = 8, .clients = 128}), ConfigError);
-  EXPECT_THROW(BoundedEncoding({.bits = 33}), ConfigError);
-  EXPECT_THROW(BoundedEncoding({.bound = 0}), ConfigError);
-  for (const float value : {std::nanf(""), std::numeric_limits<float>::infinity()})
-    EXPECT_THROW(
-        BoundedEncoding(BoundedSettings{}).encode(std::vector{value}, 1, *make_insecure_noise_source(1)),
-        RunError);
+TEST(BoundedEncoding, RefusesAPossibleOverflow) {
+  EXPECT_EQ(BoundedEncoding(16, 127, 1).scale(), 258);  // 32766
+  EXPECT_EQ(BoundedEncoding(16, 128, 1).scale(), 255);  // 256 would give 32768
+  EXPECT_THROW(BoundedEncoding(8, 128, 1), ConfigError);
+  EXPECT_THROW(BoundedEncoding(33, 1, 1), ConfigError);
 }
 
-TEST(BoundedEncoding, ValuesBelowOneUnitAreKeptOnAverageOrRefused) {
-  BoundedSettings settings{.bits = 16, .clients = 100, .most_weight = 1000};
-  const BoundedEncoding encoding(settings);
-  const auto update = encoding.encode(std::vector(10'000, 0.5F), 1, *make_insecure_noise_source(1));
-  const std::vector<float> decoded = encoding.decode(update.residues, 1).value();
-  EXPECT_NEAR(std::accumulate(decoded.begin(), decoded.end(), 0.0) / 10'000, 0.5, 0.05);
-  settings.nearest = true;
-  EXPECT_THROW(BoundedEncoding{settings}, ConfigError);
+TEST(BoundedEncoding, ValuesBelowOneUnitAreKeptOnAverageAndKeysAreIndependent) {
+  const BoundedEncoding encoding(16, 1, 32767);
+  const std::vector<float> values(40'000, 0.1F);
+  const ResidueSum first = residues_of(encoding, values, 1, 0x1234'5678'9ABC'DEF0U);
+  const ResidueSum second = residues_of(encoding, values, 1, 0x8765'4321'9ABC'DEF0U);
+  EXPECT_NEAR(std::accumulate(first.begin(), first.end(), 0.0), 4000, 240);
+  EXPECT_NEAR(std::inner_product(first.begin(), first.end(), second.begin(), 0.0), 400, 80);
 }
 
-TEST(BoundedEncoding, RotatedWeightedMeanHasTheErrorOfRounding) {
-  constexpr std::size_t kSize = 10'000;
-  const BoundedEncoding encoding({.bits = 16, .clients = 10, .bound = 0.06, .most_weight = 10});
-  const RandomRotation rotation(kSize, 3, 4);
-  ResidueSum sum;
-  std::vector<double> error(kSize);
-  for (std::uint64_t weight = 1; weight <= 10; ++weight) {
-    const std::vector<float> values = peaked_update(kSize, 1, weight);
-    const BoundedUpdate update =
-        encoding.encode(values, weight, *make_insecure_noise_source(weight), &rotation);
-    EXPECT_EQ(update.clamped, 0U);
-    add_modulo(sum, update.residues, 16);
-    for (std::size_t i = 0; i < kSize; ++i) error[i] += static_cast<double>(weight) * values[i] / 55;
-  }
-  const std::vector<float> mean = encoding.decode(sum, 55, &rotation).value();
-  for (std::size_t i = 0; i < kSize; ++i) error[i] -= mean[i];
-  EXPECT_NEAR(squared_length(error) / kSize * std::pow(55 * encoding.scale(), 2), 10 / 6.0, 0.1);
+TEST(VectorSurvey, FindsThePeakAndValuesThatAreNotFinite) {
+  EXPECT_EQ(survey_of(std::vector{1.0F, -3.0F, 2.0F}).peak, 3);
+  for (const float value : {std::nanf(""), -std::numeric_limits<float>::infinity()})
+    EXPECT_FALSE(std::isfinite(survey_of(std::vector{3e38F, value, 1.0F}).peak));
 }
 
 TEST(Residues, RandomRoundingHasNoBias) {

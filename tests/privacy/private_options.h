@@ -10,6 +10,7 @@
 #include "core/layout.h"
 #include "core/rng.h"
 #include "privacy/privacy_plan.h"
+#include "privacy/secure_sum/settings.h"
 
 namespace gossamer::testing {
 
@@ -24,7 +25,11 @@ inline Options options_of(const Given& given) {
   schema->add(text_option("cohort.sampler", "uniform", ""));
   schema->add(real_option("cohort.fraction", 1, ""));
   schema->add(integer_option("cohort.size", 0, ""));
+  schema->add(real_option("cohort.deadline_s", 0, ""));
+  schema->add(integer_option("run.seed", 1, ""));
+  schema->add(text_option("server.weighting", "examples", ""));
   add_privacy_options(*schema);
+  secure_sum::add_options(*schema);
   Options options(schema);
   for (const auto& [key, value] : given) options.set(key, value);
   return options;

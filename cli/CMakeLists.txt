@@ -19,6 +19,7 @@ set(sources
   peers.cpp
   picture.cpp
   plot.cpp
+  array_predictions.cpp
   predict.cpp
   privacy_notices.cpp
   program.cpp
@@ -65,8 +66,8 @@ if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources client.cpp keygen.cpp many_clients.cpp server.cpp status_page.cpp status_server.cpp
-                      site_model.cpp site_setup.cpp standby.cpp zmq_peers.cpp)
+  list(APPEND sources client.cpp keygen.cpp many_clients.cpp second_server.cpp server.cpp status_page.cpp
+                      status_server.cpp site_model.cpp site_setup.cpp standby.cpp zmq_peers.cpp)
 endif()
 
 # Benchmarks take as long to compile as all the rest of the program.

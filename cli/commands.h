@@ -11,6 +11,7 @@ int train_command(const CommandLine& line);
 int server_command(const CommandLine& line);
 int client_command(const CommandLine& line);
 int clients_command(const CommandLine& line);  // in client.cpp
+int second_server_command(const CommandLine& line);
 int keygen_command(const CommandLine& line);
 int evaluate_command(const CommandLine& line);
 int predict_command(const CommandLine& line);

@@ -55,7 +55,7 @@ std::map<std::string, Command> command_table() {
 #endif
 #ifdef GOSSAMER_HAVE_ZMQ
       {"server", server_command},     {"client", client_command},   {"keygen", keygen_command},
-      {"clients", clients_command},
+      {"clients", clients_command},   {"second-server", second_server_command},
 #endif
       {"evaluate", evaluate_command}, {"predict", predict_command}, {"plot", plot_command},
       {"list", list_or_write},        {"pca", pca_command},         {"account", account_command},

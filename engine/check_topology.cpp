@@ -99,7 +99,7 @@ void check_tree(const Options& options, const TreePlan& plan) {
   tree_sync_mode(options, plan, plan.aggregator(0));  // refuses an invalid list
   refuse_given("run.resume", options.flag("run.resume") && !can_resume_tree(options),
                "goes on from a checkpoint with sync.mode = bsp and topology.tree.sync = bsp, without "
-               "topology.tree.filter, only: what aggregators keep is not saved");
+               "topology.tree.filter and secure aggregation, only: what aggregators keep is not saved");
 }
 
 // What a server in several shards asks of the rest of the configuration.

@@ -43,6 +43,23 @@ std::string table_of_aggregators(const std::vector<MethodGroup>& groups) {
   return table;
 }
 
+std::string table_of_secure_sums(const std::vector<MethodGroup>& groups) {
+  MethodNames algorithms = names_of(groups, "algorithm.name"), linear = names_of(groups, "server.aggregator");
+  std::erase_if(algorithms, [](const std::string& name) {
+    return refusal_of_combination("parameter_server", "bsp", name) ||
+           rules_of_algorithm(name).traits.reports_on_tau;
+  });
+  std::erase_if(linear,
+                [](const std::string& name) { return !aggregators().make_default(name)->traits().linear; });
+  return "| `privacy.secure_aggregation` | `topology.name` | `sync.mode` | `server.aggregator` | "
+         "`algorithm.name` |\n|---|---|---|---|---|\n"
+         "| `bonawitz` | `parameter_server`, `tree` | `bsp` | " +
+         cell_of(linear) + " | " + cell_of(algorithms) +
+         " |\n| `two_servers` | `parameter_server` | `bsp` | " + cell_of(linear) +
+         " | the same |\n\n[secure_aggregation.md](secure_aggregation.md#with-other-settings) has the other "
+         "keys.\n";
+}
+
 }  // namespace
 
 std::string algorithms_with(bool AlgorithmTraits::*trait, const std::string& last) {
@@ -98,7 +115,7 @@ std::string combinations_page(const std::vector<MethodGroup>& groups) {
       "`.\n"
       "- The program names further requirements if they are not met, such as whole cohorts, or no "
       "server optimizer without a server.\n\n" +
-      table_of_aggregators(groups) +
+      table_of_aggregators(groups) + '\n' + table_of_secure_sums(groups) +
       "\n`gossamer list --combinations docs/combinations.md` writes this page from what the methods state "
       "(`AlgorithmTraits`, `AggregatorTraits`).\n";
   return page;

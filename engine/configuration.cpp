@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/device_choice.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/training_rules.h"
@@ -31,7 +32,7 @@ void check_measured(const Options& options, RunsIn place) {
 
 // What is there for run.device = cuda.
 void check_device(const Options& options, const AlgorithmTraits& algorithm) {
-  if (options.text("run.device") == "cpu") return;
+  if (!wanted_gpu(options)) return;
   const std::string chosen = "run.device = " + options.text("run.device");
   if (!algorithm.trains_on_device)
     refuse("algorithm.name = " + options.text("algorithm.name") + ": trains on the processor only; with " +
@@ -75,7 +76,9 @@ void check_optimizers(const Options& options) {
 void set_client_rate(Options& options) {
   const std::string& optimizer = options.text("client.optimizer");
   if (optimizer == "adagrad") options.set_default("client.lr", "0.01");
-  if (optimizer == "adam" || optimizer == "adamw" || optimizer == "rmsprop")
+  if (optimizer == "adadelta") options.set_default("client.lr", "1");
+  if (optimizer == "adamax" || optimizer == "nadam") options.set_default("client.lr", "0.002");
+  if (optimizer == "adam" || optimizer == "adamw" || optimizer == "amsgrad" || optimizer == "rmsprop")
     options.set_default("client.lr", "0.001");
 }
 
@@ -109,9 +112,10 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
     refuse(*reason);
   }
   const auto topology = topologies().make(options);
+  const auto tree = topology->tree_plan(options.integer("data.clients"));
+  if (tree) check_tree(options, *tree);
+  check_secure_sum(options, traits, tree.get(), place);
   if (topology->kind() == TopologyKind::server) {
-    const auto tree = topology->tree_plan(options.integer("data.clients"));
-    if (tree) check_tree(options, *tree);
     check_aggregator(options, tree.get());
     check_sync(options, traits, tree.get());
     check_min_size(options, tree.get());

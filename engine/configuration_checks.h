@@ -51,6 +51,10 @@ void check_privacy(Options& options, const Topology& topology, const AlgorithmTr
 // refused if the folder belongs to a coordinator that is not trusted. To be called after check_privacy().
 void check_private_states(Options& options, RunsIn place);
 
+// privacy.secure_aggregation and its keys. May set cohort.fraction and cohort.min_size, so it comes before
+// the checks that read them.
+void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree, RunsIn place);
+
 void check_energy(const Options& options, const Topology& topology, RunsIn place);
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);

@@ -89,7 +89,7 @@ KeyUses classify_keys() {
   add(Use::honoured, "privacy",
       "mechanism clipping clip_norm noise_multiplier target_epsilon delta accountant weight_cap "
       "total_weight insecure_seed repeats not_covered secure_aggregation colluding least_colluding lost "
-      "signed least_cohort sum_bits sum_bound largest_weight");
+      "signed least_cohort sum_bits");
   add(Use::honoured, "devices",
       "straggler_fraction straggler_slowdown speed distribution drawn spread shape trace jitter "
       "slow_step_probability slow_step_factor availability availability_period_s dropout");
@@ -104,8 +104,8 @@ KeyUses classify_keys() {
   add(Use::built_in, "data",
       "dataset path test_path test_fraction validation_fraction standardize standardize_target "
       "shared_scale checksum split missing fill target classes features partition alpha "
-      "shared_fraction client_test mean deviation");
-  add(Use::built_in, "model", "name file file_checksum fast_layers loss label_smoothing");
+      "shared_fraction client_test mean deviation inputs ignore_index target_shape");
+  add(Use::built_in, "model", "name file file_checksum fast_layers arrays loss label_smoothing");
   add(Use::limited, "server", "evaluate");
   for (const ValueLimit& limit : value_limits()) uses.emplace(limit.key, Use::limited);
   return uses;

@@ -14,6 +14,7 @@
 #include "core/text.h"
 #include "engine/combinations.h"
 #include "engine/compression_notices.h"
+#include "engine/sum_notices.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {
@@ -165,6 +166,7 @@ void announce_choices(const Options& options) {
   announce_aggregator(options);
   announce_cosine(options);
   announce_compression(options);
+  announce_secure_sum(options);
 }
 
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes) {

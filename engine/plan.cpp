@@ -9,8 +9,11 @@
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
+#include "compression/summed_form.h"
 #include "core/cohort_size.h"
 #include "core/subtree_report.h"
+#include "privacy/fixed_point/round_encoding.h"
+#include "privacy/secure_sum/settings.h"
 #include "server/edge_aggregator.h"
 #include "simulation/device_model.h"
 
@@ -37,7 +40,12 @@ FrameBytes frame_bytes(const Options& options, const ParameterLayout& layout) {
     }
   };
   add(down_compressors(), bytes.down, bytes.down_known);
-  add(up_compressors(), bytes.up, bytes.known);
+  if (secure_sum::is_chosen(options)) {
+    const auto encoding = make_round_encoding(options, make_summed_form(options, layout)->layout());
+    bytes.up = kFrameHeaderBytes + encoding->shape({{1, 1, 1}}).bytes();
+  } else {
+    add(up_compressors(), bytes.up, bytes.known);
+  }
   bytes.whole = sends_differences(options) ? plan.shards() * kFrameHeaderBytes + plan.floats() * sizeof(float)
                                            : bytes.down;
   return bytes;
@@ -148,6 +156,8 @@ std::string plan_of_round(const Options& options, const ParameterLayout& layout,
     write_server_plan(out, options, layout, training, devices,
                       std::min(states_mb, static_cast<double>(state_budget) * 1e-6));
   }
+  if (secure_sum::is_chosen(options))
+    out << "# secure aggregation: its keys, shares and exchanges come on top of these bytes and times\n";
   write_states(out, states_mb, state_budget);
   return out.str();
 }

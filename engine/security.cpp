@@ -43,6 +43,8 @@ bool has_key_folder(const Options& options) {
   return std::filesystem::is_directory(options.text("security.key_file"), error);
 }
 
+std::string public_key_of_server(const Options& options) { return server_key(options); }
+
 std::optional<ZmqServerKeys> server_keys(const Options& options) {
   for (const char* key : {"security.clients", "security.server_key"}) {
     if (!options.text(key).empty())

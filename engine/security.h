@@ -13,6 +13,8 @@ namespace gossamer {
 
 // Returns whether security.key_file names a folder, in which client K finds K.key.
 bool has_key_folder(const Options& options);
+// security.server_key, which must be set.
+std::string public_key_of_server(const Options& options);
 // For a socket to which clients connect.
 std::optional<ZmqServerKeys> server_keys(const Options& options);
 // For a client's connection to its server.

@@ -10,9 +10,11 @@
 #include "core/error.h"
 #include "core/reported_loss.h"
 #include "core/text.h"
+#include "privacy/secure_sum/settings.h"
 #include "server/model_round.h"
 #include "server/phases/append.h"
 #include "server/phases/registry.h"
+#include "server/sums/secure_sums.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -58,6 +60,7 @@ std::string tree_sync_mode(const Options& options, const TreePlan& plan, const T
 bool can_resume_tree(const Options& options) {
   const auto is_lockstep = [](const std::string& mode) { return mode == "bsp"; };
   return is_lockstep(options.text("sync.mode")) && options.text("topology.tree.filter") == "none" &&
+         !secure_sum::is_chosen(options) &&
          std::ranges::all_of(split(options.text("topology.tree.sync")), is_lockstep);
 }
 
@@ -100,8 +103,9 @@ std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options,
                                                          const TreeNode& node,
                                                          std::shared_ptr<const Parameters> initial,
                                                          RoundPhases phases) {
+  auto sums = node.over_clients ? make_secure_sums(options, *initial->layout) : nullptr;
   auto coordinator = make_server_coordinator(options_of_node(options, plan, node), std::move(initial),
-                                             children_of(plan, node), std::move(phases));
+                                             children_of(plan, node), std::move(phases), std::move(sums));
   if (!node.over_clients) coordinator->read_updates_with(update_filters().make(options)->codec());
   return coordinator;
 }
@@ -165,6 +169,7 @@ Result<Actions> EdgeAggregator::take(const Order& order, Seconds now) {
   commits_ = samples_ = 0;
   weight_ = loss_ = 0;
   named_.clear();
+  if (tells_round_) coordinator_->follow_round(root_round);
   coordinator_->rebase(std::move(base), (round - 1) * rounds_ * laps_);
   return go_on(now);
 }
@@ -198,7 +203,11 @@ Actions EdgeAggregator::handle(Event event, Seconds now) {
 
 Actions EdgeAggregator::route(Event event, Seconds now) {
   Actions actions;
-  if (relay_.hear(event, now, actions)) return actions;
+  // The answers of secure sums are for this aggregator's own coordinator.
+  const auto* arrived = std::get_if<Arrived>(&event);
+  const bool is_own =
+      arrived != nullptr && arrived->update.info.notes.get_or_default<AnswerNote>().task == WorkTerms::kSum;
+  if (!is_own && relay_.hear(event, now, actions)) return actions;
   if (working_ && held_.empty()) return digested(coordinator_->handle(std::move(event), now), now);
   held_.push_back(std::move(event));
   return actions;
@@ -228,7 +237,7 @@ Actions EdgeAggregator::digested(Actions actions, Seconds now) {
         more = count(*commit, now);
         continue;
       }
-      if (auto* send = std::get_if<SendModel>(&action)) {
+      if (auto* send = std::get_if<SendModel>(&action); send && send->terms.task == WorkTerms::kTrain) {
         if (tells_round_) send->terms.model_round = root_round_;
         const std::size_t header = kFrameHeaderBytes + (tells_round_ ? kNoteBytes<WorkTerms> : 0);
         below_.bytes_down +=

@@ -37,6 +37,7 @@ class Roster {
 
   // Fails if the key is invalid, or if client or key are there already.
   std::optional<Fault> add(ClientId client, const PublicKey& key);
+  bool has(ClientId client) const { return keys_.contains(client); }
   bool lists(ClientId client, const PublicKey& key) const;
   // False also if the client is not listed.
   bool verifies(ClientId client, const Digest& statement, const Signature& signature) const;

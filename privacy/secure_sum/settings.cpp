@@ -77,9 +77,7 @@ std::optional<Settings> settings_of(const Options& options) {
                   .least_colluding = count("privacy.least_colluding"),
                   .lost = options.real("privacy.lost"),
                   .least_cohort = count("privacy.least_cohort"),
-                  .bits = count("privacy.sum_bits"),
-                  .bound = options.real("privacy.sum_bound"),
-                  .most_weight = static_cast<std::uint64_t>(options.integer("privacy.largest_weight"))};
+                  .bits = count("privacy.sum_bits")};
 }
 
 std::shared_ptr<const Roster> roster_of(const Options& options) {
@@ -132,17 +130,6 @@ void add_options(OptionSchema& schema) {
   schema.add(integer_option("privacy.sum_bits", 32, "secure aggregation: bits per value of a masked update")
                  .at_least(2)
                  .at_most(32)
-                 .newer());
-  schema.add(real_option("privacy.sum_bound", 0,
-                         "secure aggregation without distributed noise: values of an update are clamped to "
-                         "this size; 0: chosen by the run")
-                 .at_least(0)
-                 .newer());
-  schema.add(integer_option("privacy.largest_weight", 0,
-                            "secure aggregation: a client counts as at most so many examples; 0: chosen by "
-                            "the run")
-                 .at_least(0)
-                 .at_most(1e9)
                  .newer());
   add_site_options(schema);
 }

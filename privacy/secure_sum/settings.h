@@ -20,8 +20,6 @@ struct Settings {
   double lost = 0;                 // share of a cohort, in all steps together
   std::uint32_t least_cohort = 3;  // this process's own demand
   std::uint32_t bits = 32;
-  double bound = 0;               // of a value, without noise; 0: chosen by the encoding
-  std::uint64_t most_weight = 0;  // 0: chosen by the encoding
 
   std::uint32_t colluding_of(std::size_t clients) const;
   std::uint32_t lost_of(std::size_t clients) const;

@@ -40,7 +40,7 @@ std::vector<std::string> other_values(const OptionSpec& spec) {
       const bool fits = spec.kind == OptionKind::real || number > 1;
       if (fits && number > spec.minimum && number <= spec.maximum) values.push_back(shortest(number));
     }
-    if (spec.minimum > 1) values.push_back(shortest(spec.minimum + 1));
+    if (spec.minimum > 1) values.push_back(shortest(spec.minimum + 2));
   }
   std::erase(values, spec.default_value);
   return values;
@@ -127,7 +127,7 @@ TEST(ForeignLoop, NoiseOnUpdatesHoldsAndNoiseOnExamplesDoesNot) {
   EXPECT_EQ(refusal("central"), "");
   EXPECT_EQ(refusal("example"),
             "privacy.placement = example: adds its noise inside the local steps, which only Gossamer's own "
-            "training loop supports; use privacy.placement = none, client or central");
+            "training loop supports; use privacy.placement = none, client, central or distributed");
 }
 
 TEST(ForeignLoop, EvaluationNeedsSomebodyWhoCan) {

@@ -79,7 +79,7 @@ TEST(TwoServers, TheSecondAnswersOncePerRoundAndModel) {
   ASSERT_TRUE(fleet.second.answer(fleet.question_for({5, 8, 11, 14})));
   fleet.restart_second();
   const auto without_one = [&] { return reason_of(fleet.second.answer(fleet.question_for({5, 8, 11}))); };
-  EXPECT_EQ(without_one(), "a second question for round 1");
+  EXPECT_EQ(without_one(), "a second question for round 1; a run that begins anew needs another run.seed");
   ++fleet.terms.id.round;
   EXPECT_THAT(without_one(), HasSubstr("a second secure sum over one model"));
   fleet.fresh_noise = true;

@@ -1,0 +1,191 @@
+// A question travels as an update of client 0 and its answer as a model; a refusal is `rejected`. Both
+// carry the question's number in `round`.
+#include "engine/second_server.h"
+
+#include <zmq.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "comms/codec.h"
+#include "comms/curve_keys.h"
+#include "comms/throttled_warning.h"
+#include "comms/zmq_socket.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/folder_lock.h"
+#include "core/logging.h"
+#include "engine/limits.h"
+#include "engine/security.h"
+#include "privacy/secure_sum/key_files.h"
+#include "privacy/secure_sum/second_service.h"
+#include "privacy/secure_sum/settings.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::chrono::milliseconds kSecondLooks{50};  // for a request to stop
+
+// The second server's X25519 key serves the seeds' boxes and the connection, whose nonces differ.
+std::string curve_text(const secure_sum::PublicKey& key) {
+  std::string text(kCurveKeyCharacters + 1, '\0');
+  return zmq_z85_encode(text.data(), key.data(), key.size());
+}
+
+// No session: the first server repeats its question over a new connection.
+ZmqLimits second_limits(const Options& options, std::uint64_t max_payload) {
+  ZmqLimits limits = zmq_limits(options, std::max<std::uint64_t>(max_payload, kMaxTextBytes));
+  limits.resume_timeout = {};
+  return limits;
+}
+
+Frame numbered_frame(FrameType type, Round number, secure_sum::ByteSpan bytes) {
+  return make_frame({.type = type, .round = number}, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
+}
+
+class RemoteSecond {
+ public:
+  RemoteSecond(const Options& options, std::function<bool()> stop_requested)
+      : options_(options), stop_requested_(std::move(stop_requested)) {
+    settings_.connect = parse_zmq_address("server.second", options.text("server.second")).text;
+    settings_.reconnect_max = std::chrono::seconds(1);
+    const secure_sum::PublicKey key = secure_sum::second_server_key(options);
+    if (const std::string& own = options.text("security.key_file"); !own.empty())
+      settings_.keys = ZmqClientKeys{read_secret_key(own), curve_text(key)};
+  }
+
+  Result<secure_sum::Bytes> ask(secure_sum::ByteSpan question) {
+    const Result<secure_sum::Context> context = secure_sum::terms_of_question(question);
+    if (!context) return context.fault();
+    make_room(secure_sum::two_server_limits(0, context.value().terms().shape).second_answer);
+    try {
+      return exchange(numbered_frame(FrameType::update, ++asked_, question));
+    } catch (const ConfigError& error) {
+      throw ConfigError("server.second = " + settings_.connect +
+                        ": the keys do not fit; the second server needs this server's public key as "
+                        "security.server_key exactly if this one has security.key_file (" +
+                        error.what() + ")");
+    }
+  }
+
+ private:
+  void make_room(std::uint64_t answer_bytes) {
+    if (transport_ && answer_bytes <= settings_.limits.max_payload_bytes) return;
+    settings_.limits = second_limits(options_, answer_bytes);
+    transport_ = make_zmq_client(settings_);
+  }
+
+  Result<secure_sum::Bytes> exchange(const Frame& question) {
+    using Clock = Transport::Clock;
+    const Clock::time_point start = Clock::now();
+    const auto allowed = patience(options_, "client.server_timeout_s");
+    const std::string name = "the second server at " + settings_.connect;
+    bool has_warned = false;
+    static_cast<void>(transport_->send(0, question));
+    while (!stop_requested_ || !stop_requested_()) {
+      const Result<Message> message = transport_->receive(Clock::now() + kSecondLooks);
+      if (message && message.value().frame.header.round == asked_) {
+        const Frame& frame = message.value().frame;
+        if (frame.header.type == FrameType::model)
+          return secure_sum::Bytes(frame.payload.bytes.begin(), frame.payload.bytes.end());
+        if (frame.header.type == FrameType::rejected)
+          return malformed(name + " refuses " + decode_text(frame).value_or("without a reason"));
+      }
+      if (!message && message.fault().kind != FaultKind::timeout)
+        static_cast<void>(transport_->send(0, question));
+      const auto waited = Clock::now() - start;
+      if (waited > allowed)
+        throw RunError(name + " has not answered for client.server_timeout_s = " +
+                       options_.raw("client.server_timeout_s") +
+                       " s; start it, check security.second_server_key, and go on with run.resume");
+      if (waited > allowed / 10 && !std::exchange(has_warned, true)) log_warning("waiting for " + name);
+    }
+    return Fault{FaultKind::timeout, "stopped before " + name + " answered"};
+  }
+
+  const Options options_;
+  const std::function<bool()> stop_requested_;
+  ZmqClientSettings settings_;
+  std::unique_ptr<Transport> transport_;
+  Round asked_ = 0;
+};
+
+// Clients have checked the shares of each sum, so the second server's own bind only if it states them.
+secure_sum::SiteRules rules_of_second(Options options) {
+  options.set("privacy.secure_aggregation", "two_servers");
+  secure_sum::SiteRules rules = secure_sum::settings_of(options).value_or(secure_sum::Settings{}).rules(0);
+  if (!options.given("privacy.colluding")) rules.colluding = 0;
+  if (!options.given("privacy.lost")) rules.lost = 1;
+  return rules;
+}
+
+ZmqServerSettings second_listener(const Options& options, const std::filesystem::path& folder,
+                                  const secure_sum::Key& secret) {
+  ZmqServerSettings settings;
+  settings.listen = options.text("server.listen");
+  settings.insecure = options.flag("security.insecure");
+  settings.limits =
+      second_limits(options, secure_sum::two_server_limits(secure_sum::kMostClients, {}).question);
+  if (!options.text("security.server_key").empty()) {
+    const std::filesystem::path admitted = folder / "admitted";
+    make_folder(admitted);
+    write_atomically(public_key_file(admitted, 0), public_key_of_server(options) + '\n');
+    settings.keys = ZmqServerKeys{curve_text(secret.value), admitted};
+  } else if (!parse_zmq_address("server.listen", settings.listen).loopback && !settings.insecure) {
+    throw ConfigError("server.listen = " + settings.listen +
+                      ": listening beyond loopback needs security.server_key, the first server's public "
+                      "key, or security.insecure = true");
+  }
+  return settings;
+}
+
+}  // namespace
+
+std::filesystem::path make_second_key(const std::filesystem::path& folder) {
+  make_folder(folder);
+  const std::filesystem::path secret = folder / "second.key";
+  std::filesystem::path published = folder / "second.pub";
+  secure_sum::start_crypto();
+  const secure_sum::Key key = std::filesystem::exists(secret) ? secure_sum::read_secret_file(secret)
+                                                              : secure_sum::make_secret_file(secret);
+  write_atomically(published, secure_sum::hex_of(secure_sum::public_key_of(key)) + '\n');
+  return published;
+}
+
+void serve_as_second(const Options& options, const std::filesystem::path& folder,
+                     const std::function<bool()>& stop_requested,
+                     const std::function<void(const std::string&)>& listening) {
+  make_folder(folder);
+  // Two processes with one key would each answer a question of the same round.
+  const auto lock = lock_folder(folder, std::chrono::seconds(1));
+  if (!lock) throw ConfigError(folder.string() + ": another second server uses this folder");
+  const std::filesystem::path published = make_second_key(folder);
+  const secure_sum::Key secret = secure_sum::read_secret_file(folder / "second.key");
+  secure_sum::SecondService service(secret, rules_of_second(options), secure_sum::roster_of(options), folder);
+  const auto transport = make_zmq_server(second_listener(options, folder, secret));
+  log_info("second server: listening on " + transport->endpoint() + "; its public key is in " +
+           published.string());
+  if (listening) listening(transport->endpoint());
+  ThrottledWarning refusals;
+  while (!stop_requested()) {
+    const Result<Message> message = transport->receive(Transport::Clock::now() + kSecondLooks);
+    if (!message && message.fault().kind == FaultKind::malformed && message.fault().peer > 0)
+      transport->disconnect(message.fault().peer);  // it then asks again
+    if (!message || message.value().frame.header.type != FrameType::update) continue;
+    const Frame& question = message.value().frame;
+    const Round number = question.header.round;
+    const Result<secure_sum::Bytes> answer = service.answer(question.payload.bytes);
+    if (!answer) refusals.warn("refused " + answer.fault().reason);
+    static_cast<void>(transport->send(message.value().from,
+                                      answer ? numbered_frame(FrameType::model, number, answer.value())
+                                             : encode_rejection(0, 0, number, answer.fault().reason, false)));
+  }
+}
+
+SecondLink connect_to_second(const Options& options, std::function<bool()> stop_requested) {
+  const auto second = std::make_shared<RemoteSecond>(options, std::move(stop_requested));
+  return [second](secure_sum::ByteSpan question) { return second->ask(question); };
+}
+
+}  // namespace gossamer

@@ -1,0 +1,56 @@
+#include "privacy/secure_sum/second_service.h"
+
+#include <string>
+#include <utility>
+
+#include "core/error.h"
+#include "core/files.h"
+#include "core/memory.h"
+
+namespace gossamer::secure_sum {
+
+SecondService::SecondService(const Key& secret, SiteRules rules, std::shared_ptr<const Roster> roster,
+                             std::filesystem::path folder)
+    : secret_(secret), rules_(rules), roster_(std::move(roster)), folder_(std::move(folder)) {}
+
+std::filesystem::path SecondService::state_file() const {
+  return folder_ / ("run-" + std::to_string(rules_.run) + ".state");
+}
+
+void SecondService::open_run(std::uint64_t run) {
+  if (server_ && rules_.run == run) return;
+  server_.reset();
+  rules_.run = run;
+  // A value of one bit takes four bytes while it is summed.
+  SecondServer opened(secret_, rules_, usable_memory() / 64, roster_);
+  if (!folder_.empty() && std::filesystem::exists(state_file())) {
+    const std::string state = read_text(state_file());
+    try {
+      opened.restore(std::as_bytes(std::span(state)));
+    } catch (const FileError& error) {
+      throw FileError(state_file().string() + ": " + error.what());
+    }
+  }
+  server_.emplace(std::move(opened));
+}
+
+Result<Bytes> SecondService::answer(ByteSpan question) {
+  const Result<Context> context = terms_of_question(question);
+  if (!context) return context.fault();
+  open_run(context.value().terms().run);
+  SecondServer& server = server_.value();  // NOLINT(bugprone-unchecked-optional-access): just opened
+  Result<Bytes> reply = server.answer(question);
+  if (reply && !folder_.empty()) {
+    AtomicFile file(state_file());
+    file.append(server.save());
+    file.commit();
+  }
+  return reply;
+}
+
+Result<Context> terms_of_question(ByteSpan question) {
+  Cursor in(question);
+  return read_terms(in, Step::unmask);
+}
+
+}  // namespace gossamer::secure_sum

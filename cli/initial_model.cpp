@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "cli/model_files.h"
+#include "client/datasets/array_options.h"
 #include "client/datasets/normalised.h"
 #include "client/datasets/shared_scale.h"
 #include "client/models/described_model.h"
+#include "client/models/weight_names.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text.h"
@@ -93,11 +95,10 @@ void take_described_examples(const DataDescription& data, Options& options) {
   if (is_table && !data.shape.names.empty()) {
     options.set("data.columns", joined(data.shape.names, ","));
   } else {
-    std::vector<std::string> extents;
-    extents.reserve(data.shape.features.size());
-    for (const std::int64_t extent : data.shape.features) extents.push_back(std::to_string(extent));
-    options.set("data.features", joined(extents, ","));
+    options.set("data.features", features_setting(data.shape));
   }
+  if (data.shape.has_label_array())
+    take_unless_given(options, "data.target_shape", listed_extents(data.shape.label_extents));
   if (is_table) take_unless_given(options, "data.label", data.label);
   if (is_table && !data.merges.empty()) {
     take_unless_given(options, "data.merge_classes", data.merges);
@@ -110,6 +111,18 @@ void take_described_examples(const DataDescription& data, Options& options) {
   options.set("data.missing", data.missing == MissingRule::mean ? "mean" : "drop");
   if (!data.preparation.fill.empty())
     take_unless_given(options, "data.fill", fill_text(data.preparation.fill));
+}
+
+// Every process takes them from its own model.file.
+void check_frozen_values(const std::string& file, const Model& model) {
+  const ParameterLayout& layout = *model.layout();
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (tensor.role == TensorRole::frozen &&
+        !std::ranges::equal(
+            std::as_bytes(model.values().subspan(tensor.offset, tensor.size)),
+            std::as_bytes(layout.frozen().subspan(tensor.offset - layout.parameter_count(), tensor.size))))
+      throw FileError(file + ": " + differs_from_module_clause(tensor.name));
+  }
 }
 
 std::optional<ModelDescription> description_of_initial(const Options& options) {
@@ -154,6 +167,7 @@ std::optional<FeatureKind> load_initial_model(const Options& options, const Fede
                                               Model& model) {
   const std::string& file = options.text("model.initial");
   load_weights(model, file);
+  check_frozen_values(file, model);
   const std::optional<ModelDescription> description = inspect_model_file(file).description;
   if (!description) return std::nullopt;
   const ExampleShape then = description->data.shape, now = describe_data(options, data).shape;

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "cli/array_predictions.h"
 #include "cli/commands.h"
 #include "cli/csv_field.h"
 #include "cli/saved_model.h"
@@ -97,23 +98,9 @@ class PredictionTable {
   std::size_t lines_ = 0;
 };
 
-}  // namespace
-
-int predict_command(const CommandLine& line) {
-  for (const std::string flag : {"model", "input"}) {
-    if (const auto values = line.all_extra.find(flag);
-        values != line.all_extra.end() && values->second.size() > 1)
-      throw ConfigError("--" + flag + " is given more than once; gossamer predict takes one");
-  }
-  const SavedModel saved = open_saved_model(line, line.extra.at("model"));
-  if (saved.lacks_personal_layers()) {
-    if (saved.is_safetensors) throw ConfigError(lack_of_personal_layers(saved));
-    log_warning(lack_of_personal_layers(saved));
-  }
-  const std::string& input = line.extra.at("input");
-  NewExamples found = read_new_examples(saved.description.data, input);
+template <class Table>
+void predict_into(Table& table, const SavedModel& saved, const NewExamples& found, const std::string& input) {
   const auto examples = prepared(found.examples, saved.description.data.preparation);
-  PredictionTable table(line, saved, std::move(found.files));
   const auto share_of = [&](std::size_t count) {
     return input + ": " + std::to_string(count) + " of " + std::to_string(examples->size()) +
            " examples have ";
@@ -132,8 +119,9 @@ int predict_command(const CommandLine& line) {
   Evaluator evaluator(*saved.model, examples);
   evaluator.watch([&](const at::Tensor& logits, const at::Tensor&) {
     const at::Tensor rows = logits.contiguous();
-    const auto width = static_cast<std::size_t>(rows.size(1));
-    for (std::size_t i = 0; i < static_cast<std::size_t>(rows.size(0)); ++i) {
+    const std::int64_t labels = examples->shape().labels;
+    const auto width = static_cast<std::size_t>(rows.size(1) * labels);
+    for (std::size_t i = 0; i < static_cast<std::size_t>(rows.size(0) / labels); ++i) {
       if (std::ranges::binary_search(incomplete, static_cast<std::uint32_t>(table.lines()))) {
         table.add_empty();
       } else if (!table.add({rows.data_ptr<float>() + i * width, width})) {
@@ -145,10 +133,41 @@ int predict_command(const CommandLine& line) {
   if (!not_finite.empty())
     log_warning(share_of(not_finite.size()) + "no finite output, and so an empty line; the first is number " +
                 std::to_string(not_finite.front()));
-  if (const auto out = line.extra.find("out"); out != line.extra.end()) {
-    write_atomically(out->second, table.text());
+}
+
+}  // namespace
+
+int predict_command(const CommandLine& line) {
+  for (const std::string flag : {"model", "input"}) {
+    if (const auto values = line.all_extra.find(flag);
+        values != line.all_extra.end() && values->second.size() > 1)
+      throw ConfigError("--" + flag + " is given more than once; gossamer predict takes one");
+  }
+  const SavedModel saved = open_saved_model(line, line.extra.at("model"));
+  if (saved.lacks_personal_layers()) {
+    if (saved.is_safetensors) throw ConfigError(lack_of_personal_layers(saved));
+    log_warning(lack_of_personal_layers(saved));
+  }
+  const std::string& input = line.extra.at("input");
+  NewExamples found = read_new_examples(saved.description.data, input);
+  const auto out = line.extra.find("out");
+  std::string text;
+  if (saved.description.data.shape.has_label_array()) {
+    ArrayPredictions predictions(saved.description.data, line.extra.contains("probabilities"));
+    predict_into(predictions, saved, found, input);
+    const bool is_for_terminal = out == line.extra.end() && ::isatty(STDOUT_FILENO) != 0;
+    for (std::string& file : found.files) file = csv_field(is_for_terminal ? printable(file) : file);
+    text = out != line.extra.end() && out->second.ends_with(".npy") ? predictions.array()
+                                                                    : predictions.table(found.files);
   } else {
-    std::fwrite(table.text().data(), 1, table.text().size(), stdout);
+    PredictionTable table(line, saved, std::move(found.files));
+    predict_into(table, saved, found, input);
+    text = table.text();
+  }
+  if (out != line.extra.end()) {
+    write_atomically(out->second, text);
+  } else {
+    std::fwrite(text.data(), 1, text.size(), stdout);
   }
   return 0;
 }

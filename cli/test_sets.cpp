@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <utility>
 
+#include "client/datasets/array_inputs.h"
+#include "client/datasets/array_options.h"
 #include "client/datasets/data_changes.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/pictures.h"
@@ -66,7 +68,8 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
     shape.kind = FeatureKind::pixels;
     raw.set = read_labelled_pictures(shape, input);
   } else if (data.shape.features.size() == 1 && data.shape.kind == FeatureKind::reals &&
-             !input.ends_with(".npy") && !input.ends_with(".npz")) {
+             !data.shape.has_label_array() && data.shape.arrays.size() < 2 && !input.ends_with(".npy") &&
+             !input.ends_with(".npz")) {
     raw = read_test_rows(data, input);
   } else {
     throw ConfigError("--input = " + input +
@@ -84,7 +87,8 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
 // The configuration, so that it gives the values of its files in the model's columns and classes.
 Options reading_plainly(Options options, const SavedModel& saved) {
   const DataDescription& data = saved.description.data;
-  if (!options.given("data.dataset")) {
+  if (!options.given("data.dataset") ||
+      (options.text("data.dataset") == "npy" && dataset_of(saved) == "npy")) {
     for (const auto& [key, value] : saved.description.keys) {
       if (key.starts_with("data.") && !options.given(key)) options.set(key, value);
     }
@@ -119,6 +123,11 @@ void check_fits(const SavedModel& saved, const ExampleShape& found) {
     throw ConfigError(start + "columns; the model has data.columns = " + joined(shape.names, ","));
   if (differ(found.class_names, shape.class_names))
     throw ConfigError(start + "classes; the model has data.classes = " + joined(shape.class_names, ","));
+  if (found.label_extents != shape.label_extents || found.is_multi_label != shape.is_multi_label)
+    throw ConfigError(start + "targets than the model; give the data.target and the arrays of its run");
+  if (shape.arrays.size() > 1 && !have_same_features(found, shape))
+    throw ConfigError(start + "inputs: " + features_setting(found) + " values, and the model " +
+                      features_setting(shape));
   if (found.features != shape.features || found.labels != shape.labels || found.classes > shape.classes ||
       found.has_numbers() != shape.has_numbers() ||
       (found.kind == FeatureKind::tokens) != (shape.kind == FeatureKind::tokens))

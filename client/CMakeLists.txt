@@ -9,13 +9,15 @@ gossamer_library(gossamer_descriptions
           datasets/partition.cpp datasets/partition_dirichlet.cpp datasets/partition_iid.cpp
           datasets/partition_natural.cpp datasets/partition_quantity_skew.cpp datasets/partition_shards.cpp
           optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
-          optimizers/rmsprop.cpp optimizers/sgd.cpp
+          optimizers/rmsprop.cpp optimizers/sgd.cpp optimizers/adadelta.cpp optimizers/adamax.cpp
+          optimizers/amsgrad.cpp optimizers/nadam.cpp device_choice.cpp
           trainers/algorithm_rules.cpp trainers/client_options.cpp trainers/descriptions.cpp
           trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/line_search_rules.cpp trainers/presets.cpp
           trainers/training_checks.cpp trainers/vectors.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms)
 # Loops over floats: roots that need not set errno can be vectorised.
 set_source_files_properties(optimizers/adagrad.cpp optimizers/adam.cpp optimizers/rmsprop.cpp
+  optimizers/adadelta.cpp optimizers/adamax.cpp optimizers/amsgrad.cpp optimizers/nadam.cpp
   optimizers/sgd.cpp trainers/vectors.cpp PROPERTIES COMPILE_OPTIONS -fno-math-errno)
 
 # A client without its training loop, and without libtorch.
@@ -23,6 +25,7 @@ gossamer_library(gossamer_session
   SOURCES
     answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
     saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
+    site_sums.cpp sum_folder.cpp summing.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)
@@ -46,6 +49,14 @@ if(GOSSAMER_WITH_TORCH)
       models/described_model.cpp
       models/dp_cnn.cpp
       models/easgd_cnn.cpp
+      models/attention_kernels.cpp
+      models/fused_attention.cpp
+      models/group_norm.cpp
+      models/matrix_product.cpp
+      models/product_kernels.cpp
+      models/script_dropout.cpp
+      models/tap_convolution.cpp
+      models/tap_kernels.cpp
       models/layers.cpp
       models/lenet.cpp
       models/logistic.cpp
@@ -65,13 +76,31 @@ if(GOSSAMER_WITH_TORCH)
       models/resnet18.cpp
       models/script_comparison.cpp
       models/script_graph.cpp
+      models/script_input_choice.cpp
+      models/script_inputs.cpp
+      models/script_loss.cpp
       models/script_model.cpp
+      models/script_outputs.cpp
       models/script_modes.cpp
       models/script_operators.cpp
       models/script_rewrite.cpp
       models/script_state.cpp
       models/separable_convolution.cpp
       models/state_dict.cpp
+      models/state_dict_reader.cpp
+      models/attention.cpp
+      models/newer_operators.cpp
+      models/script_file.cpp
+      models/script_mending.cpp
+      models/script_weights.cpp
+      models/weight_files.cpp
+      models/weight_names.cpp
+      models/batched_layers.cpp
+      models/batched_pass.cpp
+      models/batched_values.cpp
+      models/batching_rules.cpp
+      models/lstm_layer.cpp
+      models/script_lstm.cpp
       models/torch_reason.cpp
       optimizers/selective_decay.cpp
       out_of_memory.cpp
@@ -107,6 +136,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/gradient_exchange.cpp
       trainers/layer_products.cpp
       trainers/layer_tracer.cpp
+      trainers/layer_trial.cpp
       trainers/local_work.cpp
       trainers/minibatches.cpp
       trainers/one_by_one_gradients.cpp
@@ -129,9 +159,13 @@ if(GOSSAMER_WITH_TORCH)
   set_source_files_properties(
     trainers/example_kernels.cpp trainers/stack_kernels.cpp
     PROPERTIES COMPILE_OPTIONS -fno-math-errno SKIP_PRECOMPILE_HEADERS ON)
+  # The words of the pickle format are too common to share a group with other files.
+  set_source_files_properties(models/state_dict.cpp models/state_dict_reader.cpp
+    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
   # Compiled once for each kind of processor.
   set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp
     models/depthwise_kernels.cpp models/narrow_kernels.cpp models/pooled_kernels.cpp
+    models/attention_kernels.cpp models/product_kernels.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
     COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 endif()

@@ -44,15 +44,31 @@ double explained(const at::Tensor& outputs, const at::Tensor& labels, double var
   return sum;
 }
 
-NumberSums sum_errors(const at::Tensor& outputs, const at::Tensor& labels) {
+// With several numbers per example, R^2 compares each with its own mean: `offsets` has their differences from
+// the mean of all.
+NumberSums sum_errors(const at::Tensor& outputs, const at::Tensor& labels, std::span<const double> offsets) {
   const at::Tensor predicted = outputs.contiguous(), numbers = numbers_in(labels).contiguous();
   const float* output = predicted.data_ptr<float>();
   NumberSums sums;
+  std::size_t seen = 0;
   for (const float number : std::span(numbers.data_ptr<float>(), static_cast<std::size_t>(numbers.numel()))) {
     const double error = static_cast<double>(*output++) - static_cast<double>(number);
-    sums += NumberSums{1, static_cast<double>(number), 0, error * error, std::abs(error)};
+    sums += NumberSums{1, static_cast<double>(number) - offsets[seen++ % offsets.size()], 0, error * error,
+                       std::abs(error)};
   }
   return sums;
+}
+
+// One score per pixel or token would fill the memory.
+bool keeps_scores(const ExampleShape& shape) {
+  return !shape.has_label_array() || (shape.is_multi_label && shape.label_extents.size() == 1);
+}
+
+// So that the logits of a vocabulary or of large images fit into the memory.
+std::int64_t examples_per_pass(const ExampleShape& shape) {
+  constexpr std::int64_t kMostLogits = 1 << 22;
+  if (!shape.has_label_array()) return Evaluator::kBatch;
+  return std::clamp<std::int64_t>(kMostLogits / shape.labels / shape.classes, 1, Evaluator::kBatch);
 }
 
 // Back to the model's own values, too.
@@ -91,17 +107,23 @@ Evaluator::Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples)
 }
 
 void Evaluator::measure_variance() {
-  double mean = 0, squares = 0, count = 0;
+  offsets_.assign(static_cast<std::size_t>(examples_->shape().labels), 0);
+  double squares = 0;
+  std::size_t seen = 0;
   for (std::int64_t batch = 0; batch < batches(); ++batch) {
     const at::Tensor numbers = numbers_in(gather(batch)).contiguous();
     for (const float number :
          std::span(numbers.data_ptr<float>(), static_cast<std::size_t>(numbers.numel()))) {
+      double& mean = offsets_[seen % offsets_.size()];
+      const std::size_t examples = seen++ / offsets_.size() + 1;
       const double difference = static_cast<double>(number) - mean;
-      mean += difference / ++count;
+      mean += difference / static_cast<double>(examples);
       squares += difference * (static_cast<double>(number) - mean);
     }
   }
-  variance_ = squares / std::max(count, 1.0);
+  variance_ = squares / std::max(static_cast<double>(seen), 1.0);
+  const double sum = std::accumulate(offsets_.begin(), offsets_.end(), 0.0);
+  for (double& offset : offsets_) offset -= sum / static_cast<double>(offsets_.size());
 }
 
 void Evaluator::load(std::span<const float> values) {
@@ -130,21 +152,43 @@ Evaluation Evaluator::evaluate_batch(std::int64_t batch) {
   if (shape.has_numbers() && !variance_) measure_variance();
   const at::Tensor labels = gather(batch);
   const EvaluationMode evaluation_mode(model_);
-  const at::Tensor outputs = model_.forward(features_.narrow(0, 0, labels.numel() / shape.labels));
-  const at::Tensor logits = class_logits(outputs, shape.classes).contiguous();
+  const std::int64_t examples = labels.numel() / shape.labels, most = examples_per_pass(shape);
+  if (examples <= most) return evaluate_part(features_.narrow(0, 0, examples), labels);
+  Evaluation sum;
+  for (std::int64_t first = 0; first < examples; first += most) {
+    const std::int64_t count = std::min(most, examples - first);
+    sum += evaluate_part(features_.narrow(0, first, count),
+                         labels.narrow(0, first * shape.labels, count * shape.labels));
+  }
+  return sum;
+}
+
+Evaluation Evaluator::evaluate_part(const at::Tensor& features, const at::Tensor& all_labels) {
+  const ExampleShape& shape = examples_->shape();
+  const at::Tensor outputs = model_.forward(features);
+  const double loss = model_.loss(outputs, all_labels).item<double>();
+  at::Tensor logits = class_logits(outputs.reshape({all_labels.numel(), -1}), shape.classes).contiguous();
+  at::Tensor labels = all_labels;
+  if (shape.may_ignore_labels() && labels.eq(kIgnoredLabel).any().item<bool>()) {
+    const at::Tensor counted = labels.ne(kIgnoredLabel).nonzero().view({-1});
+    if (counted.numel() == 0) return {};
+    logits = logits.index_select(0, counted);
+    labels = labels.index_select(0, counted);
+  }
   if (watcher_) watcher_(logits, labels);
   Evaluation evaluation;
   evaluation.count = labels.numel();
-  evaluation.loss_sum = model_.loss(outputs, labels).item<double>() * static_cast<double>(evaluation.count);
+  evaluation.loss_sum = loss * static_cast<double>(evaluation.count);
   if (shape.has_numbers()) {
     evaluation.correct = explained(outputs, labels, variance_.value_or(0));
-    evaluation.numbers = sum_errors(outputs, labels);
+    evaluation.numbers = sum_errors(outputs, labels, offsets_);
   } else if (shape.kind == FeatureKind::tokens || shape.classes > Evaluation::kMostCountedClasses) {
     evaluation.correct = static_cast<double>(count_correct(logits, labels));
   } else {
     tally_classes({logits.data_ptr<float>(), static_cast<std::size_t>(logits.numel())},
                   {labels.data_ptr<std::int64_t>(), static_cast<std::size_t>(labels.numel())}, shape.classes,
                   evaluation);
+    if (!keeps_scores(shape)) evaluation.unscored = {};
   }
   return evaluation;
 }
@@ -188,6 +232,9 @@ void check_metric(const Options& options, const ExampleShape& shape) {
     refuse("with data.target = number there are no classes; use r2, rmse, mae or loss");
   if (shape.kind == FeatureKind::tokens) refuse("is not computed for text; use accuracy or loss");
   const bool by_scores = metric.value == &Measures::auc || metric.value == &Measures::average_precision;
+  if (by_scores && !keeps_scores(shape))
+    refuse(
+        "is not computed for a label per pixel or token; use accuracy, loss, balanced_accuracy, f1 or iou");
   const std::int64_t most = by_scores ? Evaluation::kMostScoredClasses : Evaluation::kMostCountedClasses;
   if (shape.classes > most)
     refuse("is computed for up to " + std::to_string(most) + " classes, and the data has " +

@@ -30,7 +30,7 @@ class Evaluator {
   std::int64_t batches() const { return (examples_->size() + kBatch - 1) / kBatch; }
   // The replica takes these values over, for the calls of evaluate_batch() that follow.
   void load(std::span<const float> values);
-  // Called with every batch from here on: [n, classes] floats and [n] class indices.
+  // Called with every batch from here on: [n, classes] floats and [n] class indices, without ignored ones.
   using Watcher = std::function<void(const at::Tensor& logits, const at::Tensor& labels)>;
   void watch(Watcher watcher) { watcher_ = std::move(watcher); }
   Evaluation evaluate_batch(std::int64_t batch);
@@ -42,6 +42,7 @@ class Evaluator {
  private:
   at::Tensor gather(std::int64_t batch);
   void measure_variance();
+  Evaluation evaluate_part(const at::Tensor& features, const at::Tensor& all_labels);
 
   Model& model_;
   std::shared_ptr<const ExampleSet> examples_;
@@ -49,6 +50,7 @@ class Evaluator {
   at::Tensor features_, labels_;
   Watcher watcher_;
   std::optional<double> variance_;  // for numbers, whose scale may be settled late
+  std::vector<double> offsets_;     // per number of an example: its mean less that of all
 };
 
 // An evaluation on data.test_of(client), or without a client on data.test(), with its errors in the units of

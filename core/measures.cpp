@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::array<Metric, 9> kMetricTable{{
+constexpr std::array<Metric, 10> kMetricTable{{
     {"accuracy", "accuracy", &Measures::accuracy},
     {"loss", "loss", &Measures::loss, Metric::Target::any, true},
     {"auc", "AUC", &Measures::auc, Metric::Target::classes},
@@ -21,6 +21,7 @@ constexpr std::array<Metric, 9> kMetricTable{{
     {"r2", "R^2", &Measures::r2, Metric::Target::numbers},
     {"rmse", "RMSE", &Measures::rmse, Metric::Target::numbers, true},
     {"mae", "MAE", &Measures::mae, Metric::Target::numbers, true},
+    {"iou", "IoU", &Measures::iou, Metric::Target::classes},
 }};
 
 class MacroAverage {
@@ -44,7 +45,7 @@ void measure_classes(const Evaluation& evaluation, Measures& measures) {
   for (const ClassCounts& counts : evaluation.classes) counted += counts.examples;
   if (counted != evaluation.count) return;
   const bool has_scores = evaluation.has_all_scores();
-  MacroAverage recall, f1, auc, average_precision;
+  MacroAverage recall, f1, iou, auc, average_precision;
   for (std::size_t c = 0; c < evaluation.classes.size(); ++c) {
     const auto [examples, predicted, correct] = evaluation.classes[c];
     if (examples > 0) {
@@ -52,8 +53,10 @@ void measure_classes(const Evaluation& evaluation, Measures& measures) {
       recall.add(static_cast<double>(correct) / static_cast<double>(examples));
     }
     if (c == 0 && evaluation.classes.size() == 2) continue;  // the negative class
-    if (examples + predicted > 0)
+    if (examples + predicted > 0) {
       f1.add(2 * static_cast<double>(correct) / static_cast<double>(examples + predicted));
+      iou.add(static_cast<double>(correct) / static_cast<double>(examples + predicted - correct));
+    }
     if (!has_scores || examples == 0 || examples == evaluation.count) continue;
     const CurveAreas areas = areas_of(evaluation.scores[c]);
     auc.add(areas.auc);
@@ -61,6 +64,7 @@ void measure_classes(const Evaluation& evaluation, Measures& measures) {
   }
   measures.balanced_accuracy = recall.value();
   measures.f1 = f1.value();
+  measures.iou = iou.value();
   measures.auc = auc.value();
   measures.average_precision = average_precision.value();
 }

@@ -28,9 +28,10 @@ struct StackLayer {
 // One use of a layer's weight in a forward pass, for gradients of single examples. Rows, images and tokens of
 // one example lie side by side, and every example has as many of them.
 struct LayerTrace {
-  enum class Kind { dense, convolution, embedding };
+  // expanded: any other use. `output` is the weight once per example, and `delta` holds their gradients.
+  enum class Kind { dense, convolution, embedding, expanded };
   Kind kind;
-  at::Tensor weight, bias;               // parameters of the model; an embedding has no bias
+  at::Tensor weight, bias;               // parameters of the model; the bias may be undefined
   std::int64_t padding = 0, stride = 1;  // of a convolution, the same along both axes
   // dense: [rows, in]; convolution: [examples, in, height, width]; embedding: token indices, [examples,
   // tokens].
@@ -79,6 +80,13 @@ class Model {
   virtual at::Tensor forward(const at::Tensor& features) = 0;
   // Mean loss over the labels of a batch: logits from forward(), [batch] or [batch * labels] 64-bit labels.
   virtual at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) = 0;
+  // The sum of the losses that so many examples have, each as a batch of its own. With ignored labels that is
+  // no multiple of loss().
+  virtual at::Tensor summed_loss(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples) {
+    return loss(logits, labels).mul(examples);
+  }
+  // Features that forward() accepts, the same with each call. Undefined if it accepts any.
+  virtual at::Tensor trial_features(std::int64_t) const { return {}; }
   // The layers of a model that is a plain stack under mean softmax cross-entropy, which a trainer can
   // differentiate without autograd; empty for any other model. Equal to forward() and loss() up to the order
   // of additions.
@@ -94,11 +102,15 @@ class Model {
   virtual bool traces_layers() const { return false; }
   // forward() that takes the parameters for constants and adds to `traces`, for every use of one, its layer
   // without the delta; autograd differentiates the logits with respect to the traces' outputs. Requires that
-  // gradients are enabled. Throws std::logic_error where traces_layers() is false.
+  // gradients are enabled. Throws std::logic_error if neither traces_layers() nor
+  // examples_to_trace() offers it.
   virtual at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) {
     static_cast<void>(features), static_cast<void>(traces);
     throw std::logic_error("this model does not trace its layers");
   }
+  // Defined if forward_traced() is worth a trial although traces_layers() is false: a few random examples,
+  // the same with each call. It may then throw for any batch, with the reason.
+  virtual at::Tensor examples_to_trace() const { return {}; }
   // Training (the initial state) or evaluation: what dropout, random crops and batch norm do.
   virtual void set_training(bool training) = 0;
   // What a user should know before training; mostly empty.

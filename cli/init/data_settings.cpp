@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "client/datasets/array_files.h"
+#include "client/datasets/array_inputs.h"
+#include "client/datasets/array_options.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_kind.h"
 #include "client/datasets/methods.h"
@@ -83,7 +85,6 @@ fs::path whole_of(const fs::path& place) {
 bool has_quantities(const ArrayFile& labels) {
   const auto bytes = std::as_bytes(std::span(labels.bytes));
   const NpyArray array = parse_npy(labels.file, bytes);
-  if (array.shape.size() > 1 && array.shape[1] > 1) return false;  // one-hot rows
   std::set<float> values;
   const std::vector<std::int32_t> all = npy_numbers(labels.file, array, bytes);
   for (const std::int32_t bits : all) {
@@ -97,20 +98,66 @@ bool has_quantities(const ArrayFile& labels) {
          (*values.rbegin() > static_cast<float>(values.size()) || values.size() * 3 > all.size());
 }
 
+// The value of data.target for several values per example.
+std::string kind_of_targets(const Draft& draft, const ArrayFile& labels) {
+  std::vector<std::int64_t> extents;
+  std::vector<float> values = read_ordered(labels, extents);
+  bool is_one_hot = extents.size() == 2;
+  const auto width = static_cast<std::size_t>(extents.back());
+  for (std::span<const float> rest = values; is_one_hot && !rest.empty(); rest = rest.subspan(width)) {
+    is_one_hot = std::ranges::count(rest.first(width), 1.0F) == 1 &&
+                 std::ranges::count(rest.first(width), 0.0F) == extents.back() - 1;
+  }
+  if (is_one_hot) return "class";
+  std::erase(values, static_cast<float>(draft.given().integer("data.ignore_index")));
+  if (std::ranges::any_of(values, [](float value) { return value < 0 || value != std::floor(value); }))
+    return "number";
+  if (extents.size() == 2 && std::ranges::all_of(values, [](float value) { return value <= 1; }))
+    return "multi_label";
+  // Only a module gives a class per pixel or token.
+  return extents.size() > 2 || !draft.given().text("model.file").empty() ? "classes" : "number";
+}
+
+void choose_array_target(Draft& draft, const ArrayFile& labels) {
+  const NpyArray array = parse_npy(labels.file, std::as_bytes(std::span(labels.bytes)));
+  const bool are_several = product_of(array.shape) > array.shape[0];
+  if (!draft.given().given("data.target")) {
+    if (are_several) {
+      if (const std::string kind = kind_of_targets(draft, labels); kind != "class")
+        draft.guess("data.target", kind);
+    } else if (!draft.given().given("data.classes") && has_quantities(labels)) {
+      draft.guess("data.target", "number");
+    }
+  }
+  const std::string target = draft.options().text("data.target");
+  if (target == "class") return;
+  if (target == "classes" && draft.given().text("model.file").empty())
+    throw ConfigError(
+        labels.file +
+        ": no built-in model gives a class per pixel or token; give --model.file, or --data.target "
+        "number if these are quantities");
+  if (target == "number" && !are_several)
+    draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
+  draft.note("target", target == "multi_label" ? "several labels, each 0 or 1"
+                       : target == "classes"   ? "a class per pixel or token"
+                       : are_several           ? "several numbers"
+                                               : "a number");
+}
+
 void choose_for_arrays(Draft& draft, const fs::path& place) {
   ArrayFiles arrays(place);
-  if (!draft.given().given("data.target") && !draft.given().given("data.classes") &&
-      has_quantities(arrays.get({"y_train", "y"})))
-    draft.guess("data.target", "number");
-  if (draft.options().text("data.target") == "number") {
-    draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
-    draft.note("target", "a number");
+  choose_array_target(draft, arrays.get({"y_train", "y"}));
+  bool may_miss = false, may_scale = true;
+  for (const std::string& name : input_names(draft.given())) {
+    const ArrayFile features = arrays.get({name + "_train", name});
+    const NpyArray array = parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
+    may_miss = may_miss || has_floats(array.type);
+    const bool are_pixels = array.type == NpyType::uint8 && array.shape.size() > 2;
+    const bool may_be_tokens = !has_floats(array.type) && !draft.given().text("model.file").empty();
+    may_scale = may_scale && !are_pixels && !may_be_tokens;
   }
-  const ArrayFile features = arrays.get({"x_train", "x"});
-  const NpyArray array = parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
-  if (array.type == NpyType::float32 || array.type == NpyType::float64)
-    draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
-  if (array.type != NpyType::uint8 || array.shape.size() <= 2) choose_shared_scale(draft);
+  if (may_miss) draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
+  if (may_scale) choose_shared_scale(draft);
   draft.note("data", "NumPy arrays");
   choose_for_sites(draft, npy_has_owners(place));
 }

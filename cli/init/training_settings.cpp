@@ -7,7 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "client/datasets/array_options.h"
 #include "client/datasets/data_options.h"
+#include "core/evaluator.h"
 #include "core/logging.h"
 #include "core/text.h"
 
@@ -66,7 +68,9 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
     draft.guess("data.classes", loaded.text("data.classes"));
   if (loaded.text("data.dataset") == "pictures") draft.guess("data.pictures.channels", extents.at(0));
   if (!drafted.given("data.columns"))
-    draft.guess("data.features", joined(extents, ","), "The shape of an example, for a server without data.");
+    draft.guess("data.features", features_setting(shape),
+                "The shape of an example, for a server without data.");
+  if (shape.has_label_array()) draft.guess("data.target_shape", listed_extents(shape.label_extents));
 }
 
 void choose_metric(Draft& draft, const Options& loaded, const FederatedData& data) {
@@ -74,6 +78,11 @@ void choose_metric(Draft& draft, const Options& loaded, const FederatedData& dat
   const char* const comment = "Chooses the best model, and is drawn in the curve.";
   if (shape.has_numbers()) draft.prefer("run.metric", "r2", comment);
   if (shape.has_numbers() || shape.kind == FeatureKind::tokens) return;
+  if (shape.has_label_array()) {
+    const bool is_image = shape.label_extents.size() > 1 && shape.classes <= Evaluation::kMostCountedClasses;
+    draft.prefer("run.metric", is_image ? "iou" : shape.is_multi_label ? "auc" : "loss", comment);
+    return;
+  }
   std::vector<std::int64_t> counts = count_classes_in(data);
   const std::vector<std::string> names =
       shape.class_names.empty() ? chosen_classes(loaded).names : shape.class_names;

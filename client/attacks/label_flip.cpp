@@ -23,7 +23,7 @@ class FlippedLabels final : public ExampleSet {
  private:
   void flip(std::size_t examples, std::int64_t* labels) const {
     const std::span<std::int64_t> all(labels, examples * static_cast<std::size_t>(shape().labels));
-    for (std::int64_t& label : all) label = shape().classes - 1 - label;
+    for (std::int64_t& label : all) label = label == kIgnoredLabel ? label : shape().classes - 1 - label;
   }
 
   std::shared_ptr<const ExampleSet> examples_;

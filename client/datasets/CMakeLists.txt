@@ -1,6 +1,6 @@
 gossamer_library(gossamer_datasets
   SOURCES
-    absent_data.cpp array_features.cpp array_files.cpp categories.cpp cifar.cpp column_kinds.cpp csv.cpp csv_columns.cpp csv_files.cpp data_file.cpp data_options.cpp dataset.cpp digit_strokes.cpp
+    absent_data.cpp array_features.cpp array_files.cpp array_options.cpp categories.cpp cifar.cpp column_kinds.cpp csv.cpp csv_columns.cpp csv_files.cpp data_file.cpp data_options.cpp dataset.cpp digit_strokes.cpp
     digits.cpp example_sets.cpp feature_columns.cpp idx.cpp idx_folder.cpp labelled_data.cpp leaf.cpp leaf_folder.cpp missing.cpp normalised.cpp npy.cpp npy_folder.cpp one_client_data.cpp own_data.cpp
     pictures.cpp registry.cpp shakespeare.cpp shared_examples.cpp shared_scale.cpp standardized.cpp
     test_part.cpp tested_classes.cpp unlabelled.cpp zip_file.cpp pixel_kernels.cpp content_split.cpp data_limits.cpp

@@ -1,8 +1,9 @@
 #include "client/datasets/absent_data.h"
 
-#include <charconv>
 #include <utility>
 
+#include "client/datasets/array_inputs.h"
+#include "client/datasets/array_options.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
@@ -30,16 +31,15 @@ class AbsentData final : public FederatedData {
   std::shared_ptr<const ExampleSet> nothing_;
 };
 
-std::vector<std::int64_t> extents_of(const std::string& text) {
-  std::vector<std::int64_t> extents;
-  for (const std::string& word : split(text)) {
-    std::int64_t extent = 0;
-    const auto [end, status] = std::from_chars(word.data(), word.data() + word.size(), extent);
-    if (status != std::errc{} || end != word.data() + word.size() || extent < 1)
-      throw ConfigError("data.features = " + text + ": expected a number, or channels,height,width");
-    extents.push_back(extent);
-  }
-  return extents;
+void set_absent_target(const Options& options, const std::string& why, ExampleShape& shape) {
+  const std::string& text = options.text("data.target_shape");
+  if (text.empty() && has_class_arrays(options))
+    throw ConfigError(why + "the extents of an example's target: data.target_shape");
+  if (text.empty()) return;
+  if (options.text("data.target") == "class")
+    throw ConfigError("data.target_shape = " + text +
+                      ": with data.target = class the target is no array; leave it out");
+  set_target_extents(options, parse_extents(options, "data.target_shape", text), shape);
 }
 
 }  // namespace
@@ -60,13 +60,20 @@ std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
       ": the server reads no data, so it has to be told ";
   ExampleShape shape;
   shape.kind = FeatureKind::reals;
-  shape.classes = has_numbers(options) ? 1 : chosen_classes(options).count;
+  set_absent_target(options, why, shape);
+  shape.classes = has_numbers(options) ? 1 : shape.is_multi_label ? 2 : chosen_classes(options).count;
   if (shape.classes == 0) throw ConfigError(why + "the number of classes: data.classes");
   if (const std::string& columns = options.text("data.columns"); !columns.empty()) {
     for (const std::string& column : split(columns)) shape.names.push_back(column_text(parse_column(column)));
     shape.features = {std::ssize(feature_names(shape.names))};
   } else if (const std::string& features = options.text("data.features"); !features.empty()) {
-    shape.features = extents_of(features);
+    if (options.text("data.dataset") == "npy") {
+      set_arrays(described_arrays(options), shape);
+      if (shape.arrays.size() == 1 && shape.arrays[0].type == InputArray::Type::bytes)
+        shape.kind = FeatureKind::pixels;
+    } else {
+      shape.features = parse_extents(options, "data.features", features);
+    }
   } else {
     throw ConfigError(why +
                       "the features: data.columns with their names, or data.features with their number");

@@ -21,7 +21,7 @@ struct ArrayFeatures {
 // dimension.
 ArrayFeatures read_features(ArrayFile file, bool may_miss);
 
-// Requires a label for each example.
+// Requires shape.labels labels for each example.
 std::shared_ptr<const ExampleSet> make_examples(ArrayFeatures features, std::vector<std::int32_t> labels);
 
 }  // namespace gossamer

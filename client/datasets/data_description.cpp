@@ -5,6 +5,8 @@
 #include <set>
 #include <utility>
 
+#include "client/datasets/array_inputs.h"
+#include "client/datasets/array_options.h"
 #include "client/datasets/csv_files.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
@@ -121,7 +123,18 @@ void check_description(const DataDescription& description, const std::string& fi
   }
   require(!shape.features.empty() && shape.labels >= 1, "shape");
   const auto features = static_cast<std::size_t>(count);
-  require(shape.classes >= 1 && shape.classes <= kMostClasses &&
+  if (!shape.arrays.empty()) {
+    ExampleShape of_arrays;
+    set_arrays(shape.arrays, of_arrays);
+    require(of_arrays.features == shape.features, "arrays");
+  }
+  require(shape.has_label_array() ? shape.labels > 1 && shape.labels == product_of(shape.label_extents) &&
+                                        shape.kind != FeatureKind::tokens
+                                  : shape.labels == 1 || shape.kind == FeatureKind::tokens,
+          "shape of the target");
+  require(!shape.is_multi_label || (shape.has_label_array() && shape.classes == 2), "labels");
+  require(shape.classes >= 1 &&
+              shape.classes <= (shape.has_label_array() ? kLargestExactInteger : kMostClasses) &&
               (shape.class_names.empty() || std::ssize(shape.class_names) == shape.classes),
           "classes");
   require(shape.names.empty() || feature_names(shape.names).size() == features, "columns");

@@ -1,4 +1,5 @@
 // The keys that data sets share, apart from the readers, which a configuration does not need.
+#include "client/datasets/array_options.h"
 #include "client/datasets/content_split.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/missing.h"
@@ -29,7 +30,28 @@ void add_split_option(OptionSchema& schema) {
                  .newer());
 }
 
+void add_array_options(OptionSchema& schema) {
+  schema.add(text_option("data.inputs", "x",
+                         "npy: the arrays NAME_train and NAME_test that are the inputs, in the order of "
+                         "forward() of model.file, separated by commas")
+                 .newer());
+  schema.add(integer_option("data.ignore_index", kIgnoredLabel,
+                            "with data.target = classes or multi_label: a label that counts in no loss and "
+                            "no measure, such as that of padding")
+                 .at_least(-kLargestExactInteger)
+                 .at_most(kLargestExactInteger)
+                 .newer());
+  schema.add(text_option("data.target_shape", "",
+                         "like data.features, if the target of an example is an array: its extents, such as "
+                         "14 or height,width")
+                 .local());
+}
+
 }  // namespace
+
+bool has_class_arrays(const Options& options) {
+  return options.text("data.target") == "classes" || options.text("data.target") == "multi_label";
+}
 
 void add_shared_scale_options(OptionSchema& schema) {
   schema.add(
@@ -126,9 +148,12 @@ void add_data_options(OptionSchema& schema) {
   add_split_option(schema);
   add_missing_options(schema);
   schema.add(text_option("data.target", "class",
-                         "what is learnt from csv and npy data: the class of an example, or a number")
-                 .one_of({"class", "number"})
+                         "what is learnt from csv and npy data: the class of an example, or a number; from "
+                         "npy also several numbers, classes (one per pixel or token), or multi_label (0 or 1 "
+                         "for each of several labels)")
+                 .one_of({"class", "number", "classes", "multi_label"})
                  .newer());
+  add_array_options(schema);
   schema.add(
       text_option("data.classes", "",
                   "number of classes, or their names in the order of their numbers, separated by commas; "
@@ -137,7 +162,8 @@ void add_data_options(OptionSchema& schema) {
   schema.add(
       text_option("data.features", "",
                   "gossamer server with data.own, if it evaluates nothing itself and so has no data: the "
-                  "number of features, or channels,height,width")
+                  "number of features, or channels,height,width; for npy with the type, and several "
+                  "data.inputs joined by +, as in 128:integers+128:flags")
           .local());
   add_methods(schema, partitions().describe());
   OptionSpec shards = integer_option("data.shards_per_client", 2, "shards per client").at_least(1);

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "client/datasets/absent_data.h"
+#include "client/datasets/array_options.h"
 #include "client/datasets/content_split.h"
 #include "client/datasets/csv_files.h"
 #include "client/datasets/data_changes.h"
@@ -106,7 +107,15 @@ void check_target(Options& options) {
   if (!options.text("data.classes").empty())
     throw ConfigError("data.classes = " + options.text("data.classes") + ": with " + chosen +
                       " there are none; leave it out");
-  options.preset("model.loss", "squared_error", chosen);
+  if (options.text("model.loss") != "module") options.preset("model.loss", "squared_error", chosen);
+}
+
+std::int64_t parse_count_up_to(const std::string& text, std::int64_t most) {
+  std::int64_t count = 0;
+  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), count);
+  if (status != std::errc{} || end != text.data() + text.size() || count < 2 || count > most)
+    throw ConfigError("data.classes = " + text + ": expected the number of classes, or their names");
+  return count;
 }
 
 }  // namespace
@@ -117,6 +126,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   settle_dataset(options);
   const std::string& name = options.text("data.dataset");
   check_target(options);
+  check_array_options(options);
   check_test_examples(options);
   settle_merged_classes(options);
   spell_columns(options);
@@ -191,17 +201,11 @@ Classes chosen_classes(const Options& options) {
     return classes;
   }
   classes.names.clear();
-  classes.count = parse_class_count(text);
+  classes.count = parse_count_up_to(text, has_class_arrays(options) ? kLargestExactInteger : kMostClasses);
   return classes;
 }
 
-std::int64_t parse_class_count(const std::string& text) {
-  std::int64_t count = 0;
-  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (status != std::errc{} || end != text.data() + text.size() || count < 2 || count > kMostClasses)
-    throw ConfigError("data.classes = " + text + ": expected the number of classes, or their names");
-  return count;
-}
+std::int64_t parse_class_count(const std::string& text) { return parse_count_up_to(text, kMostClasses); }
 
 std::int64_t count_classes(const Options& options, const std::string& dataset, std::int64_t most) {
   const std::int64_t chosen = chosen_classes(options).count;

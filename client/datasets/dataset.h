@@ -16,6 +16,21 @@ namespace gossamer {
 // indices into a vocabulary.
 enum class FeatureKind { pixels, reals, tokens };
 
+// An array of data.dataset = npy, as its file has it.
+struct InputArray {
+  // `integers` are small enough for floats to hold them; `unknown` is for a server without data.
+  enum class Type { reals, bytes, integers, flags, unknown };
+
+  std::string name;
+  std::vector<std::int64_t> extents;  // of one example
+  Type type = Type::reals;
+
+  bool operator==(const InputArray&) const = default;
+};
+
+// Stands for data.ignore_index among the labels of an example. It counts in no loss and no measure.
+inline constexpr std::int32_t kIgnoredLabel = -100;
+
 // What one example looks like to a model.
 struct ExampleShape {
   FeatureKind kind = FeatureKind::pixels;
@@ -26,7 +41,14 @@ struct ExampleShape {
   std::vector<std::string> names{};
   std::vector<std::string> class_names{};  // the same for classes
   std::vector<float> fill{};               // replace missing features (data.missing = mean); empty: no rule
+  // The origin of the features, if they come from arrays. Several lie one after another in one axis.
+  std::vector<InputArray> arrays{};
+  // If the target is an array: its extents, whose product is `labels`, at least 2. Empty for text.
+  std::vector<std::int64_t> label_extents{};
+  bool is_multi_label = false;  // each label is a question of its own, with two classes
 
+  bool has_label_array() const noexcept { return !label_extents.empty(); }
+  bool may_ignore_labels() const noexcept { return has_label_array() && !has_numbers(); }
   // One class: labels are numbers, as the bits of a float each.
   bool has_numbers() const noexcept { return classes == 1; }
   std::int64_t feature_count() const {

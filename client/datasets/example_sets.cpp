@@ -22,6 +22,11 @@ std::vector<T> rows_at(std::span<const T> values, std::size_t width, std::span<c
   return chosen;
 }
 
+std::int64_t* copy_labels(std::span<const std::int32_t> all, const ExampleShape& shape, std::int64_t example,
+                          std::int64_t* labels) {
+  return std::copy_n(all.begin() + example * shape.labels, shape.labels, labels);
+}
+
 // Some examples of a shared set. `holder` keeps the indices alive.
 class Subset final : public ExampleSet {
  public:
@@ -76,7 +81,7 @@ void PixelExamples::gather(std::span<const std::int64_t> indices, float* feature
   const auto width = static_cast<std::size_t>(shape_.feature_count());
   // Consecutive examples, as in an evaluation, are converted together.
   for (std::size_t begin = 0, end = 1; end <= indices.size(); ++end) {
-    *labels++ = labels_[static_cast<std::size_t>(indices[end - 1])];
+    labels = copy_labels(labels_, shape_, indices[end - 1], labels);
     if (end < indices.size() && indices[end] == indices[end - 1] + 1) continue;
     const auto first = static_cast<std::size_t>(indices[begin]);
     pixels_to_floats(pixels_.values().subspan(first * width, (end - begin) * width),
@@ -88,7 +93,7 @@ void PixelExamples::gather(std::span<const std::int64_t> indices, float* feature
 std::shared_ptr<const ExampleSet> PixelExamples::copy(std::span<const std::uint32_t> indices) const {
   const auto width = static_cast<std::size_t>(shape_.feature_count());
   return std::make_shared<PixelExamples>(shape_, PixelBytes{rows_at(pixels_.values(), width, indices), 0},
-                                         rows_at(std::span<const std::int32_t>(labels_), 1, indices));
+                                         rows_at(labels(), static_cast<std::size_t>(shape_.labels), indices));
 }
 
 RealExamples::RealExamples(ExampleShape shape, std::vector<float> values, std::vector<std::int32_t> labels)
@@ -100,14 +105,14 @@ void RealExamples::gather(std::span<const std::int64_t> indices, float* features
   for (std::int64_t index : indices) {
     const auto i = static_cast<std::size_t>(index);
     features = std::ranges::copy(std::span(values_).subspan(i * width, width), features).out;
-    *labels++ = labels_[i];
+    labels = copy_labels(labels_, shape_, index, labels);
   }
 }
 
 std::shared_ptr<const ExampleSet> RealExamples::copy(std::span<const std::uint32_t> indices) const {
   const auto width = static_cast<std::size_t>(shape_.feature_count());
   return std::make_shared<RealExamples>(shape_, rows_at(std::span<const float>(values_), width, indices),
-                                        rows_at(std::span<const std::int32_t>(labels_), 1, indices));
+                                        rows_at(labels(), static_cast<std::size_t>(shape_.labels), indices));
 }
 
 TokenExamples::TokenExamples(ExampleShape shape, std::shared_ptr<const std::vector<std::uint8_t>> tokens,
@@ -150,8 +155,9 @@ void JoinedExamples::gather(std::span<const std::int64_t> indices, float* featur
   for (const std::int64_t index : indices) {
     const auto set = static_cast<std::size_t>(std::ranges::upper_bound(ends_, index) - ends_.begin());
     const std::int64_t inside = index - (set == 0 ? 0 : ends_[set - 1]);
-    sets_[set]->gather(std::span(&inside, 1), features, labels++);
+    sets_[set]->gather(std::span(&inside, 1), features, labels);
     features += width;
+    labels += shape_.labels;
   }
 }
 
@@ -199,7 +205,7 @@ void for_each_example(const ExampleSet& examples, const std::function<void(std::
   constexpr std::int64_t kTogether = 256;
   const auto width = static_cast<std::size_t>(examples.shape().feature_count());
   std::vector<float> features(static_cast<std::size_t>(kTogether) * width);
-  std::vector<std::int64_t> labels(static_cast<std::size_t>(kTogether));
+  std::vector<std::int64_t> labels(static_cast<std::size_t>(kTogether * examples.shape().labels));
   std::vector<std::int64_t> indices;
   for (std::int64_t begin = 0; begin < examples.size(); begin += kTogether) {
     indices.resize(static_cast<std::size_t>(std::min(kTogether, examples.size() - begin)));

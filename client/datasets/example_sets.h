@@ -26,11 +26,11 @@ struct PixelBytes {
 // Writes values / 255.
 void pixels_to_floats(std::span<const std::uint8_t> pixels, float* floats);
 
-// Examples whose features are bytes. Requires shape.feature_count() pixels for each label.
+// Examples whose features are bytes. Requires shape.feature_count() pixels per shape.labels labels.
 class PixelExamples final : public ExampleSet {
  public:
   PixelExamples(ExampleShape shape, PixelBytes pixels, std::vector<std::int32_t> labels);
-  std::int64_t size() const override { return static_cast<std::int64_t>(labels_.size()); }
+  std::int64_t size() const override { return std::ssize(labels_) / shape_.labels; }
   const ExampleShape& shape() const override { return shape_; }
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override;
   using ExampleSet::gather;
@@ -43,11 +43,11 @@ class PixelExamples final : public ExampleSet {
   std::vector<std::int32_t> labels_;
 };
 
-// Examples whose features are floats. Requires shape.feature_count() values for each label.
+// Examples whose features are floats. Requires shape.feature_count() values per shape.labels labels.
 class RealExamples final : public ExampleSet {
  public:
   RealExamples(ExampleShape shape, std::vector<float> values, std::vector<std::int32_t> labels);
-  std::int64_t size() const override { return static_cast<std::int64_t>(labels_.size()); }
+  std::int64_t size() const override { return std::ssize(labels_) / shape_.labels; }
   const ExampleShape& shape() const override { return shape_; }
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override;
   using ExampleSet::gather;
@@ -108,7 +108,7 @@ class DividedData final : public FederatedData {
   std::shared_ptr<const FeatureScale> scale_;
 };
 
-// The examples of one set after those of another: sets of numbers, with one label each and as many features.
+// The examples of one set after those of another: sets of numbers, with as many labels and features.
 class JoinedExamples final : public ExampleSet {
  public:
   // Requires at least one set, and no empty one.

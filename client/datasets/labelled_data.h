@@ -15,7 +15,7 @@ namespace gossamer {
 // Examples with one class each, before they are divided.
 struct LabelledExamples {
   std::shared_ptr<const ExampleSet> set;
-  std::vector<std::int32_t> labels;
+  std::vector<std::int32_t> labels;        // empty if the target is an array
   std::vector<std::int32_t> owners{};      // the natural client of each, numbered from 0; empty: not known
   std::vector<std::string> owner_names{};  // by their numbers; empty: not known
   bool names_decide = true;  // in a split by content: the owners' order, and their examples' draws

@@ -10,6 +10,7 @@
 #include <numeric>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "client/datasets/data_file.h"
@@ -29,7 +30,7 @@ struct TypeName {
   NpyType type;
   std::size_t bytes;
 };
-constexpr std::array<TypeName, 11> kTypes{{{"|b1", NpyType::boolean, 1},
+constexpr std::array<TypeName, 12> kTypes{{{"|b1", NpyType::boolean, 1},
                                            {"|u1", NpyType::uint8, 1},
                                            {"|i1", NpyType::int8, 1},
                                            {"<u2", NpyType::uint16, 2},
@@ -38,6 +39,7 @@ constexpr std::array<TypeName, 11> kTypes{{{"|b1", NpyType::boolean, 1},
                                            {"<i4", NpyType::int32, 4},
                                            {"<u8", NpyType::uint64, 8},
                                            {"<i8", NpyType::int64, 8},
+                                           {"<f2", NpyType::float16, 2},
                                            {"<f4", NpyType::float32, 4},
                                            {"<f8", NpyType::float64, 8}}};
 
@@ -115,8 +117,9 @@ class HeaderParser {
     const auto found = std::ranges::find(kTypes, descr, &TypeName::descr);
     if (found == kTypes.end()) {
       at_ = before;
-      refuse("an array type that is not read ('" + std::string(descr.substr(0, 16)) +
-             "'); expected whole numbers, float32 or float64, little-endian: save x.astype('float32')");
+      refuse(
+          "an array type that is not read ('" + std::string(descr.substr(0, 16)) +
+          "'); expected whole numbers or floats of 16 to 64 bits, little-endian: save x.astype('float32')");
     }
     return found->type;
   }
@@ -180,6 +183,7 @@ auto with_type(NpyType type, const Use& use) {
       return use(std::uint64_t{});
     case NpyType::int64:
       return use(std::int64_t{});
+    case NpyType::float16:
     case NpyType::float32:
       return use(float{});
     case NpyType::float64:
@@ -188,8 +192,21 @@ auto with_type(NpyType type, const Use& use) {
   throw std::logic_error("NPY: no such type");
 }
 
+// IEEE 754 binary16: a sign, 5 bits of exponent, 10 of fraction.
+float float_of_half(std::uint32_t half) {
+  const std::uint32_t rest = (half & 0x7FFFU) << 13U;
+  const float size = (half & 0x7C00U) == 0x7C00U
+                         ? std::bit_cast<float>(rest | 0x7F80'0000U)  // infinite, or NaN
+                     : (half & 0x7C00U) == 0 ? static_cast<float>(half & 0x3FFU) * 0x1p-24F
+                                             : std::bit_cast<float>(rest + (112U << 23U));
+  return (half & 0x8000U) != 0 ? -size : size;
+}
+
 template <class T>
 T value_at(const NpyArray& array, std::span<const std::byte> bytes, std::size_t i) {
+  if constexpr (std::is_same_v<T, float>) {
+    if (array.type == NpyType::float16) return float_of_half(value_at<std::uint16_t>(array, bytes, i));
+  }
   T value;
   std::memcpy(&value, bytes.data() + array.offset + i * sizeof(T), sizeof(T));
   return value;
@@ -227,6 +244,10 @@ std::string npy_file(const std::string& type, const std::vector<std::int64_t>& s
 }
 
 }  // namespace
+
+bool has_floats(NpyType type) {
+  return type == NpyType::float16 || type == NpyType::float32 || type == NpyType::float64;
+}
 
 NpyArray parse_npy(std::string_view file, std::span<const std::byte> bytes) {
   const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
@@ -283,7 +304,7 @@ std::vector<std::int64_t> npy_strides(const NpyArray& array) {
 std::vector<float> npy_floats(std::string_view file, const NpyArray& array, std::span<const std::byte> bytes,
                               bool may_miss) {
   return with_type(array.type, [&]<class T>(T) {
-    const std::size_t count = (bytes.size() - array.offset) / sizeof(T);
+    const std::size_t count = (bytes.size() - array.offset) / value_size(array.type);
     require_memory(std::string(file) + " as floats", count * sizeof(float));
     std::vector<float> values(count);
     for (std::size_t i = 0; i < values.size(); ++i) {
@@ -291,7 +312,7 @@ std::vector<float> npy_floats(std::string_view file, const NpyArray& array, std:
       const bool missing = std::isnan(values[i]);
       if (!std::isfinite(values[i]) && !(missing && may_miss)) {
         refuse_file(
-            file, array.offset + i * sizeof(T),
+            file, array.offset + i * value_size(array.type),
             "value " + std::to_string(i) + " is not a finite 32-bit float" +
                 (missing ? " but NaN (data.missing = mean or drop takes features without a value)" : ""));
       }
@@ -303,7 +324,9 @@ std::vector<float> npy_floats(std::string_view file, const NpyArray& array, std:
 std::vector<std::int32_t> npy_labels(std::string_view file, const NpyArray& array,
                                      std::span<const std::byte> bytes) {
   if (array.shape.size() > 2)
-    refuse_file(file, 0, "labels with " + std::to_string(array.shape.size()) + " dimensions; expected one");
+    refuse_file(file, 0,
+                "labels with " + std::to_string(array.shape.size()) +
+                    " dimensions; expected one, or data.target = classes for a class per pixel, or number");
   const bool one_hot = array.shape.size() == 2 && array.shape[1] > 1;
   if (one_hot && array.shape[1] > kMostClasses) refuse_file(file, 0, "labels with too many classes");
   return with_type(array.type, [&]<class T>(T) {
@@ -314,14 +337,15 @@ std::vector<std::int32_t> npy_labels(std::string_view file, const NpyArray& arra
         if (hot < 0) {
           refuse_file(file, 0,
                       "labels with several dimensions, and row " + std::to_string(i) +
-                          " has not a single 1; expected a class for each example: numpy.argmax(y, axis=1)");
+                          " has not a single 1; give data.target = multi_label for rows of 0 and 1, classes "
+                          "for a class per token, or number");
         }
         labels[i] = static_cast<std::int32_t>(hot);
         continue;
       }
       const auto label = static_cast<double>(value_at<T>(array, bytes, i));
       if (!(label >= 0 && label < kMostClasses) || label != std::floor(label)) {
-        refuse_file(file, array.offset + i * sizeof(T),
+        refuse_file(file, array.offset + i * value_size(array.type),
                     "label " + shortest(label) + "; expected a whole number from 0 to " +
                         std::to_string(kMostClasses - 1));
       }
@@ -351,7 +375,7 @@ std::vector<std::int32_t> npy_owners(std::string_view file, const NpyArray& arra
       ids[i] = value_at<T>(array, bytes, i);
       const auto id = static_cast<double>(ids[i]);
       if (id != std::floor(id))
-        refuse_file(file, array.offset + i * sizeof(T),
+        refuse_file(file, array.offset + i * value_size(array.type),
                     "client " + shortest(id) + "; expected a whole number for each example");
     }
     std::vector<T> known = ids;
@@ -370,7 +394,11 @@ std::string npy_text(std::span<const float> values, const std::vector<std::int64
 }
 
 std::string npy_text(std::span<const std::int32_t> labels) {
-  return npy_file("<i4", {static_cast<std::int64_t>(labels.size())}, std::as_bytes(labels));
+  return npy_text(labels, {static_cast<std::int64_t>(labels.size())});
+}
+
+std::string npy_text(std::span<const std::int32_t> labels, const std::vector<std::int64_t>& shape) {
+  return npy_file("<i4", shape, std::as_bytes(labels));
 }
 
 }  // namespace gossamer

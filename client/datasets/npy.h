@@ -10,7 +10,21 @@
 
 namespace gossamer {
 
-enum class NpyType { boolean, uint8, int8, uint16, int16, uint32, int32, uint64, int64, float32, float64 };
+enum class NpyType {
+  boolean,
+  uint8,
+  int8,
+  uint16,
+  int16,
+  uint32,
+  int32,
+  uint64,
+  int64,
+  float32,
+  float64,
+  float16
+};
+bool has_floats(NpyType type);
 
 // An array file of NumPy (format versions 1 to 3), little-endian.
 struct NpyArray {
@@ -46,5 +60,6 @@ bool npy_has_owners(const std::filesystem::path& place);
 // Such files: of float32 values in this shape (in C order, as many as it has), and of int32 labels.
 std::string npy_text(std::span<const float> values, const std::vector<std::int64_t>& shape);
 std::string npy_text(std::span<const std::int32_t> labels);
+std::string npy_text(std::span<const std::int32_t> labels, const std::vector<std::int64_t>& shape);
 
 }  // namespace gossamer

@@ -31,7 +31,7 @@ class ScaledTargets final : public ExampleSet {
   const ExampleShape& shape() const override { return examples_->shape(); }
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
     examples_->gather(indices, features, labels);
-    scale_targets(scale_, indices.size(), labels);
+    scale_targets(scale_, indices.size() * static_cast<std::size_t>(shape().labels), labels);
   }
   using ExampleSet::gather;
   std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override {
@@ -57,10 +57,13 @@ std::shared_ptr<const FeatureScale> scale_per_feature(const FeatureScale& scale,
 FeatureSums sums_of_targets(const ExampleSet& examples) {
   FeatureSums sums(1);
   std::vector<float> features(static_cast<std::size_t>(examples.shape().feature_count()));
-  for (std::int64_t i = 0, label = 0; i < examples.size(); ++i) {
-    examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), &label);
-    const float number = number_in_label(label);
-    sums.add(std::span<const float>(&number, 1));
+  std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
+  for (std::int64_t i = 0; i < examples.size(); ++i) {
+    examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
+    for (const std::int64_t label : labels) {
+      const float number = number_in_label(label);
+      sums.add(std::span<const float>(&number, 1));
+    }
   }
   return sums;
 }
@@ -132,7 +135,12 @@ void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSe
   // A private run may not measure its examples.
   if (shape.kind != FeatureKind::reals || is_private_run(options)) return;
   const auto sample = evenly_spaced(training);
-  if (options.raw("data.standardize") == "false" && Normalisation(options).is_identity()) {
+  // A module may take integers for tokens, which have no scale.
+  const bool may_be_tokens = std::ranges::any_of(shape.arrays, [&](const InputArray& array) {
+    return array.type == InputArray::Type::integers && options.schema().find("model.file") != nullptr &&
+           !options.text("model.file").empty();
+  });
+  if (options.raw("data.standardize") == "false" && Normalisation(options).is_identity() && !may_be_tokens) {
     const auto width = static_cast<std::size_t>(shape.feature_count());
     FeatureSums sums(width);
     for_each_example(*sample, [&](std::span<const float> features) { sums.add(features); });

@@ -124,9 +124,10 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
     const auto examples = data_->client(client);
     FeatureSums sums(width_);
     std::vector<float> values(width_);
-    for (std::int64_t i = 0, label = 0; i < examples->size(); ++i) {
-      examples->gather(std::span<const std::int64_t>(&i, 1), values.data(), &label);
-      if (width_ > features_) values.back() = std::bit_cast<float>(static_cast<std::int32_t>(label));
+    std::vector<std::int64_t> labels(static_cast<std::size_t>(shape_.labels));
+    for (std::int64_t i = 0; i < examples->size(); ++i) {
+      examples->gather(std::span<const std::int64_t>(&i, 1), values.data(), labels.data());
+      if (width_ > features_) values.back() = std::bit_cast<float>(static_cast<std::int32_t>(labels[0]));
       sums.add(values);
     }
     return sums;
@@ -184,6 +185,12 @@ std::unique_ptr<FederatedData> with_shared_scale(const Options& options,
   if (data->shape().kind == FeatureKind::tokens)
     throw ConfigError("data.standardize = shared: data.dataset = " + options.text("data.dataset") +
                       " has texts, not numbers; leave it out");
+  if (data->shape().has_label_array() && options.flag("data.standardize_target"))
+    throw ConfigError(
+        "data.standardize_target = true: data.standardize = shared agrees on the scale of a single number, "
+        "and "
+        "an example has " +
+        std::to_string(data->shape().labels) + "; scale them beforehand, or use data.standardize = true");
   auto together = std::make_unique<SharedlyScaledData>(std::move(data), options);
   if (!scale.empty() && !together->settle(scale))
     throw ConfigError(std::string(kScale) + " = " + options.text(kScale) +

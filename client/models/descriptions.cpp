@@ -48,16 +48,26 @@ std::vector<std::string> loss_names() {
 void add_model_options(OptionSchema& schema) {
   schema.add(text_option("model.file", "", "a TorchScript module to train in place of model.name"));
   schema.add(flag_option("model.fast_layers", true,
-                         "convolutions and batch norms of model.file run on Gossamer's layers; false: on "
-                         "libtorch's, which add in another order")
+                         "convolutions, norms, dense layers, LSTMs and attention of model.file run on "
+                         "Gossamer's layers; false: on libtorch's, which add in another order")
                  .local());
   schema.add(
-      text_option("model.initial", "",
-                  "a model.safetensors or model.pt of another run, or a state_dict of PyTorch, from which "
-                  "model.name starts; "
-                  "empty: random weights")
+      text_option(
+          "model.initial", "",
+          "the weights from which model.name or model.file starts: a model.safetensors or model.pt of "
+          "another run, or a state_dict or checkpoint of PyTorch; empty: random weights, or the module's")
           .local());
-  schema.add(text_option("model.loss", "cross_entropy", "loss of the model's output").one_of(loss_names()));
+  schema.add(text_option("model.arrays", "auto",
+                         "how npy arrays reach model.file: converted (floats, bytes divided by 255, images "
+                         "with their channels first), or unchanged in shape and type; auto: as the module "
+                         "takes them")
+                 .one_of({"auto", "converted", "unchanged"})
+                 .newer());
+  std::vector<std::string> losses = loss_names();
+  losses.emplace_back("module");
+  schema.add(text_option("model.loss", "cross_entropy",
+                         "loss of the model's output; module: the method loss(output, target) of model.file")
+                 .one_of(std::move(losses)));
   schema.add(real_option("model.label_smoothing", 0,
                          "share of each label that is spread evenly over all classes in training, with "
                          "model.loss = cross_entropy")

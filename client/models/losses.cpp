@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "client/datasets/array_options.h"
+#include "client/datasets/dataset.h"
 #include "client/models/layers.h"
 #include "core/error.h"
 
@@ -23,13 +25,18 @@ at::Tensor cross_entropy_per_label(const at::Tensor& logits, const at::Tensor& l
   return nll_per_label(at::log_softmax(logits, 1), labels);
 }
 
+// A built-in model gives all labels of an example in one row.
+at::Tensor row_per_label(const at::Tensor& logits, const at::Tensor& labels) {
+  return logits.size(0) == labels.numel() ? logits : logits.reshape({labels.numel(), -1});
+}
+
 // The softmax of (0, z) is the sigmoid of z.
 at::Tensor binary_per_label(const at::Tensor& logits, const at::Tensor& labels) {
-  return cross_entropy_per_label(class_logits(logits, 2), labels);
+  return cross_entropy_per_label(class_logits(row_per_label(logits, labels), 2), labels);
 }
 
 at::Tensor binary_loss(const at::Tensor& logits, const at::Tensor& labels) {
-  return softmax_cross_entropy(class_logits(logits, 2), labels);
+  return softmax_cross_entropy(class_logits(row_per_label(logits, labels), 2), labels);
 }
 
 at::Tensor one_hot_like(const at::Tensor& outputs, const at::Tensor& labels) {
@@ -76,23 +83,51 @@ ModelLoss::ModelLoss(const Options& options)
     throw ConfigError(
         "model.label_smoothing = " + options.raw("model.label_smoothing") +
         ": only used with model.loss = cross_entropy, but model.loss = " + options.text("model.loss"));
+  may_ignore_ = options.schema().find("data.target") != nullptr && has_class_arrays(options);
 }
 
 at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& labels, bool training) const {
+  return (*this)(logits, labels, training, {});
+}
+
+at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& labels, bool training,
+                                 std::span<const float> class_weights) const {
+  // PyTorch's mean over no label at all is NaN, which would put the client out.
+  if (ignores_some(labels))
+    return per_label(logits, labels, training, class_weights).sum() /
+           labels.ne(kIgnoredLabel).sum().clamp_min(1);
+  if (training && !class_weights.empty()) return per_label(logits, labels, training, class_weights).mean();
   const at::Tensor loss = loss_(logits, labels);
   if (!training || smoothing_ == 0) return loss;
   return loss * (1 - smoothing_) - at::log_softmax(logits, 1).mean() * smoothing_;
 }
 
-at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& labels, bool training,
-                                 std::span<const float> class_weights) const {
-  if (!training || class_weights.empty()) return (*this)(logits, labels, training);
-  at::Tensor losses = per_label_(logits, labels);
-  if (smoothing_ != 0) losses = losses * (1 - smoothing_) - at::log_softmax(logits, 1).mean(1) * smoothing_;
-  const at::Tensor weights = at::empty({static_cast<std::int64_t>(class_weights.size())}, at::kFloat);
-  std::ranges::copy(class_weights, weights.data_ptr<float>());
-  return (losses * weights.to(labels.device()).index_select(0, labels)).mean();
+at::Tensor ModelLoss::summed(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples,
+                             bool training, std::span<const float> class_weights) const {
+  if (!ignores_some(labels)) return (*this)(logits, labels, training, class_weights) * examples;
+  const at::Tensor counts = labels.ne(kIgnoredLabel).view({examples, -1}).sum(1).clamp_min(1);
+  return (per_label(logits, labels, training, class_weights).view({examples, -1}).sum(1) / counts).sum();
 }
+
+bool ModelLoss::ignores_some(const at::Tensor& labels) const {
+  return may_ignore_ && labels.eq(kIgnoredLabel).any().item<bool>();
+}
+
+at::Tensor ModelLoss::per_label(const at::Tensor& logits, const at::Tensor& labels, bool training,
+                                std::span<const float> class_weights) const {
+  const at::Tensor classes = may_ignore_ ? labels.clamp_min(0) : labels;
+  at::Tensor losses = per_label_(logits, classes);
+  if (training && smoothing_ != 0)
+    losses = losses * (1 - smoothing_) - at::log_softmax(logits, 1).mean(1) * smoothing_;
+  if (training && !class_weights.empty()) {
+    const at::Tensor weights = at::empty({static_cast<std::int64_t>(class_weights.size())}, at::kFloat);
+    std::ranges::copy(class_weights, weights.data_ptr<float>());
+    losses = losses * weights.to(labels.device()).index_select(0, classes);
+  }
+  return may_ignore_ ? losses.masked_fill(labels.eq(kIgnoredLabel), 0) : losses;
+}
+
+bool has_own_loss(const Options& options) { return options.text("model.loss") == "module"; }
 
 bool has_one_logit(const Options& options) { return options.text("model.loss") == "binary_cross_entropy"; }
 

@@ -25,12 +25,24 @@ class ModelLoss {
   // With Model::class_weights(), which only count in training.
   at::Tensor operator()(const at::Tensor& logits, const at::Tensor& labels, bool training,
                         std::span<const float> class_weights) const;
+  // For Model::summed_loss().
+  at::Tensor summed(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples, bool training,
+                    std::span<const float> class_weights) const;
   double smoothing() const noexcept { return smoothing_; }
 
  private:
+  bool ignores_some(const at::Tensor& labels) const;
+  // 0 for an ignored label.
+  at::Tensor per_label(const at::Tensor& logits, const at::Tensor& labels, bool training,
+                       std::span<const float> class_weights) const;
+
   Loss loss_, per_label_;
   double smoothing_;
+  bool may_ignore_ = false;
 };
+
+// model.loss = module: the method loss() of model.file, and no ModelLoss.
+bool has_own_loss(const Options& options);
 
 // Whether the model has one output for two classes: the logit of the second.
 bool has_one_logit(const Options& options);

@@ -18,6 +18,9 @@ class NativeModel : public Model {
   at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) override {
     return loss_(logits, labels, training_, class_weights());
   }
+  at::Tensor summed_loss(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples) override {
+    return loss_.summed(logits, labels, examples, training_, class_weights());
+  }
   double label_smoothing() const override { return loss_.smoothing(); }
   std::vector<StackLayer> stack() const final {
     return cross_entropy_ ? layers() : std::vector<StackLayer>{};

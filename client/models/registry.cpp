@@ -1,3 +1,5 @@
+#include <utility>
+
 #include "client/descriptions.h"
 #include "client/models/losses.h"
 #include "client/models/methods.h"
@@ -23,17 +25,20 @@ const Registry<Model, const ExampleShape&>& models() {
 
 std::unique_ptr<Model> make_model(const Options& options, const ExampleShape& shape) {
   const std::string& file = options.text("model.file");
-  if (!file.empty() && options.changed("model.initial"))
-    throw ConfigError("model.initial = " + options.text("model.initial") + ": model.file = " + file +
-                      " has its own weights; leave one of them out");
   const bool one_logit = has_one_logit(options);
   if (one_logit && (shape.classes != 2 || shape.kind == FeatureKind::tokens))
     throw ConfigError("model.loss = binary_cross_entropy: is for two classes, and the data has " +
                       (shape.kind == FeatureKind::tokens ? "text" : std::to_string(shape.classes)) +
                       "; use cross_entropy, or data.merge_classes");
   if (!file.empty()) return make_script_model(options, shape);
+  if (has_own_loss(options))
+    throw ConfigError("model.loss = module: is the method loss() of model.file, which is not set");
+  if (shape.may_ignore_labels() && !shape.is_multi_label)
+    throw ConfigError(
+        "data.target = classes: no built-in model gives a class per pixel or token; give model.file");
   ExampleShape outputs = shape;
   if (one_logit) outputs.classes = 1;
+  if (shape.has_label_array()) outputs.classes = std::exchange(outputs.labels, 1);
   return models().make(options, outputs);
 }
 

@@ -5,68 +5,30 @@
 #include <torch/torch.h>
 
 #include <cstring>
-#include <mutex>
 #include <optional>
 #include <sstream>
+#include <utility>
 
+#include "client/models/batched_pass.h"
 #include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "client/models/model_file.h"
 #include "client/models/script_comparison.h"
+#include "client/models/script_dropout.h"
+#include "client/models/script_file.h"
 #include "client/models/script_graph.h"
+#include "client/models/script_input_choice.h"
+#include "client/models/script_loss.h"
 #include "client/models/script_modes.h"
+#include "client/models/script_outputs.h"
 #include "client/models/script_rewrite.h"
 #include "client/models/script_state.h"
+#include "client/models/script_weights.h"
 #include "client/models/torch_reason.h"
 #include "core/error.h"
 
 namespace gossamer {
 namespace {
-
-torch::jit::Module load_module(const std::string& path) {
-  std::istringstream bytes(read_file(path));
-  check_records(path, bytes);
-  try {
-    return torch::jit::load(bytes, at::Device(at::kCPU));
-  } catch (const std::exception& error) {
-    throw FileError(
-        path + ": is no TorchScript module of torch.jit.save() that libtorch " TORCH_VERSION " can load: " +
-        torch_reason(error));
-  }
-}
-
-// A module draws from libtorch's only generator for processors, which all replicas share: one draws at a
-// time, from a seed of its own, and puts the generator back.
-class SeededDraws {
- public:
-  explicit SeededDraws(std::uint64_t seed) : turn_(one_at_a_time()), seed_(seed) {
-    const std::lock_guard<std::mutex> lock(generator_.mutex());
-    before_ = generator_.get_state();
-    generator_.set_current_seed(seed);
-  }
-  ~SeededDraws() {
-    const std::lock_guard<std::mutex> lock(generator_.mutex());
-    generator_.set_state(before_);
-  }
-  SeededDraws(const SeededDraws&) = delete;
-  SeededDraws& operator=(const SeededDraws&) = delete;
-
-  // It draws, too, so only its first answer counts.
-  bool were_used() const {
-    return !at::equal(at::rand({4}), at::rand({4}, at::detail::createCPUGenerator(seed_)));
-  }
-
- private:
-  static std::mutex& one_at_a_time() {
-    static std::mutex mutex;
-    return mutex;
-  }
-
-  std::lock_guard<std::mutex> turn_;
-  std::uint64_t seed_;
-  at::Generator generator_ = at::detail::getDefaultCPUGenerator();
-  at::Tensor before_;
-};
 
 class ScriptModel final : public Model {
  public:
@@ -76,30 +38,45 @@ class ScriptModel final : public Model {
         modes_(module_),
         effects_(effects_of(module_)),
         state_(module_, effects_, path_),
-        loss_(options),
         shape_(shape),
-        one_logit_(has_one_logit(options)),
+        outputs_(options, shape),
         warnings_(modes_.warnings()) {
     const ScriptState::Tensors& tensors = state_.tensors();
     if (tensors.parameters.empty()) throw FileError(path_ + ": has no parameters to train");
     adopt(tensors.parameters, tensors.buffers, tensors.frozen);
     safe_ = rewritten(with_safe_gradients);
     plain_ = safe_ ? safe_.get() : &module_.get_method("forward").function();
-    check_output();
+    choose_loss(options);
+    choose_inputs(options);
     check_changes();
     if (options.flag("model.fast_layers")) use_fast_layers();
     set_training(true);
   }
 
   at::Tensor forward(const at::Tensor& features) override {
-    std::optional<SeededDraws> draws;
-    if (is_training_ ? effects_.may_draw : draws_in_evaluation_)
-      draws.emplace(is_training_ ? randomness().bits64() : kFixedSeed);
-    return run(fast_ ? *fast_ : *plain_, features);
+    return run_seeded(fast_ ? *fast_ : *plain_, features);
   }
+  at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) override {
+    if (own_loss_) throw NotBatchable("the module's own loss may mix examples");
+    if (!batched_) batched_.emplace(module_, *plain_, state_.tensors().parameters);
+    return run_seeded(*batched_->tracing(features.size(0), traces), features);
+  }
+  at::Tensor examples_to_trace() const override { return trial_features(3 * kTrialBatch); }
 
   at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) override {
-    return loss_(logits, labels, is_training_, class_weights());
+    if (loss_) return (*loss_)(logits, labels, is_training_, class_weights());
+    if (!logits.is_same(std::exchange(latest_rows_, {})))
+      throw std::logic_error("a module's own loss is that of its latest forward pass");
+    const c10::IValue result = std::exchange(latest_result_, {});
+    const at::Tensor target = outputs_.target(prediction_in(result), labels);
+    return state_.run(is_training_, [&] { return c10::IValue((*own_loss_)(result, target)); }).toTensor();
+  }
+  at::Tensor summed_loss(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples) override {
+    if (!loss_) throw std::logic_error("a module's own loss may mix the examples");
+    return loss_->summed(logits, labels, examples, is_training_, class_weights());
+  }
+  at::Tensor trial_features(std::int64_t examples) const override {
+    return inputs_->random(examples, at::detail::createCPUGenerator(kFixedSeed));
   }
   void set_training(bool training) override {
     modes_.set(training);
@@ -128,7 +105,7 @@ class ScriptModel final : public Model {
   }
 
   void load(const std::string& path) override {
-    copy_state(path, ScriptState(load_module(path), {}, path).tensors().all, state_.tensors().all);
+    load_module_weights(path, module_, state_.tensors());
     state_.reset_local();
   }
 
@@ -144,7 +121,7 @@ class ScriptModel final : public Model {
         : model_(model),
           copy_(model.values().begin(), model.values().end()),
           was_training_(model.is_training_) {
-      if (model_.effects_.may_draw) draws_.emplace(kFixedSeed);
+      if (model_.effects_.may_draw) draws_.emplace(kFixedSeed, model_.effects_.needs_generator);
       model_.view_into(copy_);
       model_.set_training(training);
       model_.reset_local_state();
@@ -168,16 +145,28 @@ class ScriptModel final : public Model {
     ScriptModel& model_;
     FloatBuffer copy_;
     bool was_training_;
-    std::optional<SeededDraws> draws_;
+    std::optional<ScriptDraws> draws_;
   };
 
-  // The module may write to its input, which the caller uses again.
+  c10::IValue call(torch::jit::Function& function, const at::Tensor& features) {
+    return state_.run(is_training_,
+                      [&] { return call_with_hooks(module_, function, inputs_->arguments(features)); });
+  }
+
   at::Tensor run(torch::jit::Function& function, const at::Tensor& features) {
-    const at::Tensor output =
-        state_.run(is_training_, [&] { return call_with_hooks(module_, function, features.clone()); })
-            .toTensor();
-    if (output.dim() < 2 && (one_logit_ || shape_.has_numbers())) return output.reshape({-1, 1});
-    return output.dim() == 2 ? output : output.reshape({-1, output.size(-1)});
+    c10::IValue result = call(function, features);
+    at::Tensor rows = outputs_.rows(prediction_in(result));
+    if (own_loss_) {
+      latest_result_ = std::move(result);
+      latest_rows_ = rows;
+    }
+    return rows;
+  }
+
+  at::Tensor run_seeded(torch::jit::Function& function, const at::Tensor& features) {
+    const ScriptDraws draws(is_training_ && effects_.may_draw ? randomness().bits64() : kFixedSeed,
+                            effects_.needs_generator && (is_training_ || draws_in_evaluation_));
+    return run(function, features);
   }
 
   // Null if there is nothing to rewrite. The module keeps its own forward(), so that PyTorch loads the saved
@@ -192,58 +181,46 @@ class ScriptModel final : public Model {
     return function;
   }
 
-  at::Tensor zeros(std::int64_t examples) const {
-    std::vector<std::int64_t> extents{examples};
-    extents.insert(extents.end(), shape_.features.begin(), shape_.features.end());
-    return at::zeros(extents, shape_.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
-  }
-
+  at::Tensor zeros(std::int64_t examples) const { return inputs_->zeros(examples); }
   at::Tensor random_batch(const at::Generator& generator) const {
-    const at::Tensor batch = zeros(kTrialBatch);
-    return batch.is_floating_point() ? batch.uniform_(0, 1, generator)
-                                     : batch.random_(shape_.classes, generator);
+    return inputs_->random(kTrialBatch, generator);
   }
 
-  // A module that does not fit the data is refused here, in one line, not in the middle of a run. It is
-  // tried with two batch sizes, since torch.jit.trace() can write the one that it saw into the module.
-  void check_output() {
+  void choose_loss(const Options& options) {
+    if (!has_own_loss(options)) {
+      loss_.emplace(options);
+      return;
+    }
+    if (options.real("model.label_smoothing") > 0)
+      throw ConfigError("model.label_smoothing = " + options.raw("model.label_smoothing") +
+                        ": with model.loss = module only the module can smooth labels; leave it out");
+    own_loss_.emplace(module_, effects_, path_);
+  }
+
+  // A module that does not fit the data is refused here, in one line, not in the middle of a run.
+  void choose_inputs(const Options& options) {
     const at::NoGradGuard no_grad;
+    const std::vector<ScriptInputs> candidates =
+        ScriptInputs::candidates(options, shape_, module_.get_method("forward").function().getSchema());
+    const InputChoice choice =
+        choose_input_form(candidates, outputs_, [&](const ScriptInputs& inputs, const at::Tensor& features) {
+          const Trial trial(*this, false);
+          inputs_ = inputs;
+          return prediction_in(call(*plain_, features)).clone();
+        });
+    if (choice.chosen == nullptr) throw FileError(path_ + ": " + choice.objection);
+    inputs_ = *choice.chosen;
+    inputs_->check_unscaled(options);
+    if (!choice.objection.empty()) warnings_.push_back(choice.objection);
+    if (loss_ && !options.given("model.loss") && module_.find_method("loss"))
+      warnings_.emplace_back("has a method loss(), which only model.loss = module uses");
+
     const Trial trial(*this, false);
-    for (const std::int64_t examples : {2, 3}) {
-      const at::Tensor batch = zeros(examples);
-      at::Tensor output;
-      try {
-        output = run(*plain_, batch);
-      } catch (const std::exception& error) {
-        std::ostringstream text;
-        text << path_ << ": forward() fails on a batch of " << batch.sizes() << ": " << torch_reason(error);
-        if (examples > 2)
-          text << "; it takes 2 examples, and batches have other sizes too: torch.jit.script() in place of "
-                  "torch.jit.trace() saves a module for all of them";
-        throw FileError(text.str());
-      }
-      const std::int64_t labels = examples * shape_.labels;
-      if (!one_logit_ && shape_.classes == 2 && output.numel() == labels) {
-        throw FileError(path_ +
-                        ": forward() gives one number per example for 2 classes; if that is a logit, give "
-                        "model.loss = binary_cross_entropy");
-      }
-      if (one_logit_ && (output.size(0) != labels || output.size(1) != 1)) {
-        std::ostringstream text;
-        text << path_ << ": forward() gives " << output.sizes() << " for " << labels
-             << " labels; model.loss = binary_cross_entropy needs one logit per label";
-        throw FileError(text.str());
-      }
-      if (output.size(0) != labels || (!one_logit_ && output.size(1) < shape_.classes)) {
-        std::ostringstream text;
-        text << path_ << ": forward() gives " << output.sizes() << " for " << labels << " labels of "
-             << shape_.classes << " classes; it has to give [labels, classes]";
-        throw FileError(text.str());
-      }
-      if (shape_.has_numbers() && output.size(1) != 1) {
-        throw FileError(path_ + ": forward() gives " + std::to_string(output.size(1)) +
-                        " numbers per example; data.target = number needs one");
-      }
+    const at::Tensor rows = run(*plain_, zeros(2));
+    try {
+      if (own_loss_) loss(rows, at::zeros({2 * shape_.labels}, at::kLong));
+    } catch (const std::exception& error) {
+      throw FileError(path_ + ": loss() fails on a batch of 2 examples: " + torch_reason(error));
     }
     draws_in_evaluation_ = trial.has_drawn();
     if (draws_in_evaluation_)
@@ -270,7 +247,7 @@ class ScriptModel final : public Model {
       warnings_.push_back(
           "changes " + lost.front() +
           " in forward(), but each round begins with the file's value, and that value is saved "
-          "(changes of a float buffer are kept)");
+          "(changes of a finite 32-bit float buffer are kept)");
   }
 
   // A pass in evaluation, and one forward and backward in training.
@@ -346,9 +323,14 @@ class ScriptModel final : public Model {
   ScriptState state_;
   std::unique_ptr<torch::jit::Function> safe_, fast_;  // in place of the module's forward()
   torch::jit::Function* plain_ = nullptr;              // safe_, or else the module's
-  ModelLoss loss_;
+  std::optional<BatchedPass> batched_;
   ExampleShape shape_;
-  bool one_logit_;
+  ScriptOutputs outputs_;
+  std::optional<ScriptInputs> inputs_;
+  std::optional<ModelLoss> loss_;  // either this, or the module's own
+  std::optional<ScriptLoss> own_loss_;
+  c10::IValue latest_result_;  // of forward(), for own_loss_
+  at::Tensor latest_rows_;
   std::vector<std::string> warnings_;
   bool is_training_ = true;
   bool draws_in_evaluation_ = false;

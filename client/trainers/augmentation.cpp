@@ -22,8 +22,9 @@ struct Extents {
 };
 
 // Moves a plane by so many pixels; what comes in from outside is `fill`.
-void shift(std::span<float> plane, std::vector<float>& before, Extents extents, std::int64_t down,
-           std::int64_t right, float fill) {
+template <class T>
+void shift(std::span<T> plane, std::vector<T>& before, Extents extents, std::int64_t down, std::int64_t right,
+           T fill) {
   before.assign(plane.begin(), plane.end());
   std::ranges::fill(plane, fill);
   const std::int64_t first = std::max<std::int64_t>(right, 0);
@@ -35,11 +36,18 @@ void shift(std::span<float> plane, std::vector<float>& before, Extents extents, 
   }
 }
 
-void mirror(std::span<float> plane, Extents extents) {
+template <class T>
+void mirror(std::span<T> plane, Extents extents) {
   for (std::int64_t row = 0; row < extents.height; ++row) {
     const auto begin = plane.begin() + row * extents.width;
     std::reverse(begin, begin + extents.width);
   }
+}
+
+// Whether the target is an image of the same size, whose pixels move with those of the features.
+bool has_label_per_pixel(const ExampleShape& shape) {
+  return shape.label_extents.size() >= 2 &&
+         std::equal(shape.label_extents.end() - 2, shape.label_extents.end(), shape.features.end() - 2);
 }
 
 class AugmentedExamples final : public ExampleSet {
@@ -63,13 +71,15 @@ class AugmentedExamples final : public ExampleSet {
     examples_->gather(indices, features, labels);
     const auto length = static_cast<std::size_t>(shape().feature_count());
     for (const std::int64_t index : indices) {
-      augment({features, length}, static_cast<std::uint64_t>(index));
+      augment({features, length}, {labels, static_cast<std::size_t>(shape().labels)},
+              static_cast<std::uint64_t>(index));
       features += length;
+      labels += shape().labels;
     }
   }
 
  private:
-  void augment(std::span<float> image, std::uint64_t index) const {
+  void augment(std::span<float> image, std::span<std::int64_t> labels, std::uint64_t index) const {
     Rng rng(settings_.seed, Purpose::augmentation,
             settings_.by_content ? checksum_of(std::as_bytes(image)) : settings_.client | index << 32U,
             settings_.round | std::uint64_t{seen_[index]++} << 32U);
@@ -87,12 +97,19 @@ class AugmentedExamples final : public ExampleSet {
       if (down != 0 || right != 0) shift(values, before_, extents, down, right, settings_.fill[channel]);
       if (flipped) mirror(values, extents);
     }
+    if (!has_label_per_pixel(shape())) return;
+    for (; !labels.empty(); labels = labels.subspan(plane)) {
+      if (down != 0 || right != 0)
+        shift(labels.first(plane), labels_before_, extents, down, right, std::int64_t{kIgnoredLabel});
+      if (flipped) mirror(labels.first(plane), extents);
+    }
   }
 
   std::shared_ptr<const ExampleSet> examples_;
   Settings settings_;
   mutable std::vector<std::uint32_t> seen_;  // how often each example came
   mutable std::vector<float> before_;
+  mutable std::vector<std::int64_t> labels_before_;
 };
 
 }  // namespace
@@ -113,6 +130,14 @@ void Augmentation::check(const ExampleShape& shape) const {
     throw ConfigError(key + ": the examples of data.dataset are no images; leave it out");
   if (padding_ >= std::min(shape.features.back(), shape.features[shape.features.size() - 2]))
     throw ConfigError(key + ": expected less than the images' extents");
+  if (has_label_per_pixel(shape)) {
+    if (padding_ > 0 && shape.has_numbers())
+      throw ConfigError(key + ": the pixels that come in from outside have no number to learn; leave it out");
+  } else if (shape.label_extents.size() >= 2 || (shape.may_ignore_labels() && !shape.is_multi_label)) {
+    throw ConfigError(key +
+                      ": the target has not the height and width of the image, so it cannot move with it; "
+                      "leave it out");
+  }
 }
 
 std::shared_ptr<const ExampleSet> Augmentation::of(const TrainTask& task) const {

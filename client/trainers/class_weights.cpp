@@ -48,7 +48,9 @@ std::vector<std::int64_t> examples_per_class(const ExampleSet& examples) {
     features.resize(static_cast<std::size_t>(count * shape.feature_count()));
     std::iota(indices.begin(), indices.end(), begin);
     examples.gather(indices, features.data(), labels.data());
-    for (const std::int64_t label : labels) ++counts.at(static_cast<std::size_t>(label));
+    for (const std::int64_t label : labels) {
+      if (label != kIgnoredLabel) ++counts.at(static_cast<std::size_t>(label));
+    }
   }
   return counts;
 }
@@ -61,6 +63,8 @@ ClassWeights::ClassWeights(const Options& options, const ExampleShape& shape)
   if (shape.has_numbers())
     refuse_class_weights(options, "with data.target = number there are no classes; leave it out");
   if (shape.kind == FeatureKind::tokens) refuse_class_weights(options, "text has no classes; leave it out");
+  if (options.text("model.loss") == "module")
+    refuse_class_weights(options, "with model.loss = module only the module can weigh classes; leave it out");
   // A listed weight scales an example's gradient before it is clipped, so the sensitivity stays.
   if (is_balanced_ && options.text("privacy.placement") == "example")
     refuse_class_weights(options,

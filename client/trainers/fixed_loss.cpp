@@ -15,9 +15,10 @@ void require_fixed_loss(const Options& options, Model& model, const ExampleShape
   std::vector<std::int64_t> extents{kExamples};
   extents.insert(extents.end(), shape.features.begin(), shape.features.end());
   const at::Tensor numbers = at::arange(kExamples * shape.feature_count(), at::kLong).view(extents);
-  const at::Tensor features = shape.kind == FeatureKind::tokens
-                                  ? numbers.remainder(shape.classes)
-                                  : numbers.mul(7).remainder(11).add(1).to(at::kFloat).div(12);
+  at::Tensor features = model.trial_features(kExamples);
+  if (!features.defined())
+    features = shape.kind == FeatureKind::tokens ? numbers.remainder(shape.classes)
+                                                 : numbers.mul(7).remainder(11).add(1).to(at::kFloat).div(12);
   const FloatBuffer before(model.values().begin(), model.values().end());
   model.set_training(true);
   const auto outputs = [&](std::uint64_t seed) {

@@ -16,4 +16,24 @@ endfunction()
 gossamer_oracle(combinations oracle.py FEW mended,1-90 MANY 91-900)
 gossamer_oracle(neighbours neighbours.py FEW --pairs 45 MANY --pairs 600 --seed 1000)
 gossamer_oracle(pytorch oracle.py FEW --modules 50 MANY --first 51 --modules 1000)
+add_test(NAME oracles.optimizers
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/optimizers.py $<TARGET_FILE:gossamer>)
+add_test(NAME oracles.arrays
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
+set_tests_properties(oracles.arrays oracles.optimizers PROPERTIES LABELS integration TIMEOUT 300)
+
+set(private_steps /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/private_steps.py $<TARGET_FILE:gossamer>)
+add_test(NAME oracles.private_steps COMMAND ${private_steps})
+add_test(NAME oracles.private_steps_long COMMAND ${private_steps} --first 13 --modules 500)
+set_tests_properties(oracles.private_steps PROPERTIES LABELS integration TIMEOUT 300)
+set_tests_properties(oracles.private_steps_long PROPERTIES LABELS "integration;slow" TIMEOUT 3600)
+
+# Files of the current PyTorch, from the environment that tests/python/ makes.
+set(current_python ${PROJECT_BINARY_DIR}/current_python/bin/python -B)
+add_test(NAME oracles.pytorch_current
+  COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/oracle.py $<TARGET_FILE:gossamer> --layers --modules 100)
+add_test(NAME oracles.pretrained
+  COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/pretrained.py $<TARGET_FILE:gossamer>)
+set_tests_properties(oracles.pytorch_current oracles.pretrained
+  PROPERTIES LABELS "integration;slow" TIMEOUT 3600 FIXTURES_REQUIRED current_python)
 set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)

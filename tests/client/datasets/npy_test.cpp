@@ -5,6 +5,7 @@
 
 #include <cmath>
 #include <cstring>
+#include <map>
 
 #include "tests/client/datasets/support.h"
 
@@ -62,6 +63,17 @@ TEST(Npy, ParsesAllVersionsAndTypes) {
                                   npy_file(header_of("|u1", "3,"), raw<std::uint8_t>({0, 7, 2}))}) {
     EXPECT_THAT(npy_labels("f", parse_npy("f", bytes_of(file)), bytes_of(file)), ElementsAre(0, 7, 2));
   }
+}
+
+TEST(Npy, ReadsFloatsOf16Bits) {
+  const std::string file =
+      npy_file(header_of("<f2", "6,"), raw<std::uint16_t>({0, 0x3C00, 0xC100, 0x7BFF, 0x0001, 0x0400}));
+  EXPECT_THAT(npy_floats("f", parse_npy("f", bytes_of(file)), bytes_of(file)),
+              ElementsAre(0, 1, -2.5F, 65504, 0x1p-24F, 0x1p-14F));
+  const std::string infinite = npy_file(header_of("<f2", "2,"), raw<std::uint16_t>({0, 0x7C00}));
+  EXPECT_THAT(
+      refusal<FileError>([&] { npy_floats("f", parse_npy("f", bytes_of(infinite)), bytes_of(infinite)); }),
+      HasSubstr("offset " + std::to_string(infinite.size() - 2) + ": value 1 is not a finite"));
 }
 
 TEST(Npy, RefusalsNameFileOffsetAndReason) {
@@ -212,6 +224,35 @@ TEST_F(NpyFolder, ChannelsMayBeLast) {
     const auto counted = static_cast<float>(i / 30 * 10 + i % 10) / 255.0F;
     EXPECT_FLOAT_EQ(test.features[i], channel == 0 ? counted : channel == 1 ? 0.2F : 1.0F) << i;
   }
+}
+
+TEST_F(NpyFolder, SeveralInputsLieSideBySideAndTargetsMayBeInFortranOrder) {
+  folder_.write("age_train.npy", npy_file(header_of("<i8", "3,"), raw<std::int64_t>({30, 40, 50})));
+  folder_.write("age_test.npy", npy_file(header_of("<i8", "1,"), raw<std::int64_t>({60})));
+  folder_.write("y_train.npy", npy_file("{'descr': '|u1', 'fortran_order': True, 'shape': (3, 2), }",
+                                        raw<std::uint8_t>({0, 1, 2, 3, 255, 1})));
+  folder_.write("y_test.npy", npy_file(header_of("|u1", "1, 2"), raw<std::uint8_t>({255, 2})));
+  const auto load_arrays = [&] {
+    return make_data({{"data.dataset", "npy"},
+                      {"data.path", folder_.path()},
+                      {"data.clients", "1"},
+                      {"data.inputs", "age, x"},
+                      {"data.target", "classes"},
+                      {"data.ignore_index", "255"}});
+  };
+  const auto data = load_arrays();
+  EXPECT_EQ(data->shape().classes, 4);
+  EXPECT_THAT(gather_all(*data->test()).features, ElementsAre(60, 0, 0.2F, 0.4F, 1));
+  const Gathered train = gather_all(*data->client(0)->copy(std::vector<std::uint32_t>{0, 1, 2}));
+  std::map<float, std::vector<std::int64_t>> by_age;
+  for (std::size_t i = 0; i < 3; ++i)
+    by_age[train.features[5 * i]] = {train.labels[2 * i], train.labels[2 * i + 1]};
+  EXPECT_EQ(by_age, (decltype(by_age){{30, {0, 3}}, {40, {1, kIgnoredLabel}}, {50, {2, 1}}}));
+
+  folder_.write("y_test.npy", npy_file(header_of("|u1", "1, 3"), raw<std::uint8_t>({0, 1, 2})));
+  EXPECT_THAT(refusal<FileError>(load_arrays), HasSubstr("y_test.npy: offset 0: targets of another shape"));
+  folder_.write("age_train.npy", npy_file(header_of("<i8", "2,"), raw<std::int64_t>({30, 40})));
+  EXPECT_THAT(refusal<FileError>(load_arrays), HasSubstr("3 examples; expected 2 as in age"));
 }
 
 TEST_F(NpyFolder, FilesThatDoNotBelongTogetherAreRefused) {

@@ -100,7 +100,7 @@ struct Gathered {
 inline Gathered gather(const ExampleSet& set, const std::vector<std::int64_t>& indices) {
   Gathered out;
   out.features.resize(indices.size() * static_cast<std::size_t>(set.shape().feature_count()));
-  out.labels.resize(indices.size());
+  out.labels.resize(indices.size() * static_cast<std::size_t>(set.shape().labels));
   set.gather(indices, out.features.data(), out.labels.data());
   return out;
 }

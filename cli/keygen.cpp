@@ -1,4 +1,4 @@
-// gossamer keygen: key pairs for a server and its clients.
+// gossamer keygen: key pairs for a server and its clients, signing keys and their roster.
 #include <charconv>
 #include <iostream>
 
@@ -9,16 +9,26 @@
 namespace gossamer {
 namespace {
 
-std::int64_t clients_of(const CommandLine& line) {
-  const auto given = line.extra.find("clients");
-  if (given == line.extra.end()) return line.options.integer("data.clients");
-  const std::string& text = given->second;
-  std::int64_t clients = 0;
-  const auto [end, fault] = std::from_chars(text.data(), text.data() + text.size(), clients);
-  if (fault != std::errc() || end != text.data() + text.size() || clients < 1 || clients > kMostKeyedClients)
-    throw ConfigError("--clients = " + text + ": expected a whole number from 1 to " +
-                      std::to_string(kMostKeyedClients));
-  return clients;
+std::int64_t number_of_flag(const CommandLine& line, const std::string& flag, std::int64_t least) {
+  const std::string& text = line.extra.find(flag)->second;
+  const std::int64_t most = kMostKeyedClients - 1 + least;
+  std::int64_t number = 0;
+  const auto [end, fault] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (fault != std::errc() || end != text.data() + text.size() || number < least || number > most)
+    throw ConfigError("--" + flag + " = " + text + ": expected a whole number from " + std::to_string(least) +
+                      " to " + std::to_string(most));
+  return number;
+}
+
+int make_key_of_site(const CommandLine& line, const KeyFolder& folder) {
+  const ClientId client = number_of_flag(line, "site", 0);
+  if (line.extra.contains("clients"))
+    throw ConfigError("--site makes one client's signing key; leave --clients out");
+  const std::string entry = make_site_key(folder, client);
+  std::cout << "# --security.signing_key " << signing_key_file(folder, client).string()
+            << " stays here; the next line goes into every site's roster\n"
+            << entry;
+  return 0;
 }
 
 }  // namespace
@@ -26,17 +36,22 @@ std::int64_t clients_of(const CommandLine& line) {
 int keygen_command(const CommandLine& line) {
   const std::string& path = line.positional.at(0);
   const KeyFolder folder(path);
-  const std::int64_t clients = clients_of(line);
-  const std::int64_t made = make_keys(folder, clients);
-  if (made == 0)
+  if (line.extra.contains("site")) return make_key_of_site(line, folder);
+  const std::int64_t clients = line.extra.contains("clients") ? number_of_flag(line, "clients", 1)
+                                                              : line.options.integer("data.clients");
+  const auto [made, listed] = make_keys(folder, clients);
+  if (made + listed == 0)
     throw ConfigError(path + ": has keys for the server and " + std::to_string(clients) +
                       " clients already; nothing was changed. Expected a new folder or more --clients");
   std::cout << "made " << made << " key pairs in " << path;
   if (made <= clients) std::cout << "; " << clients + 1 - made << " were there already";
+  const std::filesystem::path secrets = folder.server_secret().parent_path();
   std::cout << "\nserver:   --security.key_file " << folder.server_secret().string() << " --security.clients "
-            << folder.clients().string() << "\nclient K: --security.key_file "
-            << (folder.server_secret().parent_path() / "K.key").string() << " --security.server_key "
-            << folder.server_public().string() << '\n';
+            << folder.clients().string() << "\nclient K: --security.key_file " << (secrets / "K.key").string()
+            << " --security.server_key " << folder.server_public().string() << "\nadded " << listed
+            << " signing keys to the roster, for privacy.secure_aggregation\nall:      --security.roster "
+            << roster_file(folder).string() << "\nclient K: --security.signing_key "
+            << (secrets / "K.sign").string() << '\n';
   return 0;
 }
 

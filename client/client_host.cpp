@@ -3,9 +3,12 @@
 #include <string>
 #include <utility>
 
+#include "client/site_sums.h"
 #include "core/agreed_digest.h"
+#include "core/logging.h"
 #include "core/memory.h"
 #include "core/processors.h"
+#include "privacy/sum_wire.h"
 
 namespace gossamer {
 
@@ -30,12 +33,15 @@ Result<Opened> ClientHost::open(const Parcel& models) {
 
   const Parcel* const last = answers_.update_of(client);
   const bool went_back = last != nullptr && last->header().round > round;
-  if (!answers_.begin_update(client, round))
+  SiteSums* const sums = journey_.sums();
+  if (!answers_.begin_update(client, round) || (sums != nullptr && !sums->has_budget(client)))
     return malformed("client " + std::to_string(client) +
                      " is asked for more than privacy.target_epsilon allows");
   if (lockstep_) journey_.rewind(client, round);
   auto opened = journey_.open(models, states_.before_training(client, round, went_back));
-  if (!opened) states_.after_training(client, round, false);
+  const Parcel* const declined = opened ? std::get_if<Parcel>(&opened.value()) : nullptr;
+  if (!opened || declined != nullptr) states_.after_training(client, round, false);
+  if (declined != nullptr) record(*declined);
   return opened;
 }
 
@@ -46,22 +52,35 @@ Result<Opened> ClientHost::open_phase(const Parcel& question, std::int64_t task)
   answers_.begin_answer(question);
   auto opened = journey_.open(
       question, reads_state ? states_.after(client, question.header().round) : states_.current(client));
-  if (const Parcel* const answer = opened ? std::get_if<Parcel>(&opened.value()) : nullptr)
-    answers_.record(*answer);
+  if (const Parcel* const answer = opened ? std::get_if<Parcel>(&opened.value()) : nullptr) record(*answer);
   return opened;
 }
 
 Result<Parcel> ClientHost::close(const Assignment& work, Result<Update> update) {
   auto answer = journey_.close(work, std::move(update));
   states_.after_training(work.client, work.round, answer.ok());
-  if (answer) answers_.record(answer.value());
+  if (answer) record(answer.value());
   return answer;
 }
 
 Result<Parcel> ClientHost::reply(const Assignment& question, Result<CompressedUpdate> answer) {
-  auto encoded = Journey::reply(question, std::move(answer));
-  if (encoded) answers_.record(encoded.value());
+  auto encoded = journey_.reply(question, std::move(answer));
+  if (encoded) record(encoded.value());
   return encoded;
+}
+
+// A decline is no answer: the same request may come again with the step that was missing.
+void ClientHost::record(const Parcel& answer) {
+  const auto reason =
+      journey_.sums() != nullptr ? reason_of_decline(answer.first.payload.bytes) : std::nullopt;
+  if (!reason) return answers_.record(answer);
+  log_warning("round " + std::to_string(answer.header().round) + ": client " +
+              std::to_string(answer.header().client) + " stays out of a secure sum: " + *reason);
+}
+
+void ClientHost::expect_returns() {
+  states_.expect_returns();
+  if (SiteSums* const sums = journey_.sums()) sums->keep_in(options_.text("client.state_dir"));
 }
 
 Hello ClientHost::hello_of(ClientId client) const {
@@ -70,8 +89,9 @@ Hello ClientHost::hello_of(ClientId client) const {
   if (!journey_.is_private()) {
     hello.processors = processors_;
     hello.memory_bytes = memory_bytes_;
-    if (data_.examples) hello.examples = data_.examples(client);
   }
+  if (journey_.sums() != nullptr) return hello;
+  if (!journey_.is_private() && data_.examples) hello.examples = data_.examples(client);
   // So that it need not be sent the model again if only the update was lost.
   const Parcel* const last = answers_.update_of(client);
   if (last != nullptr && !on_request_ && hello.shards == 1) hello.held = last->header().round;

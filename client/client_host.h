@@ -33,6 +33,10 @@ class ClientHost {
   Result<Parcel> close(const Assignment& work, Result<Update> update);
   Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
 
+  // The coordinator is another process, which may be started again, as this one may. Before the first
+  // request.
+  void expect_returns();
+
   Hello hello_of(ClientId client) const;
 
   const Journey& journey() const noexcept { return journey_; }
@@ -43,6 +47,7 @@ class ClientHost {
 
  private:
   Result<Opened> open_phase(const Parcel& question, std::int64_t task);
+  void record(const Parcel& answer);
 
   const Options& options_;
   Journey& journey_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/intervals.h"
+#include "client/site_sums.h"
 #include "comms/final_model.h"
 #include "comms/peer_codec.h"
 #include "core/logging.h"
@@ -11,9 +12,12 @@
 namespace gossamer {
 namespace {
 
-FloatBuffer first_layers_in(const Frame& frame, const ParameterLayout& layout) {
+FloatBuffer first_layers_in(const Frame& frame, const Journey& journey) {
+  // No mask is bound to them, so a lying server could give each client others.
+  if (journey.sums() != nullptr && journey.sums()->has_roster())
+    throw RunError("the server sends personal layers, which a site with security.roster does not take");
   std::size_t floats = 0;
-  for (const TensorSpec& tensor : layout.tensors()) floats += tensor.personal ? tensor.size : 0;
+  for (const TensorSpec& tensor : journey.layout().tensors()) floats += tensor.personal ? tensor.size : 0;
   FloatBuffer layers(floats);
   if (const auto read = read_floats(frame, layers); !read)
     throw RunError("the server's personal layers of model.initial are invalid: " + read.fault().reason);
@@ -33,7 +37,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       mailbox_(transport, std::move(settings.heard)),
       models_(host.journey().shards().shards()) {
   // Under mpirun no client outlives its coordinator.
-  if (!transport.endpoint().empty()) host_.states().expect_returns();
+  if (!transport.endpoint().empty()) host_.expect_returns();
 }
 
 std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
@@ -161,7 +165,7 @@ void ClientSession::take_notice(const Message& message) {
       return take_roster(frame);
     case FrameType::state:
       if (message.from == 0 && is_first_layers(frame.header))
-        host_.states().begin_with(first_layers_in(frame, host_.journey().layout()));
+        host_.states().begin_with(first_layers_in(frame, host_.journey()));
       return;
     case FrameType::repeat:
       if (!handshake_.is_welcome(client, message.from)) return;

@@ -3,6 +3,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "client/summing.h"
 #include "comms/codec.h"
 #include "comms/topologies/topology.h"
 #include "core/error.h"
@@ -10,6 +11,18 @@
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {
+namespace {
+
+Parcel encode_answer(const Assignment& question, CompressedUpdate answer) {
+  UpdateInfo& info = answer.info;
+  info.client = question.client;
+  info.round = question.round;
+  info.sequence = static_cast<std::uint64_t>(question.terms.steps);  // the number of the phase's poll
+  info.notes.set(AnswerNote{question.terms.task});
+  return encode_update_parcel(question.run_id, answer);
+}
+
+}  // namespace
 
 Journey::Journey(const Options& options, std::shared_ptr<const ParameterLayout> layout, JourneySetup setup)
     : layout_(std::move(layout)),
@@ -21,12 +34,26 @@ Journey::Journey(const Options& options, std::shared_ptr<const ParameterLayout> 
       plan_(*layout_, options.integer("server.shards")) {
   // Peers compress their exchange, which comes after this journey.
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server) return;
-  up_ = one_a_shard(up_compressors(), options, plan_);
+  if (secure_sum::is_chosen(options)) {
+    summing_ = std::make_unique<Summing>(options, *layout_,
+                                         std::make_shared<SiteSums>(options, SiteSums::Clients::real));
+    residual_floats_ = summing_->state_floats();
+  } else {
+    up_ = one_a_shard(up_compressors(), options, plan_);
+  }
   down_ = one_a_shard(down_compressors(), options, plan_);
   if (!setup_.received && sends_differences(options))
     setup_.received = std::make_shared<ReceivedModels>(options, plan_);
   for (const auto& compressor : up_) residual_floats_ += compressor->state_floats();
 }
+
+Journey::Journey(Journey&&) noexcept = default;
+Journey& Journey::operator=(Journey&&) noexcept = default;
+Journey::~Journey() = default;
+
+SiteSums* Journey::sums() const noexcept { return summing_ ? &summing_->sums() : nullptr; }
+
+void Journey::share_sums(std::shared_ptr<SiteSums> sums) { summing_->share(std::move(sums)); }
 
 void Journey::handle(std::int64_t task, PhaseHandler handler) { handlers_[task] = std::move(handler); }
 
@@ -37,23 +64,56 @@ const PhaseHandler* Journey::handler(std::int64_t task) const {
 
 Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
   const FrameHeader& header = models.header();
-  const auto terms = terms_of(header, up_.empty() ? 0 : up_.front()->choices());
+  const auto terms = terms_of(header, summing_ ? 1 : up_.empty() ? 0 : up_.front()->choices());
   if (!terms) return malformed("a model that asks for an update by an unknown method");
   Assignment work{header.client, header.round, *terms, {}, {}, header.notes, state, header.run_id};
+  if (summing_ && terms->task == WorkTerms::kSum) {
+    work.content = models.first.payload;
+    return Opened(bare_answer(work, summing_->step(work)));
+  }
   const PhaseHandler* const phase = handler(terms->task);
   if (phase == nullptr && terms->task != WorkTerms::kTrain) return malformed("a request for an unknown task");
   if (phase != nullptr && is_private_) return malformed("asked for " + phase->subject + " in a private run");
   if (!clipper_->takes(terms->clip_norm)) return malformed("a model with a clip norm that is none here");
 
-  if (phase == nullptr || phase->takes_model) {
-    auto model = receive(models);
-    if (!model) return model.fault();
-    work.model = std::move(model).value();
-  } else {
+  if (summing_ && is_summed(terms->task)) return open_summed(std::move(work), models);
+  if (summing_ && terms->task != WorkTerms::kScale)
+    return malformed("asked for " + phase->subject + ", which no secure sum takes");
+  if (auto fault = take_content(work, models)) return *fault;
+  return hand_out(std::move(work));
+}
+
+Result<Opened> Journey::open_summed(Assignment work, const Parcel& request) {
+  const auto parts = SumRequest::decode(request.first.payload);
+  if (!parts) return parts.fault();
+  const SharedBytes& content = parts.value().content;
+  // A stream of deltas knows a model by its checksum.
+  const Frame bare =
+      setup_.received ? make_frame(request.header(), content) : Frame{request.header(), content};
+  if (auto fault = take_content(work, {bare, request.more})) return *fault;
+  const bool is_rebuilt = setup_.received && work.model.size() > 0;
+  auto sum =
+      summing_->begin(work, parts.value(), is_rebuilt ? std::as_bytes(work.model.values) : content.bytes);
+  if (!sum) return Opened(bare_answer(work, decline(sum.fault().reason)));
+  work.sum = std::move(sum).value();
+  return hand_out(std::move(work));
+}
+
+std::optional<Fault> Journey::take_content(Assignment& work, const Parcel& models) {
+  if (const PhaseHandler* const phase = handler(work.terms.task); phase != nullptr && !phase->takes_model) {
     work.content = models.first.payload;
+    return std::nullopt;
   }
-  if (phase == nullptr && state != nullptr && !state->failure.empty())
-    return Fault{FaultKind::failed, state->failure};
+  auto model = receive(models);
+  if (!model) return model.fault();
+  work.model = std::move(model).value();
+  return std::nullopt;
+}
+
+Result<Opened> Journey::hand_out(Assignment work) {
+  const PhaseHandler* const phase = handler(work.terms.task);
+  if (phase == nullptr && work.state != nullptr && !work.state->failure.empty())
+    return Fault{FaultKind::failed, work.state->failure};
   if (phase == nullptr || !phase->answer) return Opened(std::move(work));
   auto answer = reply(work, phase->answer(work));
   if (!answer) return answer.fault();
@@ -67,7 +127,11 @@ Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
                    " values; the model has " + std::to_string(plan_.floats()));
   }
   auto released = privatize(work, std::move(update));
-  if (!released) return released.fault();
+  if (!released) return summing_ ? concealed(released.fault(), work) : released.fault();
+  if (summing_) {
+    if (!work.sum) throw std::logic_error("an update without a secure sum");
+    return bare_answer(work, summing_->mask(work, std::move(released).value(), residuals(work.state)));
+  }
   Rng rng(seed_, Purpose::compression,
           setup_.stream_of ? setup_.stream_of(work.client) : static_cast<std::uint64_t>(work.client),
           static_cast<std::uint64_t>(work.round));
@@ -90,13 +154,18 @@ Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> 
 
 Result<Parcel> Journey::reply(const Assignment& question, Result<CompressedUpdate> answer) {
   if (question.terms.task == WorkTerms::kTrain) throw std::logic_error("training is answered by close()");
-  if (!answer) return answer.fault();
-  UpdateInfo& info = answer.value().info;
-  info.client = question.client;
-  info.round = question.round;
-  info.sequence = static_cast<std::uint64_t>(question.terms.steps);  // the number of the phase's poll
-  info.notes.set(AnswerNote{question.terms.task});
-  return encode_update_parcel(question.run_id, answer.value());
+  if (!answer) return question.sum ? concealed(answer.fault(), question) : answer.fault();
+  if (!summing_) return encode_answer(question, std::move(answer).value());
+  if (question.sum) return bare_answer(question, summing_->mask(question, answer.value()));
+  summing_->sums().note_scale(question.content);  // the only question beside the sums
+  return bare_answer(question, {});
+}
+
+// Its header tells nothing of the client's work.
+Parcel Journey::bare_answer(const Assignment& work, SharedBytes payload) const {
+  if (work.terms.task != WorkTerms::kTrain) return encode_answer(work, {{}, {0, std::move(payload)}});
+  const UpdateInfo info{work.client, work.round, static_cast<std::uint64_t>(work.round), 1};
+  return encode_update_parcel(work.run_id, {info, {plan_.floats(), std::move(payload)}});
 }
 
 void Journey::rewind(ClientId client, Round round) {

@@ -20,6 +20,10 @@
 
 namespace gossamer {
 
+class SiteSums;
+class Summing;
+struct SummedWork;
+
 // One request of a server to one client: to train, or the question of a phase (terms.task).
 struct Assignment {
   ClientId client = 0;
@@ -30,6 +34,7 @@ struct Assignment {
   Notes notes{};                 // the request's
   ClientState* state = nullptr;  // the caller's; null if the client keeps no state
   std::uint64_t run_id = 0;
+  std::shared_ptr<const SummedWork> sum{};  // with secure aggregation, if the answer is to be masked
 
   // Schedules, such as the learning rate's, follow this round.
   Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
@@ -62,6 +67,9 @@ using Opened = std::variant<Assignment, Parcel>;
 class Journey {
  public:
   Journey(const Options& options, std::shared_ptr<const ParameterLayout> layout, JourneySetup setup = {});
+  Journey(Journey&&) noexcept;
+  Journey& operator=(Journey&&) noexcept;
+  ~Journey();
 
   // Registers a phase, for a task other than WorkTerms::kTrain.
   void handle(std::int64_t task, PhaseHandler handler);
@@ -69,20 +77,26 @@ class Journey {
   const PhaseHandler* handler(std::int64_t task) const;
 
   // Decodes `model` frames, one per shard. `state` is the client's if keeps_state(), and lives until close().
-  // Invalid frames and unknown tasks are faults of the sender.
+  // Invalid frames and unknown tasks are faults of the sender. With secure aggregation the journey answers
+  // the steps of a sum itself, and declines a request whose sum the client does not take part in.
   Result<Opened> open(const Parcel& models, ClientState* state);
   // Clips, noises, compresses and encodes: one `update` frame per shard. The caller sets the values (result
   // minus model), weight, loss, samples and notes. A failure is returned as it is, but not in a private run
   // (see zeros_for()). Throws RunError if the update has another length than the model, or is not finite in a
-  // run without privacy.
+  // run without privacy. With secure aggregation the update is masked, and a failure loses its reason.
   Result<Parcel> close(const Assignment& work, Result<Update> update);
   // The first half of close(): all of it for a peer, whose exchange does the compressing.
   Result<PrivateUpdate> privatize(const Assignment& work, Result<Update> update);
-  // Encodes the answer to a phase's question.
-  static Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
+  // Encodes the answer to a phase's question; with secure aggregation it is masked as in close().
+  Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
 
   // The client's server has gone back to this round: base models of later rounds are forgotten.
   void rewind(ClientId client, Round round);
+
+  // Null without secure aggregation.
+  SiteSums* sums() const noexcept;
+  // Before the first request, if several journeys serve the same clients. Requires secure aggregation.
+  void share_sums(std::shared_ptr<SiteSums> sums);
 
   bool keeps_state() const noexcept { return setup_.trainer_keeps_state || residual_floats_ > 0; }
   bool is_private() const noexcept { return is_private_; }
@@ -92,6 +106,10 @@ class Journey {
   const std::shared_ptr<ReceivedModels>& received() const noexcept { return setup_.received; }
 
  private:
+  Result<Opened> open_summed(Assignment work, const Parcel& request);
+  Result<Opened> hand_out(Assignment work);
+  std::optional<Fault> take_content(Assignment& work, const Parcel& models);
+  Parcel bare_answer(const Assignment& work, SharedBytes payload) const;
   Result<SharedFloats> receive(const Parcel& models);
   std::span<float> residuals(ClientState* state) const;
 
@@ -104,6 +122,7 @@ class Journey {
   ShardPlan plan_;
   std::vector<std::unique_ptr<Compressor>> up_, down_;  // one per shard
   std::size_t residual_floats_ = 0;                     // summed over up_
+  std::unique_ptr<Summing> summing_;                    // in place of up_, with secure aggregation
   FloatBuffer decoded_;
   std::map<std::int64_t, PhaseHandler> handlers_;
 };

@@ -1,14 +1,70 @@
 #include "engine/key_folder.h"
 
+#include "client/site_sums.h"
+#include "core/error.h"
 #include "core/files.h"
+#include "core/plain_text.h"
+#include "privacy/secure_sum/key_files.h"
 
 namespace gossamer {
+namespace {
 
-std::int64_t make_keys(const KeyFolder& folder, std::int64_t clients) {
-  const std::int64_t made = folder.fill(clients);
-  const std::filesystem::path ignore = folder.server_secret().parent_path() / ".gitignore";
-  if (made > 0 && !std::filesystem::exists(ignore)) write_atomically(ignore, "*\n");
+std::filesystem::path secrets_of(const KeyFolder& folder) { return folder.server_secret().parent_path(); }
+
+void keep_out_of_git(const KeyFolder& folder) {
+  const std::filesystem::path ignore = secrets_of(folder) / ".gitignore";
+  if (!std::filesystem::exists(ignore)) write_atomically(ignore, "*\n");
+}
+
+// Makes the secret if it is missing.
+secure_sum::PublicKey public_signing_key(const KeyFolder& folder, ClientId client) {
+  const std::filesystem::path file = signing_key_file(folder, client);
+  return secure_sum::SigningKey(std::filesystem::exists(file) ? secure_sum::read_secret_file(file)
+                                                              : secure_sum::make_secret_file(file))
+      .public_key();
+}
+
+std::string roster_line(const KeyFolder& folder, ClientId client) {
+  return std::to_string(client) + ' ' + secure_sum::hex_of(public_signing_key(folder, client)) + '\n';
+}
+
+// Lines that are there stay as they are: their secrets may be at their sites.
+std::int64_t fill_roster(const KeyFolder& folder, std::int64_t clients) {
+  const std::filesystem::path file = roster_file(folder);
+  std::string text = std::filesystem::exists(file) ? plain_text(read_text(file)) : std::string();
+  const auto roster = secure_sum::Roster::parse(text);
+  if (!roster) throw FileError(file.string() + ": " + roster.fault().reason);
+  if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  std::int64_t listed = 0;
+  for (ClientId client = 0; client < clients; ++client) {
+    if (roster.value().has(client)) continue;
+    text += roster_line(folder, client);
+    ++listed;
+  }
+  if (listed > 0) write_atomically(file, text);
+  return listed;
+}
+
+}  // namespace
+
+MadeKeys make_keys(const KeyFolder& folder, std::int64_t clients) {
+  const MadeKeys made{folder.fill(clients), fill_roster(folder, clients)};
+  if (made.pairs + made.listed > 0) keep_out_of_git(folder);
   return made;
+}
+
+std::string make_site_key(const KeyFolder& folder, ClientId client) {
+  make_folder(secrets_of(folder));
+  keep_out_of_git(folder);
+  return roster_line(folder, client);
+}
+
+std::filesystem::path roster_file(const KeyFolder& folder) {
+  return folder.server_public().replace_filename("roster.txt");
+}
+
+std::filesystem::path signing_key_file(const KeyFolder& folder, ClientId client) {
+  return signing_key_in(secrets_of(folder), client);
 }
 
 }  // namespace gossamer

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
+#include <string>
 
 #include "comms/curve_keys.h"
 
@@ -8,7 +10,18 @@ namespace gossamer {
 
 inline constexpr std::int64_t kMostKeyedClients = 1'000'000;
 
-// KeyFolder::fill(), and a file that keeps new secret keys out of git. Throws RunError.
-std::int64_t make_keys(const KeyFolder& folder, std::int64_t clients);
+struct MadeKeys {
+  std::int64_t pairs = 0;
+  std::int64_t listed = 0;  // new lines of the roster
+};
+
+// KeyFolder::fill(), a signing key for each client that the folder's roster lacks, and a file that keeps new
+// secret keys out of git. Throws RunError, and FileError if the roster or a signing key is invalid.
+MadeKeys make_keys(const KeyFolder& folder, std::int64_t clients);
+// One site's signing key, unless it is there. Returns its line of a roster. Throws likewise.
+std::string make_site_key(const KeyFolder& folder, ClientId client);
+
+std::filesystem::path roster_file(const KeyFolder& folder);
+std::filesystem::path signing_key_file(const KeyFolder& folder, ClientId client);
 
 }  // namespace gossamer

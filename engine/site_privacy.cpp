@@ -1,18 +1,66 @@
 #include "engine/site_privacy.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <string_view>
 
 #include "core/error.h"
 #include "core/key_scope.h"
+#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
 
-bool has_set_privacy(const Options& given) {
+constexpr auto kKeysOfSums = std::to_array<std::string_view>(
+    {"privacy.secure_aggregation", "privacy.colluding", "privacy.least_colluding", "privacy.lost",
+     "privacy.signed", "privacy.sum_bits", "privacy.least_cohort", "security.roster", "security.signing_key",
+     "security.second_server_key"});
+
+bool has_set_noise(const Options& given) {
   return std::ranges::any_of(given.schema().specs(), [&](const OptionSpec& spec) {
-    return spec.key.starts_with("privacy.") && scope_of(spec) == Scope::shared && given.changed(spec.key);
+    return spec.key.starts_with("privacy.") && scope_of(spec) == Scope::shared && given.changed(spec.key) &&
+           std::ranges::find(kKeysOfSums, spec.key) == kKeysOfSums.end();
   });
+}
+
+// Empty if the site has set no key of secure aggregation.
+std::string own_key_of_sums(const Options& given) {
+  const auto found =
+      std::ranges::find_if(kKeysOfSums, [&](std::string_view key) { return given.changed(key); });
+  return found == kKeysOfSums.end() ? std::string() : std::string(*found);
+}
+
+std::string accepted_noise(const Options& options) {
+  const std::string& placement = options.text("privacy.placement");
+  if (options.text("privacy.mechanism") == "none" || options.real("privacy.noise_multiplier") == 0)
+    return "none; this client's updates leave it without noise";
+  if (options.integer("privacy.insecure_seed") >= 0)
+    return "none; the noise follows from privacy.insecure_seed";
+  const std::string unit = placement == "example"       ? "each example, by noise added here"
+                           : placement == "client"      ? "this client's data as a whole, by noise added here"
+                           : placement == "distributed" ? "this client's data as a whole, by noise that the "
+                                                          "cohort adds together"
+                                                        : "this client's data as a whole, by noise that the "
+                                                          "server is trusted to add";
+  const std::string epsilon = std::isinf(options.real("privacy.target_epsilon"))
+                                  ? "epsilon without a limit (no privacy.target_epsilon)"
+                                  : "epsilon at most " + options.raw("privacy.target_epsilon");
+  return epsilon + " at delta " + options.raw("privacy.delta") + " for " + unit + " (" +
+         options.text("privacy.mechanism") + ", noise multiplier " + options.raw("privacy.noise_multiplier") +
+         ", clip norm " + options.raw("privacy.clip_norm") + ")";
+}
+
+std::string accepted_sums(const Options& options) {
+  const std::string sums = "secure sums of at least " + options.raw("privacy.least_cohort") + " clients (" +
+                           options.text("privacy.secure_aggregation") + "), ";
+  if (options.text("security.roster").empty())
+    return sums + "against a curious server only, since security.roster is not set";
+  const bool has_record = options.text("privacy.secure_aggregation") == "bonawitz" ||
+                          options.text("privacy.placement") == "distributed";
+  return sums + (has_record && options.text("client.state_dir").empty()
+                     ? "against a lying server until this process restarts, since client.state_dir is not set"
+                     : "against a lying server too");
 }
 
 }  // namespace
@@ -26,13 +74,24 @@ void check_site_privacy(const Options& given, const Options& adopted) {
   needs_consent("privacy.insecure_seed", true, "the seed takes the noise off again");
   for (const OptionSpec& spec : given.schema().specs())
     needs_consent(spec.key, spec.key.starts_with("attack."), "an attack spoils updates on purpose");
-  if (!has_set_privacy(given)) return;
+  const std::string weakens = "that weakens the privacy that is set here";
+  const std::string own_key = own_key_of_sums(given);
+  if (!own_key.empty() && !secure_sum::is_chosen(adopted))
+    throw ConfigError("privacy.secure_aggregation = none at the server, and this site has set " + own_key +
+                      "; that binds, so agree on it with the server's operator");
+  const bool is_distributed = adopted.text("privacy.placement") == "distributed";
+  if (!own_key.empty() || (is_distributed && has_set_noise(given))) {
+    needs_consent("privacy.colluding", adopted.real("privacy.colluding") < given.real("privacy.colluding"),
+                  weakens);
+    needs_consent("privacy.lost", adopted.real("privacy.lost") > given.real("privacy.lost"), weakens);
+  }
+  if (!has_set_noise(given)) return;
   if (adopted.text("privacy.mechanism") == "none")
     throw ConfigError(
         "privacy.mechanism = none at the server, and this site has set privacy keys; they bind, so agree on "
         "them with its operator");
-  const std::string weakens = "that weakens the privacy that is set here";
-  needs_consent("privacy.placement", adopted.text("privacy.placement") == "central", weakens);
+  needs_consent("privacy.placement", is_distributed || adopted.text("privacy.placement") == "central",
+                weakens);
   needs_consent("privacy.noise_multiplier", adopted.real("privacy.noise_multiplier") == 0, weakens);
   needs_consent("privacy.delta", adopted.real("privacy.delta") > given.real("privacy.delta"), weakens);
   // Texts have no other split, and a resumed run keeps the one that it began with.
@@ -44,22 +103,9 @@ void check_site_privacy(const Options& given, const Options& adopted) {
 
 std::string accepted_guarantee(const Options& options) {
   const std::string start = "accepted privacy: ";
-  const std::string& placement = options.text("privacy.placement");
-  if (options.text("privacy.mechanism") == "none" || options.real("privacy.noise_multiplier") == 0)
-    return start + "none; this client's updates leave it without noise";
-  if (options.integer("privacy.insecure_seed") >= 0)
-    return start + "none; the noise follows from privacy.insecure_seed";
-  const std::string unit = placement == "example" ? "each example, by noise added here"
-                           : placement == "client"
-                               ? "this client's data as a whole, by noise added here"
-                               : "this client's data as a whole, by noise that the server "
-                                 "is trusted to add";
-  const std::string epsilon = std::isinf(options.real("privacy.target_epsilon"))
-                                  ? "epsilon without a limit (no privacy.target_epsilon)"
-                                  : "epsilon at most " + options.raw("privacy.target_epsilon");
-  return start + epsilon + " at delta " + options.raw("privacy.delta") + " for " + unit + " (" +
-         options.text("privacy.mechanism") + ", noise multiplier " + options.raw("privacy.noise_multiplier") +
-         ", clip norm " + options.raw("privacy.clip_norm") + ")";
+  if (!secure_sum::is_chosen(options)) return start + accepted_noise(options);
+  const bool is_private = options.text("privacy.mechanism") != "none";
+  return start + accepted_sums(options) + (is_private ? "; noise: " + accepted_noise(options) : "; no noise");
 }
 
 }  // namespace gossamer

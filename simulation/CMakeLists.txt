@@ -1,6 +1,6 @@
 # The virtual clock, devices and links, whoever trains.
 gossamer_library(gossamer_virtual_time
-  SOURCES device_model.cpp energy_meter.cpp energy_profile.cpp event_loop.cpp peer_loop.cpp peer_wires.cpp
+  SOURCES device_model.cpp energy_meter.cpp energy_profile.cpp event_loop.cpp event_loop_transfers.cpp peer_loop.cpp peer_wires.cpp
           shared_line.cpp simulated_clients.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_session
         gossamer_server gossamer_peers)

@@ -1,7 +1,6 @@
 #include "simulation/event_loop.h"
 
 #include <algorithm>
-#include <cmath>
 #include <numeric>
 #include <stdexcept>
 #include <utility>
@@ -13,6 +12,7 @@
 #include "core/tau_report.h"
 #include "core/text.h"
 #include "core/work_terms.h"
+#include "server/sums/second_server_turn.h"
 #include "simulation/energy_meter.h"
 
 namespace gossamer {
@@ -114,7 +114,10 @@ void EventLoop::perform(const Actions& first, Coordinator& coordinator, RunKeepe
   while (!actions->empty()) {
     Actions after;
     const Overloaded carry_out{
-        [&](const SendModel& send) { start(send, keeper); },
+        [&](const SendModel& send) {
+          if (!is_for_second_server(send)) return start(send, keeper);
+          after = coordinator.handle(keeper.ask_second_server(send), now_);
+        },
         [&](const Abandon& abandon) { call_off(abandon); },
         [&](const Refuse& refusal) {
           log_warning(describe(refusal, coordinator.children()));
@@ -171,6 +174,7 @@ void EventLoop::give(const SendModel& send, Parcel model) {
   const Work work = take_slot(std::move(model));
   slots_[work].steps = send.terms.task == WorkTerms::kTrain ? send.terms.steps : 0;
   slots_[work].trains = send.terms.computes_gradients();
+  slots_[work].may_drop_out = send.terms.task != WorkTerms::kSum;  // in its work, as without secure sums
   // Agreeing on a scale costs neither joules nor time: a run from its own config.ini skips a part of that,
   // and a resumed run repeats one.
   const bool scales = send.terms.task == WorkTerms::kMeasure || send.terms.task == WorkTerms::kScale;
@@ -201,7 +205,7 @@ void EventLoop::pull(Work work, Seconds begin) {
     meter_->trains(work, devices_.planned_samples(clients_.examples(client), client, round, slot.steps),
                    training);
   }
-  if (devices_.drops_out(client, round)) {
+  if (slot.may_drop_out && devices_.drops_out(client, round)) {
     schedule(here + devices_.dropout_point(client, round) * training, EventKind::gave_up, work);
     return;
   }
@@ -209,55 +213,12 @@ void EventLoop::pull(Work work, Seconds begin) {
   if (busy_until_) (*busy_until_)[client] = slot.ready;
   // What is exchanged on request goes out before the training.
   const Seconds leaves = on_request_ ? here : slot.ready;
-  if (update_lengths_.empty()) {
+  slot.known_bytes = update_lengths_.empty() ? clients_.answer_bytes(slot.model) : update_bytes_;
+  if (slot.known_bytes == 0) {
     schedule(leaves, EventKind::trained, work);
   } else {
-    push(work, update_bytes_, leaves);
+    push(work, slot.known_bytes, leaves);
   }
-}
-
-// When the last of a model is with its client. Frames of several shards leave by a line each, and share the
-// client's link: it has them when the last one has left its shard, and when its link has had time for all.
-Seconds EventLoop::deliver(const Parcel& model, Seconds begin) {
-  const ClientId client = model.header().client;
-  const Round round = model.header().round;
-  if (!divided_) {
-    const std::size_t bytes = model.wire_bytes();
-    const SharedLine::Turn turn = lines_.above(client).send(bytes, begin);
-    return std::max(turn.begin + devices_.download_seconds(bytes, client, round),
-                    turn.end + devices_.latency());
-  }
-  Seconds first = INFINITY, here = 0;
-  for (std::size_t s = 0; s < model.frames(); ++s) {
-    const std::size_t bytes = model[s].wire_bytes();
-    const SharedLine::Turn turn = lines_.of_shard(s).send(bytes, begin);
-    first = std::min(first, turn.begin);
-    here = std::max(
-        {here, turn.begin + devices_.download_seconds(bytes, client, round), turn.end + devices_.latency()});
-  }
-  return std::max(here, first + devices_.download_seconds(model.wire_bytes(), client, round));
-}
-
-// When the last of an update, which begins to come in now, has passed the server's lines.
-Seconds EventLoop::take_in(const Slot& slot, ClientId client, Seconds begin) {
-  const auto length = [&](std::size_t s) {
-    return update_lengths_.empty() ? slot.update[s].wire_bytes() : update_lengths_[s];
-  };
-  if (!divided_) return lines_.above(client).receive(length(0), begin).end;
-  Seconds last = begin;
-  for (std::size_t s = 0; s < slot.model.frames(); ++s)
-    last = std::max(last, lines_.of_shard(s).receive(length(s), begin).end);
-  return last;
-}
-
-// An update of so many bytes leaves its client.
-void EventLoop::push(Work work, std::size_t bytes, Seconds leaves) {
-  const FrameHeader& model = slots_[work].model.header();
-  const Seconds last_byte = leaves + devices_.upload_seconds(bytes, model.client, model.round);
-  if (meter_) meter_->uploads(work, bytes, leaves);
-  if (!lines_.limited()) return schedule(last_byte, EventKind::arrived, work);
-  slots_[work].last_byte = last_byte;
-  schedule(leaves + devices_.latency(), EventKind::pushed, work);
 }
 
 void EventLoop::call_off(const Abandon& abandon) {
@@ -281,7 +242,7 @@ void EventLoop::schedule(Seconds time, EventKind kind, Work work) {
   slot.kind = kind;
   const bool needs_training =
       kind == EventKind::trained ||
-      (!update_lengths_.empty() && (kind == EventKind::pushed || kind == EventKind::arrived));
+      (slot.known_bytes > 0 && (kind == EventKind::pushed || kind == EventKind::arrived));
   (needs_training && !slot.begun ? planned_ : events_).push(event);
 }
 
@@ -413,11 +374,11 @@ Actions EventLoop::arrive(const Due& event, Coordinator& coordinator, RunKeeper&
   const Work work = event.work;
   slots_[work].due = Slot::kNothing;
   const FrameHeader model = slots_[work].model.header();
-  const bool length_known = !update_lengths_.empty();
+  const bool length_known = slots_[work].known_bytes > 0;
   Result<Parcel> outcome = length_known ? outcome_of(work) : Result<Parcel>(std::move(slots_[work].update));
   if (!outcome) return lose(work, model.client, outcome.fault().reason, coordinator, keeper);
   clients_.arrived(work);
-  if (length_known && timed_bytes(outcome.value()) != update_bytes_)
+  if (!update_lengths_.empty() && timed_bytes(outcome.value()) != update_bytes_)
     throw std::logic_error("simulation: an update is not as long as its compressor says");
   keeper.count_up(outcome.value().wire_bytes());
   auto received = pass_through(std::move(outcome).value());

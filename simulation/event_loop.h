@@ -70,9 +70,11 @@ class EventLoop {
     Seconds ready = 0;                    // on_request: when local training ends
     Seconds last_byte = 0;                // pushed: when the client's own link is done with it
     std::int64_t steps = 0;               // WorkTerms::steps
+    std::size_t known_bytes = 0;          // of the update; 0: not known before training
     EventKind kind = EventKind::arrived;  // of that event
     bool begun = false;
     bool trains = true;  // or evaluates
+    bool may_drop_out = true;
 
     // Lets go of the frames' memory; what is next here sets everything else.
     void clear();

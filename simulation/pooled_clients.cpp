@@ -10,7 +10,9 @@ PooledClients::PooledClients(const Options& options, const FederatedData& data, 
     : SimulatedClients(options, std::move(states)),
       data_(data),
       pool_(pool),
-      keeps_state_(pool.clients().front()->keeps_state()) {}
+      keeps_state_(pool.clients().front()->keeps_state()) {
+  for (const auto& client : pool.clients()) share_sums(client->journey());
+}
 
 PooledClients::~PooledClients() {
   for (const auto& update : training_) {
@@ -27,7 +29,8 @@ void PooledClients::begin(Work work, const Parcel& model) {
     going_on_.resize(work + 1);
   }
   std::optional<ClientState> copy;
-  if (keeps_state_) copy = states().copy(model.header().client);
+  if (keeps_state_ && model.header().notes.get_or_default<WorkTerms>().task != WorkTerms::kSum)
+    copy = states().copy(model.header().client);
   training_[work] = pool_.submit([model, state = std::move(copy)](Client& worker) mutable {
     const std::uint64_t bytes = state ? bytes_of(*state) : 0;
     auto received = pass_through(model);

@@ -1,18 +1,37 @@
 #include "simulation/simulated_clients.h"
 
 #include "client/descriptions.h"
+#include "client/journey.h"
+#include "client/site_sums.h"
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/clip_report.h"
 #include "core/step_report.h"
 #include "core/tau_report.h"
 #include "privacy/privacy_plan.h"
+#include "privacy/sum_wire.h"
 #include "server/phases/registry.h"
 
 namespace gossamer {
 
 SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
-    : saves_under_way_(options.text("sync.mode") != "bsp"), states_(std::move(states)) {}
+    : saves_under_way_(options.text("sync.mode") != "bsp"), states_(std::move(states)) {
+  if (secure_sum::is_chosen(options))
+    sums_ = std::make_shared<SiteSums>(options, SiteSums::Clients::simulated);
+}
+
+void SimulatedClients::share_sums(Journey& journey) const {
+  if (sums_) journey.share_sums(sums_);
+}
+
+std::size_t SimulatedClients::answer_bytes(const Parcel& model) const {
+  const FrameHeader& header = model.header();
+  if (!sums_ || header.notes.get_or_default<WorkTerms>().task != WorkTerms::kTrain) return 0;
+  const auto request = SumRequest::decode(model.first.payload);
+  if (!request) return 0;
+  const auto terms = sums_->terms(header.client, header.round, request.value().invitation.bytes);
+  return terms ? kFrameHeaderBytes + sums_->masked_bytes(terms.value()) : 0;
+}
 
 void SimulatedClients::keep(Work work, ClientId client, std::optional<ClientState> state) {
   under_way_.erase(work);  // of earlier work under this number, which was called off on its way

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -11,6 +12,9 @@
 #include "simulation/virtual_clients.h"
 
 namespace gossamer {
+
+class Journey;
+class SiteSums;
 
 // Thrown by a wait for work that the host has interrupted. The run ends as after a signal.
 struct SimulationStopped {};
@@ -22,6 +26,8 @@ class SimulatedClients : public VirtualClients {
   SimulatedClients(const Options& options, ClientStates states);
 
   virtual const ShardPlan& shards() const = 0;
+  // A masked update has a known length, so a cohort's updates need not wait in memory for one another.
+  std::size_t answer_bytes(const Parcel& model) const final;
   void arrived(Work work) final;
 
   ClientStates& states() noexcept { return states_; }
@@ -32,6 +38,8 @@ class SimulatedClients : public VirtualClients {
   std::function<bool()> should_stop = [] { return false; };
 
  protected:
+  // For each journey that serves these clients, before their first work.
+  void share_sums(Journey& journey) const;
   // For outcome(): the client's state after this work; not set if it is as before.
   void keep(Work work, ClientId client, std::optional<ClientState> state);
   virtual void changed(ClientId /*client*/) {}
@@ -40,6 +48,7 @@ class SimulatedClients : public VirtualClients {
   const bool saves_under_way_;  // checkpoints are made while updates travel, whose work a resumed run repeats
   std::map<Work, std::pair<ClientId, ClientState>> under_way_;
   ClientStates states_;
+  std::shared_ptr<SiteSums> sums_;  // null without secure aggregation
   bool has_changed_ = false;
 };
 

@@ -21,6 +21,8 @@ class VirtualClients {
   virtual std::int64_t examples(ClientId client) const = 0;
   // How many rounds of work are worth beginning before they are due.
   virtual std::size_t ahead() const = 0;
+  // The wire bytes of the answer to this model, if they follow from it; else 0.
+  virtual std::size_t answer_bytes(const Parcel& /*model*/) const { return 0; }
   virtual void begin(Work work, const Parcel& model) = 0;
   // Waits for the update.
   virtual Result<Parcel> outcome(Work work) = 0;

@@ -51,10 +51,12 @@ Json keys_as_json(const std::string& path, std::int64_t clients) {
                       std::to_string(kMostKeyedClients));
   const KeyFolder folder(path);
   Json keys;
-  keys["made"] = make_keys(folder, clients);
+  keys["made"] = make_keys(folder, clients).pairs;
+  keys["roster"] = roster_file(folder).string();
   keys["server"] = {{"security.key_file", folder.server_secret().string()},
                     {"security.clients", folder.clients().string()}};
   for (ClientId client = 0; client < clients; ++client) {
+    keys["signing_keys"].push_back(signing_key_file(folder, client).string());
     keys["clients"].push_back({{"client.id", client},
                                {"security.key_file", folder.client_secret(client).string()},
                                {"security.server_key", folder.server_public().string()}});

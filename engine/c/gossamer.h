@@ -238,6 +238,7 @@ gossamer_status gossamer_account(const char* const* settings, size_t count, cons
 
 // `gossamer keygen`: makes the missing key pairs of a server and its clients in a folder. The object has the
 // number of pairs "made", and the settings of the "server" and of each of the "clients" as objects of keys.
+// For secure aggregation it has the path of the "roster", and those of the clients' "signing_keys".
 gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json);
 
 // `gossamer list --json`: "keys" and "registries", and Gossamer's "version". Each key also has its "use" with

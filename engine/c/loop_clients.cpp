@@ -28,30 +28,28 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
       journey_(setup.options, setup.initial->layout),
       ahead_(open_requests(setup.options, setup.initial->layout->size())) {
   journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
-}
-
-void LoopClients::begin(Work work, const Parcel& model) {
-  ask(begun_.insert_or_assign(work, Begun{open(model)}).first->second);
+  share_sums(journey_);
 }
 
 // Without pass_through(): the model has not left this thread, and its checksum would be taken per client.
-Result<Assignment> LoopClients::open(const Parcel& model) {
-  auto opened = journey_.open(model, nullptr);
-  if (!opened) return opened.fault();
-  Assignment assignment = std::get<Assignment>(std::move(opened).value());
-  const std::span<const float> values = assignment.model.values;
-  if (!assignment.model.owner) assignment.model = SharedFloats::of(FloatBuffer(values.begin(), values.end()));
-  return assignment;
-}
-
-void LoopClients::ask(Begun& begun) {
-  if (begun.assignment) begun.ticket = loop_.ask(begun.assignment.value(), states());
+void LoopClients::begin(Work work, const Parcel& model) {
+  Begun& begun = begun_.insert_or_assign(work, Begun{journey_.open(model, nullptr)}).first->second;
+  Assignment* const assignment = begun.assignment();
+  if (assignment == nullptr) return;
+  const std::span<const float> values = assignment->model.values;
+  if (!assignment->model.owner)
+    assignment->model = SharedFloats::of(FloatBuffer(values.begin(), values.end()));
+  begun.ticket = loop_.ask(*assignment, states());
 }
 
 Result<Parcel> LoopClients::outcome(Work work) {
   Begun begun = std::move(begun_.extract(work).mapped());
-  if (!begun.assignment) return begun.assignment.fault();
-  Assignment& assignment = begun.assignment.value();
+  if (!begun.opened) return begun.opened.fault();
+  if (begun.assignment() == nullptr) {
+    keep(work, 0, std::nullopt);
+    return std::get<Parcel>(std::move(begun.opened).value());
+  }
+  Assignment& assignment = *begun.assignment();
   LoopAnswer answer = loop_.wait(begun.ticket, assignment, should_stop);
   const bool has_residual = journey_.keeps_state() && assignment.terms.task == WorkTerms::kTrain;
   std::optional<ClientState> state;
@@ -67,8 +65,9 @@ Result<Parcel> LoopClients::outcome(Work work) {
 
 Result<Parcel> LoopClients::close(const Assignment& assignment, LoopAnswer& answer) {
   if (const auto* const evaluation = std::get_if<Evaluation>(&answer.content))
-    return Journey::reply(assignment, evaluation_answer(*evaluation));
-  if (assignment.terms.task != WorkTerms::kTrain) return std::get<Fault>(answer.content);
+    return journey_.reply(assignment, evaluation_answer(*evaluation));
+  if (assignment.terms.task != WorkTerms::kTrain)
+    return journey_.reply(assignment, std::get<Fault>(answer.content));
   try {
     return journey_.close(assignment, take_update(answer));
   } catch (const RunError& error) {  // an update that its compressor refuses harms its client alone
@@ -86,9 +85,10 @@ void LoopClients::go_on(Work, const FrameHeader&) {
 // ahead().
 void LoopClients::changed(ClientId client) {
   for (auto& [work, begun] : begun_) {
-    if (!begun.assignment || begun.assignment.value().client != client) continue;
+    const Assignment* const assignment = begun.assignment();
+    if (assignment == nullptr || assignment->client != client) continue;
     loop_.call_off(begun.ticket);
-    ask(begun);
+    begun.ticket = loop_.ask(*assignment, states());
   }
 }
 

@@ -30,12 +30,13 @@ class LoopClients final : public SimulatedClients {
 
  private:
   struct Begun {
-    Result<Assignment> assignment;
-    RequestQueue::Ticket ticket = 0;  // 0: the assignment is a fault
+    Result<Opened> opened;
+    RequestQueue::Ticket ticket = 0;  // 0: without an assignment
+
+    // Null if the journey has failed, or has answered by itself.
+    Assignment* assignment() { return opened ? std::get_if<Assignment>(&opened.value()) : nullptr; }
   };
 
-  Result<Assignment> open(const Parcel& model);
-  void ask(Begun& begun);
   Result<Parcel> close(const Assignment& assignment, LoopAnswer& answer);
   void changed(ClientId client) override;
 

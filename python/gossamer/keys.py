@@ -15,9 +15,17 @@ class Keys(NamedTuple):
     made: int  # the number of new pairs
 
 
-def keygen(folder: str | os.PathLike[str], clients: int) -> Keys:
-    """`gossamer keygen`: makes the missing key pairs of a server and its clients in a folder."""
+def keygen(folder: str | os.PathLike[str], clients: int, signed: bool = False) -> Keys:
+    """`gossamer keygen`: makes the missing keys of a server and its clients in a folder.
+
+    With `signed` the configs also name the roster and the signing keys, for secure aggregation.
+    """
     text = ctypes.c_char_p()
     library().gossamer_keygen(encoded(os.fsdecode(folder)), count_of("clients", clients, 0), ctypes.byref(text))
     found = json.loads(text.value or b"")
+    if signed:
+        for config in [found["server"], *found["clients"]]:
+            config["security.roster"] = found["roster"]
+        for config, key in zip(found["clients"], found["signing_keys"]):
+            config["security.signing_key"] = key
     return Keys(found["server"], found["clients"], found["made"])

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <memory>
+#include <optional>
+
+#include "core/files.h"
+#include "privacy/privacy_ledger.h"
+#include "privacy/secure_sum/sum_client.h"
+
+namespace gossamer {
+
+// One client's record of its secure sums, in client.state_dir. No checkpoint rewinds it. A write returns
+// once it is on disk, and throws RunError. Not thread-safe.
+class SumFolder {
+ public:
+  // Throws RunError if another process has this client's folder open.
+  SumFolder(const std::filesystem::path& state_dir, ClientId client, std::uint64_t run);
+
+  // Both leave their arguments alone if this run has stored nothing. They throw FileError if a file is
+  // damaged, since a client that forgot it could be made to answer twice.
+  void restore(secure_sum::SumClient& client, secure_sum::Bytes& mask_question) const;
+  // The ledger counts the releases of all runs that have used the folder.
+  void restore(PrivacyLedger& ledger);
+
+  void save(const secure_sum::SumClient& client, secure_sum::ByteSpan mask_question) const;
+  // Requires restore() of the ledger whose line this is.
+  void note_release(std::string_view line);
+
+ private:
+  std::filesystem::path folder_, state_;
+  std::shared_ptr<const Descriptor> lock_;
+  std::optional<AppendFile> ledger_;
+};
+
+}  // namespace gossamer

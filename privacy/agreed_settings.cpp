@@ -1,0 +1,26 @@
+#include "privacy/agreed_settings.h"
+
+#include <algorithm>
+#include <string>
+
+#include "core/key_scope.h"
+
+namespace gossamer {
+
+AgreedSettings::AgreedSettings(const Options& options) {
+  secure_sum::start_crypto();
+  for (const OptionSpec& spec : options.schema().specs()) {
+    const auto chooses = [&](const std::string& chooser) { return options.raw(chooser) == spec.method; };
+    if (!is_in_digest(spec) || scope_of(spec) != Scope::shared) continue;
+    if (!spec.choosers.empty() && std::ranges::none_of(spec.choosers, chooses)) continue;
+    const std::string line = spec.key + '=' + compared_value(options, spec.key);
+    if (options.raw(spec.key) != spec.default_value)
+      keys_ = secure_sum::hash("key", keys_, std::as_bytes(std::span(line)));
+  }
+}
+
+secure_sum::Digest AgreedSettings::with(secure_sum::ByteSpan scale, secure_sum::ByteSpan encoding) const {
+  return secure_sum::hash("agreed settings", keys_, scale, encoding);
+}
+
+}  // namespace gossamer

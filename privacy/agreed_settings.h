@@ -1,0 +1,23 @@
+#pragma once
+
+#include "core/options.h"
+#include "privacy/secure_sum/crypto.h"
+
+namespace gossamer {
+
+// The server's choices that come before a request. A secure sum is bound to them, or else a server could give
+// all clients but one a learning rate of 0, or a scale that wipes out their features. agreed_digest() is not
+// enough, since a collision of that checksum can be constructed.
+class AgreedSettings {
+ public:
+  explicit AgreedSettings(const Options& options);
+
+  // The `encoding` of request_digest(). `scale`: the content of WorkTerms::kScale; empty without one, and in
+  // the sum of kMeasure. `encoding`: RoundEncoding::settings(), or empty.
+  secure_sum::Digest with(secure_sum::ByteSpan scale, secure_sum::ByteSpan encoding) const;
+
+ private:
+  secure_sum::Digest keys_{};
+};
+
+}  // namespace gossamer

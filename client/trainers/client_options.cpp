@@ -9,7 +9,8 @@ namespace gossamer {
 void add_client_options(OptionSchema& schema) {
   add_methods(schema, client_optimizers().describe());
   schema.add(real_option("client.lr", 0.1,
-                         "learning rate; if not set, 0.001 with adam, adamw and rmsprop, 0.01 with adagrad, "
+                         "learning rate; if not set, 0.001 with adam, adamw, amsgrad and rmsprop, 0.002 with "
+                         "adamax and nadam, 0.01 with adagrad, 1 with adadelta, "
                          "0.3 with fedsgd, 0.05 with dc_asgd, 0.0004 with diloco, and 0.1 times (1 - its "
                          "momentum) with eamsgd")
                  .above(0));
@@ -57,8 +58,8 @@ void add_device_option(OptionSchema& schema) {
   schema.add(text_option("run.device", "cpu",
                          "where clients train and, where there are kernels for compression.up, compress; "
                          "cuda: with plain averaging (fedavg, fedsgd, local_sgd, fedasync, fedbuff) and "
-                         "client.optimizer = sgd, and a libtorch that has CUDA")
-                 .one_of({"cpu", "cuda"}));
+                         "client.optimizer = sgd, and a libtorch that has CUDA. cpu, cuda (the GPU of the "
+                         "local rank or of client.id) or cuda:N"));
 }
 
 }  // namespace gossamer

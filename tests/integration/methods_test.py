@@ -60,6 +60,8 @@ class DefaultRates(Runs):
             "--algorithm.name fedsgd --client.optimizer adam": (0.001, 1),
             "--algorithm.name diloco": (0.0004, 0.7),
             "--client.optimizer adagrad": (0.01, 1),
+            "--client.optimizer adadelta": (1, 1),
+            "--client.optimizer nadam": (0.002, 1),
             "--client.optimizer rmsprop --client.lr 0.1": (0.1, 1),
         }.items():
             with self.subTest(keys):

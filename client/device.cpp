@@ -2,9 +2,10 @@
 
 #include <torch/torch.h>
 
+#include <mutex>
 #include <utility>
 
-#include "core/error.h"
+#include "client/device_choice.h"
 #ifdef GOSSAMER_HAVE_CUDA
 #include "compression/cuda/encoder.h"
 #endif
@@ -12,12 +13,20 @@
 namespace gossamer {
 namespace {
 
-bool on_cuda(const Options& options) { return options.text("run.device") == "cuda"; }
+// By default cuDNN may add in any order, and newer GPUs multiply with 10 bits of a float.
+void make_gpus_repeatable() {
+  at::Context& context = at::globalContext();
+  context.setBenchmarkCuDNN(false);
+  context.setDeterministicCuDNN(true);
+  context.setAllowTF32CuDNN(false);
+  context.setAllowTF32CuBLAS(false);
+  context.setDeterministicAlgorithms(true, true);  // an operator without a repeatable form only warns
+}
 
 class TensorFloats final : public DeviceFloats {
  public:
   explicit TensorFloats(at::Tensor values) : values_(std::move(values)) {
-    if (values_.is_cuda()) torch::cuda::synchronize();
+    if (values_.is_cuda()) torch::cuda::synchronize(values_.device().index());
   }
   std::size_t size() const noexcept override { return static_cast<std::size_t>(values_.numel()); }
   const float* address() const noexcept override { return address_; }
@@ -36,15 +45,18 @@ class TensorFloats final : public DeviceFloats {
 }  // namespace
 
 at::Device device_of(const Options& options) {
-  if (!on_cuda(options)) return at::kCPU;
-  if (!torch::cuda::is_available())
-    throw RunError("run.device = cuda: this libtorch has no CUDA, or finds no GPU; use run.device = cpu");
-  return at::kCUDA;
+  if (!wanted_gpu(options)) return at::kCPU;
+  const int gpu = choose_gpu(options, static_cast<int>(torch::cuda::device_count()));
+  static std::once_flag once;
+  std::call_once(once, make_gpus_repeatable);
+  return {at::kCUDA, static_cast<at::DeviceIndex>(gpu)};
 }
 
 std::unique_ptr<DeviceEncoder> make_device_encoder(const Options& options, std::size_t floats) {
-  if (device_of(options).is_cpu()) return nullptr;
+  const at::Device device = device_of(options);
+  if (device.is_cpu()) return nullptr;
 #ifdef GOSSAMER_HAVE_CUDA
+  cuda::use_device(device.index());
   return cuda::make_encoder(options, floats);
 #else
   static_cast<void>(floats);

@@ -43,6 +43,8 @@ bool settle_environment() {
   set("OPENBLAS_CORETYPE", blas_core_type());
   set("OPENBLAS_NUM_THREADS", "1");
   set("OMP_NUM_THREADS", "1");
+  // cuBLAS repeats its results only with a fixed workspace. It reads this late, so no restart is needed.
+  setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8", 0);
   return changed;
 }
 

@@ -24,6 +24,7 @@ class Encoder final : public DeviceEncoder {
   std::optional<std::size_t> encode(const float* values, std::size_t floats,
                                     std::span<const std::int64_t> shape, std::span<float> state,
                                     EncodeContext context, std::span<std::byte> payload) override {
+    use_device(device_);
     auto& [matrix, method, scratch] = kernels_of(MatrixShape(shape));
     if (state.size() != method.state_floats(floats) || payload.size() < method.payload_bytes(floats))
       throw std::logic_error("encode: a state or a payload of another length");
@@ -68,6 +69,13 @@ class Encoder final : public DeviceEncoder {
     return kernels_.emplace_back(shape, std::move(method), std::move(scratch));
   }
 
+  static int current_device() {
+    int index = 0;
+    check(cudaGetDevice(&index), "cudaGetDevice");
+    return index;
+  }
+
+  int device_ = current_device();
   Options options_;
   bool depends_on_shape_;
   std::vector<Kernels> kernels_;
@@ -82,5 +90,7 @@ std::unique_ptr<DeviceEncoder> make_encoder(const Options& options, std::size_t 
   const auto plan = plan_of(options.text("compression.up"), options);
   return plan ? std::make_unique<Encoder>(options, *plan, most_floats) : nullptr;
 }
+
+void use_device(int index) { check(cudaSetDevice(index), "cudaSetDevice"); }
 
 }  // namespace gossamer::cuda

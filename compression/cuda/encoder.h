@@ -13,4 +13,7 @@ namespace gossamer::cuda {
 // none.
 std::unique_ptr<DeviceEncoder> make_encoder(const Options& options, std::size_t most_floats);
 
+// Makes this GPU the calling thread's. An encoder stays with the GPU that it was made on, in any thread.
+void use_device(int index);
+
 }  // namespace gossamer::cuda

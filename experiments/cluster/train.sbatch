@@ -4,6 +4,8 @@
 # Submit from the root of a checkout that all nodes see under the same path; DIR must be seen by all of them, too. A job
 # that was ended (its time was up, a node failed) goes on from the newest checkpoint in DIR when it is submitted or
 # queued again. NETWORK=10.0.0.0/16 (or names of interfaces) in the environment chooses the network.
+# With a GPU for each rank:
+#   sbatch --ntasks-per-node 4 --gpus-per-node 4 experiments/cluster/train.sbatch CONFIG --run.out DIR --run.device cuda
 #SBATCH --job-name=gossamer
 #SBATCH --nodes=2
 #SBATCH --ntasks-per-node=2

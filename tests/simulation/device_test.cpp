@@ -1,6 +1,9 @@
 // run.device = cuda, as far as a configuration says whether it can be.
 #include <gmock/gmock.h>
 
+#include <cstdlib>
+
+#include "client/device_choice.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {
@@ -39,6 +42,41 @@ TEST(RunDevice, RefusesWhatIsDoneOnTheProcessorOnly) {
                                {"privacy.sampling_rate", "0.1"},
                                {"run.rounds", "3"}}),
               HasSubstr("run.device = cpu"));
+}
+
+Options on_device(const std::string& device) {
+  Options options(full_schema());
+  options.set("run.device", device);
+  return options;
+}
+
+TEST(RunDevice, NamesAGpuOrIsRefused) {
+  EXPECT_EQ(refusal_of({{"run.device", "cuda:3"}}), "");
+  EXPECT_THAT(refusal_of({{"run.device", "cuda:3"}, {"model.file", "model.pt"}}), HasSubstr("model.name"));
+  for (const char* const typo : {"gpu", "cuda:", "cuda:-1", "cuda:1x", "cuda0", "cpu:0", ""})
+    EXPECT_THAT(refusal_of({{"run.device", typo}}), HasSubstr("expected cpu, cuda, or cuda:N")) << typo;
+  EXPECT_EQ(choose_gpu(on_device("cuda:3"), 4), 3);
+  EXPECT_THROW(choose_gpu(on_device("cuda:4"), 4), RunError);
+  EXPECT_THROW(choose_gpu(on_device("cuda"), 0), RunError);
+}
+
+TEST(RunDevice, ProcessesOfOneHostTakeItsGpusInTurn) {
+  const auto forget_ranks = [] {
+    for (const char* const name : {"OMPI_COMM_WORLD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID"})
+      unsetenv(name);
+  };
+  forget_ranks();
+  Options options = on_device("cuda");
+  EXPECT_EQ(choose_gpu(options, 4), 0);
+  setenv("SLURM_LOCALID", "1", 1);
+  EXPECT_EQ(choose_gpu(options, 4), 1);
+  options.set("client.id", "6");
+  EXPECT_EQ(choose_gpu(options, 4), 2);
+  setenv("OMPI_COMM_WORLD_LOCAL_RANK", "3", 1);
+  EXPECT_EQ(choose_gpu(options, 4), 3);
+  EXPECT_EQ(choose_gpu(options, 1), 0);
+  EXPECT_EQ(choose_gpu(on_device("cuda:1"), 4), 1);
+  forget_ranks();
 }
 
 }  // namespace

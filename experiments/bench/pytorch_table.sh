@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Users' modules in Gossamer beside the current PyTorch and Opacus, on one thread, REPEATS (3) times in turns. ROWs are
+# dp_sgd, lstm, resnet, transformer, cnn_1d and mlp; all without one. See docs/benchmarks.md.
+#   experiments/bench/pytorch_table.sh [--json OUT.json] [ROW...]
+# VENV names a virtual environment with torch, torchvision and opacus; without it build/bench_pytorch is made.
+# GOSSAMER names the program.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+venv=${VENV:-$root/build/bench_pytorch}
+if [[ -z ${VENV:-} && ! -f $venv/complete ]]; then
+  "${PYTHON:-python3}" -m venv "$venv"
+  "$venv/bin/pip" install --quiet torch torchvision opacus
+  touch "$venv/complete"
+fi
+peak=$(mktemp)
+trap 'rm -f "$peak"' EXIT
+"${CC:-cc}" -O2 -march=native -ffp-contract=fast -o "$peak" "$root/experiments/bench/peak.c"
+unset OPENBLAS_CORETYPE OPENBLAS_L2_SIZE
+MALLOC_MMAP_THRESHOLD_=$((1 << 30)) MALLOC_TRIM_THRESHOLD_=$((1 << 30)) OMP_NUM_THREADS=1 \
+  "$venv/bin/python" -B "$root/experiments/bench/pytorch_table.py" "${GOSSAMER:-$root/build/release/gossamer}" "$peak" "$@"

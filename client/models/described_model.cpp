@@ -4,15 +4,14 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstring>
 #include <fstream>
 #include <sstream>
 
 #include "client/datasets/zip_file.h"
 #include "client/models/model_file.h"
+#include "client/models/script_file.h"
+#include "client/models/weight_files.h"
 #include "core/error.h"
-#include "core/files.h"
-#include "core/input_memory.h"
 #include "core/safetensors.h"
 #include "core/text.h"
 
@@ -22,21 +21,6 @@ namespace {
 constexpr const char* kDescriptionKey = "gossamer";
 constexpr const char* kDescriptionFile = "gossamer.json";
 constexpr std::uint64_t kLongestDescription = 100'000'000;
-
-bool is_safetensors_file(const std::string& path) {
-  constexpr std::uint64_t kTelling = 9;
-  std::error_code ignored;
-  if (!std::filesystem::is_regular_file(path, ignored)) return false;
-  const InputFile file(path);
-  std::string first(std::min(file.size(), kTelling), '\0');
-  file.read(0, std::as_writable_bytes(std::span(first)));
-  return begins_like_safetensors(first) || path.ends_with(".safetensors");
-}
-
-std::string read_weights_file(const std::string& path) {
-  require_memory(path, InputFile(path).size());
-  return read_file(path);
-}
 
 std::optional<ModelDescription> description_in(const std::string& path, const Safetensors& content) {
   const auto text = content.metadata.find(kDescriptionKey);
@@ -68,7 +52,8 @@ void check_enough_weights(const std::string& path, const ModelDescription& descr
   };
   const ExampleShape& shape = description.data.shape;
   const std::string name = key("model.name");
-  auto least = static_cast<double>(shape.classes);
+  const std::int64_t outputs = shape.has_label_array() ? shape.labels : shape.classes;
+  auto least = static_cast<double>(outputs);
   if (name == "logistic" || name == "mlp") {
     auto width = static_cast<double>(shape.feature_count());
     for (const std::string& word : split(key("model.mlp.hidden"))) {
@@ -77,49 +62,12 @@ void check_enough_weights(const std::string& path, const ModelDescription& descr
       least += width * static_cast<double>(units);
       width = static_cast<double>(units);
     }
-    least += width * static_cast<double>(std::max<std::int64_t>(shape.classes - 1, 1)) - 2;
+    least += width * static_cast<double>(std::max<std::int64_t>(outputs - 1, 1)) - 2;
   } else if (name != "resnet18" && shape.features.size() > 1) {
     least = std::max(least, static_cast<double>(shape.feature_count()) / 16);
   }
   if (!description.is_torchscript && least > floats)
     throw FileError(path + ": has fewer weights than the model of its description");
-}
-
-std::string extents_text(const std::vector<std::int64_t>& shape) {
-  std::vector<std::string> words;
-  words.reserve(shape.size());
-  for (const std::int64_t extent : shape) words.push_back(std::to_string(extent));
-  return '[' + joined(words) + ']';
-}
-
-void load_safetensors(Model& model, const std::string& path) {
-  const std::string bytes = read_weights_file(path);
-  const Safetensors content = parse_safetensors(path, bytes);
-  std::map<std::string, const StoredTensor*> unused;
-  for (const StoredTensor& tensor : content.tensors) unused[tensor.name] = &tensor;
-  FloatBuffer values(model.values().begin(), model.values().end());
-  for (const TensorSpec& spec : model.layout()->tensors()) {
-    if (spec.role == TensorRole::companion) continue;
-    const auto found = unused.extract(spec.name);
-    if (!found) throw FileError(path + ": has no tensor " + spec.name + ", which the model has");
-    const StoredTensor& tensor = *found.mapped();
-    if (tensor.type != "F32" || tensor.shape != spec.shape)
-      throw FileError(path + ": tensor " + spec.name + " is " + tensor.type + ' ' +
-                      extents_text(tensor.shape) + ", but the model's is F32 " + extents_text(spec.shape));
-    if (spec.size > 0) std::memcpy(values.data() + spec.offset, tensor.bytes.data(), tensor.bytes.size());
-  }
-  for (const auto& entry : unused) {
-    // PyTorch's state_dicts have the counters of batch norms too.
-    if (entry.second->type != "I64")
-      throw FileError(path + ": holds tensor " + entry.first + ", which the model has not");
-  }
-  const auto description = description_in(path, content);
-  if (description && !description->weights_sha256.empty() &&
-      description->weights_sha256 != weights_sha256(*model.layout(), values))
-    throw FileError(path +
-                    ": the weights are damaged, or were changed: they do not have the weights_sha256 of the "
-                    "description; an empty one is not checked");
-  std::ranges::copy(values, model.values().begin());
 }
 
 }  // namespace
@@ -159,7 +107,7 @@ void describe_module_file(const std::filesystem::path& path, const ModelDescript
   torch::jit::ExtraFilesMap extra;
   extra[kDescriptionFile] = to_json(description);
   std::ostringstream bytes;
-  torch::jit::load(path.string(), at::Device(at::kCPU)).save(bytes, extra);
+  load_module(path.string()).save(bytes, extra);
   replace_file(path.string(), bytes.str());
 }
 
@@ -180,11 +128,17 @@ ModelFileFacts inspect_model_file(const std::string& path) {
 }
 
 void load_weights(Model& model, const std::string& path) {
-  if (is_safetensors_file(path)) {
-    load_safetensors(model, path);
-  } else {
-    model.load(path);
-  }
+  const std::optional<ModelDescription> description =
+      is_safetensors_file(path) ? description_in(path, parse_safetensors(path, read_weights_file(path)))
+                                : std::nullopt;
+  if (!description || description->weights_sha256.empty()) return model.load(path);
+  const FloatBuffer before(model.values().begin(), model.values().end());
+  model.load(path);
+  if (description->weights_sha256 == weights_sha256(*model.layout(), model.values())) return;
+  std::ranges::copy(before, model.values().begin());
+  throw FileError(path +
+                  ": the weights are damaged, or were changed: they do not have the weights_sha256 of the "
+                  "description; an empty one is not checked");
 }
 
 }  // namespace gossamer

@@ -31,7 +31,7 @@ struct ModelFileFacts {
 // Throws FileError if the file cannot be read, or has a damaged description or too few weights for it.
 ModelFileFacts inspect_model_file(const std::string& path);
 
-// Model::load(), which also takes a safetensors file, with a description or without. Throws FileError.
+// Model::load(), which also compares the checksum in the description of a safetensors file. Throws FileError.
 void load_weights(Model& model, const std::string& path);
 
 }  // namespace gossamer

@@ -11,12 +11,11 @@
 #include <exception>
 #include <filesystem>
 #include <limits>
-#include <memory>
-#include <sstream>
 #include <stdexcept>
 
 #include "client/datasets/zip_file.h"
 #include "client/models/state_dict.h"
+#include "client/models/weight_files.h"
 #include "core/error.h"
 #include "core/files.h"
 
@@ -51,12 +50,6 @@ bool write_all(int descriptor, const std::string& bytes) {
   return ::fsync(descriptor) == 0;
 }
 
-std::string shape_of(const at::Tensor& tensor) {
-  std::ostringstream text;
-  text << c10::toString(tensor.scalar_type()) << ' ' << tensor.sizes();
-  return text.str();
-}
-
 // The two element types that a model has, under the names that torch.save() gives them.
 constexpr const char* kFloatStorage = "FloatStorage";
 constexpr const char* kLongStorage = "LongStorage";
@@ -65,27 +58,6 @@ std::string storage_name(const at::Tensor& tensor) {
   if (tensor.scalar_type() == at::kFloat) return kFloatStorage;
   if (tensor.scalar_type() == at::kLong) return kLongStorage;
   throw std::logic_error(std::string("no model has tensors of ") + c10::toString(tensor.scalar_type()));
-}
-
-at::Tensor read_tensor(caffe2::serialize::PyTorchStreamReader& archive, const PickledTensor& entry) {
-  if (entry.storage_type != kFloatStorage && entry.storage_type != kLongStorage) {
-    throw std::runtime_error("is a " + entry.storage_type + "; a model has FloatStorage and LongStorage");
-  }
-  const at::ScalarType type = entry.storage_type == kFloatStorage ? at::kFloat : at::kLong;
-  const auto [data, size] = archive.getRecord("data/" + entry.record);
-  if (static_cast<std::uint64_t>(entry.storage_elements) != size / at::elementSize(type)) {
-    throw std::runtime_error("has " + std::to_string(size) + " bytes for " +
-                             std::to_string(entry.storage_elements) + " elements");
-  }
-  const at::Tensor storage = at::from_blob(data.get(), {entry.storage_elements}, type);
-  return storage.as_strided(entry.sizes, entry.strides, entry.offset).clone(at::MemoryFormat::Contiguous);
-}
-
-const at::Tensor* find(const NamedTensors& tensors, const std::string& name) {
-  for (const auto& [key, tensor] : tensors) {
-    if (key == name) return &tensor;
-  }
-  return nullptr;
 }
 
 }  // namespace
@@ -170,47 +142,17 @@ void save_state_dict(const std::string& path, const NamedTensors& state) {
 }
 
 void load_state_dict(const std::string& path, const NamedTensors& state) {
-  std::istringstream bytes(read_file(path));
-  check_records(path, bytes);
-  std::unique_ptr<caffe2::serialize::PyTorchStreamReader> archive;
-  std::vector<PickledTensor> table;
-  try {
-    archive = std::make_unique<caffe2::serialize::PyTorchStreamReader>(&bytes);
-    const auto [data, size] = archive->getRecord("data.pkl");
-    table = unpickle_state_dict({static_cast<const std::byte*>(data.get()), size});
-  } catch (const std::runtime_error& error) {
-    throw FileError(path + ": " + error.what() + "; a state_dict as torch.save() writes it is accepted");
-  } catch (const std::exception&) {
-    throw FileError(path + ": is not a state_dict as torch.save() writes it, or is cut short");
-  }
-  NamedTensors found;
-  for (const PickledTensor& entry : table) {
-    try {
-      found.emplace_back(entry.name, read_tensor(*archive, entry));
-    } catch (const std::runtime_error& error) {
-      throw FileError(path + ": tensor " + entry.name + " " + error.what());
-    } catch (const std::exception&) {
-      throw FileError(path + ": tensor " + entry.name + " is missing or cut short");
-    }
-  }
-  copy_state(path, found, state);
+  copy_state(path, read_weights(path), state);
 }
 
 void copy_state(const std::string& path, const NamedTensors& found, const NamedTensors& state) {
+  std::vector<WeightSlot> slots;
   for (const auto& [name, tensor] : state) {
-    const at::Tensor* source = find(found, name);
-    if (source == nullptr) throw FileError(path + ": has no tensor " + name + ", which the model has");
-    if (source->sizes() != tensor.sizes() || source->scalar_type() != tensor.scalar_type()) {
-      throw FileError(path + ": tensor " + name + " is " + shape_of(*source) + ", but the model's is " +
-                      shape_of(tensor));
-    }
+    // The program's safetensors files lack the counters of batch norms.
+    slots.push_back(
+        {name, tensor, tensor.is_floating_point() ? WeightSlot::Rule::needed : WeightSlot::Rule::optional});
   }
-  for (const auto& [name, tensor] : found) {
-    if (find(state, name) == nullptr)
-      throw FileError(path + ": holds tensor " + name + ", which the model has not");
-  }
-  const at::NoGradGuard no_grad;
-  for (const auto& [name, tensor] : state) at::Tensor(tensor).copy_(*find(found, name));
+  fill_slots(path, found, slots);
 }
 
 }  // namespace gossamer

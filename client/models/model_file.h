@@ -11,8 +11,9 @@ namespace gossamer {
 // as a whole or, on failure, left alone. Throws RunError.
 void save_state_dict(const std::string& path, const NamedTensors& state);
 
-// Copies the tensors of such a file, or of a state_dict saved by Python, into `state`. Throws FileError for a
-// file that is missing or corrupt, or whose tensors differ in name, shape or type; nothing is then copied.
+// Copies the tensors of such a file, of a state_dict or checkpoint saved by Python, or of a safetensors file
+// into `state`. Floats are converted, and names may differ by a wrapper's prefix. Throws FileError for a file
+// that is missing or corrupt, or whose tensors differ in name or shape; nothing is then copied.
 void load_state_dict(const std::string& path, const NamedTensors& state);
 
 // Copies `found` into `state`, as load_state_dict() does.

@@ -8,8 +8,9 @@
 #include <set>
 #include <sstream>
 
-#include "client/models/model_file.h"
+#include "client/models/script_file.h"
 #include "client/models/script_graph.h"
+#include "client/models/script_state.h"
 #include "core/checksum.h"
 #include "core/files.h"
 
@@ -18,7 +19,7 @@ namespace {
 
 std::uint64_t checksum_of_tensor(const at::Tensor& tensor) {
   if (!tensor.defined()) return 0;
-  const at::Tensor dense = (tensor.is_sparse() ? tensor.to_dense() : tensor).contiguous();
+  const at::Tensor dense = (tensor.layout() == at::kStrided ? tensor : tensor.to_dense()).contiguous();
   return checksum_of(std::span(static_cast<const std::byte*>(dense.data_ptr()), dense.nbytes()));
 }
 
@@ -46,9 +47,11 @@ void describe_code(torch::jit::Function& function, std::ostream& out) {
 
 void describe_attributes(const torch::jit::Module& module, std::ostream& out) {
   std::set<std::string> travelling;
-  for (const auto& parameter : module.named_parameters()) travelling.insert(parameter.name);
+  for (const auto& parameter : module.named_parameters()) {
+    if (fits_among_values(parameter.value, /*is_buffer=*/false)) travelling.insert(parameter.name);
+  }
   for (const auto& buffer : module.named_buffers()) {
-    if (buffer.value.is_floating_point() || buffer.name.ends_with("num_batches_tracked"))
+    if (fits_among_values(buffer.value, /*is_buffer=*/true) || buffer.name.ends_with("num_batches_tracked"))
       travelling.insert(buffer.name);
   }
   for (const auto& attribute : module.named_attributes()) {
@@ -68,9 +71,7 @@ void describe_attributes(const torch::jit::Module& module, std::ostream& out) {
 std::string module_checksum(const std::string& path) {
   std::ostringstream described;
   try {
-    std::istringstream bytes(read_file(path));
-    check_records(path, bytes);
-    const torch::jit::Module module = torch::jit::load(bytes, at::Device(at::kCPU));
+    const torch::jit::Module module = load_module(path);
     for (torch::jit::Function* hook : module.type()->getForwardPreHooks()) describe_code(*hook, described);
     describe_code(module.get_method("forward").function(), described);
     for (torch::jit::Function* hook : module.type()->getForwardHooks()) describe_code(*hook, described);

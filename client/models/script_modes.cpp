@@ -17,6 +17,17 @@ bool depends_on_mode(const torch::jit::Node* node) {
   return drops_out(node) || std::string_view(node->kind().toQualString()).starts_with("aten::rrelu");
 }
 
+// Attention has no mode, only a probability, which a trace records as it was in training.
+void unfix_attention_dropout(torch::jit::Node* node) {
+  const auto position = input_named(node, {"dropout_p"});
+  if (!position || !drops_out(node) || node->input(*position)->node()->kind() != c10::prim::Constant) return;
+  torch::jit::Graph& graph = *node->owningGraph();
+  const torch::jit::WithInsertPoint before(node);
+  torch::jit::Value* const mode = graph.insertGetAttr(graph.inputs().front(), "training");
+  node->replaceInput(*position, graph.insert(c10::aten::mul, {node->input(*position),
+                                                              graph.insert(c10::aten::Float, {mode})}));
+}
+
 // Only a trace has a constant mode in a part's own methods: scripted code hands the mode, constant or not, to
 // a function of torch.nn.functional. Returns whether an operator is left in evaluation mode for good.
 bool unfix_traced_modes(const torch::jit::Module& part) {
@@ -24,6 +35,7 @@ bool unfix_traced_modes(const torch::jit::Module& part) {
   for (const torch::jit::Method& method : part.get_methods()) {
     const auto graph = method.graph();
     for (torch::jit::Node* node : nodes_in(graph->block())) {
+      unfix_attention_dropout(node);
       const auto flag = input_named(node, {"train", "training", "use_input_stats"});
       if (!flag || !depends_on_mode(node)) continue;
       const auto constant = torch::jit::toIValue(node->input(*flag));

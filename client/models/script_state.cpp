@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "client/models/weight_files.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -34,7 +35,7 @@ bool is_tensor_like(const c10::IValue& value, const at::Tensor& tensor) {
 // Lists and dictionaries are compared by their lengths.
 bool looks_unchanged(const c10::IValue& now, const c10::IValue& given) {
   if (given.isTensor())
-    return is_tensor_like(now, given.toTensor()) && at::equal(now.toTensor(), given.toTensor());
+    return is_tensor_like(now, given.toTensor()) && has_stored_values(now.toTensor(), given.toTensor());
   if (given.isList()) return now.isList() && now.toListRef().size() == given.toListRef().size();
   if (given.isGenericDict())
     return now.isGenericDict() && now.toGenericDict().size() == given.toGenericDict().size();
@@ -42,6 +43,11 @@ bool looks_unchanged(const c10::IValue& now, const c10::IValue& given) {
 }
 
 }  // namespace
+
+bool fits_among_values(const at::Tensor& tensor, bool is_buffer) {
+  return tensor.scalar_type() == at::kFloat && tensor.layout() == at::kStrided &&
+         (!is_buffer || tensor.isfinite().all().item<bool>());
+}
 
 c10::IValue ScriptState::Slot::get() const {
   return element ? object->getSlot(index).toListRef()[*element] : object->getSlot(index);
@@ -92,11 +98,12 @@ void ScriptState::add_slots(const c10::intrusive_ptr<c10::ivalue::Object>& objec
     }
     if (name == "training") continue;
     Role role = Role::other;
-    if (value.isTensor() && type->is_parameter(i)) {
-      role = value.toTensor().requires_grad() ? Role::parameter : Role::frozen;
+    if (value.isTensor() && type->is_parameter(i) && value.toTensor().requires_grad()) {
+      role = Role::parameter;
+    } else if (value.isTensor() && type->is_parameter(i)) {
+      role = fits_among_values(value.toTensor(), /*is_buffer=*/false) ? Role::frozen : Role::local;
     } else if (value.isTensor() && type->is_buffer(i)) {
-      const bool integer = at::isIntegralType(value.toTensor().scalar_type(), /*includeBool=*/true);
-      role = integer ? Role::integer_buffer : Role::buffer;
+      role = fits_among_values(value.toTensor(), /*is_buffer=*/true) ? Role::buffer : Role::local;
     }
     const bool is_assigned = effects.assigned.contains({type.get(), name});
     slots.push_back({object, i, std::nullopt, prefix + name, role, is_assigned});
@@ -158,16 +165,16 @@ bool ScriptState::tie_to(const Slot& owner, Slot& slot) {
 
 void ScriptState::list_tensors(const std::vector<Slot>& slots) {
   std::unordered_set<const at::TensorImpl*> seen;
-  for (const Role role : {Role::parameter, Role::buffer, Role::frozen, Role::integer_buffer}) {
+  for (const Role role : {Role::parameter, Role::buffer, Role::frozen, Role::local}) {
     for (const Slot& slot : slots) {
       if (slot.role != role || slot.is_view) continue;
       const at::Tensor tensor = slot.get().toTensor();
       if (!seen.insert(tensor.unsafeGetTensorImpl()).second) continue;
       tensors_.all.emplace_back(slot.name, tensor);
-      if (role == Role::integer_buffer) continue;
-      if (tensor.scalar_type() != at::kFloat || tensor.layout() != at::kStrided) {
+      if (role == Role::local) continue;
+      if (!fits_among_values(tensor, /*is_buffer=*/false)) {
         throw FileError(path_ + ": tensor " + slot.name + " is " + c10::toString(tensor.scalar_type()) +
-                        "; a model's parameters and buffers have to be dense 32-bit floats");
+                        "; trained parameters have to be dense 32-bit floats, as after float()");
       }
       values_.insert(tensor.unsafeGetTensorImpl());
       (role == Role::parameter ? tensors_.parameters

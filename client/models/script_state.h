@@ -14,12 +14,16 @@
 
 namespace gossamer {
 
-// The attributes of a TorchScript module. Parameters and float buffers are the model's values. All others,
+// Returns whether a parameter or buffer can be among a model's values: dense 32-bit floats. A buffer travels
+// as a difference, so it has to be finite too, unlike a mask of attention.
+bool fits_among_values(const at::Tensor& tensor, bool is_buffer);
+
+// The attributes of a TorchScript module. Parameters and buffers that fit are the model's values. All others,
 // such as counters, are local: they last for one task, so that no result depends on the replica. Between
 // passes the module holds the tensors that tensors() names, and its local attributes as they were saved.
 class ScriptState {
  public:
-  // Tensors that share memory are listed once. Integer buffers are in `all` only.
+  // Tensors that share memory are listed once. Local parameters and buffers are in `all` only.
   struct Tensors {
     NamedTensors parameters, frozen, buffers, all;
   };
@@ -39,7 +43,7 @@ class ScriptState {
 
  private:
   // Among tensors that share memory, the first in this order owns it.
-  enum class Role { parameter, buffer, frozen, integer_buffer, other };
+  enum class Role { parameter, buffer, frozen, local, other };
   // An attribute, or an element of a list that is one.
   struct Slot {
     c10::intrusive_ptr<c10::ivalue::Object> object;

@@ -26,9 +26,10 @@ struct PickledTensor {
 // The record data.pkl for a plain dictionary of these tensors, in order.
 std::string pickle_state_dict(const std::vector<PickledTensor>& tensors);
 
-// Reads a record data.pkl: a dict or OrderedDict from names to tensors, as torch.save() writes it. Nothing is
-// imported or called: any other content throws std::runtime_error with one line. Every tensor returned lies
-// inside its storage, has no more elements than it, and sizes and strides of equal length.
+// Reads a record data.pkl: a dict or OrderedDict from names to tensors, as torch.save() writes it, or a
+// checkpoint that has one among its entries. Nothing is imported or called: any other content throws
+// std::runtime_error with one line. Every tensor returned lies inside its storage, has no more elements than
+// it, and sizes and strides of equal length.
 std::vector<PickledTensor> unpickle_state_dict(std::span<const std::byte> pickle);
 
 }  // namespace gossamer

@@ -58,6 +58,12 @@ class Runs(unittest.TestCase):
         self.addCleanup(started.kill)
         return started
 
+    def launch(self, words):
+        """Without the keys of a small built-in model."""
+        started = Started([PROGRAM, *words.split()], self.new_path())
+        self.addCleanup(started.kill)
+        return started
+
     def finish(self, *processes, code=0):
         """Returns the words of all of them."""
         for started in processes:

@@ -8,7 +8,7 @@ import unittest
 
 import numpy as np
 
-from fleets import PROGRAM, Runs, Started, address_of, model_in
+from fleets import Runs, address_of, model_in
 
 TYPES = {"float32": "F32", "float16": "F16", "float64": "F64", "int64": "I64"}
 
@@ -40,12 +40,6 @@ def visits(is_number):
 
 
 class TensorServer(Runs):
-    def launch(self, words):
-        """Without the keys of a small built-in model."""
-        started = Started([PROGRAM, *words.split()], self.new_path())
-        self.addCleanup(started.kill)
-        return started
-
     def test_bare_tensors_are_planned_and_keys_of_built_in_data_are_refused(self):
         file = self.top / "net.safetensors"
         write_tensors(file, {"steps": np.array(3), "scale": np.ones(2), "weight": np.ones((2, 3), np.float16)})

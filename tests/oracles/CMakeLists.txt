@@ -34,6 +34,8 @@ add_test(NAME oracles.pytorch_current
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/oracle.py $<TARGET_FILE:gossamer> --layers --modules 100)
 add_test(NAME oracles.pretrained
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/pretrained.py $<TARGET_FILE:gossamer>)
-set_tests_properties(oracles.pytorch_current oracles.pretrained
+add_test(NAME oracles.arrays_current
+  COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
+set_tests_properties(oracles.pytorch_current oracles.arrays_current oracles.pretrained
   PROPERTIES LABELS "integration;slow" TIMEOUT 3600 FIXTURES_REQUIRED current_python)
 set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)

@@ -1,5 +1,7 @@
 gossamer_test(model_tests LABELS unit TORCH TIMEOUT 300
   SOURCES evaluator_test.cpp layers_test.cpp model_file_test.cpp models_test.cpp script_model_test.cpp
-          script_rewrite_test.cpp state_dict_test.cpp ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
+          newer_operators_test.cpp
+          product_layers_test.cpp
+          script_rewrite_test.cpp state_dict_test.cpp script_lstm_test.cpp ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
   LINKS gossamer_client gossamer_datasets
   ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")

@@ -376,8 +376,27 @@ TEST_F(ScriptModel, SaysWhichOperatorIsMissing) {
     module.register_parameter("w", parameter({10, 784}), false);
     save_module(module, "        return torch.newer_relu(torch.matmul(torch.flatten(x, 1), self.w.t()))\n");
   }
-  EXPECT_THAT(refusal(path("module.pt")), AllOf(HasSubstr("Unknown builtin op: aten::newer_relu"),
+  EXPECT_THAT(refusal(path("module.pt")), AllOf(HasSubstr("needs the operator aten::newer_relu"),
                                                 HasSubstr("libtorch 1."), Not(HasSubstr("\n"))));
+}
+
+TEST_F(ScriptModel, AnUnknownOperatorMattersOnlyIfItRuns) {
+  const auto saved_with = [&](const std::string& schema, const std::string& statement) {
+    torch::Library newer(torch::Library::FRAGMENT, "aten", c10::nullopt, __FILE__, __LINE__);
+    newer.def(schema.c_str(), [](const at::Tensor& x, std::int64_t) { return x; });
+    return save_linear(linear(), statement);
+  };
+  const std::string in_branch = "if x.dim() == 9:;   x = torch.newer_a(x, 1)";
+  EXPECT_EQ(refusal(saved_with("newer_a(Tensor x, int n) -> Tensor", in_branch)), "");
+  load(path("module.pt"))->save(path("again.pt"));
+  EXPECT_THAT(torch::jit::load(path("again.pt")).dump_to_str(true, false, false),
+              ::testing::ContainsRegex("aten::newer_a\\(%[^,)]+, %"));
+  EXPECT_THAT(refusal(saved_with("newer_b_(Tensor(a!) x, int n) -> Tensor(a!)", "torch.newer_b_(x, 1)")),
+              HasSubstr("needs the operator aten::newer_b_,"));
+  EXPECT_THAT(refusal(saved_with("newer_c(Tensor x, *, int n) -> Tensor", "x = torch.newer_c(x, n=1)")),
+              HasSubstr("needs the operator aten::newer_c,"));
+  EXPECT_THAT(refusal(saved_with("relu.newer(Tensor x, int n) -> Tensor", "x = torch.relu(x, 1)")),
+              HasSubstr("needs the operator aten::relu in a newer form"));
 }
 
 TEST_F(ScriptModel, SaysHowManyExamplesBatchNormNeeds) {

@@ -2,6 +2,8 @@
 
     /usr/bin/python3 tests/oracles/pytorch/oracle.py build/release/gossamer [--modules N] [--only SEED] [--keep FOLDER]
 
+--layers adds the modules of layers.py, which need the Python of a current PyTorch.
+
 Compared are weights and buffers, the test loss, and the loss of the saved module. A module with dropout cannot equal
 PyTorch's step; it has to give one model twice. A warning about the module is a finding, since a fall-back to libtorch's
 layers would hide a wrong fast layer. Some modules train with class weights, some with one logit for two classes.
@@ -32,6 +34,15 @@ def serve(program, connection):
         code = process.poll(processes.LIMIT_S)
         process.kill()
         connection.send((code, process.errors()))
+
+
+def start(program):
+    """Returns the connection to a process that runs commands."""
+    processes.settle_environment(program)
+    connection, other_end = multiprocessing.Pipe()
+    multiprocessing.Process(target=serve, args=(program, other_end), daemon=True).start()
+    other_end.close()
+    return connection
 
 
 def run(connection, case, name, fast, rate):
@@ -71,18 +82,17 @@ def main():
     parser.add_argument("program", type=lambda path: Path(path).resolve())
     parser.add_argument("--first", type=int, default=1, help="seed of the first module")
     parser.add_argument("--modules", type=int, default=50, help="random ones, after those of known.py")
-    parser.add_argument("--only", help="one seed, or one name of known.py")
+    parser.add_argument("--layers", action="store_true", help="also those of layers.py")
+    parser.add_argument("--only", help="seeds, or names of known.py or layers.py, separated by commas")
     parser.add_argument("--keep", type=Path, help="folder for the source, files and runs of each module with a finding")
     arguments = parser.parse_args()
-    processes.settle_environment(arguments.program)
-    connection, other_end = multiprocessing.Pipe()
-    multiprocessing.Process(target=serve, args=(arguments.program, other_end), daemon=True).start()
-    other_end.close()
+    connection = start(arguments.program)
     reference = importlib.import_module("reference")  # imports torch, so after the fork
 
     counts = collections.Counter(wrong=0)  # an empty one would take the first flags as they are
     seeds = range(arguments.first, arguments.first + arguments.modules)
-    names = [arguments.only] if arguments.only else [*reference.KNOWN, *map(str, seeds)]
+    listed = [*reference.KNOWN, *importlib.import_module("layers").NAMES * arguments.layers]
+    names = arguments.only.split(",") if arguments.only else [*listed, *map(str, seeds)]
     for name in names:
         with tempfile.TemporaryDirectory() as folder:
             case = reference.Case(name, Path(folder))

@@ -6,10 +6,14 @@ import warnings
 
 import numpy
 import torch
+from torch.jit._script import script  # PyTorch 2.16 has dropped the public names
+from torch.jit._serialization import load
+from torch.jit._trace import trace
 from torch.nn import functional
 
 from composing import CLASSES, Composer
 from known import KNOWN, SHAPE
+from layers import module_of
 
 RATE = 0.1
 BOUND = 1e-4
@@ -19,9 +23,10 @@ warnings.simplefilter("ignore")
 torch.set_num_threads(1)
 
 
-def floats_of(module):
-    return {name: value.detach().double().clone() for name, value in module.state_dict().items()
-            if value.is_floating_point()}
+def floats_of(state):
+    """The infinities of masks become numbers, which have a difference."""
+    return {name: value.detach().to_dense().double().nan_to_num(float("nan"), 1e6, -1e6)
+            for name, value in state.items() if value.is_floating_point()}
 
 
 def largest_gap(found, expected):
@@ -32,15 +37,16 @@ def largest_gap(found, expected):
 
 class Case:
     """Writes net.py, net.pt and data.npz into a folder. `redrawn` counts the modules that were of no use before."""
+    composer = Composer
 
     def __init__(self, name, folder):
-        """`name` is a seed, or a key of KNOWN."""
+        """`name` is a seed, a key of KNOWN, or a name of layers.py."""
         self.folder = folder
         rng = random.Random(f"loss of {name}")
-        self.binary = name not in KNOWN and rng.random() < 0.25
+        self.binary = name.isdigit() and rng.random() < 0.25
         self.classes = 2 if self.binary else CLASSES
         listed = ",".join(f"{rng.uniform(0.2, 2):.2f}" for _ in range(self.classes))
-        self.weights = "" if name in KNOWN else rng.choice(["", "", "", "balanced", listed])
+        self.weights = "" if not name.isdigit() else rng.choice(["", "", "", "balanced", listed])
         for self.redrawn in range(100):
             if self.draw(name, f"{name}_{self.redrawn}"):
                 self.save()
@@ -63,8 +69,8 @@ class Case:
 
     def compose(self, name, rng):
         """Returns the source and the shape of an example."""
-        if name in KNOWN:
-            self.form, made, called = KNOWN[name]
+        if not name.isdigit():
+            self.form, made, called = KNOWN[name] if name in KNOWN else module_of(name)
             composer = Composer(rng, self.form == "scripted", SHAPE)
             if not composer.add(called, made):
                 raise RuntimeError(f"the layers of {name} do not fit")
@@ -72,7 +78,7 @@ class Case:
         self.form = rng.choices(["scripted", "scripted in evaluation", "traced", "traced in evaluation"],
                                 [5, 1, 3, 1])[0]
         shape = (rng.choice([1, 3, 3]), rng.randint(4, 8), rng.randint(4, 8)) if rng.random() < 0.85 else (20,)
-        composer = Composer(rng, self.form.startswith("scripted"), shape)
+        composer = self.composer(rng, self.form.startswith("scripted"), shape)
         composer.compose()
         return composer.finish(1 if self.binary else CLASSES), shape
 
@@ -80,7 +86,7 @@ class Case:
         rng = random.Random(attempt)
         torch.manual_seed(rng.getrandbits(32))
         source, shape = self.compose(name, rng)
-        self.network = self.define(f"net_{attempt}", source)
+        self.network = self.define(f"net_{attempt}".replace(":", "_"), source)
         self.module = self.network()
         self.given = {name: value.clone() for name, value in self.module.state_dict().items()}
         self.x = torch.randn(rng.randint(4, 7), *shape)
@@ -119,11 +125,14 @@ class Case:
             x = self.x.double()
             for tensor in [x, *module.parameters()] if shake else []:
                 tensor += shake * tensor * torch.randn(tensor.shape, generator=generator)
-        before = floats_of(module)
+        before, given = floats_of(module.state_dict()), floats_of(self.given)
         torch.manual_seed(1)
-        self.loss(module(x), self.weights).backward()
+        self.differentiate(module, x)
         torch.optim.SGD([p for p in module.parameters() if p.requires_grad], lr=RATE).step()
-        return {name: value - before[name] + self.given[name] for name, value in floats_of(module).items()}
+        return {name: value - before[name] + given[name] for name, value in floats_of(module.state_dict()).items()}
+
+    def differentiate(self, module, x):
+        self.loss(module(x), self.weights).backward()
 
     def is_stable(self):
         """Rounding must not decide the step, as it does at the kink of a ReLU or in the norm of equal values."""
@@ -134,9 +143,9 @@ class Case:
         if self.form.endswith("in evaluation"):
             self.module.eval()
         if self.form.startswith("scripted"):
-            saved = torch.jit.script(self.module)
+            saved = script(self.module)
         else:
-            saved = torch.jit.trace(self.module, self.x.clone(), check_trace=False)
+            saved = trace(self.module, self.x.clone(), check_trace=False)
             self.module.load_state_dict(self.given)  # tracing has moved the statistics
         saved.save(str(self.folder / "net.pt"))
         # Two clients with one batch: their mean is one step, unless the first leaves something in the replica.
@@ -146,8 +155,8 @@ class Case:
 
     def faults_of(self, path, test_loss):
         """Compares a trained module, and the test loss that the program has reported for it, with PyTorch's."""
-        trained = torch.jit.load(str(path))
-        gap, name = largest_gap(floats_of(trained), self.expected)
+        trained = load(str(path))
+        gap, name = largest_gap(floats_of(trained.state_dict()), self.expected)
         if gap > BOUND and not self.draws:
             yield f"{name} is {gap:.2g} from PyTorch's"
         with torch.no_grad(), torch.jit.optimized_execution(False):

@@ -1,0 +1,15 @@
+#pragma once
+
+#include <torch/csrc/jit/api/module.h>
+
+#include <string>
+
+namespace gossamer {
+
+// Loads a TorchScript file to the processor, with the operators of newer_operators.h. Throws FileError.
+torch::jit::Module load_module(const std::string& path);
+
+// Returns false for a state_dict, and for a file that is no archive.
+bool is_module_file(const std::string& path);
+
+}  // namespace gossamer

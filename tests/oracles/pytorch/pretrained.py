@@ -1,0 +1,109 @@
+"""One step of the program on a published network, traced by the current PyTorch, equals PyTorch's step.
+
+    python tests/oracles/pytorch/pretrained.py build/release/gossamer [NETWORK...]
+
+It needs torchvision and transformers, and downloads DistilBERT. The networks keep their default attention.
+"""
+import argparse
+import subprocess
+import sys
+import tempfile
+import warnings
+from pathlib import Path
+
+import numpy
+import safetensors.torch
+import torch
+from torch.jit._trace import trace
+
+RATE, BATCH, CLASSES = 0.01, 4, 3
+BOUND = 1e-4  # for each weight
+SHARE = 1e-3  # for the norm of the difference, as a share of the step's
+
+
+class Logits(torch.nn.Module):
+    def __init__(self, net):
+        super().__init__()
+        self.net = net
+
+    def forward(self, ids, mask):
+        return self.net(input_ids=ids, attention_mask=mask).logits
+
+
+def resnet18():
+    from torchvision import models
+    return models.resnet18(num_classes=CLASSES), {"x": torch.randn(BATCH, 3, 64, 64)}
+
+
+def vit():
+    from torchvision import models
+    net = models.vit_b_16(image_size=64, num_classes=CLASSES)
+    torch.nn.init.normal_(net.heads.head.weight, std=0.02)  # zeros would hide all other gradients
+    return net, {"x": torch.randn(BATCH, 3, 64, 64)}
+
+
+def distilbert():
+    import transformers
+    name = "distilbert/distilbert-base-uncased"
+    net = transformers.AutoModelForSequenceClassification.from_pretrained(
+        name, num_labels=CLASSES, dropout=0.0, attention_dropout=0.0, seq_classif_dropout=0.0)
+    texts = ["Thin threads.", "Four hospitals train one model and keep their data.", "Who waits for whom?", "No."]
+    tokens = transformers.AutoTokenizer.from_pretrained(name)(texts, padding=True, return_tensors="pt")
+    return Logits(net), {"ids": tokens["input_ids"], "mask": tokens["attention_mask"]}
+
+
+NETWORKS = {make.__name__: make for make in (resnet18, vit, distilbert)}
+
+
+def program_step(program, folder, inputs, labels):
+    arrays = {f"{name}_{part}": values.numpy() for name, values in {**inputs, "y": labels}.items()
+              for part in ("train", "test")}
+    numpy.savez(folder / "data.npz", **arrays)
+    done = subprocess.run(
+        [program, "simulate", "-q", "--data.dataset=npy", "--data.path=data.npz", f"--data.inputs={','.join(inputs)}",
+         "--data.clients=1", "--run.threads=1", "--run.rounds=1", "--client.batch_size=0", f"--client.lr={RATE}",
+         "--model.file=net.pt", "--run.out=run"], cwd=folder, capture_output=True, text=True)
+    # A warning about the module may mean that the fast layers have failed their trial.
+    if done.returncode != 0 or "net.pt" in done.stderr:
+        raise SystemExit(f"exit code {done.returncode}: {done.stderr}")
+    return safetensors.torch.load_file(folder / "run" / "model.safetensors")
+
+
+def agrees(program, name, folder):
+    torch.manual_seed(1)
+    net, inputs = NETWORKS[name]()
+    labels = torch.arange(BATCH) % CLASSES
+    before = {key: value.clone() for key, value in net.train().state_dict().items()}
+    traced = trace(net, tuple(values[:2] for values in inputs.values()), check_trace=False)
+    net.load_state_dict(before)  # tracing has moved the statistics
+    traced.save(str(folder / "net.pt"))
+    found = program_step(program, folder, inputs, labels)
+    torch.nn.functional.cross_entropy(net(*inputs.values()), labels).backward()
+    torch.optim.SGD(net.parameters(), lr=RATE).step()
+    expected = {key: value for key, value in net.state_dict().items() if value.is_floating_point()}
+    gap = torch.stack([(found[key] - value).abs().max() for key, value in expected.items()]).max()
+
+    def distance(state):
+        return torch.stack([(state[key] - expected[key]).norm() for key, _ in net.named_parameters()]).norm()
+
+    share = distance(found) / distance(before)
+    print(f"{name}: at most {gap:.2g} from PyTorch {torch.__version__}; the difference is {share:.2g} of the step")
+    return bool(gap <= BOUND and share <= SHARE)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", type=lambda path: Path(path).resolve())
+    parser.add_argument("networks", nargs="*", default=list(NETWORKS), help=", ".join(NETWORKS))
+    arguments = parser.parse_args()
+    warnings.simplefilter("ignore")
+    torch.set_num_threads(1)
+    results = []
+    for name in arguments.networks:
+        with tempfile.TemporaryDirectory() as folder:
+            results.append(agrees(arguments.program, name, Path(folder)))
+    sys.exit(0 if all(results) else 1)
+
+
+if __name__ == "__main__":
+    main()

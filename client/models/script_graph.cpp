@@ -7,6 +7,8 @@
 
 #include <algorithm>
 
+#include "client/models/script_operators.h"
+
 namespace gossamer {
 namespace {
 
@@ -26,6 +28,8 @@ void add_effects(torch::jit::Function& function, ScriptEffects& effects) {
   torch::jit::Inline(*graph);
   for (const torch::jit::Node* node : nodes_in(graph->block())) {
     effects.may_draw = effects.may_draw || may_draw(node);
+    if (may_draw(node) && (function.name() != "forward" || own_dropout_for(node) == nullptr))
+      effects.needs_generator = true;
     if (node->kind() == c10::prim::SetAttr)
       effects.assigned.emplace(node->input(0)->type().get(), node->s(c10::attr::name));
   }
@@ -62,6 +66,15 @@ bool drops_out(const torch::jit::Node* node) {
   return !probability || !probability->isDouble() || probability->toDouble() != 0;
 }
 
+const char* own_dropout_for(const torch::jit::Node* node) {
+  const std::string_view name = node->kind().toQualString();
+  if (name == "aten::dropout") return kScriptDropout;
+  if (name == "aten::dropout_") return kScriptDropoutInPlace;
+  if (name == "aten::feature_dropout") return kScriptFeatureDropout;
+  if (name == "aten::feature_dropout_") return kScriptFeatureDropoutInPlace;
+  return name == "aten::scaled_dot_product_attention" && drops_out(node) ? kScriptAttention : nullptr;
+}
+
 ScriptEffects effects_of(const torch::jit::Module& module) {
   ScriptEffects effects;
   add_effects(module.get_method("forward").function(), effects);
@@ -71,13 +84,12 @@ ScriptEffects effects_of(const torch::jit::Module& module) {
 }
 
 c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Function& forward,
-                            const at::Tensor& features) {
+                            std::vector<c10::IValue> inputs) {
   // The optimising executor rewrites a graph after its first runs, so that a result would depend on how often
   // this replica ran before. The flag is the calling thread's.
   const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
   const c10::IValue self = module._ivalue();
   const c10::ClassTypePtr type = module.type();
-  std::vector<c10::IValue> inputs{c10::IValue(features)};
   for (torch::jit::Function* hook : type->getForwardPreHooks()) {
     const c10::IValue changed = (*hook)({self, c10::ivalue::Tuple::create(inputs)});
     if (changed.isTuple()) {

@@ -22,15 +22,20 @@ std::optional<std::size_t> input_named(const torch::jit::Node* node,
 // Returns whether the node is dropout, or contains it, with a probability that is not the constant 0.
 bool drops_out(const torch::jit::Node* node);
 
+// Returns the operator of script_operators.h that takes the node's place and draws from the stream of
+// script_dropout.h, or null.
+const char* own_dropout_for(const torch::jit::Node* node);
+
 // The effects of a call of a module, as far as the code of forward() and its hooks shows them.
 struct ScriptEffects {
   bool may_draw = false;                                        // random numbers
+  bool needs_generator = false;  // libtorch's, after forward() is rewritten
   std::set<std::pair<const c10::Type*, std::string>> assigned;  // attributes, by their class and name
 };
 ScriptEffects effects_of(const torch::jit::Module& module);
 
-// Python's module(features): the module's own hooks, with `forward` between them.
+// Python's module(*inputs): the module's own hooks, with `forward` between them.
 c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Function& forward,
-                            const at::Tensor& features);
+                            std::vector<c10::IValue> inputs);
 
 }  // namespace gossamer

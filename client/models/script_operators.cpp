@@ -5,11 +5,17 @@
 
 #include <algorithm>
 
+#include "client/models/attention.h"
 #include "client/models/depthwise_kernels.h"
+#include "client/models/fused_attention.h"
+#include "client/models/group_norm.h"
 #include "client/models/layers.h"
+#include "client/models/matrix_product.h"
 #include "client/models/pooled_convolution.h"
 #include "client/models/row_products.h"
+#include "client/models/script_dropout.h"
 #include "client/models/separable_convolution.h"
+#include "client/models/tap_convolution.h"
 
 namespace gossamer {
 namespace {
@@ -19,7 +25,7 @@ using OptionalTensor = c10::optional<at::Tensor>;
 // The kernels trust their arguments, and these come from a user's file.
 bool is_host_floats(const at::Tensor& tensor, std::int64_t axes) {
   return tensor.defined() && tensor.is_cpu() && tensor.scalar_type() == at::kFloat &&
-         tensor.layout() == at::kStrided && tensor.dim() == axes && tensor.numel() > 0;
+         tensor.layout() == at::kStrided && !tensor.is_nested() && tensor.dim() == axes && tensor.numel() > 0;
 }
 
 bool is_per_channel(const OptionalTensor& tensor, std::int64_t channels) {
@@ -35,11 +41,15 @@ std::int64_t of_both_axes(at::IntArrayRef values) {
   return !values.empty() && values.size() <= 2 && values.front() == values.back() ? values.front() : -1;
 }
 
+bool is_host_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias) {
+  return is_host_floats(x, 4) && is_host_floats(weight, 4) && weight.is_contiguous() &&
+         (!bias || is_per_channel(bias, weight.size(0)));
+}
+
 bool is_plain_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                           at::IntArrayRef dilation, std::int64_t groups) {
-  return is_host_floats(x, 4) && is_host_floats(weight, 4) && weight.is_contiguous() &&
-         weight.size(2) == weight.size(3) && x.size(1) == weight.size(1) * groups &&
-         of_both_axes(dilation) == 1 && (!bias || is_per_channel(bias, weight.size(0)));
+  return is_host_convolution(x, weight, bias) && weight.size(2) == weight.size(3) &&
+         x.size(1) == weight.size(1) * groups && of_both_axes(dilation) == 1;
 }
 
 // Not defined if no layer fits.
@@ -55,14 +65,46 @@ at::Tensor convolve_faster(const at::Tensor& x, const at::Tensor& weight, std::i
   return {};
 }
 
-at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
-                              at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
-                              std::int64_t groups) {
-  if (is_plain_convolution(x, weight, bias, dilation, groups)) {
+// Not defined if no layer fits.
+at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
+                            at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
+                            std::int64_t groups) {
+  std::optional<TapShape> taps;
+  if (groups == 1 && is_host_convolution(x, weight, bias))
+    taps = tap_shape(x, weight, stride, padding, dilation);
+  if (taps && !taps_are_faster(*taps)) taps.reset();
+  if (is_plain_convolution(x, weight, bias, dilation, groups) && !(taps && is_mostly_padding(*taps))) {
     const at::Tensor y = convolve_faster(x, weight, of_both_axes(stride), of_both_axes(padding), groups);
     if (y.defined()) return bias ? y.add_(bias->view({-1, 1, 1})) : y;
   }
-  return at::conv2d(groups == 1 ? x : x.contiguous(), weight, bias, stride, padding, dilation, groups);
+  return taps ? tap_convolution(x, weight, bias, *taps) : at::Tensor();
+}
+
+at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
+                              at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
+                              std::int64_t groups) {
+  const at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
+  return y.defined()
+             ? y
+             : at::conv2d(groups == 1 ? x : x.contiguous(), weight, bias, stride, padding, dilation, groups);
+}
+
+// A sequence [examples, channels, steps] passes the layers as an image of one row.
+at::Tensor script_sequence_convolution(const at::Tensor& x, const at::Tensor& weight,
+                                       const OptionalTensor& bias, at::IntArrayRef stride,
+                                       at::IntArrayRef padding, at::IntArrayRef dilation,
+                                       std::int64_t groups) {
+  if (is_host_floats(x, 3) && is_host_floats(weight, 3) && stride.size() == 1 && padding.size() == 1 &&
+      dilation.size() == 1) {
+    const at::Tensor y = fast_convolution(x.unsqueeze(2), weight.unsqueeze(2), bias, {1, stride[0]},
+                                          {0, padding[0]}, {1, dilation[0]}, groups);
+    if (y.defined()) return y.squeeze(2);
+  }
+  return at::conv1d(x.contiguous(), weight, bias, stride, padding, dilation, groups);
+}
+
+bool has_channels_last(const at::Tensor& x, std::int64_t axes) {
+  return is_host_floats(x, axes) && x.stride(1) == 1 && !x.is_contiguous();
 }
 
 at::Tensor script_pooled_convolution(const at::Tensor& x, const at::Tensor& weight,
@@ -82,11 +124,43 @@ template <bool kRelu>
 at::Tensor script_norm(const at::Tensor& x, const OptionalTensor& scale, const OptionalTensor& shift,
                        const OptionalTensor& mean, const OptionalTensor& variance, bool training,
                        double momentum, double epsilon, bool cudnn) {
+  if (has_channels_last(x, 3))
+    return script_norm<kRelu>(x.unsqueeze(2), scale, shift, mean, variance, training, momentum, epsilon,
+                              cudnn)
+        .squeeze(2);
   const auto fits = [&](const OptionalTensor& tensor) { return is_per_channel(tensor, x.size(1)); };
   if (is_host_floats(x, 4) && fits(scale) && fits(shift) && fits(mean) && fits(variance))
     return normalise(x, {*scale, *shift, *mean, *variance, momentum, epsilon}, training, {{}, kRelu});
   const at::Tensor y = at::batch_norm(x, scale, shift, mean, variance, training, momentum, epsilon, cudnn);
   return kRelu ? y.relu_() : y;
+}
+
+template <bool kRelu>
+at::Tensor script_group_norm(const at::Tensor& x, std::int64_t groups, const OptionalTensor& scale,
+                             const OptionalTensor& shift, double epsilon, bool cudnn) {
+  if ((has_channels_last(x, 3) || has_channels_last(x, 4)) && is_multiple(x.size(1), kPanelColumns) &&
+      groups > 0 && x.size(1) % groups == 0 && is_per_channel(scale, x.size(1)) &&
+      is_per_channel(shift, x.size(1))) {
+    const GroupNorm norm{*scale, *shift, groups, epsilon, kRelu};
+    return x.dim() == 4 ? normalise_groups(x, norm) : normalise_groups(x.unsqueeze(2), norm).squeeze(2);
+  }
+  const at::Tensor y = at::group_norm(x.contiguous(), groups, scale, shift, epsilon, cudnn);
+  return kRelu ? y.relu_() : y;
+}
+
+at::Tensor script_linear(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias) {
+  if (x.dim() > 0 && is_host_floats(x, x.dim()) && is_host_floats(weight, 2) &&
+      x.size(-1) == weight.size(1) && (!bias || is_per_channel(bias, weight.size(0))))
+    return linear_layer(x, weight, bias);
+  return at::linear(x, weight, bias);
+}
+
+at::Tensor script_dropout_in_place(const at::Tensor& x, double p, bool train) {
+  return train && p != 0 ? x.mul_(script_dropout(at::ones(x.sizes(), x.options()), p, train)) : x;
+}
+
+at::Tensor script_feature_dropout_in_place(const at::Tensor& x, double p, bool train) {
+  return train && p != 0 ? x.mul_(script_feature_dropout(at::ones(x.sizes(), x.options()), p, train)) : x;
 }
 
 class ContiguousGradient final : public torch::autograd::FunctionPreHook {
@@ -119,6 +193,16 @@ void register_script_operators() {
     library.def(kScriptPooledConvolution, script_pooled_convolution);
     library.def(kScriptNorm, script_norm<false>);
     library.def(kScriptNormRelu, script_norm<true>);
+    library.def(kScriptSequenceConvolution, script_sequence_convolution);
+    library.def(kScriptGroupNorm, script_group_norm<false>);
+    library.def(kScriptGroupNormRelu, script_group_norm<true>);
+    library.def(kScriptLinear, script_linear);
+    library.def(kScriptFusedAttention, fused_attention);
+    library.def(kScriptDropout, script_dropout);
+    library.def(kScriptDropoutInPlace, script_dropout_in_place);
+    library.def(kScriptFeatureDropout, script_feature_dropout);
+    library.def(kScriptFeatureDropoutInPlace, script_feature_dropout_in_place);
+    library.def(kScriptAttention, plain_attention);
     library.def(kScriptContiguousGradient, script_contiguous_gradient);
     return library;
   }();

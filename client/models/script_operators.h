@@ -9,6 +9,18 @@ inline constexpr const char* kScriptConvolution = "gossamer::conv2d";
 inline constexpr const char* kScriptPooledConvolution = "gossamer::pooled_conv2d";
 inline constexpr const char* kScriptNorm = "gossamer::batch_norm";
 inline constexpr const char* kScriptNormRelu = "gossamer::batch_norm_relu";
+inline constexpr const char* kScriptSequenceConvolution = "gossamer::conv1d";
+inline constexpr const char* kScriptGroupNorm = "gossamer::group_norm";
+inline constexpr const char* kScriptGroupNormRelu = "gossamer::group_norm_relu";
+// These two keep the layout of ATen's result.
+inline constexpr const char* kScriptLinear = "gossamer::linear";
+inline constexpr const char* kScriptFusedAttention = "gossamer::fused_attention";
+// Not faster layers, but ATen's operators with the random numbers of script_dropout.h.
+inline constexpr const char* kScriptDropout = "gossamer::dropout";
+inline constexpr const char* kScriptDropoutInPlace = "gossamer::dropout_";
+inline constexpr const char* kScriptFeatureDropout = "gossamer::feature_dropout";
+inline constexpr const char* kScriptFeatureDropoutInPlace = "gossamer::feature_dropout_";
+inline constexpr const char* kScriptAttention = "gossamer::attention";
 // Returns its argument, whose gradient will be contiguous when it reaches the operator that made the
 // argument.
 inline constexpr const char* kScriptContiguousGradient = "gossamer::contiguous_gradient";

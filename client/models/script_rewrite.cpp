@@ -10,7 +10,10 @@
 #include <unordered_set>
 #include <vector>
 
+#include "client/models/product_kernels.h"
 #include "client/models/script_graph.h"
+#include "client/models/script_lstm.h"
+#include "client/models/script_mending.h"
 #include "client/models/script_operators.h"
 
 namespace gossamer {
@@ -61,14 +64,21 @@ bool is_pool_of_two(const jit::Node* node) {
          all_are(4, 1) && is_constant_false(node->input(5));
 }
 
-// The arguments of conv2d(); empty for any other node, and for a padding by name.
-std::vector<jit::Value*> convolution_arguments(jit::Node* node) {
+// The arguments of conv1d() or conv2d(), by `axes`; empty for any other node, and for a padding by name.
+std::vector<jit::Value*> convolution_arguments(jit::Node* node, std::size_t axes) {
   const auto in = node->inputs();
-  if (is_any(node, {"aten::conv2d"}) && in[4]->type()->kind() == c10::TypeKind::ListType) return in.vec();
+  if (is_any(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
+      in[4]->type()->kind() == c10::TypeKind::ListType)
+    return in.vec();
   // A trace has the general form: in[3] is the stride, in[6] whether it is transposed, in[8] the groups.
-  if (is_any(node, {"aten::_convolution"}) && constant_list(in[3]).size() == 2 && is_constant_false(in[6]))
+  if (is_any(node, {"aten::_convolution"}) && constant_list(in[3]).size() == axes &&
+      constant_list(in[3]).front() > 0 && is_constant_false(in[6]))
     return {in[0], in[1], in[2], in[3], in[4], in[5], in[8]};
   return {};
+}
+
+bool is_convolution(jit::Node* node) {
+  return !convolution_arguments(node, 1).empty() || !convolution_arguments(node, 2).empty();
 }
 
 // Each node of `chain` is the only user of the one before.
@@ -82,30 +92,68 @@ void replace_chain(std::vector<jit::Node*> chain, const char* name,
 
 void replace_convolution(jit::Node* node) {
   jit::Node *const second = only_user(node), *const third = only_user(second);
-  if ((is_relu(second) && is_pool_of_two(third)) || (is_pool_of_two(second) && is_relu(third))) {
-    replace_chain({node, second, third}, kScriptPooledConvolution, convolution_arguments(node));
+  if (const auto arguments = convolution_arguments(node, 1); !arguments.empty()) {
+    replace_chain({node}, kScriptSequenceConvolution, arguments);
+  } else if ((is_relu(second) && is_pool_of_two(third)) || (is_pool_of_two(second) && is_relu(third))) {
+    replace_chain({node, second, third}, kScriptPooledConvolution, convolution_arguments(node, 2));
   } else {
-    replace_chain({node}, kScriptConvolution, convolution_arguments(node));
+    replace_chain({node}, kScriptConvolution, convolution_arguments(node, 2));
   }
 }
 
 void replace_norm(jit::Node* node) {
+  const bool of_groups = is_any(node, {"aten::group_norm"});
   if (jit::Node* const next = only_user(node); is_relu(next)) {
-    replace_chain({node, next}, kScriptNormRelu, node->inputs().vec());
+    replace_chain({node, next}, of_groups ? kScriptGroupNormRelu : kScriptNormRelu, node->inputs().vec());
   } else {
-    replace_chain({node}, kScriptNorm, node->inputs().vec());
+    replace_chain({node}, of_groups ? kScriptGroupNorm : kScriptNorm, node->inputs().vec());
   }
 }
 
+bool is_attention(const jit::Node* node) { return is_any(node, {"aten::scaled_dot_product_attention"}); }
+
+// Older versions of libtorch have no `scale` or no `enable_gqa`.
+std::vector<jit::Value*> all_arguments(jit::Node* node) {
+  std::vector<jit::Value*> arguments = node->inputs().vec();
+  const jit::WithInsertPoint before(node);
+  if (is_attention(node) && arguments.size() == 6)
+    arguments.push_back(node->owningGraph()->insertConstant(c10::IValue()));
+  if (is_attention(node) && arguments.size() == 7)
+    arguments.push_back(node->owningGraph()->insertConstant(false));
+  return arguments;
+}
+
+// Replaces each node for which `operator_for` returns a name. Returns whether there was one.
+bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit::Node*)) {
+  bool found = false;
+  for (jit::Node* node : nodes_in(graph.block())) {
+    const char* const name = operator_for(node);
+    if (name == nullptr) continue;
+    register_script_operators();
+    replace_chain({node}, name, all_arguments(node));
+    found = true;
+  }
+  return found;
+}
+
+const char* fast_product_for(const jit::Node* node) {
+  if (is_attention(node)) return kScriptFusedAttention;
+  // Not the form with out=.
+  return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas() ? kScriptLinear
+                                                                                              : nullptr;
+}
+
+// Its result may have the channels last.
 bool is_fast_layer(const jit::Node* node) {
-  return is_any(node, {kScriptConvolution, kScriptPooledConvolution, kScriptNorm, kScriptNormRelu});
+  return is_any(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution, kScriptNorm,
+                       kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
 }
 
 // These take any layout, and their result is a new tensor that may have the same.
 bool passes_layout_on(const jit::Node* node) {
-  if (!is_any(node,
-              {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
-               "aten::sigmoid", "aten::add", "aten::mul", "aten::max_pool2d", "aten::adaptive_avg_pool2d"}))
+  if (!is_any(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
+                     "aten::sigmoid", "aten::add", "aten::mul", "aten::max_pool2d",
+                     "aten::adaptive_avg_pool2d", "aten::max_pool1d", "aten::adaptive_avg_pool1d"}))
     return false;
   return node->maybeSchema() != nullptr && !node->schema().is_mutable();  // not the form with out=
 }
@@ -115,7 +163,7 @@ bool changes_in_place(const jit::Node* node) {
                        "aten::leaky_relu_", "aten::add_", "aten::mul_"});
 }
 
-// view() fails with another layout, and dropout would drop other values.
+// view() fails with another layout, and libtorch's generator would give a value another random number.
 bool layout_matters(const jit::Value* image) {
   return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
     if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
@@ -186,19 +234,26 @@ void restore_layouts(jit::Graph& graph) {
 std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) {
   std::shared_ptr<jit::Graph> graph = forward.copy();
   jit::Inline(*graph);
+  mend_operators(*graph);
   jit::ConstantPropagation(graph);
   std::vector<jit::Node*> convolutions, norms;
   for (jit::Node* node : nodes_in(graph->block())) {
     if (is_any(node, {"aten::grad", "aten::backward"}))
       return nullptr;  // the layers have no second derivative
-    if (!convolution_arguments(node).empty()) convolutions.push_back(node);
-    if (is_any(node, {"aten::batch_norm"})) norms.push_back(node);
+    if (is_convolution(node)) convolutions.push_back(node);
+    if (is_any(node, {"aten::batch_norm", "aten::group_norm"})) norms.push_back(node);
   }
-  if (convolutions.empty()) return nullptr;
-  register_script_operators();
-  std::ranges::for_each(convolutions, replace_convolution);
-  std::ranges::for_each(norms, replace_norm);
-  restore_layouts(*graph);
+  bool is_faster = replace_operators(*graph, fast_product_for);
+  if (!convolutions.empty()) {
+    register_script_operators();
+    std::ranges::for_each(convolutions, replace_convolution);
+    std::ranges::for_each(norms, replace_norm);
+    restore_layouts(*graph);
+    is_faster = true;
+  }
+  if (replace_lstms(*graph)) is_faster = true;
+  if (!is_faster) return nullptr;
+  replace_operators(*graph, own_dropout_for);
   guard_fragile_gradients(*graph);
   return graph;
 }
@@ -206,7 +261,8 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
 std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward) {
   std::shared_ptr<jit::Graph> graph = forward.copy();
   jit::Inline(*graph);
-  return guard_fragile_gradients(*graph) ? graph : nullptr;
+  const bool is_mended = mend_operators(*graph), drops = replace_operators(*graph, own_dropout_for);
+  return guard_fragile_gradients(*graph) || is_mended || drops ? graph : nullptr;
 }
 
 }  // namespace gossamer

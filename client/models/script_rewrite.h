@@ -8,13 +8,15 @@ struct Graph;
 
 namespace gossamer {
 
-// Returns a copy of a forward() whose convolutions and batch norms are those of script_operators.h, or null
-// if it has no convolution. It computes the same up to the order of additions: images and their
-// gradients have their channels last only between operators that cannot tell. Includes with_safe_gradients().
+// Returns a copy of a forward() whose convolutions with their norms, dense layers and attention are those of
+// script_operators.h, or null if it has none. It computes the same up to the order of additions: images and
+// their gradients have their channels last only between operators that cannot tell. Includes
+// with_safe_gradients().
 std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward);
 
 // Returns a copy of a forward() that gives contiguous gradients to the operators that libtorch differentiates
-// wrongly with others, or null if it has no such operator.
+// wrongly with others, with the changes of script_mending.h and the dropout of script_dropout.h. Null if
+// nothing has to change.
 std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward);
 
 }  // namespace gossamer

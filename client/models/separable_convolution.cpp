@@ -2,24 +2,15 @@
 
 #include <torch/torch.h>
 
+#include "client/models/channels_last.h"
 #include "client/models/depthwise_kernels.h"
+#include "client/models/matrix_product.h"
 
 namespace gossamer {
 namespace {
 
 using torch::autograd::AutogradContext;
 using torch::autograd::variable_list;
-
-at::Tensor channels_last(const at::Tensor& x) { return x.contiguous(at::MemoryFormat::ChannelsLast); }
-
-at::Tensor empty_channels_last(at::IntArrayRef sizes) {
-  return at::empty(sizes, at::kFloat, at::MemoryFormat::ChannelsLast);
-}
-
-// A view as [pixels, channels].
-at::Tensor pixel_rows(const at::Tensor& x) {
-  return x.as_strided({x.numel() / x.size(1), x.size(1)}, {x.size(1), 1});
-}
 
 struct DepthwiseNode : torch::autograd::Function<DepthwiseNode> {
   static DepthwiseShape shape_of(const at::Tensor& x, std::int64_t stride) {
@@ -52,8 +43,7 @@ struct DepthwiseNode : torch::autograd::Function<DepthwiseNode> {
 struct PointwiseNode : torch::autograd::Function<PointwiseNode> {
   static at::Tensor product(const at::Tensor& x, const at::Tensor& matrix) {
     at::Tensor y = empty_channels_last({x.size(0), matrix.size(1), x.size(2), x.size(3)});
-    at::Tensor rows = pixel_rows(y);
-    at::mm_out(rows, pixel_rows(x), matrix);
+    multiply_into(pixel_rows(y), pixel_rows(x), matrix);
     return y;
   }
 

@@ -11,34 +11,13 @@
 
 #include "client/models/narrow_kernels.h"
 #include "client/models/pooled_convolution.h"
+#include "tests/client/models/same_results.h"
 
 namespace gossamer {
 namespace {
 
 using at::Tensor;
-using Function = std::function<Tensor(const std::vector<Tensor>&)>;
-
-// Values and gradients (for an arbitrary outer gradient) of two functions of the same inputs.
-void expect_same(const Function& ours, const Function& reference, const std::vector<Tensor>& inputs,
-                 double tolerance) {
-  const auto run = [&](const Function& function) {
-    std::vector<Tensor> leaves;
-    for (const Tensor& input : inputs) leaves.push_back(input.detach().clone().set_requires_grad(true));
-    std::vector<Tensor> results{function(leaves)};
-    results[0].backward(at::arange(1.0, static_cast<double>(results[0].numel()) + 1, at::kFloat)
-                            .view(results[0].sizes())
-                            .cos());
-    for (const Tensor& leaf : leaves) results.push_back(leaf.grad());
-    return results;
-  };
-  const std::vector<Tensor> a = run(ours), b = run(reference);
-  for (std::size_t i = 0; i < a.size(); ++i) {
-    EXPECT_EQ(a[i].sizes(), b[i].sizes());
-    EXPECT_TRUE(at::allclose(a[i], b[i], tolerance, tolerance)) << "result " << i;
-  }
-  const at::NoGradGuard no_grad;
-  EXPECT_TRUE(at::allclose(ours(inputs), reference(inputs), tolerance, tolerance));
-}
+using testing::expect_same;
 
 class Layers : public ::testing::Test {
  protected:

@@ -20,9 +20,9 @@ class Pooled(nn.Module):
 
 
 class Residual(nn.Module):
-    def __init__(self):
+    def __init__(self, n=32):
         super().__init__()
-        self.inner = nn.Sequential(*unit(32, 32, 3), nn.Conv2d(32, 32, 3, padding=1), nn.BatchNorm2d(32))
+        self.inner = nn.Sequential(*unit(n, n, 3), nn.Conv2d(n, n, 3, padding=1), nn.BatchNorm2d(n))
 
     def forward(self, x):
         y = self.inner(x)
@@ -45,6 +45,16 @@ class NeedsChannelsLast(nn.Module):
     def forward(self, x):
         x = x.permute(0, 2, 3, 1).contiguous().permute(0, 3, 1, 2)
         return self.inner(x).permute(0, 2, 3, 1).view(x.size(0), -1)
+
+
+class Gated(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.projection = nn.Linear(14, 24)
+
+    def forward(self, x):
+        y = self.projection(x.transpose(1, 2))
+        return functional.dropout(y * y.softmax(1), 0.2, self.training)
 
 
 def unit(inputs, outputs, kernel, stride=1, groups=1, activation=nn.ReLU):
@@ -72,6 +82,12 @@ NETWORKS = {
                        nn.ConvTranspose2d(8, 8, 2), nn.Conv2d(8, 8, 5, padding=2), nn.ReLU(),
                        nn.MaxPool2d(2, ceil_mode=True), nn.Conv2d(8, 8, 5, padding=2), nn.ReLU(), nn.MaxPool2d(2, 1)),
     "one_pixel": network(*unit(3, 32, 3, 14), *unit(32, 32, 3, 1, 32), *unit(32, 32, 3), nn.Conv2d(32, 1, 1)),
+    "small_maps": network(*unit(3, 32, 7, 2), nn.MaxPool2d(3, 2, 1), *unit(32, 64, 3, 2), Residual(64),
+                          *unit(64, 32, 1, 2), nn.Conv2d(32, 32, 3, padding=1), nn.GroupNorm(2, 32), nn.Dropout2d(0.3)),
+    "signal": network(nn.Flatten(2), nn.Conv1d(3, 32, 5, padding=2), nn.GroupNorm(4, 32), nn.ReLU(), nn.MaxPool1d(2),
+                      nn.Conv1d(32, 64, 3, 2, dilation=2), nn.BatchNorm1d(64), nn.SiLU(inplace=True),
+                      nn.Conv1d(64, 20, 1), nn.GroupNorm(2, 20), nn.AdaptiveAvgPool1d(1)),
+    "gated": network(nn.Conv2d(3, 4, 1), Gated()),
     "own_layout": network(NeedsChannelsLast()),
 }
 for name, module in NETWORKS.items():

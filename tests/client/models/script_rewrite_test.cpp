@@ -7,6 +7,7 @@
 #include <cstdlib>
 
 #include "client/models/script_comparison.h"
+#include "client/models/script_graph.h"
 #include "client/models/script_operators.h"
 #include "tests/client/models/support.h"
 #include "tests/core/temporary_folder.h"
@@ -60,6 +61,13 @@ TEST(FastLayers, ComputeTheSameAsLibtorchs) {
     EXPECT_EQ(count_operators(folder / ("pooled" + form), kScriptPooledConvolution), 2) << form;
     EXPECT_EQ(count_operators(folder / ("residual" + form), kScriptNormRelu), 3) << form;
     EXPECT_EQ(count_operators(folder / ("residual" + form), "aten::contiguous"), 1) << form;
+    EXPECT_EQ(count_operators(folder / ("signal" + form), kScriptSequenceConvolution), 3) << form;
+    EXPECT_EQ(count_operators(folder / ("signal" + form), kScriptGroupNormRelu), 1) << form;
+    EXPECT_EQ(count_operators(folder / ("signal" + form), "aten::contiguous"), 1) << form;
+  }
+  for (const std::string name : {"views.scripted", "small_maps.scripted"}) {
+    const ScriptEffects effects = effects_of(torch::jit::load(folder / name));
+    EXPECT_TRUE(effects.may_draw && !effects.needs_generator) << name;
   }
 }
 

@@ -183,6 +183,16 @@ class Composer:
         for step in self.pick((self.batch_norm, self.activation), (self.activation, self.batch_norm)):
             step()
 
+    def unit_of_taps(self):
+        """A convolution of any geometry, for images or sequences, with a norm that reads its channels last."""
+        c, axes, outputs = self.shape[0], len(self.shape) - 1, self.pick(16, 24, 32, 32, 64)
+        options = self.pick("3, 1, 1", "3, 2, 1", "7, 2, 3", "1, 2", "2", "3, 1, 3, 2", "4, 3, 5")
+        if self.layer(f"Conv{axes}d({c}, {outputs}, {options}, bias={self.pick(True, False)})"):
+            self.layer(self.pick(f"GroupNorm({self.pick(1, 4, 8)}, {outputs})", f"BatchNorm{axes}d({outputs})"))
+            self.activation()
+            self.layer(self.pick("Identity()", f"MaxPool{axes}d(2)", f"MaxPool{axes}d(3, 2, 1)",
+                                 f"AdaptiveAvgPool{axes}d(2)"))
+
     def pool(self):
         self.layer(self.pick("MaxPool2d(2)", "MaxPool2d(2)", "MaxPool2d(3, 2, 1)", "MaxPool2d(2, ceil_mode=True)",
                              "AvgPool2d(2)", "AvgPool2d(3, 1, 1, count_include_pad=False)", "AdaptiveAvgPool2d(1)",
@@ -236,11 +246,11 @@ class Composer:
         if len(self.shape) == 3:
             self.pick(self.fast_convolution, self.fast_convolution, self.unit, self.convolution)()
             self.some(2, 7, [*[self.fast_convolution, self.unit] * 3, *[self.convolution, self.pool, self.view] * 2,
-                             self.over_channels, self.volume])
+                             self.over_channels, self.volume, self.unit_of_taps, self.unit_of_taps])
         self.dropout()
         if self.rng.random() < (0.2 if len(self.shape) == 3 else 0.6):
             self.add(["x = x.flatten(2)" if len(self.shape) == 3 else "x = x.view(x.size(0), 4, -1)"])
-            self.some(1, 3, [*[self.recurrent] * 5, *[self.convolution] * 3, self.linear, self.tied])
+            self.some(1, 3, [*[self.recurrent] * 5, *[self.convolution, self.unit_of_taps] * 3, self.linear, self.tied])
         pooled = ["x = x.flatten(2).mean(2)"] * (len(self.shape) > 1 and self.shape[0] > 1)
         self.add([self.pick("x = x.flatten(1)", "x = x.reshape(x.size(0), -1)", *pooled)])
         if self.rng.random() < 0.4:

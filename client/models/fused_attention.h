@@ -1,0 +1,13 @@
+#pragma once
+
+#include <ATen/core/Tensor.h>
+
+namespace gossamer {
+
+// plain_attention(), with the same dropout, as one node of autograd that takes one head at a time. Calls that
+// function if the kernels do not take the arguments.
+at::Tensor fused_attention(const at::Tensor& query, const at::Tensor& key, const at::Tensor& value,
+                           const c10::optional<at::Tensor>& mask, double dropout, bool is_causal,
+                           c10::optional<double> scale, bool has_grouped_queries);
+
+}  // namespace gossamer

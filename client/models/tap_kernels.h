@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstddef>
+
+namespace gossamer {
+
+// Convolutions of any kernel, stride, padding and dilation as matrix products. A tap is one place of the
+// kernel; its product covers the pixels at which it sees no padding, which are few on small maps.
+struct TapAxis {
+  std::size_t input, kernel, stride, padding, dilation;  // the kernel fits into the padded input
+
+  std::size_t output() const { return (input + 2 * padding - dilation * (kernel - 1) - 1) / stride + 1; }
+};
+
+// Images are dense [examples, height, width, channels], with fewer than 2^31 pixels. No extent is 0.
+struct TapShape {
+  std::size_t examples, in, out;
+  TapAxis height, width;
+};
+
+// Returns whether more than half of all products of a tap and a pixel see padding.
+bool is_mostly_padding(const TapShape& shape);
+
+// The passes take the weight [out, in, height, width] in an order of their own, of so many floats.
+std::size_t arranged_size(const TapShape& shape);
+void arrange_weight(const TapShape& shape, const float* weight, float* arranged);
+
+// `bias` is null or [out].
+void convolve_taps(const TapShape& shape, const float* x, const float* arranged, const float* bias, float* y);
+// From the gradient of y, those of x and of the weight, the latter in the weight's own order.
+void convolve_taps_back(const TapShape& shape, const float* of_y, const float* arranged, float* of_x);
+void tap_weight_gradient(const TapShape& shape, const float* x, const float* of_y, float* of_weight);
+
+}  // namespace gossamer

@@ -1,6 +1,6 @@
 add_subdirectory(datasets)
 gossamer_test(session_tests LABELS unit
-  SOURCES client_host_test.cpp client_session_test.cpp journey_test.cpp
+  SOURCES client_host_test.cpp client_session_test.cpp journey_test.cpp site_sums_test.cpp
   LINKS gossamer_session gossamer_engine)
 if(GOSSAMER_WITH_TORCH)
   add_subdirectory(models)

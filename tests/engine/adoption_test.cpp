@@ -97,7 +97,7 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
       "data.client_column",   "data.columns",     "data.deviation",     "data.drop",
       "data.label",           "data.mean",        "data.merge_classes", "model.file_checksum",
       "model.mlp.hidden",     "model.personal",   "topology.tree.sync", "topology.tree.fanout",
-      "model.frozen_checksum"};
+      "data.inputs",          "model.frozen_checksum"};
   auto schema = std::make_shared<OptionSchema>(*full_schema());
   schema->add(text_option("model.cache", "", "a key whose author has not thought of scopes"));
   const Options given(schema);
@@ -174,6 +174,29 @@ TEST(SitePrivacy, KeysThatASiteLeavesOutCannotUndoIt) {
                 ::testing::ThrowsMessage<ConfigError>(::testing::StartsWith(key)));
     EXPECT_NO_THROW(adopt(configured({}), run)) << key;
   }
+}
+
+TEST(SitePrivacy, ASitesDemandsOnSecureSumsBind) {
+  const auto secure = [](GivenKeys more) {
+    more.insert(more.end(), {{"privacy.secure_aggregation", "bonawitz"}, {"cohort.size", "10"}});
+    return described(more);
+  };
+  const GivenKeys site{{"privacy.secure_aggregation", "bonawitz"}};
+  EXPECT_EQ(refusal_at_site(site, secure({{"privacy.colluding", "0.3"}})), "");
+  EXPECT_THAT(refusal_at_site(site, described({})), HasSubstr("bonawitz here, none at the server"));
+  EXPECT_THAT(refusal_at_site({{"privacy.least_cohort", "4"}}, described({})), HasSubstr("that binds"));
+  EXPECT_EQ(joined_site({{"privacy.least_cohort", "8"}}, secure({})).integer("privacy.least_cohort"), 8);
+  EXPECT_THAT(refusal_at_site({{"privacy.least_cohort", "9"}}, secure({})), HasSubstr("least_cohort = 9"));
+  for (const GivenKeys& weaker :
+       {GivenKeys{{"privacy.colluding", "0"}}, GivenKeys{{"privacy.lost", "0.5"}}}) {
+    EXPECT_THAT(refusal_at_site(site, secure(weaker)), ::testing::StartsWith(weaker[0].first));
+    EXPECT_EQ(refusal_at_site(weaker, secure(weaker)), "");
+    EXPECT_EQ(refusal_at_site({}, secure(weaker)), "");
+  }
+  const RunDescription distributed = secure(with_noise({{"privacy.placement", "distributed"}}));
+  EXPECT_THAT(refusal_at_site({{"privacy.clip_norm", "1"}}, distributed), HasSubstr("privacy.placement"));
+  EXPECT_THAT(accepted_guarantee(joined_site({{"privacy.placement", "distributed"}}, distributed)),
+              ::testing::AllOf(HasSubstr("curious server only"), HasSubstr("the cohort adds together")));
 }
 
 TEST(SitePrivacy, SeedsAndAttacksNeedTheSitesConsent) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <fstream>
 #include <memory>
 
 #include "integration/fleet.h"
@@ -128,6 +129,27 @@ TEST(Keygen, WritesNothingTwice) {
   EXPECT_THAT(again("5", 0), HasSubstr("made 2 key pairs"));
   EXPECT_EQ(read_file(folder / "keys/secret/server.key"), before);
   EXPECT_EQ(read_file(folder / "keys/secret/.gitignore"), "*\n");
+}
+
+TEST(Keygen, AddsARosterToAnOlderFolderAndKeepsTheLinesOfSites) {
+  const TemporaryFolder folder;
+  make_keys(folder);
+  const auto keygen = [&](const std::string& name, const Words& flags, int code = 0) {
+    Process process(Words{kProgram, "keygen", (folder / name).string()} + flags, folder / "again.log");
+    EXPECT_EQ(process.wait(kLimit), code);
+    return process.output();
+  };
+  const std::string own = keygen("site", {"--site", "1"});
+  EXPECT_EQ(keygen("site", {"--site", "1"}), own);
+  EXPECT_FALSE(std::filesystem::exists(folder / "site/server.pub"));
+  EXPECT_THAT(keygen("site", {"--site", "-1"}, 2), HasSubstr("--site = -1: expected"));
+
+  for (const char* name : {"0.sign", "1.sign", "2.sign"})
+    std::filesystem::remove(folder / "keys/secret" / name);
+  std::ofstream(folder / "keys/roster.txt") << own;
+  EXPECT_THAT(keygen("keys", {"--clients", "3"}), HasSubstr("added 2 signing keys"));
+  EXPECT_THAT(read_file(folder / "keys/roster.txt"), ::testing::StartsWith(own + "0 "));
+  EXPECT_FALSE(std::filesystem::exists(folder / "keys/secret/1.sign"));
 }
 
 TEST(KeyFiles, MayHavePathsThatLookLikeKeys) {

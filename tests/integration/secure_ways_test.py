@@ -84,8 +84,8 @@ class Slow(Ways):
 
     def test_lost_and_late_devices_do_not_depend_on_threads(self):
         keys = (f"{self.data()} --data.standardize shared --data.clients 40 --cohort.size 16 --run.rounds 12 {SECURE} "
-                "--devices.dropout 0.1 --devices.distribution uniform --cohort.deadline_s 0.006 "
-                "--server.evaluate clients")
+                "--devices.dropout 0.1 --devices.distribution uniform --cohort.deadline_s 5.7 "
+                "--devices.speed 1 --server.evaluate clients")
         one, many = (outcome(self.simulated(f"{keys} --run.threads {threads}")) for threads in (1, 5))
         self.assertEqual(one, many)
 

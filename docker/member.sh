@@ -1,8 +1,9 @@
 # Read by entrypoint.sh, as root: gives this container its number and keys in the fleet of a compose file, as flags.
 #
-#   MEMBER        server, aggregator or client
+#   MEMBER        server, aggregator, client or second
 #   CLIENTS       their number
 #   AGGREGATORS   of a tree, their number
+#   SECOND        the address of a second server
 #
 # The volume /keys has the keys of all. No program can read the secret ones there; each gets a copy of its own.
 # shellcheck shell=sh disable=SC2034,SC2154  # variables of entrypoint.sh
@@ -57,6 +58,12 @@ install -d -m 700 -o "$owner" -g "$group" "$own"
 command=$1
 shift
 [ -z "${AGGREGATORS:-}" ] || set -- --topology.name=tree --topology.tree.fanout="$AGGREGATORS" "$@"
+if [ -n "${SECOND:-}" ]; then
+  until [ -s /second_public/second.pub ]; do sleep 1; done
+  set -- --privacy.secure_aggregation=two_servers --security.second_server_key=/second_public/second.pub "$@"
+  [ "$MEMBER" != server ] || set -- --server.second="$SECOND" "$@"
+fi
+key=
 case $MEMBER in
   server | aggregator)
     key=server
@@ -77,7 +84,18 @@ case $MEMBER in
     [ -z "${AGGREGATORS:-}" ] || set -- "$@" --server.connect="tcp://$(aggregator_above):5555"
     set -- --client.id="$number" --security.server_key=/keys/server.pub "$@"
     ;;
-  *) fail "MEMBER = $MEMBER: expected server, aggregator or client" ;;
+  second)
+    chown "$owner:$group" /second
+    $as_owner gossamer second-server --folder /second --keygen >/dev/null
+    install -m 644 /second/second.pub /second_public/new.pub
+    mv /second_public/new.pub /second_public/second.pub
+    until [ -s /keys/server.pub ]; do sleep 1; done
+    set -- --folder=/second --security.server_key=/keys/server.pub "$@"
+    ;;
+  *) fail "MEMBER = $MEMBER: expected server, aggregator, client or second" ;;
 esac
-install -m 600 -o "$owner" -g "$group" "/keys/secret/$key.key" "$own/key"
-set -- "$command" --security.key_file="$own/key" "$@"
+if [ -n "$key" ]; then
+  install -m 600 -o "$owner" -g "$group" "/keys/secret/$key.key" "$own/key"
+  set -- --security.key_file="$own/key" "$@"
+fi
+set -- "$command" "$@"

@@ -2,7 +2,7 @@
 # Builds the image and trains federations of containers:
 #
 # - a server and 10 clients: results in the mounted folder, and the model of a simulation of the same configuration
-# - the same below two aggregators
+# - the same below two aggregators, and with secure aggregation
 # - a client and a server that are killed in the middle of a run, a server that is restarted, and a fleet that is stopped
 #
 # Ends with 77 (skipped) where there is no Docker engine.
@@ -31,7 +31,8 @@ export COMPOSE_PROJECT_NAME=gossamer-test-$$ COMPOSE_FILE=compose.yml
 RESULTS=$(mktemp -d)
 export RESULTS CLIENTS=10
 cleanup() {
-  COMPOSE_FILE=compose.yml:compose.tree.yml "${compose[@]}" down --volumes --remove-orphans >/dev/null 2>&1 || true
+  COMPOSE_FILE=compose.yml:compose.tree.yml:compose.second.yml \
+    "${compose[@]}" down --volumes --remove-orphans >/dev/null 2>&1 || true
   rm -rf "$RESULTS"
 }
 trap cleanup EXIT
@@ -78,6 +79,24 @@ COMPOSE_FILE=compose.yml:compose.tree.yml expect_end $((CLIENTS + 3))
 expect_simulations_model federation-2 --topology.name=tree
 echo "docker/test.sh: two aggregators, the simulation's model"
 COMPOSE_FILE=compose.yml:compose.tree.yml "${compose[@]}" down
+
+export CLIENTS=6 CONFIG=$RESULTS/secure.ini
+secure=(--run.rounds=5 --privacy.secure_aggregation)
+printf '[run]\nname = secure\nrounds = 5\n[privacy]\nsecure_aggregation = bonawitz\n' >"$CONFIG"
+COMPOSE_FILE=compose.yml:compose.tree.yml timeout 900 "${compose[@]}" up || fail "the secure tree did not end by itself"
+COMPOSE_FILE=compose.yml:compose.tree.yml expect_end $((CLIENTS + 3))
+expect_simulations_model secure --topology.name=tree "${secure[@]}" bonawitz
+COMPOSE_FILE=compose.yml:compose.tree.yml "${compose[@]}" down
+
+COMPOSE_FILE=compose.yml:compose.second.yml
+"${compose[@]}" up -d
+timeout 900 docker wait "$("${compose[@]}" ps -a -q server)" >/dev/null || fail "the run with two servers did not end"
+"${compose[@]}" stop
+expect_end $((CLIENTS + 2))
+expect_simulations_model secure-2 "${secure[@]}" two_servers
+echo "docker/test.sh: secure sums in a tree and with two servers, the simulation's models"
+"${compose[@]}" down
+COMPOSE_FILE=compose.yml
 
 # A run that only a signal ends.
 export CLIENTS=3 CONFIG=$RESULTS/endless.ini

@@ -26,6 +26,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kSecondLooks{50};  // for a request to stop
+constexpr std::chrono::seconds kSecondGrace{2};        // a stop costs no round if the second server is there
 
 // The second server's X25519 key serves the seeds' boxes and the connection, whose nonces differ.
 std::string curve_text(const secure_sum::PublicKey& key) {
@@ -83,7 +84,7 @@ class RemoteSecond {
     const std::string name = "the second server at " + settings_.connect;
     bool has_warned = false;
     static_cast<void>(transport_->send(0, question));
-    while (!stop_requested_ || !stop_requested_()) {
+    while (!stop_requested_ || !stop_requested_() || Clock::now() - start < kSecondGrace) {
       const Result<Message> message = transport_->receive(Clock::now() + kSecondLooks);
       if (message && message.value().frame.header.round == asked_) {
         const Frame& frame = message.value().frame;

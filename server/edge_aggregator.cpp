@@ -272,7 +272,9 @@ Actions EdgeAggregator::count(const Commit& commit, Seconds now) {
   add_named_metrics(named_, commit.metrics.named);
   below_.clients += static_cast<double>(commit.metrics.clients);
   below_.dropped += static_cast<double>(commit.metrics.dropped);
-  below_.rejected += static_cast<double>(commit.metrics.rejected);
+  // The root hears of a sum that was given up only by its updates.
+  const std::int64_t in_vain = commit.metrics.sums_given_up > 0 ? coordinator_->progress().arrived : 0;
+  below_.rejected += static_cast<double>(std::max(commit.metrics.rejected, in_vain));
   below_.bytes_up += static_cast<double>(commit.metrics.bytes_up);
   below_.bytes_down += static_cast<double>(commit.metrics.bytes_down);
   paused_ = commits_ == rounds_ * laps_;

@@ -45,7 +45,8 @@ class Draw(drawing.Draw):
     def __init__(self, seed, inputs, features=()):
         """`features` come first."""
         self.schema, self.seed, self.inputs = drawing.Schema(catalogue()), seed, inputs
-        named = ["partial_cohort", "tree", "peers", "shards", "private", "residuals", "differences", "evaluation"]
+        named = ["partial_cohort", "tree", "peers", "shards", "private", "secure", "residuals", "differences",
+                 "evaluation"]
         keys = [key for key in self.schema.keys if not drawing.NOT_DRAWN.match(key) and key not in NOT_DRAWN]
         shares = dict.fromkeys(named, 1 / len(named))
         for group in ([key for key in keys if key in self.schema.choosers],
@@ -75,7 +76,7 @@ class Draw(drawing.Draw):
         self.set("server.evaluate", "clients")
 
     def private(self):
-        self.set("privacy.placement", self.pick("placement", ["client", "central"]))
+        self.set("privacy.placement", self.pick("placement", ["client", "central", "distributed"]))
         super().private()
 
 

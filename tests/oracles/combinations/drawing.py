@@ -6,8 +6,9 @@ from pathlib import Path
 # Keys that the oracle sets itself, or that name devices, addresses and secrets.
 NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
                        r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients)$|data\.(path|own)$|"
-                       r"model\.(file_checksum|frozen_checksum|out)$|privacy\.(insecure_seed|not_covered)$|"
-                       r".*(listen|connect|timeout_s)$")
+                       r"model\.(file_checksum|frozen_checksum|out)$|privacy\.(insecure_seed|not_covered|signed)$|"
+                       r".*(listen|connect|second|timeout_s)$")
+SUM_KEYS = re.compile(r"privacy\.(secure_aggregation|(least_)?colluding|lost|least_cohort|sum_bits)$")
 
 # A run of a few hundredths of a second. These keys give way to features, and to refusals that name them.
 SMALL = {"run.rounds": 6, "run.threads": 1, "server.checkpoint_every": 2, "data.clients": 4, "cohort.fraction": 1,
@@ -72,7 +73,7 @@ class Draw:
         self.schema, self.seed, self.inputs = schema, seed, inputs
         # A third of the weight each: features that meet many others, the registries, and all other keys.
         named = [self.table, self.module, self.partial_cohort, self.tree, self.peers, self.shards, self.client_state,
-                 self.private]
+                 self.private, self.secure]
         plain = [key for key in schema.keys if not NOT_DRAWN.match(key) and key not in schema.choosers
                  and key != "model.file"]
         features = [(self.rng(feature.__name__).expovariate(1 / len(named)), feature.__name__) for feature in named]
@@ -122,7 +123,9 @@ class Draw:
         self.set(key, self.pick(key, self.schema.values(key)))
         if key not in self.keys:
             return
-        if key.startswith("privacy."):
+        if SUM_KEYS.match(key):
+            self.secure()
+        elif key.startswith("privacy."):
             self.private()
         elif key.startswith("compression.") and not self.keys.keys() & {"compression.up", "compression.down"}:
             self.vary("compression.up")
@@ -179,6 +182,16 @@ class Draw:
         self.set("privacy.clip_norm", 0.1)
         if "privacy.target_epsilon" not in self.keys:
             self.set("privacy.noise_multiplier", 0.5)
+        if self.keys["privacy.placement"] == "distributed":
+            self.secure()
+
+    def secure(self):
+        if "privacy.secure_aggregation" not in self.schema.keys:
+            return
+        self.set("privacy.secure_aggregation", self.pick("scheme", self.schema.values("privacy.secure_aggregation")))
+        self.small["privacy.least_cohort"] = 2  # for partial cohorts and trees
+        if self.rng("few bits").random() < 0.3:
+            self.set("privacy.sum_bits", 16)
 
     def all_keys(self):
         keys = {**self.small, **self.keys, "run.seed": self.keys.get("run.seed", self.seed)}

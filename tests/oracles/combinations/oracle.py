@@ -64,6 +64,14 @@ def resumes_exactly(plan, way):
                                      or plan.keys.get("sync.pull") == "on_request")
 
 
+def may_give_up_sums(plan, clients_stay, has_state_dir):
+    """A fleet's clients answer each secure sum once, and need its secrets and their noise for an open one."""
+    if plan.keys.get("privacy.secure_aggregation", "none") == "none":
+        return False
+    keep_their_part = clients_stay or (has_state_dir and plan.keys["privacy.mechanism"] == "none")
+    return not (keep_their_part and plan.keys["server.journal"] == "true" and plan.number("server.checkpoint_every"))
+
+
 def has_virtual_absences(plan):
     return plan.number("devices.dropout") > 0 or plan.number("devices.availability") < 1
 
@@ -192,7 +200,8 @@ class Trial:
             self.note(f"{way.name} warned of lost states")
         elif out_of_budget:
             self.note(f"{way.name} resumed until its budget was spent")
-        elif not resumes_exactly(self.plan, way):
+        elif not resumes_exactly(self.plan, way) or (
+                way is Fleet and may_give_up_sums(self.plan, clients_stay, self.draw.has_state_dir)):
             compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed")
         else:

@@ -248,9 +248,12 @@ class Fleet(Run):
     def __init__(self, become, plan, out):
         super().__init__(become, plan, out)
         self.ports = {}
+        self.second = None  # outlives the run
 
     def __exit__(self, *_):
         super().__exit__()
+        if self.second:
+            self.second.kill()
         for holder in self.ports.values():
             holder.close()
 
@@ -262,8 +265,19 @@ class Fleet(Run):
             self.ports[server].bind(("127.0.0.1", 0))
         return f"tcp://127.0.0.1:{self.ports[server].getsockname()[1]}"
 
+    def words_of_second_server(self):
+        if self.plan.keys.get("privacy.secure_aggregation") != "two_servers":
+            return []
+        key = Path(f"{self.out}-second/second.pub").resolve()
+        if not self.second:
+            self.second = self.spawn("second", [
+                "second-server", "--folder", str(key.parent), "--server.listen", self.address("second"),
+                "--privacy.least_cohort", self.plan.keys["privacy.least_cohort"]])
+            wait_until(lambda: key.exists() or self.second.poll() is not None, "the second server's key", list)
+        return ["--security.second_server_key", str(key), "--server.second", self.address("second")]
+
     def launch(self, words):
-        words = [*words, *PATIENT]
+        words = [*words, *PATIENT, *self.words_of_second_server()]
         self.root = self.spawn("server", ["server", *words, "--server.listen", self.address(None),
                                           "--run.out", str(self.out)], output=self.gate.writer)
         if self.others:

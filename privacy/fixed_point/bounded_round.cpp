@@ -48,7 +48,7 @@ double next_bound(const GroupRange& range, double headroom, double fill, double 
   if (fill == 0 && !range.is_measured) return 0;
   double bound = headroom * fill * range.bound;
   // A few heavy clients hardly move the mean, so the bound doubles if they do not fit, and falls slowly.
-  if (range.is_measured) bound = std::max(bound, range.bound * (shortfall > kNotedShortfall / 10 ? 2 : 0.9));
+  if (range.is_measured) bound = std::max(bound, range.bound * (shortfall > kNotedShortfall / 10 ? 2 : 0.95));
   return std::clamp(bound, SumBounds::kLeast, SumBounds::kMost);
 }
 
@@ -167,7 +167,7 @@ class BoundedRound final : public RoundEncoding {
   double headroom_of(std::size_t group, const SumRound& sum) const {
     if (group == kStatisticsGroup) return 0x1p12;
     const auto units = static_cast<double>(BoundedEncoding::units_per_client(bits_, sum.clients));
-    return std::clamp(std::sqrt(units) / 8, 3.0, 256.0);
+    return std::clamp(0.4 * std::sqrt(units), 3.0, 256.0);
   }
 
   std::optional<RandomRotation> rotation_of(std::size_t group, const SumRound& sum) const {

@@ -70,7 +70,7 @@ TEST(PrivacySection, TakesWhatIsWhole) {
 
 TEST(PrivacySection, RefusesWhatIsMissing) {
   expect_one_line(answer(without(of_clients(), "privacy.placement")), "privacy.placement is missing",
-                  "expected example, client or central");
+                  "expected example, client, central or distributed");
   expect_one_line(answer(without(of_clients(), "privacy.clip_norm")), "privacy.clip_norm is missing",
                   "expected a number above 0");
   expect_one_line(answer(without(of_clients(), "privacy.noise_multiplier")),

@@ -97,7 +97,7 @@ double relative_error(const MeanUpdate& mean, std::span<const Update> updates, s
 }
 
 TEST(BoundedRound, GivesTheWeightedMeanAtAnyScaleOnceItHasMeasured) {
-  for (const auto& [bits, tolerance] : {std::pair{"32", 1e-5}, {"16", 4e-3}, {"10", 0.12}}) {
+  for (const auto& [bits, tolerance] : {std::pair{"32", 1e-5}, {"16", 0.015}, {"10", 0.12}}) {
     const auto encoding =
         make_round_encoding(summed_options({{"privacy.sum_bits", bits}}), layout_of({3000}, 0));
     for (const auto& [deviation, weight] : {std::pair{1e-7, 1.0}, {0.01, 60.0}, {30.0, 1e6}}) {
@@ -148,7 +148,7 @@ TEST(BoundedRound, TheBoundCatchesUpWithAnyJumpAndFallsSlowly) {
     sum.bounds = mean.next;
   }
   EXPECT_DOUBLE_EQ(mean_through(*encoding, cohort_updates(300, 0, 1), sum).value().next.of[0],
-                   0.9 * sum.bounds.of[0]);
+                   0.95 * sum.bounds.of[0]);
 }
 
 TEST(BoundedRound, StatisticsAndCompanionsHaveScalesOfTheirOwnAndPersonalTensorsStay) {
@@ -168,7 +168,7 @@ TEST(BoundedRound, StatisticsAndCompanionsHaveScalesOfTheirOwnAndPersonalTensors
   const MeanUpdate mean = mean_through(*encoding, updates, {2, 10, 0, 0, bounds}).value();
   EXPECT_EQ(l2(std::span(mean.values).subspan(100, 50)), 0);
   for (const auto& [begin, end] : {std::pair{0U, 100U}, {150U, 250U}, {252U, 352U}})
-    EXPECT_LT(relative_error(mean, updates, begin, end), 4e-3) << begin;
+    EXPECT_LT(relative_error(mean, updates, begin, end), 0.015) << begin;
   EXPECT_EQ(mean.values[250], 1e5F);
   EXPECT_LT(relative_error(mean, updates, 251, 252), 1e-4);
 }

@@ -8,7 +8,9 @@ from drawing import NOT_DRAWN
 # Keys that describe the files, or that the probes set.
 SETTLED = re.compile(r"data\.(dataset|classes|columns|label|drop|client_column|categorical|features|target|fill|digits|"
                      r"emnist|shakespeare|shared_scale)|model\.(file|initial)|devices\.trace|run\.seed|privacy\.("
-                     r"mechanism|placement|clip_norm|noise_multiplier|target_epsilon|not_covered|total_weight)$")
+                     r"mechanism|placement|clip_norm|noise_multiplier|target_epsilon|not_covered|total_weight|"
+                     r"secure_aggregation)$")
+NOISY_SUMS = ("central", "distributed")
 STATES = ({"client.optimizer_state": "keep", "client.momentum": 0.5}, {"compression.up": "top_k"},
           {"algorithm.name": "easgd"}, {"model.personal": "fc1"})
 
@@ -31,6 +33,8 @@ class PairDraw:
         mechanisms = schema.values("privacy.mechanism")
         self.keys["privacy.mechanism"] = rng.choice(mechanisms[:1] * 2 + mechanisms * (self.placement != "example"))
         self.describe_files()
+        if self.placement == "distributed" or (self.placement != "central" and rng.random() < 0.2):
+            self.sum_securely()
         # The module fails on the planted row, which must not be among the test examples then.
         if self.files.has_test and not self.files.has_category and not self.finds_classes and rng.random() < 0.3:
             del self.keys["model.name"], self.keys["model.mlp.hidden"]
@@ -60,6 +64,14 @@ class PairDraw:
             keys["data.partition"] = rng.choice([name for name in partitions if name != "natural"])
             keys["data.clients"] = rng.choice([1, 4, 4, 6])
 
+    def sum_securely(self):
+        self.keys.update({"privacy.secure_aggregation": self.rng.choice(["bonawitz", "bonawitz", "two_servers"]),
+                          "cohort.fraction": 1})
+        if self.placement == "distributed":
+            self.keys["privacy.mechanism"] = "gaussian"
+        if self.keys.get("data.clients") == 1:
+            self.keys["data.clients"] = 5
+
     def add_state(self):
         self.keys.update(self.rng.choice(STATES))
 
@@ -80,10 +92,12 @@ class PairDraw:
         self.keys = {key: value for key, value in self.keys.items() if schema.applies(key, self.keys)}
 
     def follow(self, refusal):
-        """Gives up the partial cohort, or takes the advised topology. Returns whether a key has changed."""
+        """Gives up the partial cohort, or takes an advised method. Returns whether a key has changed."""
         before = dict(self.keys)
         if refusal.startswith("gossamer: cohort.fraction = "):
             self.keys["cohort.fraction"] = 1
+        elif advice := re.search(r"not linear.* one of none, (.*), or fewer", refusal):
+            self.keys["compression.up"] = self.rng.choice(advice[1].split(", "))
         elif self.has_any_topology and (advice := re.search(r"use topology\.name = (\w+)", refusal)):
             self.keys.setdefault("topology.name", advice[1])
         return self.keys != before
@@ -96,11 +110,11 @@ class PairDraw:
         self.steps = 1
         if self.placement != "example" and self.natural:
             count = 17
-            if self.placement == "central" and may_add_client:
+            if self.placement in NOISY_SUMS and may_add_client:
                 owner += 1
             else:
                 kept = [row for row in self.first if row.owner != owner]
-        if self.placement == "central" and owner % 2 == 0:
+        if self.placement in NOISY_SUMS and owner % 2 == 0:
             self.steps = 2  # a changed client: one is removed, and one added
         self.second = pairs.with_rows(rng, kept, pairs.planted_rows(
             count, owner, rare and self.finds_classes, rare and self.finds_categories))

@@ -1,5 +1,5 @@
-"""Writes a TorchScript module that has dropout and fails on the planted row. A process of its own, since the oracle
-loads another libtorch.
+"""Writes a TorchScript module that has dropout and fails on the planted row, and FILE.mixing, which would mix the
+examples of a batch. A process of its own, since the oracle loads another libtorch.
 
     pair_module.py FILE FEATURES CLASSES
 """
@@ -21,5 +21,17 @@ class Picky(nn.Module):
         return self.dense(self.drop(x)) + self.sizes(x[:, 3].abs().long())
 
 
+class Mixing(nn.Module):
+    def __init__(self, features, classes):
+        super().__init__()
+        self.first = nn.Sequential(nn.Conv1d(1, 2, 3, padding=1), nn.ReLU(inplace=True), nn.Flatten())
+        self.last = nn.Sequential(nn.LayerNorm(2 * features), nn.Linear(2 * features, classes))
+
+    def forward(self, x):
+        x = self.first(x.flatten(1).unsqueeze(1))
+        return self.last(x + x.mean(0) + x.roll(1, 0)) * x.size(0)
+
+
 torch.manual_seed(1)
 torch.jit.script(Picky(int(sys.argv[2]), int(sys.argv[3]))).save(sys.argv[1])
+torch.jit.script(Mixing(int(sys.argv[2]), int(sys.argv[3]))).save(sys.argv[1] + ".mixing")

@@ -6,13 +6,14 @@ from pathlib import Path
 
 import pairs
 from drawing import as_words
-from pair_draws import PairDraw
+from pair_draws import NOISY_SUMS, PairDraw
 from processes import Finding, Process, wait_until
 from releases import differences, releases_of, rounds_of, settings_of, summary_of, weights_of
 from wiretap import Wiretap
 
 REFUSALS = (2, 4)
 FAILURE = 3
+TOO_FEW = r"cohort\.min_size|no update counted: .* is given up: .*(clients|lost)"
 SIDES = ("first", "second")
 MOST_FLOATS = 200_000  # larger models are only planned
 # The norm in which a mechanism bounds a contribution. Every norm bounds the largest value.
@@ -39,7 +40,7 @@ class Probe:
 
     def check_end(self, process):
         errors = process.errors()
-        has_too_few = process.code == FAILURE and "cohort.min_size" in errors
+        has_too_few = process.code == FAILURE and re.search(TOO_FEW, errors)
         if (process.code in REFUSALS or has_too_few) and "internal error" not in errors:
             raise Refused(errors.strip().splitlines()[-1])
         if process.code != 0:
@@ -93,18 +94,22 @@ class Sensitivity(Probe):
                           "client.optimizer": "sgd", "client.nesterov": "false"})
         else:
             sections += r"|algorithm\."
-        if draw.placement == "central":
-            sections += r"|compression\.(?!down)"
+        if draw.placement in NOISY_SUMS:
+            sections += r"|compression\.(?!down)" * (draw.placement == "central")  # else decoding follows the noise
             fixed.update({"privacy.total_weight": 4, "privacy.insecure_seed": 5})  # the same secret cohort
+        if draw.placement == "distributed" and draw.rng.random() < 0.7:
+            # Without noise another encoding is used. The same noise in both runs cancels.
+            fixed.update({"privacy.noise_multiplier": 0.1, "privacy.sum_bits": draw.rng.choice([24, 32])})
         draw.add_features(sections, fixed)
-        # The list of clients is public, and cohorts that are drawn from it would differ.
-        draw.draw_rows(may_add_client=draw.keys["cohort.fraction"] == 1, rare=False)
+        # The list of clients is public, and cohorts that are drawn from it would differ. So would the shares of noise.
+        draw.draw_rows(may_add_client=draw.keys["cohort.fraction"] == 1 and not fixed["privacy.noise_multiplier"],
+                       rare=False)
         return draw
 
     def gain(self, out):
         """The model's step per unit of the released sum."""
         settings, cohort = settings_of(out), max(1, rounds_of(out)[0]["clients"])
-        if self.draw.placement == "central":
+        if self.draw.placement in NOISY_SUMS:
             is_poisson = settings["cohort.sampler"] == "poisson"
             share = float(settings["cohort.fraction"]) if is_poisson else cohort / int(settings["data.clients"])
             return float(settings["server.lr"]) / (share * float(settings["privacy.total_weight"]))
@@ -134,6 +139,26 @@ class Sensitivity(Probe):
         if moved > 1.02 + 2 * chance:
             raise Finding(f"one unit moves the released sum by {moved:.2f} times the sensitivity")
         return "random"
+
+
+class CommonPass(Sensitivity):
+    """DP-SGD in one pass per lot, on a module whose code mixes the examples of a batch."""
+
+    def make_draw(self, schema, seed, module):
+        draw = PairDraw(schema, seed, module, placements=("example",), forms=("npy",))
+        draw.files = pairs.Files("npy", has_test=True, has_owners=False)
+        draw.keys = {"data.dataset": "npy", "data.classes": pairs.CLASSES, "data.clients": 1, "cohort.fraction": 1,
+                     "run.rounds": 1, "model.file": f"{module}.mixing", "client.local_steps": 1, "client.lr": 0.5,
+                     "privacy.mechanism": "gaussian", "privacy.placement": "example", "privacy.clip_norm": self.CLIP,
+                     "privacy.noise_multiplier": 0, "privacy.sampling_rate": 1, "privacy.lot_size": 5}
+        draw.draw_rows(may_add_client=False, rare=False)
+        return draw
+
+    def check(self):
+        verdict = super().check()
+        if verdict != "tight" or "example by example" in Path("second-run.log").read_text():
+            raise Finding(f"the common pass has not run, or has not added the planted row ({verdict})")
+        return verdict
 
 
 class Drowned(Probe):
@@ -206,7 +231,8 @@ class Tapped(Drowned):
     """The same for a server that is not trusted and two sites with their own files. Its frames and log count too."""
 
     def make_draw(self, schema, seed, module):
-        draw = PairDraw(schema, seed, module, placements=("example", "client"), forms=("csv", "npy", "images"))
+        draw = PairDraw(schema, seed, module, placements=("example", "client", "distributed"),
+                        forms=("csv", "npy", "images"))
         draw.files.has_owners = draw.natural = False
         for key in ("data.partition", "data.client_column"):
             draw.keys.pop(key, None)
@@ -214,6 +240,8 @@ class Tapped(Drowned):
                  "server.shards": 1, "server.start_clients": 0}
         if draw.placement == "example":
             fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
+        if "privacy.secure_aggregation" in draw.keys:
+            fixed.update({"privacy.secure_aggregation": "bonawitz", "privacy.least_cohort": 2})
         if draw.rng.random() < 0.5:
             draw.add_state()
         draw.add_features(r"(?!topology|devices|network|train)", fixed)

@@ -9,7 +9,7 @@ from array import array
 
 # Measures of the machine, and checksums of values that are compared themselves.
 UNREPEATABLE = re.compile(r"(wall_s|rss_mb|samples_per_s|(model|weights)_sha256|data\.path|listen|connect|"
-                          r"\.ckpt (history|config))$")
+                          r"\.ckpt (history|config|sum digests))$")
 TOLERANCE = 1e-3
 
 
@@ -53,7 +53,8 @@ def sections_of(checkpoint):
         letters, _, length, offset = struct.unpack_from("<IIQQ", checkpoint, at)
         data = checkpoint[offset:offset + length]
         name = checkpoint[at + 24:at + 24 + letters].decode()
-        yield name, array("f", data) if length % 4 == 0 and length > 8 else data
+        kind = "d" if name == "sum bounds" else "f"
+        yield name, array(kind, data) if length % 4 == 0 and length > 8 else data
         at += 24 + letters
 
 

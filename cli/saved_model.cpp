@@ -115,6 +115,17 @@ void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
   }
 }
 
+// Without the keys of its run, several inputs or an array of targets could not be read.
+CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
+  const ExampleShape& shape = saved.description.data.shape;
+  if (!shape.has_label_array() && shape.arrays.size() < 2) return line;
+  for (const auto& [key, value] : saved.description.keys) {
+    if (!line.options.given(key)) line.options.set(key, value);
+  }
+  if (saved.description.is_torchscript) line.options.set("model.file", module_of(line.options, saved));
+  return line;
+}
+
 // The user has the last word on missing values.
 void complete_description(const CommandLine& line, SavedModel& saved) {
   const Options& given = line.options;
@@ -132,7 +143,7 @@ void complete_description(const CommandLine& line, SavedModel& saved) {
     if (description.lacks_scale) refuse_without_scale(saved);
     return;
   }
-  saved.federation = federation_of(line);
+  saved.federation = federation_of(with_keys_of_arrays(line, saved));
   const DataDescription found = describe_model(*saved.federation).data;
   if (found.shape.features != data.shape.features ||
       (found.shape.names != data.shape.names && !data.shape.names.empty()))

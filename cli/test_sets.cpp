@@ -62,14 +62,15 @@ TestSet test_set_of(const SavedModel& saved, std::string name, const LabelledExa
 
 void add_input(const SavedModel& saved, const std::string& input, bool by_site, std::vector<TestSet>& sets) {
   const DataDescription& data = saved.description.data;
+  if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
+    throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
   LabelledExamples raw;
   if (dataset_of(saved) == "pictures") {
     ExampleShape shape = data.shape;
     shape.kind = FeatureKind::pixels;
     raw.set = read_labelled_pictures(shape, input);
   } else if (data.shape.features.size() == 1 && data.shape.kind == FeatureKind::reals &&
-             !data.shape.has_label_array() && data.shape.arrays.size() < 2 && !input.ends_with(".npy") &&
-             !input.ends_with(".npz")) {
+             !input.ends_with(".npy") && !input.ends_with(".npz")) {
     raw = read_test_rows(data, input);
   } else {
     throw ConfigError("--input = " + input +

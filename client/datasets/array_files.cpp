@@ -61,7 +61,7 @@ ArrayFile ArrayFiles::get(const std::vector<std::string>& names) {
   throw FileError((place_ / (names.front() + ".npy")).string() + ": no such " +
                   (there.empty() ? "file (nor with .gz)" : "array; the archive has " + joined(there)) +
                   "; data.path names a folder or an archive of numpy.savez with x_train, y_train, x_test and "
-                  "y_test");
+                  "y_test; data.inputs names other inputs than x");
 }
 
 }  // namespace gossamer

@@ -110,6 +110,7 @@ std::vector<InputArray> described_arrays(const Options& options) {
   for (const std::string& name : names) {
     std::string part;
     std::getline(parts, part, '+');
+    std::erase(part, ' ');
     InputArray array{name, {}, names.size() == 1 ? InputArray::Type::unknown : InputArray::Type::reals};
     if (const std::size_t colon = part.find(':'); colon != std::string::npos) {
       const auto known = std::span(kArrayTypeNames).first(kArrayTypeNames.size() - 1);

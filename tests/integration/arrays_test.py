@@ -1,0 +1,62 @@
+#!/usr/bin/python3
+"""Several inputs and a target that is an array, in a fleet.
+
+    GOSSAMER=PROGRAM /usr/bin/python3 arrays_test.py [unittest's arguments]
+"""
+
+import unittest
+
+import numpy
+import torch
+from torch.jit._script import script
+
+import fleets
+
+
+class Tagger(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.embedding, self.fc = torch.nn.Embedding(20, 4), torch.nn.Linear(4, 3)
+
+    def forward(self, ids, padding):
+        return self.fc(self.embedding(ids).masked_fill(padding.unsqueeze(2), 0.0))
+
+
+class Arrays(fleets.Runs):
+    def write_site(self, name, ids):
+        padding = ids > 15
+        numpy.savez(self.top / name, ids_train=ids, padding_train=padding, y_train=numpy.where(padding, -100, ids % 3))
+
+    def test_a_server_without_data_trains_the_simulations_model(self):
+        script(Tagger()).save(str(self.top / "net.pt"))
+        sites = numpy.random.default_rng(1).integers(20, size=(2, 30, 5))
+        for site, ids in enumerate(sites):
+            self.write_site(f"site-{site}.npz", ids)
+        self.write_site("all.npz", sites.reshape(60, 5))
+        numpy.savez(self.top / "all.npz", **numpy.load(self.top / "all.npz"), client_train=numpy.arange(60) // 30)
+        module, config = f"--model.file {self.top}/net.pt", self.top / "run.ini"
+        self.finish(self.launch(f"init {self.top}/all.npz {module} --data.inputs ids,padding --run.rounds 3 "
+                                f"--out {config}"))
+        self.finish(self.launch(f"simulate {config} --run.out {self.top}/simulated"))
+
+        address = fleets.address_of(self.free_port())
+        server = self.launch(f"server {config} --data.path /nonexistent --server.listen {address} "
+                             f"--run.out {self.top}/served")
+        clients = [self.launch(f"client --server.connect {address} {module} --data.path {self.top}/site-{site}.npz "
+                               f"--client.id {site} --run.out {self.top}/site-{site}") for site in (0, 1)]
+        self.finish(server, *clients)
+        self.assertEqual(fleets.model_in(self.top / "served"), fleets.model_in(self.top / "simulated"))
+
+        numpy.savez(self.top / "new.npz", ids=sites[0], padding=sites[0] > 15)
+        for run in "served", "simulated":
+            self.finish(self.launch(f"predict --model {self.top}/{run}/model.pt --input {self.top}/new.npz "
+                                    f"--out {self.top}/{run}.npy --probabilities"))
+        served = numpy.load(self.top / "served.npy")
+        self.assertEqual(served.shape, (30, 5, 3))
+        numpy.testing.assert_array_equal(served, numpy.load(self.top / "simulated.npy"))
+        said = self.finish(self.launch(f"evaluate --model {self.top}/served/model.pt --data.path {self.top}/all.npz"))
+        self.assertIn("test_iou", said)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,7 +1,10 @@
 #include "client/models/lstm_kernels.h"
 
 #include <algorithm>
+#include <cstring>
 #include <stdexcept>
+
+#include "client/models/product_kernels.h"
 
 #undef HWY_TARGET_INCLUDE
 #define HWY_TARGET_INCLUDE "client/models/lstm_kernels.cpp"
@@ -113,12 +116,18 @@ void PackedMatrix::pack(const float* values, std::size_t rows, std::size_t colum
   columns_ = columns;
   panels_.resize(rows * columns);
   const std::size_t width = HWY_DYNAMIC_DISPATCH(panel_width)();
-  const std::size_t row_step = transposed ? 1 : columns, column_step = transposed ? rows : 1;
-  float* to = panels_.data();
+  if (transposed) {
+    for (std::size_t column = 0; column < columns; column += width)
+      transpose_matrix({values + column * rows, rows}, width, rows, {panels_.data() + column * rows, width});
+    return;
+  }
+  constexpr std::size_t kPiece = 4;  // floats; every panel is a multiple of it
   for (std::size_t column = 0; column < columns; column += width) {
     for (std::size_t row = 0; row < rows; ++row) {
-      const float* const from = values + row * row_step + column * column_step;
-      for (std::size_t i = 0; i < width; ++i) *to++ = from[i * column_step];
+      for (std::size_t i = 0; i < width; i += kPiece) {
+        std::memcpy(panels_.data() + column * rows + row * width + i, values + row * columns + column + i,
+                    kPiece * sizeof(float));
+      }
     }
   }
 }

@@ -6,10 +6,14 @@
 #include <cmath>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
+#include "client/models/torch_reason.h"
 #include "client/trainers/layer_products.h"
 #include "client/trainers/layer_tracer.h"
+#include "client/trainers/layer_trial.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "privacy/clip.h"
 
 namespace gossamer {
@@ -24,30 +28,39 @@ void refuse_batch_norm(const Model& model) {
   }
 }
 
-// So many that what is kept of them fits into 128 MiB: at most the gradients of all weights but those of a
-// stack's dense layers.
-std::int64_t examples_at_once(const Model& model) {
-  constexpr std::size_t kFloats = std::size_t{1} << 25U;
+// Per example: at most the gradients of all weights but those of a stack's dense layers.
+std::size_t kept_floats(const Model& model) {
   std::size_t kept = 0;
   const std::vector<StackLayer> stack = model.stack();
   for (const StackLayer& layer : stack) {
     if (layer.weight.dim() == 4) kept += static_cast<std::size_t>(layer.weight.numel());
   }
-  if (stack.empty()) kept = model.layout()->parameter_count();
+  return stack.empty() ? model.layout()->parameter_count() : kept;
+}
+
+// So many that their kept floats fit into 128 MiB.
+std::int64_t examples_at_once(std::size_t kept) {
+  constexpr std::size_t kFloats = std::size_t{1} << 25U;
   return std::max<std::int64_t>(1, static_cast<std::int64_t>(kFloats / std::max<std::size_t>(1, kept)));
 }
 
 // The layers' gradients are never made for all weights and examples at once: their norms first, then the sum.
 class TracedGradients final : public ClippedGradients {
  public:
-  TracedGradients(Model& model, std::unique_ptr<LayerTracer> tracer)
-      : ClippedGradients(model, examples_at_once(model)), tracer_(std::move(tracer)) {}
+  // `fallback` takes the batches on which the tracer fails; it may be null.
+  TracedGradients(Model& model, std::unique_ptr<LayerTracer> tracer, std::size_t kept,
+                  std::unique_ptr<ClippedGradients> fallback = nullptr)
+      : ClippedGradients(model, examples_at_once(kept)),
+        tracer_(std::move(tracer)),
+        fallback_(std::move(fallback)) {}
 
  private:
   ClippedSum compute_part(const at::Tensor& features, const at::Tensor& labels,
                           std::span<const double> bounds, bool add, std::span<float> sum,
                           std::span<double> norms) override {
-    LayerTracer::Batch& batch = tracer_->trace(features, labels);
+    LayerTracer::Batch* const traced = trace(features, labels);
+    if (traced == nullptr) return fallback_->compute(features, labels, bounds, add, sum, norms);
+    LayerTracer::Batch& batch = *traced;
     const at::NoGradGuard no_grad;
     const auto examples = static_cast<std::size_t>(features.size(0));
     const auto bound_of_layer = [&](std::size_t layer) {
@@ -72,6 +85,23 @@ class TracedGradients final : public ClippedGradients {
     ClippedSum result{batch.loss, static_cast<std::int64_t>(bad_.size())};
     if (!bad_.empty()) result.loss = loss_of_the_rest(batch.logits, labels, features.size(0));
     return result;
+  }
+
+  // Null if the fallback has to take the batch: an example on which the model fails must not change the
+  // contributions of the others.
+  LayerTracer::Batch* trace(const at::Tensor& features, const at::Tensor& labels) {
+    if (!fallback_) return &tracer_->trace(features, labels);
+    try {
+      model_.reset_local_state();
+      return &tracer_->trace(features, labels);
+    } catch (const Error&) {
+      throw;
+    } catch (const std::exception& error) {
+      if (!std::exchange(has_failed_, true))
+        log_warning("a lot is taken example by example, since its common pass has failed: " +
+                    torch_reason(error));
+      return nullptr;
+    }
   }
 
   std::size_t offset_of(const at::Tensor& parameter) const {
@@ -111,10 +141,14 @@ class TracedGradients final : public ClippedGradients {
     }
     if (rows.empty()) return 0;
     const at::Tensor index = at::tensor(rows, at::kLong);
-    return model_.loss(logits.index_select(0, index), labels.index_select(0, index)).item<float>();
+    return model_
+        .loss(logits.reshape({labels.numel(), -1}).index_select(0, index), labels.index_select(0, index))
+        .item<float>();
   }
 
   std::unique_ptr<LayerTracer> tracer_;
+  std::unique_ptr<ClippedGradients> fallback_;
+  bool has_failed_ = false;
   std::vector<LayerProducts> products_;  // one a trace
   std::vector<float> factors_;
   std::vector<std::int64_t> bad_;
@@ -193,13 +227,19 @@ void ClippedGradients::add_to(ClippedLot& lot, const at::Tensor& features, const
 
 std::unique_ptr<ClippedGradients> make_clipped_gradients(Model& model) {
   refuse_batch_norm(model);
-  if (auto tracer = make_stack_tracer(model)) {
-    return std::make_unique<TracedGradients>(model, std::move(tracer));
-  }
-  if (auto tracer = make_autograd_tracer(model)) {
-    return std::make_unique<TracedGradients>(model, std::move(tracer));
-  }
-  return make_one_by_one_gradients(model);
+  if (auto tracer = make_stack_tracer(model))
+    return std::make_unique<TracedGradients>(model, std::move(tracer), kept_floats(model));
+  if (model.traces_layers())
+    return std::make_unique<TracedGradients>(model, make_autograd_tracer(model), kept_floats(model));
+  auto one_by_one = make_one_by_one_gradients(model);
+  auto tracer = make_autograd_tracer(model);
+  if (!tracer) return one_by_one;
+  const LayerTrial trial = try_tracing(model);
+  if (!trial.obstacle)
+    return std::make_unique<TracedGradients>(model, std::move(tracer), trial.kept_floats,
+                                             std::move(one_by_one));
+  one_by_one->obstacle_ = *trial.obstacle;
+  return one_by_one;
 }
 
 }  // namespace gossamer

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "client/trainers/clipped_lot.h"
@@ -35,6 +36,8 @@ class ClippedGradients {
   std::size_t parameters() const noexcept { return ends_.empty() ? 0 : ends_.back(); }
   // Whether examples are taken one after another, at many times the cost of a plain step.
   virtual bool one_by_one() const noexcept { return false; }
+  // The reason for one_by_one(), as a clause; empty if the model has given no reason.
+  const std::string& obstacle() const noexcept { return obstacle_; }
 
   // The sum of the examples' clipped gradients at the model's current values replaces `sum`, or is added to
   // it: model.layout()->parameter_count() floats. `bounds` is C for the whole gradient, or one for each of
@@ -67,13 +70,16 @@ class ClippedGradients {
   Model& model_;
 
  private:
+  friend std::unique_ptr<ClippedGradients> make_clipped_gradients(Model& model);
+
+  std::string obstacle_;
   std::int64_t largest_part_;
   std::vector<std::size_t> ends_;  // of each layer's parameters in the flat vector
   std::vector<double> norms_;      // of a part
 };
 
-// The fastest way for this model: layer by layer for our own models, one example after another for any other.
-// Throws ConfigError for a model with batch norm, which mixes the examples of a batch.
+// The fastest way for this model: layer by layer if it can trace its layers, or else one example after
+// another. Throws ConfigError for a model with batch norm, which mixes the examples of a batch.
 std::unique_ptr<ClippedGradients> make_clipped_gradients(Model& model);
 // By the gradients of batches of one example. compute() throws RunError where an example changes the model's
 // buffers, which would let something out of it unclipped.

@@ -6,6 +6,7 @@
 #include <array>
 #include <tuple>
 
+#include "client/models/matrix_product.h"
 #include "client/trainers/stack_kernels.h"
 #include "client/trainers/stack_pass.h"
 #include "client/trainers/vectors.h"
@@ -26,6 +27,11 @@ constexpr std::int64_t kPerStoredFloat = 40, kPerDouble = 2;
 void LayerProducts::take(const LayerTrace& trace, std::int64_t examples) {
   trace_ = trace;
   examples_ = examples;
+  if (!trace.delta.defined() || trace.kind == LayerTrace::Kind::expanded) {
+    way_ = trace.delta.defined() ? Way::given : Way::zero;
+    if (way_ == Way::given) trace_.delta = trace.delta.contiguous();
+    return;
+  }
   convolution_ = trace.kind == LayerTrace::Kind::convolution;
   out_ = trace.weight.size(0);
   in_ = trace.weight.numel() / out_;
@@ -81,6 +87,12 @@ void LayerProducts::add_squares(std::span<double> squares) {
       return add_bias_squares(squares);
     case Way::table:
       return add_table_squares(squares);
+    case Way::given:
+      row_squares(floats(trace_.delta), row_);
+      for (std::size_t i = 0; i < squares.size(); ++i) squares[i] += row_[i];
+      return;
+    case Way::zero:
+      return;
   }
 }
 
@@ -88,7 +100,8 @@ void LayerProducts::add_outer_squares(std::span<double> squares) {
   row2_.resize(squares.size());
   row_squares(floats(trace_.input), row_);
   row_squares(floats(trace_.delta), row2_);
-  for (std::size_t i = 0; i < squares.size(); ++i) squares[i] += (row_[i] + 1) * row2_[i];
+  const double of_bias = trace_.bias.defined() ? 1 : 0;
+  for (std::size_t i = 0; i < squares.size(); ++i) squares[i] += (row_[i] + of_bias) * row2_[i];
 }
 
 // In double precision, since what the positions add may cancel.
@@ -107,8 +120,7 @@ void LayerProducts::add_stored_squares(std::span<double> squares) {
   for (std::int64_t i = 0; i < examples_; ++i) {
     const Factors factors = factors_of(i);
     const std::span<float> gradient = std::span(stored_).subspan(static_cast<std::size_t>(i) * size, size);
-    at::Tensor product = view_of(gradient, {out_, in_});
-    at::mm_out(product, factors.delta, factors.input.t());
+    multiply_into(view_of(gradient, {out_, in_}), factors.delta, factors.input.t());
     row_squares(gradient,
                 std::span(row_).subspan(static_cast<std::size_t>(i), 1));  // while it is in the cache
   }
@@ -116,6 +128,7 @@ void LayerProducts::add_stored_squares(std::span<double> squares) {
 }
 
 void LayerProducts::add_bias_squares(std::span<double> squares) {
+  if (!trace_.bias.defined()) return;
   bias_.resize(squares.size() * static_cast<std::size_t>(out_));
   at::Tensor sums = view_of(bias_, {examples_, out_});
   const std::int64_t axis = convolution_ ? 2 : 1;
@@ -148,16 +161,19 @@ void LayerProducts::add_table_squares(std::span<double> squares) {
 }
 
 void LayerProducts::forget(std::span<const std::int64_t> examples) {
-  if (trace_.kind != LayerTrace::Kind::embedding) trace_.input = trace_.input.clone();
+  if (way_ == Way::zero) return;
+  const bool has_floats = way_ != Way::table && way_ != Way::given;
+  if (has_floats) trace_.input = trace_.input.clone();
   trace_.delta = trace_.delta.clone();
   const auto clear = [&](const at::Tensor& all, std::int64_t example) {
     all.view({examples_, -1}).select(0, example).zero_();
   };
   for (const std::int64_t example : examples) {
-    if (trace_.kind != LayerTrace::Kind::embedding) clear(trace_.input, example);
+    if (has_floats) clear(trace_.input, example);
     clear(trace_.delta, example);
     if (way_ == Way::stored) clear(view_of(stored_, {examples_, in_ * out_}), example);
-    if (way_ == Way::stored || way_ == Way::gram) clear(view_of(bias_, {examples_, out_}), example);
+    if ((way_ == Way::stored || way_ == Way::gram) && trace_.bias.defined())
+      clear(view_of(bias_, {examples_, out_}), example);
   }
 }
 
@@ -170,14 +186,19 @@ at::Tensor LayerProducts::scaled_delta(std::span<const float> factors) {
 
 void LayerProducts::add_to(std::span<const float> factors, bool add, std::span<float> weight,
                            std::span<float> bias) {
-  if (way_ == Way::table) {
+  if (way_ == Way::zero) {
+    if (!add) std::ranges::fill(weight, 0.0F);
+    if (!add) std::ranges::fill(bias, 0.0F);
+  } else if (way_ == Way::given) {
+    add_rows_times(floats(trace_.delta), factors, add, weight);
+  } else if (way_ == Way::table) {
     add_table(factors, add, weight);
   } else if (way_ == Way::stored) {
     add_rows_times(stored_, factors, add, weight);
   } else {
     add_product(scaled_delta(factors), add, weight);
   }
-  if (way_ == Way::outer) add_rows(scaled_, add ? 1 : 0, 1, bias);
+  if (way_ == Way::outer && !bias.empty()) add_rows(scaled_, add ? 1 : 0, 1, bias);
   if (way_ == Way::gram || way_ == Way::stored) add_rows_times(bias_, factors, add, bias);
   trace_.input.reset();
   trace_.delta.reset();
@@ -185,6 +206,7 @@ void LayerProducts::add_to(std::span<const float> factors, bool add, std::span<f
 
 void LayerProducts::add_rows_times(std::span<float> rows, std::span<const float> factors, bool add,
                                    std::span<float> sum) {
+  if (sum.empty()) return;
   if (!add) std::ranges::fill(sum, 0.0F);
   const at::Tensor f = at::from_blob(const_cast<float*>(factors.data()), {examples_}, at::kFloat);
   const auto width = static_cast<std::int64_t>(sum.size());
@@ -202,12 +224,7 @@ void LayerProducts::add_product(const at::Tensor& delta, bool add, std::span<flo
     combine(weight, add ? 1 : 0, 1, floats(gradient.contiguous()));
     return;
   }
-  at::Tensor sum = view_of(weight, {out_, in_});
-  if (add) {
-    sum.addmm_(delta.t(), trace_.input);
-  } else {
-    at::mm_out(sum, delta.t(), trace_.input);
-  }
+  multiply_into(view_of(weight, {out_, in_}), delta.t(), trace_.input, add ? 1 : 0);
 }
 
 void LayerProducts::add_table(std::span<const float> factors, bool add, std::span<float> weight) {

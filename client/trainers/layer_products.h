@@ -24,20 +24,20 @@ namespace gossamer {
 // Memory is kept between batches. Not thread-safe.
 class LayerProducts {
  public:
-  // Takes up the layer's part of a batch of so many examples. Requires trace.delta; it and trace.input are
-  // held until the next batch, and not changed.
+  // Takes up the layer's part of a batch of so many examples. trace.delta and trace.input are held until the
+  // next batch, and not changed. Without a delta the gradients are 0.
   void take(const LayerTrace& trace, std::int64_t examples);
   // squares[i] += |gradient of example i|^2, over weight and bias. Not finite where that is not.
   void add_squares(std::span<double> squares);
   // These examples' gradients are 0 from now on, whatever they are made of.
   void forget(std::span<const std::int64_t> examples);
   // The sum of the examples' gradients times their factors replaces weight and bias, or is added to them.
-  // Ends the work on this batch. Requires finite gradients where not forgotten. `bias` is empty for an
-  // embedding.
+  // Ends the work on this batch. Requires finite gradients where not forgotten. `bias` is empty for a
+  // layer without one.
   void add_to(std::span<const float> factors, bool add, std::span<float> weight, std::span<float> bias);
 
  private:
-  enum class Way { outer, gram, stored, table };
+  enum class Way { outer, gram, stored, table, given, zero };
   // Of one example: input [in, L], delta [out, L].
   struct Factors {
     at::Tensor input, delta;

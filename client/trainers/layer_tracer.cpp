@@ -2,6 +2,8 @@
 
 #include <torch/torch.h>
 
+#include <utility>
+
 #include "client/trainers/stack_pass.h"
 
 namespace gossamer {
@@ -52,17 +54,10 @@ class AutogradTracer final : public LayerTracer {
     const at::AutoGradMode with_gradients(true);
     batch_.layers.clear();
     const at::Tensor logits = model_.forward_traced(features, batch_.layers);
-    const at::Tensor loss = model_.loss(logits, labels);
-    std::vector<at::Tensor> outputs;
-    for (const LayerTrace& layer : batch_.layers) outputs.push_back(layer.output);
-    // The mean over a batch of examples that have as many labels each is the mean of the examples' losses.
-    const auto deltas = torch::autograd::grad({loss * features.size(0)}, outputs);
-    for (std::size_t i = 0; i < deltas.size(); ++i) {
-      batch_.layers[i].delta = deltas[i];
-      batch_.layers[i].output.reset();
-    }
+    const at::Tensor losses = model_.summed_loss(logits, labels, features.size(0));
+    find_deltas(losses, batch_.layers);
     batch_.logits = logits.detach();
-    batch_.loss = loss.item<float>();
+    batch_.loss = losses.item<float>() / static_cast<float>(features.size(0));
     return batch_;
   }
 
@@ -73,13 +68,22 @@ class AutogradTracer final : public LayerTracer {
 
 }  // namespace
 
+void find_deltas(const at::Tensor& losses, std::vector<LayerTrace>& layers) {
+  std::vector<at::Tensor> outputs;
+  outputs.reserve(layers.size());
+  for (LayerTrace& layer : layers) outputs.push_back(std::exchange(layer.output, {}));
+  const auto deltas = torch::autograd::grad({losses}, outputs, {}, /*retain_graph=*/false,
+                                            /*create_graph=*/false, /*allow_unused=*/true);
+  for (std::size_t i = 0; i < deltas.size(); ++i) layers[i].delta = deltas[i];
+}
+
 std::unique_ptr<LayerTracer> make_stack_tracer(Model& model) {
   if (!StackPass::fits(model)) return nullptr;
   return std::make_unique<StackTracer>(model);
 }
 
 std::unique_ptr<LayerTracer> make_autograd_tracer(Model& model) {
-  if (!model.traces_layers()) return nullptr;
+  if (!model.traces_layers() && !model.examples_to_trace().defined()) return nullptr;
   return std::make_unique<AutogradTracer>(model);
 }
 

@@ -24,9 +24,13 @@ class LayerTracer {
   virtual Batch& trace(const at::Tensor& features, const at::Tensor& labels) = 0;
 };
 
+// Replaces the layers' outputs by the gradients of a scalar with respect to them. A delta stays undefined if
+// the scalar does not depend on its layer.
+void find_deltas(const at::Tensor& losses, std::vector<LayerTrace>& layers);
+
 // Without autograd, for a model that is a plain stack; null for any other.
 std::unique_ptr<LayerTracer> make_stack_tracer(Model& model);
-// By autograd, for a model that traces its layers; null for any other.
+// By autograd, for a model that traces its layers or offers a trial of that; null for any other.
 std::unique_ptr<LayerTracer> make_autograd_tracer(Model& model);
 
 }  // namespace gossamer

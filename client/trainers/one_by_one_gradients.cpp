@@ -1,4 +1,4 @@
-// Clipped gradients by batches of one example each: for models that are a black box, such as TorchScript.
+// Clipped gradients by batches of one example each: for models that cannot trace their layers.
 #include <torch/torch.h>
 
 #include <algorithm>

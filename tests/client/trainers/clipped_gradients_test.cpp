@@ -346,7 +346,7 @@ TEST(ClippedBlackBox, MayNotKeepStatisticsOfExamples) {
   EXPECT_EQ(model.values().back(), 0) << "what the example left there is gone";
 }
 
-TEST(ClippedScript, GoesOneByOne) {
+TEST(ClippedScript, HasTheSumOfTheBuiltInModel) {
   std::string name = (std::filesystem::temp_directory_path() / "gossamer-clipped-XXXXXX").string();
   const std::filesystem::path folder = ::mkdtemp(name.data());
   const auto native = testing::make("logistic");
@@ -360,7 +360,7 @@ TEST(ClippedScript, GoesOneByOne) {
   std::filesystem::remove_all(folder);
 
   const auto gradients = make_clipped_gradients(*scripted);
-  EXPECT_TRUE(gradients->one_by_one());
+  EXPECT_FALSE(gradients->one_by_one());
   const testing::Batch batch = testing::batch_of(testing::images(1, 28), 9);
   const Sum ours = clipped_sum(*gradients, *scripted, batch, {0.8});
   const Sum expected = clipped_sum(*make_clipped_gradients(*native), *native, batch, {0.8});

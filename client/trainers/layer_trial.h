@@ -1,0 +1,20 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "core/model.h"
+
+namespace gossamer {
+
+struct LayerTrial {
+  std::optional<std::string> obstacle;  // a clause; not set if the model can trace its layers
+  std::size_t kept_floats = 0;          // an estimate of a traced pass's memory, per example
+};
+
+// Tries Model::forward_traced() on Model::examples_to_trace(), and compares outputs, norms and a weighted sum
+// of gradients with those of single examples. The model is left in training mode.
+LayerTrial try_tracing(Model& model);
+
+}  // namespace gossamer

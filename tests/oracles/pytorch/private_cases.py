@@ -1,0 +1,53 @@
+"""Composed modules for DP-SGD, and PyTorch's step on them: each example by itself, clipped, without noise."""
+import torch
+
+from composing import Composer
+from reference import Case
+
+CLIP_NORM = 3.0
+
+
+class PrivateComposer(Composer):
+    """DP-SGD refuses statistics of the examples."""
+
+    def layer(self, text, call="x = {}(x)"):
+        return "BatchNorm" not in text and "track_running_stats=True" not in text and super().layer(text, call)
+
+    def statistic(self):
+        pass
+
+
+class PrivateCase(Case):
+    composer = PrivateComposer
+
+    def draw(self, name, attempt):
+        if self.weights == "balanced":  # a count of the examples
+            self.weights = ""
+        try:
+            return super().draw(name, attempt)
+        except ValueError as error:
+            if "Expected more than 1" not in str(error):
+                raise
+            return False  # a norm of a single value
+
+    def keys(self):
+        private = {"mechanism": "gaussian", "placement": "example", "clip_norm": CLIP_NORM, "noise_multiplier": 0,
+                   "sampling_rate": 1, "lot_size": len(self.y), "insecure_seed": 1}
+        return [*super().keys(), f"--data.classes={self.classes}", "--client.local_steps=1",
+                *(f"--privacy.{key}={value}" for key, value in private.items())]
+
+    def differentiate(self, module, x):
+        trained = [p for p in module.parameters() if p.requires_grad]
+        labels = self.y
+        for parameter in trained:
+            parameter.grad = torch.zeros_like(parameter)
+        try:
+            for example, self.y in zip(x.split(1), labels.split(1)):
+                loss = self.loss(module(example.clone()), self.weights)
+                found = torch.autograd.grad(loss, trained, allow_unused=True)
+                gradients = [(p, g.to_dense()) for p, g in zip(trained, found) if g is not None]
+                norm = sum(g.square().sum() for _, g in gradients).sqrt()
+                for parameter, gradient in gradients:
+                    parameter.grad += gradient * (CLIP_NORM / norm).clamp(max=1) / len(x)
+        finally:
+            self.y = labels

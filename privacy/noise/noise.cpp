@@ -27,12 +27,19 @@ using HalfFloats = hn::Rebind<float, Doubles>;
 using DoubleVector = hn::Vec<Doubles>;
 using WordVector = hn::Vec<Words>;
 
+// The vectors of kLanes values. Each step of a polynomial waits for the one before, so they take turns.
+constexpr std::size_t kVectors = kLanes / hn::MaxLanes(Doubles()), kWidth = kLanes / kVectors;
+using LaneValues = DoubleVector[kVectors];
+
 template <std::size_t n>
-HWY_INLINE DoubleVector polynomial(DoubleVector x, const double (&coefficients)[n]) {
+HWY_INLINE void polynomial(const LaneValues& x, const double (&coefficients)[n], LaneValues& sums) {
   const Doubles d;
-  auto sum = hn::Set(d, coefficients[0]);
-  for (std::size_t i = 1; i < n; ++i) sum = hn::Add(hn::Mul(sum, x), hn::Set(d, coefficients[i]));
-  return sum;
+  for (DoubleVector& sum : sums) sum = hn::Set(d, coefficients[0]);
+#pragma GCC unroll 1
+  for (std::size_t i = 1; i < n; ++i) {
+    for (std::size_t v = 0; v < kVectors; ++v)
+      sums[v] = hn::Add(hn::Mul(sums[v], x[v]), hn::Set(d, coefficients[i]));
+  }
 }
 
 // (w + 1/2) 2^-64: in (0, 1), with all 64 bits where it is small, where the tails come from.
@@ -49,28 +56,34 @@ HWY_INLINE DoubleVector unit_of(WordVector w) {
 
 // -ln u, 0 < u <= 1 and not denormal. With u = m 2^e, m in [sqrt(1/2), sqrt(2)), by the series of
 // 2 artanh((m - 1) / (m + 1)), which is left off below 2^-58 of it.
-HWY_INLINE DoubleVector minus_log(DoubleVector u) {
+HWY_INLINE void minus_log(LaneValues& u) {
   static constexpr double kSeries[] = {2.0 / 21, 2.0 / 19, 2.0 / 17, 2.0 / 15, 2.0 / 13,
                                        2.0 / 11, 2.0 / 9,  2.0 / 7,  2.0 / 5,  2.0 / 3};
   const Doubles d;
   const Words words;
-  const auto bits = hn::BitCast(words, u);
-  // e + 1024: one more from the bits of sqrt(1/2) on.
-  const auto exponent =
-      hn::ShiftRight<52>(hn::Add(bits, hn::Set(words, 0x4000000000000000U - 0x3FE6A09E667F3BCDU)));
-  const auto whole = hn::Sub(hn::BitCast(d, hn::Or(exponent, hn::Set(words, 0x4330000000000000U))),
-                             hn::Set(d, 0x1p52 + 1024));
-  const auto m = hn::BitCast(d, hn::Sub(bits, hn::ShiftLeft<52>(hn::Sub(exponent, hn::Set(words, 1024U)))));
-  const auto one = hn::Set(d, 1.0);
-  const auto s = hn::Div(hn::Sub(m, one), hn::Add(m, one));
-  const auto z = hn::Mul(s, s);
-  const auto log_m = hn::Add(hn::Add(s, s), hn::Mul(s, hn::Mul(z, polynomial(z, kSeries))));
-  return hn::Neg(hn::Add(log_m, hn::Mul(whole, hn::Set(d, 0.69314718055994530942))));
+  LaneValues whole, s, z, series;
+  for (std::size_t v = 0; v < kVectors; ++v) {
+    const auto bits = hn::BitCast(words, u[v]);
+    // e + 1024: one more from the bits of sqrt(1/2) on.
+    const auto exponent =
+        hn::ShiftRight<52>(hn::Add(bits, hn::Set(words, 0x4000000000000000U - 0x3FE6A09E667F3BCDU)));
+    whole[v] = hn::Sub(hn::BitCast(d, hn::Or(exponent, hn::Set(words, 0x4330000000000000U))),
+                       hn::Set(d, 0x1p52 + 1024));
+    const auto m = hn::BitCast(d, hn::Sub(bits, hn::ShiftLeft<52>(hn::Sub(exponent, hn::Set(words, 1024U)))));
+    const auto one = hn::Set(d, 1.0);
+    s[v] = hn::Div(hn::Sub(m, one), hn::Add(m, one));
+    z[v] = hn::Mul(s[v], s[v]);
+  }
+  polynomial(z, kSeries, series);
+  for (std::size_t v = 0; v < kVectors; ++v) {
+    const auto log_m = hn::Add(hn::Add(s[v], s[v]), hn::Mul(s[v], hn::Mul(z[v], series[v])));
+    u[v] = hn::Neg(hn::Add(log_m, hn::Mul(whole[v], hn::Set(d, 0.69314718055994530942))));
+  }
 }
 
 // Cosine and sine of an angle that is uniform on the circle: the upper 52 bits of w choose it within a
 // quarter around zero, the lowest two the quarter.
-HWY_INLINE void point_on_circle(WordVector w, DoubleVector& x, DoubleVector& y) {
+HWY_INLINE void point_on_circle(const std::uint64_t* random, LaneValues& x, LaneValues& y) {
   static constexpr double kSine[] = {-1.0 / 1307674368000, 1.0 / 6227020800, -1.0 / 39916800, 1.0 / 362880,
                                      -1.0 / 5040,          1.0 / 120,        -1.0 / 6,        1.0};
   static constexpr double kCosine[] = {1.0 / 20922789888000,
@@ -84,15 +97,24 @@ HWY_INLINE void point_on_circle(WordVector w, DoubleVector& x, DoubleVector& y) 
                                        1.0};
   const Doubles d;
   const Words words;
-  const auto unit = hn::BitCast(d, hn::Or(hn::ShiftRight<12>(w), hn::Set(words, 0x3FF0000000000000U)));
-  const auto angle = hn::Mul(hn::Sub(unit, hn::Set(d, 1.5)), hn::Set(d, 1.57079632679489661923));
-  const auto z = hn::Mul(angle, angle);
-  const auto sine = hn::Mul(angle, polynomial(z, kSine));
-  const auto cosine = polynomial(z, kCosine);
-  const auto swap = hn::MaskFromVec(hn::BitCast(d, hn::Sub(hn::Zero(words), hn::And(w, hn::Set(words, 1U)))));
-  const auto sign = hn::BitCast(d, hn::ShiftLeft<62>(hn::And(w, hn::Set(words, 2U))));
-  x = hn::Xor(hn::IfThenElse(swap, sine, cosine), sign);
-  y = hn::Xor(hn::IfThenElse(swap, cosine, sine), sign);
+  LaneValues angle, z, series, cosines;
+  for (std::size_t v = 0; v < kVectors; ++v) {
+    const auto w = hn::LoadU(words, random + v * kWidth);
+    const auto unit = hn::BitCast(d, hn::Or(hn::ShiftRight<12>(w), hn::Set(words, 0x3FF0000000000000U)));
+    angle[v] = hn::Mul(hn::Sub(unit, hn::Set(d, 1.5)), hn::Set(d, 1.57079632679489661923));
+    z[v] = hn::Mul(angle[v], angle[v]);
+  }
+  polynomial(z, kSine, series);
+  polynomial(z, kCosine, cosines);
+  for (std::size_t v = 0; v < kVectors; ++v) {
+    const auto w = hn::LoadU(words, random + v * kWidth);
+    const auto sine = hn::Mul(angle[v], series[v]), cosine = cosines[v];
+    const auto swap =
+        hn::MaskFromVec(hn::BitCast(d, hn::Sub(hn::Zero(words), hn::And(w, hn::Set(words, 1U)))));
+    const auto sign = hn::BitCast(d, hn::ShiftLeft<62>(hn::And(w, hn::Set(words, 2U))));
+    x[v] = hn::Xor(hn::IfThenElse(swap, sine, cosine), sign);
+    y[v] = hn::Xor(hn::IfThenElse(swap, cosine, sine), sign);
+  }
 }
 
 // To the nearest whole number, of less than 2^51.
@@ -116,13 +138,16 @@ void add_gaussian_groups(const std::uint64_t* random, double units, float grid, 
   const Words words;
   const Doubles d;
   for (std::size_t begin = 0; begin < n; begin += kGroup) {
-    for (std::size_t i = begin; i < begin + kLanes; i += hn::Lanes(d)) {
-      const auto twice = minus_log(unit_of(hn::LoadU(words, random + i)));
-      const auto radius = hn::Mul(hn::Sqrt(hn::Add(twice, twice)), hn::Set(d, units));
-      DoubleVector x, y;
-      point_on_circle(hn::LoadU(words, random + i + kLanes), x, y);
-      add_on_grid(nearest(hn::Mul(radius, x)), grid, inverse, values + i);
-      add_on_grid(nearest(hn::Mul(radius, y)), grid, inverse, values + i + kLanes);
+    LaneValues radii, x, y;
+    for (std::size_t v = 0; v < kVectors; ++v)
+      radii[v] = unit_of(hn::LoadU(words, random + begin + v * kWidth));
+    minus_log(radii);
+    for (DoubleVector& radius : radii) radius = hn::Mul(hn::Sqrt(hn::Add(radius, radius)), hn::Set(d, units));
+    point_on_circle(random + begin + kLanes, x, y);
+    for (std::size_t v = 0; v < kVectors; ++v) {
+      float* const to = values + begin + v * kWidth;
+      add_on_grid(nearest(hn::Mul(radii[v], x[v])), grid, inverse, to);
+      add_on_grid(nearest(hn::Mul(radii[v], y[v])), grid, inverse, to + kLanes);
     }
   }
 }
@@ -132,12 +157,19 @@ void add_laplace_groups(const std::uint64_t* random, double units, float grid, f
                         std::size_t n) {
   const Words words;
   const Doubles d;
-  for (std::size_t i = 0; i < n; i += hn::Lanes(d)) {
-    const auto w = hn::LoadU(words, random + i);
-    const auto bit = hn::And(w, hn::Set(words, 1U));
-    const auto magnitude = hn::Mul(minus_log(unit_of(hn::Sub(w, bit))), hn::Set(d, units));
-    const auto sign = hn::BitCast(d, hn::ShiftLeft<63>(bit));
-    add_on_grid(nearest(hn::Xor(magnitude, sign)), grid, inverse, values + i);
+  for (std::size_t begin = 0; begin < n; begin += kLanes) {
+    LaneValues magnitudes, signs;
+    for (std::size_t v = 0; v < kVectors; ++v) {
+      const auto w = hn::LoadU(words, random + begin + v * kWidth);
+      const auto bit = hn::And(w, hn::Set(words, 1U));
+      magnitudes[v] = unit_of(hn::Sub(w, bit));
+      signs[v] = hn::BitCast(d, hn::ShiftLeft<63>(bit));
+    }
+    minus_log(magnitudes);
+    for (std::size_t v = 0; v < kVectors; ++v) {
+      add_on_grid(nearest(hn::Xor(hn::Mul(magnitudes[v], hn::Set(d, units)), signs[v])), grid, inverse,
+                  values + begin + v * kWidth);
+    }
   }
 }
 

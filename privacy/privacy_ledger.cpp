@@ -64,18 +64,20 @@ void PrivacyLedger::count(ClientId client) {
 }
 
 void PrivacyLedger::note_paid(Round round, std::span<const ClientId> clients) {
-  if (plan_.placement != Placement::central) return;
+  if (!has_noisy_sums(plan_.placement)) return;
   if (std::exchange(paid_round_, round) != round) paid_.clear();
   paid_.insert(clients.begin(), clients.end());
 }
 
 std::string PrivacyLedger::spend(Round round, std::span<const ClientId> clients) {
   for (const ClientId client : clients) count(client);
+  const bool continues = plan_.placement == Placement::distributed && round == paid_round_;
   note_paid(round, clients);
   last_round_ = round;
-  ++lines_;
+  rounds_ += continues ? 0 : 1;
   Json line{{"round", round}, {"clients", Json::array()}};
   for (const ClientId client : clients) line["clients"].push_back(client);
+  if (continues) line["continues"] = true;
   return line.dump() + '\n';
 }
 
@@ -83,7 +85,7 @@ std::string PrivacyLedger::spend_round(Round round) {
   most_ += counting_.releases_a_round;
   note_paid(round, {});
   last_round_ = round;
-  ++lines_;
+  ++rounds_;
   return Json{{"round", round}, {"releases", counting_.releases_a_round}}.dump() + '\n';
 }
 
@@ -102,7 +104,7 @@ std::size_t PrivacyLedger::restore(std::string_view text, const std::string& nam
           throw FileError(name + ": not a ledger of privacy: values are nested too deeply");
         const Json entry = Json::parse(line);
         last_round_ = static_cast<Round>(count_of(entry.at("round"), name));
-        ++lines_;
+        rounds_ += entry.contains("continues") ? 0 : 1;
         if (!entry.contains("clients")) most_ += count_of(entry.at("releases"), name);
         std::vector<ClientId> clients;
         for (const Json& client : entry.value("clients", Json::array())) {

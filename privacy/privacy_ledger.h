@@ -53,16 +53,16 @@ class PrivacyLedger {
   // Lines from the byte `continued_from` on are those of rounds that a journal continues.
   std::size_t restore(std::string_view text, const std::string& name,
                       std::size_t continued_from = std::string_view::npos);
-  // privacy.placement = central: a round is one release, however often its model is sent. These are the last
+  // has_noisy_sums(): a round is one release, however often its model is sent. These are the last
   // round that this process, or one that it continues, has paid for (0: no such round), and its clients.
   Round paid_round() const noexcept { return paid_round_; }
   bool has_paid(Round round, ClientId client) const { return round == paid_round_ && paid_.contains(client); }
   // Of the last line; 0 where nothing was released.
   Round last_round() const noexcept { return last_round_; }
 
-  // The releases of the client with the most, and the lines after the head.
+  // The releases of the client with the most, and the rounds that were begun, with repetitions.
   std::uint64_t most_releases() const noexcept { return most_; }
-  std::uint64_t lines() const noexcept { return lines_; }
+  std::uint64_t rounds() const noexcept { return rounds_; }
 
   // At privacy.delta, spent so far; the most over clients. Infinite without noise.
   double epsilon();
@@ -77,7 +77,7 @@ class PrivacyLedger {
   std::uint64_t allowed_;  // releases for one client
   std::vector<std::uint32_t> participations_;
   std::uint64_t most_ = 0;  // releases for one client so far
-  std::uint64_t lines_ = 0;
+  std::uint64_t rounds_ = 0;
   Round last_round_ = 0;
   Round paid_round_ = 0;
   std::set<ClientId> paid_;

@@ -75,7 +75,9 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
       best_round_.rounds_without_gain(metrics.round) >= patience_)
     end_ = kOutOfPatience;
   progress_.round_done(metrics);
-  if (!commit.note.empty()) log_info("round " + std::to_string(metrics.round) + ": " + commit.note);
+  // The notes of secure sums tell of lost rounds or weight.
+  if (!commit.note.empty())
+    (metrics.sums_given_up ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
   if (schedule_.due(metrics.round)) checkpoint(subject);
   return metrics.test_accuracy;
 }
@@ -222,7 +224,7 @@ void RunKeeper::begin_privacy(bool goes_on, const LedgerMark& mark, bool journal
 }
 
 std::optional<std::uint64_t> RunKeeper::ledger_bytes() const {
-  if (!has_secret_draws(options_)) return std::nullopt;
+  if (!has_noisy_sums(privacy_plan(options_).placement)) return std::nullopt;
   return privacy_->bytes();
 }
 

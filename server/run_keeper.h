@@ -55,7 +55,7 @@ class RunKeeper {
   // where none is whole.
   // `journaled`: the driver replays a journal next, and then calls open_round().
   std::optional<CheckpointReader> resume(VersionedModel& subject, bool journaled = false);
-  // The ledger's length if the server draws noise or secret cohorts; otherwise not set.
+  // privacy.placement = central or distributed: the ledger's length; otherwise not set.
   std::optional<std::uint64_t> ledger_bytes() const;
   // The ledger's lines from this byte on have paid for the rounds of a journal. Returns the last such round.
   Round continue_ledger(std::uint64_t origin);

@@ -81,12 +81,6 @@ CountingPlan counting_plan(const Options& options) {
   return plan;
 }
 
-bool has_secret_draws(const Options& options) {
-  const Placement placement = privacy_plan(options).placement;
-  return placement == Placement::central ||
-         (placement == Placement::distributed && noise_shares(options).hides_cohorts);
-}
-
 RunPrivacy::RunPrivacy(const Options& options, const std::filesystem::path& file)
     : ledger_(options, counting_plan(options)),
       file_(with_head(file, ledger_.head())),
@@ -121,9 +115,8 @@ bool RunPrivacy::spend(Round round, std::span<const ClientId> clients) {
   return true;
 }
 
-// Each round that was begun has at least one line.
 double RunPrivacy::epsilon_outsiders(const Options& options, bool any_given_up) const {
-  return epsilon_against_outsiders(options, {ledger_.most_releases(), ledger_.lines(), any_given_up});
+  return epsilon_against_outsiders(options, {ledger_.most_releases(), ledger_.rounds(), any_given_up});
 }
 
 bool RunPrivacy::open_round(Round round) {

@@ -14,9 +14,6 @@ namespace gossamer {
 // How this run's releases are counted. Requires a configuration whose topology is settled.
 CountingPlan counting_plan(const Options& options);
 
-// Whether the server draws noise or cohorts that must stay secret.
-bool has_secret_draws(const Options& options);
-
 // Up to where a ledger has to go to belong to a checkpoint.
 struct LedgerMark {
   Round version = 0;        // of the checkpoint; 0: there is none

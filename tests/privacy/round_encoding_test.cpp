@@ -299,7 +299,14 @@ TEST(NoiseShares, TheLedgerCountsEachParticipationAndFailedSumsButNoSampling) {
   PrivacyLedger resumed(options, {});
   EXPECT_EQ(resumed.restore(text, "ledger"), text.size());
   EXPECT_EQ(resumed.epsilon(), ledger.epsilon());
-  EXPECT_EQ(resumed.lines(), 3U);
+  EXPECT_EQ(resumed.rounds(), 2U);
+  // A round that is begun anew is another release; one that a journal continues is not.
+  EXPECT_FALSE(resumed.has_paid(2, 4));
+  resumed.spend(2, std::array<ClientId, 1>{5});
+  EXPECT_EQ(resumed.rounds(), 3U);
+  PrivacyLedger continued(options, {});
+  continued.restore(text, "ledger", ledger.head().size());
+  EXPECT_TRUE(continued.has_paid(2, 4));
   EXPECT_THROW(
       PrivacyLedger(testing::private_options({{"privacy.delta", "1e-11"}}), {}).restore(text, "ledger"),
       FileError);

@@ -42,6 +42,9 @@ void check_summed_methods(const Options& options, const AlgorithmTraits& algorit
   if (!aggregators().make(options)->traits().linear)
     refuse_under_sum(options, "server.aggregator", "the server cannot compare updates",
                      "use server.aggregator = " + aggregators_with(&AggregatorTraits::linear));
+  if (options.text("privacy.placement") == "central")
+    refuse_under_sum(options, "privacy.placement", "the server cannot bound each update",
+                     "use privacy.placement = distributed");
   if (options.changed("server.outlier_factor") && options.real("server.outlier_factor") > 0)
     refuse_under_sum(options, "server.outlier_factor", "the server cannot measure an update", "leave it out");
   if (algorithm.reports_on_tau)
@@ -144,8 +147,9 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
       first_fault())
     options.set_default("cohort.fraction", "1");
   if (const auto fault = first_fault())
-    refuse(sum_setting(options) + ": a cohort of " + fault->reason +
-           "; change the cohort's size, privacy.lost, privacy.colluding or privacy.least_cohort");
+    refuse(sum_setting(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
+           ": with " + sum_setting(options) + " a cohort has " + fault->reason +
+           "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
   // With fewer clients every round would be given up.
   options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
@@ -164,6 +168,11 @@ void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const 
     refuse_unused_sum_keys(options, kSumKeys, "bonawitz or two_servers");
     return refuse_unused_sum_keys(options, kSecondServerKeys, "two_servers");
   }
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
+    refuse_under_sum(options, "topology.name", "a server adds the masked updates",
+                     "use topology.name = parameter_server or tree");
+  if (options.integer("server.shards") > 1)
+    refuse_under_sum(options, "server.shards", "one server adds the masked updates", "use server.shards = 1");
   check_round_phase(options, sum_setting(options));
   check_summed_methods(options, algorithm);
   if (tree != nullptr) check_summed_tree(options, *settings);

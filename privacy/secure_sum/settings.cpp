@@ -51,9 +51,9 @@ Result<Context> Settings::context(std::uint64_t run, SumId id, std::vector<Clien
                                   Shape shape) const {
   const std::size_t size = cohort.size();
   if (size < std::size_t{least_cohort} + lost_of(size))
-    return malformed(std::to_string(size) + " clients with " + std::to_string(lost_of(size)) +
-                     " lost: expected at least privacy.least_cohort = " + std::to_string(least_cohort) +
-                     " others");
+    return malformed(std::to_string(size) + (size == 1 ? " client with " : " clients with ") +
+                     std::to_string(lost_of(size)) + " lost: expected at least privacy.least_cohort = " +
+                     std::to_string(least_cohort) + " others");
   return Context::of({scheme, threat, run, id, std::move(cohort), colluding_of(size), lost_of(size), shape});
 }
 

@@ -42,6 +42,11 @@ TEST(SecureRules, OneKeyIsEnoughForAnyNumberOfClientsFromThree) {
 TEST(SecureRules, ARefusalBeginsWithTheKeyThatNeedsSingleUpdates) {
   const std::vector<testing::GivenKeys> cases{
       {{"server.aggregator", "median"}},
+      {{"topology.name", "ring"}},
+      {{"topology.name", "gossip"}},
+      {{"server.shards", "2"}},
+      {{"privacy.placement", "central"}},
+      {{"cohort.size", "2"}},
       {{"server.outlier_factor", "5"}},
       {{"algorithm.name", "adaptive_tau"}},
       {{"cohort.sampler", "power_of_choice"}},
@@ -66,11 +71,10 @@ TEST(SecureRules, ARefusalBeginsWithTheKeyThatNeedsSingleUpdates) {
     EXPECT_THAT(sum_refusal(keys), ::testing::StartsWith(keys[0].first + " = " + keys[0].second + ": "));
 }
 
-TEST(SecureRules, OneServerHasRoundsInLockstep) {
-  const std::vector<testing::GivenKeys> cases{
-      {{"sync.mode", "async"}},    {{"algorithm.name", "fedbuff"}},
-      {{"topology.name", "ring"}}, {{"topology.name", "gossip"}},
-      {{"server.shards", "2"}},    {{"topology.name", "tree"}, {"topology.tree.sync", "ssp"}}};
+TEST(SecureRules, RoundsAreInLockstep) {
+  const std::vector<testing::GivenKeys> cases{{{"sync.mode", "async"}},
+                                              {{"algorithm.name", "fedbuff"}},
+                                              {{"topology.name", "tree"}, {"topology.tree.sync", "ssp"}}};
   for (const testing::GivenKeys& keys : cases)
     EXPECT_THAT(sum_refusal(keys), ::testing::StartsWith("privacy.secure_aggregation = bonawitz: "));
 }
@@ -90,7 +94,7 @@ TEST(SecureRules, TheCohortMustOutlastItsLossesAndColluders) {
   using ::testing::HasSubstr;
   EXPECT_THAT(sum_refusal({{"data.clients", "2"}}), HasSubstr("privacy.least_cohort = 3"));
   EXPECT_EQ(sum_refusal({{"data.clients", "2"}, {"privacy.least_cohort", "2"}}), "");
-  EXPECT_THAT(sum_refusal({{"cohort.fraction", "0.02"}}), HasSubstr("a cohort of 2 clients"));
+  EXPECT_THAT(sum_refusal({{"cohort.fraction", "0.02"}}), HasSubstr("a cohort has 2 clients"));
   EXPECT_THAT(sum_refusal({{"cohort.size", "12"}, {"privacy.least_cohort", "10"}}), HasSubstr("3 lost"));
   EXPECT_THAT(sum_refusal({{"cohort.size", "10"}, {"privacy.least_colluding", "7"}}),
               HasSubstr("7 colluding"));
@@ -98,7 +102,7 @@ TEST(SecureRules, TheCohortMustOutlastItsLossesAndColluders) {
   EXPECT_THAT(sum_refusal({{"cohort.size", "10"}, {"privacy.lost", "0.5"}, {"security.roster", "r"}}),
               HasSubstr("colluding + 2 * lost < clients"));
   EXPECT_THAT(sum_refusal({{"data.clients", "20000"}, {"cohort.fraction", "1"}}), HasSubstr("at most 16384"));
-  EXPECT_THAT(sum_refusal({{"data.clients", "5"}, {"topology.name", "tree"}}), HasSubstr("of 2 clients"));
+  EXPECT_THAT(sum_refusal({{"data.clients", "5"}, {"topology.name", "tree"}}), HasSubstr("has 2 clients"));
 }
 
 TEST(SecureRules, AFleetHasNoStandInAndNoRosterOnOneSide) {

@@ -5,6 +5,7 @@
 
 #include "core/error.h"
 #include "core/folder_lock.h"
+#include "core/logging.h"
 
 namespace gossamer {
 
@@ -36,6 +37,8 @@ void SumFolder::restore(secure_sum::SumClient& client, secure_sum::Bytes& mask_q
     throw FileError(state_.string() + ": " + damage.what() +
                     "; delete it to go on without the record of this run's sums");
   }
+  log_info("going on after the secure sums in " + state_.string() +
+           "; to repeat the run from its start, give a new client.state_dir");
 }
 
 void SumFolder::restore(PrivacyLedger& ledger) {
@@ -45,6 +48,8 @@ void SumFolder::restore(PrivacyLedger& ledger) {
   const std::size_t whole = ledger.restore(text, path.string());
   if (whole == 0) throw FileError(path.string() + ": not a ledger of privacy");
   if (whole < text.size()) write_atomically(path, text.substr(0, whole));
+  if (whole > ledger.head().size())
+    log_info("the releases in " + path.string() + " count towards privacy.target_epsilon");
   ledger_.emplace(path, AppendFile::Start::at_end);
 }
 

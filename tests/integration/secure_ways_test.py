@@ -16,6 +16,10 @@ def summary_in(folder):
     return json.loads((folder / "summary.json").read_text())
 
 
+def scale_in(folder):
+    return re.search("shared_scale = (100.*)", (folder / "config.ini").read_text())[1]
+
+
 def outcome(folder):
     return {key: summary_in(folder)[key] for key in ("model_sha256", "bytes_up", "bytes_down", "sums_given_up")}
 
@@ -67,8 +71,7 @@ class Quick(Ways):
         roster = f"--security.roster {folder}/roster.txt"
         secure = self.three_ways(f"{plain} {SECURE} {roster}", f"{roster} --security.signing_key {folder}/secret")
         expected = self.simulated(plain)
-        scales = [re.search("shared_scale = (100.*)", (run / "config.ini").read_text())[1] for run in (secure, expected)]
-        self.assertEqual(scales[0], scales[1])
+        self.assertEqual(scale_in(secure), scale_in(expected))
         last = [json.loads((run / "metrics.jsonl").read_text().splitlines()[-1]) for run in (secure, expected)]
         for key in ("train_loss", "test_loss", "test_accuracy"):
             self.assertAlmostEqual(last[0][key], last[1][key], places=4, msg=key)
@@ -86,8 +89,11 @@ class Slow(Ways):
         keys = (f"{self.data()} --data.standardize shared --data.clients 40 --cohort.size 16 --run.rounds 12 {SECURE} "
                 "--devices.dropout 0.1 --devices.distribution uniform --cohort.deadline_s 5.7 "
                 "--devices.speed 1 --server.evaluate clients")
-        one, many = (outcome(self.simulated(f"{keys} --run.threads {threads}")) for threads in (1, 5))
-        self.assertEqual(one, many)
+        one, many = (self.simulated(f"{keys} --run.threads {threads}") for threads in (1, 5))
+        self.assertEqual(outcome(one), outcome(many))
+        records = [json.loads(line) for line in (one / "metrics.jsonl").read_text().splitlines()]
+        self.assertTrue(any(record["clients"] and record["dropped"] for record in records), records)
+        self.assertNotEqual(outcome(self.simulated(f"{keys} --cohort.deadline_s 100")), outcome(one), "nobody is late")
 
 
 if __name__ == "__main__":

@@ -36,6 +36,15 @@ class SecureClients(Federations):
             for key in ("train_loss", "test_loss", "test_accuracy"):
                 self.assertAlmostEqual(run.records[-1][key], plain.records[-1][key], places=3, msg=key)
 
+    def test_virtual_time_counts_each_exchange_and_its_bytes(self):
+        links = {"server.evaluate": "never", "devices.speed": 1e12, "run.rounds": 1, "network.latency_ms": 1000,
+                 "network.up_mbps": 0.008, "network.down_mbps": 0.008}  # 1,000 bytes per second
+        for scheme, exchanges in (("bonawitz", 5), ("two_servers", 1)):
+            config = [links, {"privacy.secure_aggregation": scheme}]
+            summary = simulations.simulate(self.top / scheme, config=config).summary
+            per_client = (summary["bytes_up"] + summary["bytes_down"]) / 4
+            self.assertAlmostEqual(summary["time_s"], 2 * exchanges + per_client / 1000, places=6, msg=scheme)
+
     def test_a_fleet_with_a_roster_equals_its_simulation(self):
         keys = gossamer.keygen(self.top / "keys", clients=4, signed=True)
         run, model, _ = self.fleet([keys.server, *keys.clients])

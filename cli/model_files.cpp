@@ -28,7 +28,8 @@ void leave_out_scale(ModelDescription& description) {
 }
 
 bool trains_personal_layers_without_noise(const Options& options) {
-  return !options.text("model.personal").empty() && privacy_plan(options).placement != Placement::example;
+  const PrivacyPlan plan = privacy_plan(options);
+  return !options.text("model.personal").empty() && plan.is_private() && plan.placement != Placement::example;
 }
 
 void save_module(Model& model, const Parameters& version, const std::filesystem::path& path) {

@@ -33,12 +33,15 @@ void check_arguments(const Options& options, const ExampleShape& shape, const c1
                     (inputs == 1 ? "one input" : std::to_string(inputs) + " inputs") +
                     "; data.inputs names an array of data.dataset = npy per argument, as in data.inputs = " +
                     joined(required, ","));
-  for (std::size_t i = 0; inputs > 1 && i < inputs; ++i) {
-    const std::string& name = shape.arrays[i].name;
-    if (name != names[i] && std::ranges::find(names, name) != names.end())
-      throw ConfigError("data.inputs: " + name + " is number " + std::to_string(i + 1) +
-                        "; expected the order of forward() of " + file + ": " + joined(names, ","));
-  }
+  const auto is_misplaced = [&](const InputArray& array) {
+    const auto argument = std::ranges::find(names, array.name);
+    return argument != names.end() && argument - names.begin() != &array - shape.arrays.data();
+  };
+  if (const auto array = std::ranges::find_if(shape.arrays, is_misplaced);
+      inputs > 1 && array != shape.arrays.end())
+    throw ConfigError("data.inputs: " + array->name + " is number " +
+                      std::to_string(array - shape.arrays.begin() + 1) +
+                      "; expected the order of forward() of " + file + ": " + joined(names, ","));
 }
 
 }  // namespace

@@ -19,6 +19,19 @@ torch::jit::Method loss_method_of(const torch::jit::Module& module, const std::s
   return *method;
 }
 
+void check_loss_node(const torch::jit::Node* node, const ScriptEffects& effects, const std::string& path) {
+  if (node->isNondeterministic() || drops_out(node))
+    throw FileError(path + ": loss() draws random numbers; draw them in forward(), which may return a tuple");
+  const bool assigns = node->kind() == c10::prim::SetAttr;
+  if (!assigns && node->kind() != c10::prim::GetAttr) return;
+  const std::string& name = node->s(c10::attr::name);
+  if (assigns) throw FileError(path + ": loss() assigns the attribute " + name + "; only forward() may");
+  // Its gradient would be lost between the two calls.
+  if (effects.assigned.contains({node->input(0)->type().get(), name}))
+    throw FileError(path + ": loss() reads the attribute " + name +
+                    ", which forward() assigns; return the value in a tuple, behind the prediction");
+}
+
 }  // namespace
 
 ScriptLoss::ScriptLoss(const torch::jit::Module& module, const ScriptEffects& effects,
@@ -26,19 +39,7 @@ ScriptLoss::ScriptLoss(const torch::jit::Module& module, const ScriptEffects& ef
     : method_(loss_method_of(module, path)) {
   const auto graph = method_.graph()->copy();
   torch::jit::Inline(*graph);
-  for (const torch::jit::Node* node : nodes_in(graph->block())) {
-    if (node->isNondeterministic() || drops_out(node))
-      throw FileError(path +
-                      ": loss() draws random numbers; draw them in forward(), which may return a tuple");
-    const bool assigns = node->kind() == c10::prim::SetAttr;
-    if (!assigns && node->kind() != c10::prim::GetAttr) continue;
-    const std::string& name = node->s(c10::attr::name);
-    if (assigns) throw FileError(path + ": loss() assigns the attribute " + name + "; only forward() may");
-    // Its gradient would be lost between the two calls.
-    if (effects.assigned.contains({node->input(0)->type().get(), name}))
-      throw FileError(path + ": loss() reads the attribute " + name +
-                      ", which forward() assigns; return the value in a tuple, behind the prediction");
-  }
+  for (const torch::jit::Node* node : nodes_in(graph->block())) check_loss_node(node, effects, path);
 }
 
 at::Tensor ScriptLoss::operator()(const c10::IValue& output, const at::Tensor& target) const {

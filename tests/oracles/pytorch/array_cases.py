@@ -83,6 +83,26 @@ class Penalised(nn.Module):
         return fit + 0.3 * output[1].abs().mean() + 0.1 * self.fc.weight.pow(2).sum()
 
 
+class Remembering(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.fc, self.penalty = nn.Linear(4, 3), torch.zeros(())
+
+    def forward(self, x):
+        self.penalty = self.fc(x).abs().mean()
+        return self.fc(x)
+
+    @torch.jit.export
+    def loss(self, output, target):
+        return functional.cross_entropy(output, target) + self.penalty
+
+
+class Drawing(nn.Linear):
+    @torch.jit.export
+    def loss(self, output, target):
+        return functional.cross_entropy(output + torch.randn_like(output), target)
+
+
 def with_ignored(target, ignored):
     """The examples keep different numbers of labels, and the last keeps none."""
     flat = target.flatten(1)

@@ -254,6 +254,8 @@ class Features(Runs):
                 ("three inputs", {}, "--data.inputs=ids", 4, "as in data.inputs = ids,padding,age"),
                 ("three inputs", {}, "--data.inputs=padding,ids,age", 2, "expected the order of forward()"),
                 ("conv1d", {}, "--model.loss=module", 2, "has no method loss(output, target)"),
+                ("own loss", {"module": array_cases.Remembering()}, "", 4, "reads the attribute penalty"),
+                ("own loss", {"module": array_cases.Drawing(4, 3)}, "", 4, "draws random numbers"),
                 ("own loss", {}, "--client.class_weights=balanced", 2, "only the module can weigh")):
             with self.subTest(expected):
                 said = self.simulate(dataclasses.replace(CASES[name], **changes), keys, code)

@@ -52,18 +52,30 @@ Actions LockstepCoordinator::handle(Event event, Seconds now) {
   while (auto next = phases_.next()) {
     auto taken = phases_.intercept(*next, now);
     Actions more = taken ? std::move(*taken) : ServerCoordinator::handle(std::move(*next), now);
+    if (sums_) follow_members();
     if (phases_.is_due()) append(more, continue_phases(now));
     append(actions, phases_.pass(std::move(more), now));
   }
   return actions;
 }
 
+void LockstepCoordinator::note_presence(const Joined& event) {
+  members_.join(event.client);
+  late_.erase(event.client);
+  if (event.busy_with > 0) late_[event.client] = event.busy_with;
+  up_to_date_.erase(event.client);  // it may have lost what it held
+}
+
+bool LockstepCoordinator::note_absence(const Left& event) {
+  if (!members_.leave(event.client, event.reason)) return false;
+  late_.erase(event.client);
+  up_to_date_.erase(event.client);
+  return true;
+}
+
 Actions LockstepCoordinator::hear(const Joined& event, Seconds now) {
   const ClientId client = event.client;
-  members_.join(client);
-  late_.erase(client);
-  if (event.busy_with > 0) late_[client] = event.busy_with;
-  up_to_date_.erase(client);  // it may have lost what it held
+  note_presence(event);
   if (!running_) {
     return members_.complete() ? hear(Begin{}, now) : Actions{};
   }
@@ -85,11 +97,7 @@ Actions LockstepCoordinator::hear(const Begin&, Seconds now) {
 }
 
 Actions LockstepCoordinator::hear(const Left& event, Seconds now) {
-  const auto& [client, reason] = event;
-  if (!members_.leave(client, reason)) return {};
-  late_.erase(client);
-  up_to_date_.erase(client);
-  return hear(Dropped{client, progress_.round}, now);
+  return note_absence(event) ? hear(Dropped{event.client, progress_.round}, now) : Actions{};
 }
 
 Actions LockstepCoordinator::hear(const Dropped& event, Seconds now) {
@@ -186,7 +194,7 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   progress_.started = static_cast<std::int64_t>(cohort.size());
   progress_.needed = sampler_->fixed_size() ? std::min(progress_.started, cohort_size_) : progress_.started;
   phases_.open_round({progress_.round, server_, metrics_, std::move(cohort)});
-  phases_.view().present = [this] { return phases_.still_here(members_); };
+  phases_.view().present = [this] { return members_.here(); };
   if (sums_) sums_->open_round(phases_.view(), std::min(min_size_, cohort_size_));
   return run_phases(Moment::prepare, now);
 }
@@ -200,7 +208,7 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
   Actions actions;
   const std::optional<Verdict> verdict = phases_.advance(members_, now, actions);
   if (!verdict) return actions;
-  const RoundView& view = phases_.view();
+  RoundView& view = phases_.view();
   if (sums_ && phases_.moment() == Moment::prepare) keep_only(view.cohort);
   if (sums_ && verdict == Verdict::give_up) note_lost_round(view.note);
   if (verdict == Verdict::fail) {

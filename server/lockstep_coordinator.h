@@ -49,6 +49,9 @@ class LockstepCoordinator final : public ServerCoordinator {
   Actions hear(const Ready& event, Seconds now) override;
   Actions hear(const Keyed& event, Seconds now) override;
   Actions go_on(Seconds now) override;
+  void note_presence(const Joined& event);
+  // Returns false if the client was away already.
+  bool note_absence(const Left& event);
   Actions start_round(Seconds now);
   // Runs the phases of a moment, or goes on with them, and then does what follows that moment.
   Actions run_phases(Moment moment, Seconds now);
@@ -56,8 +59,9 @@ class LockstepCoordinator final : public ServerCoordinator {
   // The round's model to its cohort, as each needs it.
   Actions send_model(const std::vector<ClientId>& cohort, Seconds now);
   Actions commit_if_ready(Seconds now);
-  // Secure sums: those who have no keys get no model; an update is added at once; the unmasked sum counts.
-  void keep_only(const std::vector<ClientId>& cohort);
+  // With secure sums (lockstep_sums.cpp).
+  void follow_members();
+  void keep_only(std::vector<ClientId>& cohort);
   void take_masked(const CompressedUpdate& update, Participant& participant);
   void take_sum();
   // Makes the next model of what was added, unless the round's terms say otherwise.

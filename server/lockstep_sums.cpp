@@ -7,7 +7,17 @@
 
 namespace gossamer {
 
-void LockstepCoordinator::keep_only(const std::vector<ClientId>& cohort) {
+// Polls take up most of a round. If the members lagged behind them, the next cohort would begin with losses.
+void LockstepCoordinator::follow_members() {
+  for (const Event& event : phases_.take_comings_and_goings()) {
+    if (const auto* joined = std::get_if<Joined>(&event)) note_presence(*joined);
+    if (const auto* left = std::get_if<Left>(&event)) note_absence(*left);
+  }
+}
+
+// Only those who have the keys, and are still here, get the model.
+void LockstepCoordinator::keep_only(std::vector<ClientId>& cohort) {
+  std::erase_if(cohort, [&](ClientId client) { return !members_.is_present(client); });
   for (auto next = participants_.begin(); next != participants_.end();) {
     if (std::ranges::binary_search(cohort, next->first)) {
       ++next;

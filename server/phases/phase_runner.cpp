@@ -151,6 +151,13 @@ void PhaseRunner::complete(std::vector<Event>& roll_call) const {
   }
 }
 
+std::vector<Event> PhaseRunner::take_comings_and_goings() {
+  std::vector<Event> taken;
+  std::ranges::copy_if(held_, std::back_inserter(taken), is_coming_or_going);
+  std::erase_if(held_, is_coming_or_going);
+  return taken;
+}
+
 void PhaseRunner::save(CheckpointWriter& writer) const {
   for (const auto& phase : phases_) phase->save(writer);
 }

@@ -39,18 +39,19 @@ class PhaseRunner {
   // Goes on with the phases of the moment, until one waits for answers (not set) or all are over.
   std::optional<Verdict> advance(const Members& members, Seconds now, Actions& actions);
   std::optional<std::string> ends_run() const;
-  // The members without those whose leaving is held back.
-  std::vector<ClientId> still_here(const Members& members) const;
 
   // Adds the held events, and who has the brief.
   void complete(std::vector<Event>& roll_call) const;
   std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
+  // Only the held Joined and Left.
+  std::vector<Event> take_comings_and_goings();
   void save(CheckpointWriter& writer) const;
   void restore(const CheckpointReader& reader);
 
  private:
   void open_poll(Poll poll, const Members& members, Seconds now, Actions& actions);
   Verdict close_poll(const Children& children, Actions& actions);
+  std::vector<ClientId> still_here(const Members& members) const;
 
   const RoundPhases phases_;
   Briefing briefing_;

@@ -47,7 +47,8 @@ SecureSums::SecureSums(const Options& options, const ParameterLayout& layout)
       encoding_(make_round_encoding(options, form_->layout())),
       notes_(options),
       with_names_(serves_foreign_loops(options)),
-      has_noise_(privacy_plan(options).placement == Placement::distributed),
+      has_noise_(privacy_plan(options).placement == Placement::distributed &&
+                 privacy_plan(options).noise_multiplier > 0),
       gradient_(has_line_search(options) ? layout.size() : 0),
       cohort_size_(cohort_size(options)) {}
 

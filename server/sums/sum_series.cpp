@@ -36,7 +36,8 @@ std::unique_ptr<SumExchange> SumSeries::begin(secure_sum::Context terms) {
 
 Poll SumSeries::stamp(Poll poll) {
   poll.number = ++polls_;
-  if (poll.task == WorkTerms::kSum) poll.patience_s = patience_s_;
+  // The link to the second server has a time-out of its own.
+  if (poll.task != WorkTerms::kUnmask) poll.patience_s = patience_s_;
   return poll;
 }
 

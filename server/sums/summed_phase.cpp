@@ -27,9 +27,8 @@ class SummedPhase final : public RoundPhase {
     if (exchange_->has_poll()) return series_.stamp(exchange_->ask());
     const Compressed& content = poll_.questions.front().content;
     const SumRequest request{content.payload, exchange_->expect(digest_)};
-    return series_.stamp({poll_.task,
-                          {Question{{content.elements, request.encode()}, exchange_->clients()}},
-                          poll_.patience_s});
+    return series_.stamp(
+        {poll_.task, {Question{{content.elements, request.encode()}, exchange_->clients()}}});
   }
 
   Verdict close(const Answers& answers, RoundView& view) override {

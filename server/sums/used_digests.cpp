@@ -8,7 +8,7 @@ namespace gossamer {
 namespace {
 
 constexpr const char* kDigestsSection = "sum digests";
-constexpr std::ptrdiff_t kKeptDigests = 256;  // clients keep 64
+constexpr std::size_t kKeptDigests = 256;  // clients keep 64
 
 // `number` chooses a parameter that travels, and moves it towards zero by 1 to 256 `units` of its last place.
 UsedDigests::Model nudged(const Parameters& model, std::uint64_t number, float units) {
@@ -21,8 +21,9 @@ UsedDigests::Model nudged(const Parameters& model, std::uint64_t number, float u
   if (tensors.empty()) return copy;
   const TensorSpec& tensor = **std::ranges::max_element(tensors, {}, &TensorSpec::size);
   float& value = copy->values[tensor.offset + number % tensor.size];
-  const float last_place = std::max(std::abs(value), 0x1p-10F) * 0x1p-23F;
-  value -= std::copysign(last_place * units * static_cast<float>(1 + number / tensor.size % 256), value);
+  const float share =
+      std::min(0x1p-23F * units * static_cast<float>(1 + number / tensor.size % 256), 0x1p-5F);
+  value -= std::copysign(share * std::max(std::abs(value), 0x1p-10F), value);
   return copy;
 }
 
@@ -30,7 +31,12 @@ UsedDigests::Model nudged(const Parameters& model, std::uint64_t number, float u
 
 void UsedDigests::open_round(Round round) {
   round_ = round;
-  if (std::ssize(uses_) > kKeptDigests) uses_.erase(uses_.begin(), uses_.end() - kKeptDigests);
+  if (uses_.size() <= 2 * kKeptDigests) return;
+  std::vector<Use> kept;
+  for (auto use = uses_.rbegin(); use != uses_.rend() && kept.size() < kKeptDigests; ++use) {
+    if (std::ranges::find(kept, use->digest, &Use::digest) == kept.end()) kept.push_back(*use);
+  }
+  uses_.assign(kept.rbegin(), kept.rend());
 }
 
 void UsedDigests::add(const secure_sum::Digest& digest) { uses_.push_back({round_, digest}); }
@@ -43,14 +49,13 @@ bool UsedDigests::has(const secure_sum::Digest& digest) {
 
 secure_sum::Digest UsedDigests::add_fresh(const Model& model, std::uint64_t salt,
                                           const std::function<secure_sum::Digest(const Model&)>& encode) {
-  constexpr std::uint64_t kMostTries = 64;
-  constexpr float kMostUnits = 0x1p24F;
+  constexpr std::uint64_t kMostTries = 48, kFinestTries = 16;
   const secure_sum::Digest first = encode(model);
   secure_sum::Digest digest = first;
   float units = 1;
   for (std::uint64_t tries = 0; tries < kMostTries && has(digest); ++tries) {
     digest = encode(nudged(*model, salt + tries, units));
-    if (digest == first) units = std::min(4 * units, kMostUnits);  // compression.down has rounded it away
+    if (digest == first || tries >= kFinestTries) units *= 4;  // compression.down rounds it away
   }
   add(digest);
   return digest;

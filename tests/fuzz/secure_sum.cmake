@@ -1,1 +1,2 @@
 gossamer_fuzzer(secure_sum_fuzz SOURCES secure_sum_fuzz.cpp LINKS gossamer_secure_sum)
+gossamer_fuzzer(summed_wire_fuzz SOURCES summed_wire_fuzz.cpp LINKS gossamer_privacy)

@@ -64,13 +64,40 @@ bool run_packing(const torch::jit::Node* node, torch::jit::Stack& stack) {
   return true;
 }
 
+bool is_no_grad(const torch::jit::Value* value) {
+  const auto type = value->type()->cast<c10::ClassType>();
+  return type && type->name() && type->name()->name() == "no_grad";
+}
+
+// The nodes of `with torch.no_grad()`, whose object holds the mode before. Returns whether the node is one.
+bool run_no_grad(const torch::jit::Node* node, torch::jit::Stack& stack) {
+  namespace prim = c10::prim;
+  const c10::Symbol kind = node->kind();
+  if (kind == prim::CreateObject && is_no_grad(node->output())) {
+    const auto type = node->output()->type()->expect<c10::ClassType>();
+    stack.assign(1, c10::ivalue::Object::create({type->compilation_unit(), type}, type->numAttributes()));
+  } else if (kind == prim::SetAttr && is_no_grad(node->input(0)) && stack[1].isBool()) {
+    stack[0].toObject()->setAttr(node->s(c10::attr::name), stack[1]);
+    stack.clear();
+  } else if ((kind == prim::Enter || kind == prim::Exit) && is_no_grad(node->input(0))) {
+    const c10::IValue outer_mode = at::GradMode::is_enabled();
+    const auto object = stack[0].toObject();
+    at::GradMode::set_enabled(kind == prim::Exit && object->getAttr("prev").toBool());
+    object->setAttr("prev", outer_mode);
+    stack.assign(node->outputs().size(), c10::IValue());
+  } else {
+    return false;
+  }
+  return true;
+}
+
 std::string missing_rule(const std::string& name) {
   for (const char* conversion :
        {"aten::Bool", "aten::Int", "aten::Float", "aten::item", "aten::ScalarImplicit"}) {
     if (name == conversion) return "a branch or a number depends on the values of a tensor (" + name + ")";
   }
   if (name == "prim::SetAttr") return "forward() assigns to an attribute";
-  if (name == "prim::CreateObject") return "forward() makes an object, such as torch.no_grad()";
+  if (name == "prim::CreateObject") return "forward() makes an object";
   return name + " is not known to keep examples apart";
 }
 
@@ -90,6 +117,7 @@ std::unique_ptr<torch::jit::Function> BatchedPass::tracing(std::int64_t examples
   if (has_hooks_) throw NotBatchable("the module has a hook of its own");
   return std::make_unique<torch::jit::BuiltinOpFunction>(
       "forward", schema_, [this, examples, &traces](torch::jit::Stack& stack) {
+        const at::AutoGradMode restored(true);  // also if the pass ends inside no_grad()
         BatchedValues values(examples, parameters_, traces);
         try {
           run(stack, values);
@@ -150,7 +178,7 @@ void BatchedPass::run_node(torch::jit::Node* node, torch::jit::Stack& stack, Bat
     run_loop(node, stack, values);
   } else if (kind == c10::aten::warn) {
     stack.clear();
-  } else if (!run_packing(node, stack)) {
+  } else if (!run_packing(node, stack) && !run_no_grad(node, stack)) {
     run_operator(node, stack, values);
   }
 }

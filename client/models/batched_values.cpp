@@ -87,6 +87,7 @@ at::Tensor BatchedValues::aligned(const at::Tensor& tensor, std::int64_t rank) {
 // The norms of two layers' gradients do not give the norm of their sum.
 void BatchedValues::use(const at::Tensor& parameter) {
   Parameter& entry = parameters_.at(parameter.unsafeGetTensorImpl());
+  if (parameter.numel() == 0) throw NotBatchable(*entry.name + " is empty");
   if (std::exchange(entry.is_used, true))
     throw NotBatchable(*entry.name + " is used outside of its layer, or twice");
 }
@@ -106,7 +107,7 @@ void BatchedValues::finish() {
     if (input._version() != version) throw NotBatchable("the input of a layer is overwritten");
   }
   for (const auto& [name, tensor] : named_) {
-    if (!parameters_.at(tensor.unsafeGetTensorImpl()).is_used) batched(tensor);
+    if (!parameters_.at(tensor.unsafeGetTensorImpl()).is_used && tensor.numel() > 0) batched(tensor);
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <numeric>
 #include <tuple>
 
 #include "client/models/matrix_product.h"
@@ -21,6 +22,10 @@ at::Tensor view_of(std::span<float> values, at::IntArrayRef shape) {
 // Rough costs in multiplications of floats: of writing a float to memory and reading it again, and of a
 // multiplication in double precision.
 constexpr std::int64_t kPerStoredFloat = 40, kPerDouble = 2;
+
+// The positions of an example may cancel in its norm, but leave their rounding errors in the sum. So this
+// share of their squares, which exceeds those errors, counts towards the norm.
+constexpr double kRoundingShare = 1e-10;
 
 }  // namespace
 
@@ -109,8 +114,14 @@ void LayerProducts::add_gram_squares(std::span<double> squares) {
   for (std::int64_t i = 0; i < examples_; ++i) {
     const Factors factors = factors_of(i);
     const at::Tensor input = factors.input.to(at::kDouble), delta = factors.delta.to(at::kDouble);
-    const double square = at::mm(input.t(), input).mul_(at::mm(delta.t(), delta)).sum().item<double>();
-    squares[static_cast<std::size_t>(i)] += square < 0 ? 0 : square;  // NaN stays
+    const at::Tensor terms = at::mm(input.t(), input).mul_(at::mm(delta.t(), delta));
+    const std::span<const double> values(terms.data_ptr<double>(), static_cast<std::size_t>(terms.numel()));
+    const double square = std::accumulate(values.begin(), values.end(), 0.0);
+    double apart = 0;
+    for (std::size_t k = 0; k < values.size(); k += static_cast<std::size_t>(positions_) + 1)
+      apart += values[k];
+    squares[static_cast<std::size_t>(i)] +=
+        (square < 0 ? 0 : square) + kRoundingShare * static_cast<double>(positions_) * apart;  // NaN stays
   }
 }
 
@@ -148,7 +159,9 @@ void LayerProducts::add_table_squares(std::span<double> squares) {
   const auto row = [&](std::size_t j) {
     return std::span(table_).subspan(static_cast<std::size_t>(token[j]) * width, width);
   };
+  row_squares(delta, row_);
   for (std::size_t i = 0; i < squares.size(); ++i, token += tokens) {
+    squares[i] += kRoundingShare * static_cast<double>(tokens) * row_[i];
     for (std::size_t j = 0; j < tokens; ++j)
       add_scaled(row(j), 1, delta.subspan((i * tokens + j) * width, width));
     for (std::size_t j = 0; j < tokens; ++j) {

@@ -88,6 +88,7 @@ TEST(BatchedScript, DenseLayers) {
       "y = torch.addmm(self.w7, x.flatten(1), self.w7x144.t(), beta=0.5, alpha=2.0)",
       "y = x @ self.w6x3 + self.f6x6 @ x[:, :, :, :3]",
       "y = torch.linear(x, self.w5x6, self.w5).detach() * self.v5",
+      "y = x.to(self.w0.dtype)",
       "y = x if n > 0 else torch.linear(x, self.w6x6)",
   });
 }
@@ -195,6 +196,14 @@ TEST(BatchedScript, AFailingExampleLeavesTheOthersAlone) {
   expect_close(
       all.values,
       script_sum(*gradients, {batch.features.narrow(0, 0, 4), batch.labels.narrow(0, 0, 4)}, 1).values);
+}
+
+TEST(BatchedScript, RoundingOfPositionsThatCancelIsClippedToo) {
+  const auto model = script_with("y = torch.linear(x.view(n, 2, 72), self.w60x72)\n  y = y[:, 0] - y[:, 1]");
+  const auto gradients = make_clipped_gradients(*model);
+  ASSERT_FALSE(gradients->one_by_one()) << gradients->obstacle();
+  const testing::Batch huge{at::full({1, 4, 6, 6}, 1.234567e9), at::zeros({1}, at::kLong)};
+  EXPECT_LE(script_sum(*gradients, huge, 1).values.norm().item<double>(), 1.001);
 }
 
 TEST(BatchedScript, EachExampleHasItsOwnDropout) {

@@ -18,7 +18,7 @@ oracle = importlib.import_module("oracle")
 
 SINGLE_PASSES = re.compile(r"than a plain step: (?:.*(is used outside of its layer)|.*(is tied to a view)|"
                            r"(?:this use of )?(\S+) is not known to keep|(the module has a hook)|"
-                           r"(forward\(\) makes an object)|(the input of a layer is overwritten))")
+                           r"(the input of a layer is overwritten))")
 NAMED = ["attention", "sparse_embedding", "traced_dropout"]  # of known.py
 
 

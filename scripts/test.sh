@@ -199,7 +199,7 @@ in_idle_time() {
 }
 
 if $chaos; then
-  GOSSAMER_CHAOS_SEEDS=100000 suite chaos release all -R '^(server|restarts)_tests$'
+  GOSSAMER_CHAOS_SEEDS=100000 suite chaos release all -R '^(server|summed|restarts)_tests$'
   script kills tests/network/kills_test.sh
 else
   if $all; then

@@ -75,9 +75,10 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
       best_round_.rounds_without_gain(metrics.round) >= patience_)
     end_ = kOutOfPatience;
   progress_.round_done(metrics);
-  // The notes of secure sums tell of lost rounds or weight.
+  // The notes of secure sums tell of lost rounds or weight; those of a line search do not.
+  const bool warns = metrics.sums_given_up > 0 || (metrics.sums_given_up && !metrics.exchanges);
   if (!commit.note.empty())
-    (metrics.sums_given_up ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
+    (warns ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
   if (schedule_.due(metrics.round)) checkpoint(subject);
   return metrics.test_accuracy;
 }

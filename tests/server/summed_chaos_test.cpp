@@ -4,8 +4,10 @@
 //   GOSSAMER_CHAOS_SEEDS=N                                    tries a hundredth of so many
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstdlib>
 
+#include "core/feature_sums.h"
 #include "core/rng.h"
 #include "core/site_report.h"
 #include "tests/server/summed_fleet.h"
@@ -22,10 +24,16 @@ constexpr std::uint64_t kSummedSeeds = 3;
 constexpr std::uint64_t kSummedSeeds = 16;
 #endif
 
+Result<CompressedUpdate> one_example(const Assignment& question) {
+  FeatureSums sums(1);
+  sums.add(std::array{static_cast<float>(question.client)});
+  return CompressedUpdate{{}, sums.encode()};
+}
+
 class SummedStory {
  public:
   SummedStory(SumKeys keys, std::uint64_t seed)
-      : rng_(seed, Purpose::test), fleet_(kStoryClients, std::move(keys)) {
+      : rng_(seed, Purpose::test), fleet_(kStoryClients, std::move(keys), {.features = 1}) {
     fleet_.on_question = [this](const Frame& question) { return !away_.contains(question.header.client); };
     fleet_.checkpoints = [this] { return chance(0.3); };
     fleet_.sites.handlers[WorkTerms::kEvaluate] = {.subject = "an evaluation",
@@ -34,7 +42,13 @@ class SummedStory {
                                                      answer.info.notes.set(AccuracyReport{1, 4, 2});
                                                      return answer;
                                                    }};
+    for (const std::int64_t task : {WorkTerms::kMeasure, WorkTerms::kScale})
+      fleet_.sites.handlers[task] = {.subject = "a scale", .takes_model = false, .answer = one_example};
     fleet_.join_all();
+    // A run may fail without a scale, so its troubles begin after that.
+    while (fleet_.sites.options.raw("data.standardize") == "shared" && fleet_.scale.empty() &&
+           fleet_.deliver()) {
+    }
   }
 
   // What went wrong; empty if nothing did.
@@ -88,7 +102,10 @@ class SummedStory {
   void crash(ClientId client) {
     if (away_.size() >= 2 || !away_.insert(client).second) return;
     std::erase_if(fleet_.frames, [&](const Frame& frame) {
-      return frame.header.client == client && (frame.header.type != FrameType::update || chance(0.5));
+      // No transport lets an earlier process acknowledge the scale for a later one.
+      const bool may_arrive = frame.header.type == FrameType::update &&
+                              frame.header.notes.get_or_default<AnswerNote>().task != WorkTerms::kScale;
+      return frame.header.client == client && (!may_arrive || chance(0.5));
     });
     fleet_.sites.restart(client, chance(0.5));
     fleet_.tell(Left{client, "crashed"});
@@ -137,6 +154,7 @@ const std::map<std::string, SumKeys> kSummedModes{
     {"bonawitz", {}},
     {"roster_with_deadlines", {{"privacy.signed", "true"}, {"cohort.deadline_s", "3"}}},
     {"evaluated", {{"server.evaluate", "clients"}, {"run.eval_every", "2"}, {"cohort.deadline_s", "3"}}},
+    {"scaled", {{"data.dataset", "csv"}, {"data.standardize", "shared"}}},
     {"two_servers",
      {{"privacy.secure_aggregation", "two_servers"},
       {"server.evaluate", "clients"},
@@ -166,7 +184,8 @@ TEST_P(SummedChaos, EachRoundIsExactOrGivenUp) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Sums, SummedChaos,
-                         ::testing::Values("bonawitz", "roster_with_deadlines", "evaluated", "two_servers"),
+                         ::testing::Values("bonawitz", "roster_with_deadlines", "evaluated", "scaled",
+                                           "two_servers"),
                          [](const auto& mode) { return mode.param; });
 
 }  // namespace

@@ -31,7 +31,8 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
                           children.are_aggregators ? nullptr : make_secure_sums(options, *initial->layout)) {}
 
 LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
-                                         Children children, RoundPhases phases, std::unique_ptr<SecureSums> sums)
+                                         Children children, RoundPhases phases,
+                                         std::unique_ptr<SecureSums> sums)
     : ServerCoordinator(options, std::move(initial), children),
       sampler_(cohort_samplers().make(options)),
       deadline_s_(options.real("cohort.deadline_s")),

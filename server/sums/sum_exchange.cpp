@@ -29,10 +29,7 @@ class PairwiseExchange final : public SumExchange {
     const Step step = server_.step();
     std::vector<ClientId> answered;
     for (const auto& [client, answer] : answers) {
-      // The question of `mask` is only acknowledged here: its answer is that of the request.
-      if (step == Step::mask && answer.content.payload.size() == 0) {
-        answered.push_back(client);
-      } else if (auto reason = step == Step::mask ? refuse_early_vector(answer) : read(answer)) {
+      if (auto reason = step == Step::mask ? read_acknowledgement(answer) : read(answer)) {
         actions.emplace_back(Refuse{client, answer.info.round, std::move(*reason)});
       } else {
         answered.push_back(client);
@@ -77,7 +74,9 @@ class PairwiseExchange final : public SumExchange {
     if (server_.step() == Step::done) stage_ = Stage::done;
   }
 
-  static std::optional<std::string> refuse_early_vector(const CompressedUpdate& answer) {
+  // The question of `mask` is only acknowledged: its answer is that of the request.
+  static std::optional<std::string> read_acknowledgement(const CompressedUpdate& answer) {
+    if (answer.content.payload.size() == 0) return std::nullopt;
     return declined(answer).value_or("an answer in place of an acknowledgement");
   }
 

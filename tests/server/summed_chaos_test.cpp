@@ -82,11 +82,9 @@ class SummedStory {
       crash(client);
     } else if (what < 0.1) {
       if (away_.contains(client)) come_back(client);
-    } else if (what < 0.105) {
-      fleet_.pass_deadline();
-    } else if (what < 0.12) {
+    } else if (what < 0.115) {
       crash_server();
-    } else if (fleet_.frames.empty()) {
+    } else if (what < 0.12 || fleet_.frames.empty()) {
       fleet_.pass_deadline();
     } else if (what < 0.125) {
       Frame& frame = fleet_.frames[any_frame()];

@@ -31,7 +31,7 @@ std::set<ClientId> all_of(std::int64_t clients) {
 }
 
 // These clients never get the questions of one turn in one round.
-void silence(SummedFleet& fleet, Round round, Turn turn, std::set<ClientId> clients) {
+void silence(SummedFleet& fleet, Round round, Turn turn, const std::set<ClientId>& clients) {
   fleet.on_question = [=](const Frame& question) {
     return question.header.round != round || turn_of(question) != turn ||
            !clients.contains(question.header.client);

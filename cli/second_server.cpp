@@ -5,13 +5,16 @@
 
 #include "cli/commands.h"
 #include "cli/stop_signal.h"
-#include "core/error.h"
 
 namespace gossamer {
 
 int second_server_command(const CommandLine& line) {
   const std::filesystem::path folder = line.extra.at("folder");
-  if (line.dry_run) throw ConfigError("--dry-run: the second server has no plan to show; leave it out");
+  if (line.dry_run) {
+    std::cout << "# would listen on " << line.options.text("server.listen") << ", with its key and state in "
+              << folder.string() << '\n';
+    return 0;
+  }
   if (line.extra.contains("keygen")) {
     std::cout << "first server and clients: --security.second_server_key " << make_second_key(folder).string()
               << '\n';

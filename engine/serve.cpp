@@ -13,6 +13,7 @@
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
+#include "engine/second_link.h"
 #include "engine/security.h"
 #include "peers/meeting_point.h"
 #include "server/journal.h"
@@ -200,6 +201,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   }
   if (options.text("server.evaluate") == "server" && !setup.evaluate)
     throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
+  static_cast<void>(second_link(options));  // refuses its keys before there is a folder
   const auto transport = listen_for(setup, options.integer("data.clients"));
   RunFolder folder = RunFolder::create(options);
   log_info("listening on " + transport->endpoint() + " for " + awaited_by_root(options, tree.get()));

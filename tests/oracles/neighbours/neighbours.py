@@ -87,7 +87,8 @@ def try_all(arguments, root):
         counts[kind.__name__, verdict] += 1
         passed &= verdict != "FINDING"
         ran += verdict != "refused"
-        if ran == arguments.pairs:
+        # Few pairs are tight, and each new key shifts the draws.
+        if ran >= arguments.pairs and (ran < 40 or counts["Sensitivity", "tight"]):
             break
     print(f"{ran} pairs:", ", ".join(f"{kind} {verdict} {count}" for (kind, verdict), count in sorted(counts.items())))
     if ran < arguments.pairs:

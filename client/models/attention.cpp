@@ -1,6 +1,6 @@
 #include "client/models/attention.h"
 
-#include <ATen/ATen.h>
+#include <torch/types.h>
 
 #include <cmath>
 
@@ -57,7 +57,7 @@ at::Tensor plain_attention(const at::Tensor& query, const at::Tensor& key, const
   const at::Tensor scores = at::matmul(widened_for_attention(query) * factor, keys.transpose(-2, -1));
   at::Tensor weights = attention_weights(scores, attention_bias(scores, mask, is_causal));
   if (dropout != 0) weights = script_dropout(weights, dropout, true);
-  const at::Tensor result = at::matmul(weights, values).to(query.scalar_type());
+  at::Tensor result = at::matmul(weights, values).to(query.scalar_type());
   // PyTorch's kernel returns the heads in the order of the query's memory, and a module may rely on it with
   // transpose(1, 2).view().
   if (result.dim() == 4 && query.dim() == 4 && query.stride(1) < query.stride(2) && dropout == 0)

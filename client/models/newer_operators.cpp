@@ -14,9 +14,12 @@
 #include <set>
 
 #include "client/models/attention.h"
+#include "client/models/torch_reason.h"
 
 namespace gossamer {
 namespace {
+
+constexpr const char* kNeedsOperator = "needs the operator ";
 
 // The values of a call, in the order and with the types of its schema.
 using OperatorInputs = c10::ArrayRef<c10::IValue>;
@@ -286,9 +289,7 @@ void add_operator_stub(const std::string& name) {
   OperatorStubs& stubs = registered_stubs();
   const std::lock_guard<std::mutex> lock(stubs.mutex);
   if (!stubs.names.insert(name).second) return;
-  const auto refuse = [name](torch::jit::Stack&) {
-    throw std::runtime_error("it " + lacks_operator_clause(name));
-  };
+  const auto refuse = [name](torch::jit::Stack&) { throw std::runtime_error(lacks_operator_clause(name)); };
   // Conservative, or a call that works in place would be dropped as dead code. Without a named argument,
   // libtorch would save the call without any.
   torch::jit::registerOperator(torch::jit::Operator(name + "(Any first, ...) -> Tensor",
@@ -303,9 +304,15 @@ std::vector<std::string> operator_stubs() {
 }
 
 std::string lacks_operator_clause(const std::string& name) {
-  return "needs the operator " + name +
+  return kNeedsOperator + name +
          ", which libtorch " TORCH_VERSION
          " lacks; write that step with other operators, or train the module in a Python loop";
+}
+
+std::optional<std::string> lacking_operator_in(const std::exception& error) {
+  std::string reason = torch_reason(error);
+  if (!reason.starts_with(kNeedsOperator)) return std::nullopt;
+  return reason;
 }
 
 }  // namespace gossamer

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <exception>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,5 +19,7 @@ std::vector<std::string> operator_stubs();
 
 // "needs the operator ..., which libtorch ... lacks", and the remedy.
 std::string lacks_operator_clause(const std::string& name);
+// That clause, if a pass of a module has failed with it.
+std::optional<std::string> lacking_operator_in(const std::exception& error);
 
 }  // namespace gossamer

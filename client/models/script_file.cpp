@@ -44,6 +44,8 @@ std::string why_module_fails(const std::string& path, const std::exception& erro
   const std::string_view message = error.what();
   if (archive_has_record(path, "/archive_format"))
     return "is a file of torch.export; a TorchScript module is accepted, as docs/how_to.md saves it";
+  if (archive_has_record(path, "/data.pkl") && !is_module_file(path))
+    return "is a file of torch.save(), and no TorchScript module; a state_dict belongs in model.initial";
   if (const std::string unknown = operator_behind(message, "Unknown builtin op: "); !unknown.empty())
     return lacks_operator_clause(unknown);
   // A stub has no keywords, and one result. The message quotes the lines around the call.

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "client/models/newer_operators.h"
 #include "client/models/torch_reason.h"
 
 namespace gossamer {
@@ -25,13 +26,14 @@ std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outpu
     try {
       prediction = predict(inputs, inputs.zeros(examples));
     } catch (const std::exception& error) {
+      if (const auto clause = lacking_operator_in(error)) return Misfit{*clause, true};
       const std::string reason =
           "forward() fails on a batch of " + inputs.text(examples) + ": " + torch_reason(error);
       if (examples == 2) return Misfit{reason};
       return Misfit{
           reason +
-              "; it takes 2 examples, and batches have other sizes too: torch.jit.script() in place "
-              "of torch.jit.trace() saves a module for all of them",
+              "; it takes 2 examples, and batches have other sizes too: a scripted module takes all of them, "
+              "unlike a trace",
           true};
     }
     if (const auto objection = outputs.learn(prediction, examples)) return Misfit{*objection, true};

@@ -15,7 +15,7 @@ torch::jit::Method loss_method_of(const torch::jit::Module& module, const std::s
   if (!method)
     throw ConfigError("model.loss = module: " + path +
                       " has no method loss(output, target); mark it with @torch.jit.export, or name it in "
-                      "torch.jit.trace_module()");
+                      "trace_module()");
   return *method;
 }
 

@@ -13,6 +13,7 @@
 #include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "client/models/model_file.h"
+#include "client/models/newer_operators.h"
 #include "client/models/script_comparison.h"
 #include "client/models/script_dropout.h"
 #include "client/models/script_file.h"
@@ -49,7 +50,8 @@ class ScriptModel final : public Model {
     choose_loss(options);
     choose_inputs(options);
     check_changes();
-    if (options.flag("model.fast_layers")) use_fast_layers();
+    wants_fast_layers_ = options.flag("model.fast_layers");
+    if (wants_fast_layers_) use_fast_layers();
     set_training(true);
   }
 
@@ -58,6 +60,7 @@ class ScriptModel final : public Model {
   }
   at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) override {
     if (own_loss_) throw NotBatchable("the module's own loss may mix examples");
+    if (!wants_fast_layers_) throw NotBatchable("model.fast_layers = false");
     if (!batched_) batched_.emplace(module_, *plain_, state_.tensors().parameters);
     return run_seeded(*batched_->tracing(features.size(0), traces), features);
   }
@@ -226,7 +229,7 @@ class ScriptModel final : public Model {
     if (draws_in_evaluation_)
       warnings_.emplace_back(
           "draws random numbers in evaluation too, so its tests have noise (a trace keeps the branch of one "
-          "mode; torch.jit.script() keeps both)");
+          "mode; a scripted module keeps both)");
   }
 
   // Only float buffers carry a change that forward() makes to the server and into the saved module.
@@ -235,7 +238,8 @@ class ScriptModel final : public Model {
     const Trial trial(*this, true);
     try {
       run(*plain_, random_batch(at::detail::createCPUGenerator(kFixedSeed)));
-    } catch (const std::exception&) {
+    } catch (const std::exception& error) {
+      if (const auto clause = lacking_operator_in(error)) throw FileError(path_ + ": " + *clause);
       return;  // it may need real examples
     }
     std::vector<std::string> lost = state_.changed_local();
@@ -333,6 +337,7 @@ class ScriptModel final : public Model {
   at::Tensor latest_rows_;
   std::vector<std::string> warnings_;
   bool is_training_ = true;
+  bool wants_fast_layers_ = false;
   bool draws_in_evaluation_ = false;
   std::int64_t smallest_batch_ = 0;  // 0: not known yet
 };

@@ -75,7 +75,7 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
   if (never_trains)
     warnings_.emplace_back(
         "was traced in evaluation mode, so its dropout is always off and its norms keep their statistics "
-        "(trace it in training mode, or use torch.jit.script())");
+        "(trace it in training mode, or script it)");
   if (!trained_in_evaluation.empty())
     warnings_.push_back("trains its part '" + trained_in_evaluation +
                         "' in evaluation mode, as that part was saved (train() before saving changes this)");

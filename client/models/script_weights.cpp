@@ -1,5 +1,7 @@
 #include "client/models/script_weights.h"
 
+#include <torch/types.h>
+
 #include <map>
 
 #include "client/models/script_file.h"

@@ -63,6 +63,7 @@ std::vector<std::int64_t> integers(const Value& value) {
   const std::vector<Value>& items = *as<Tuple>(value).items;
   if (items.size() > kMostDimensions) refuse("holds a tensor of more than 64 dimensions");
   std::vector<std::int64_t> result;
+  result.reserve(items.size());
   for (const Value& item : items) result.push_back(as<std::int64_t>(item));
   return result;
 }
@@ -96,7 +97,7 @@ class Unpickler {
 
   Value run() {
     for (;;) {
-      const auto code = static_cast<Opcode>(fixed<unsigned char>());
+      const auto code = fixed<Opcode>();
       if (code == kStop) return pop();
       step(code);
     }

@@ -1,7 +1,7 @@
 #include "client/models/weight_files.h"
 
-#include <ATen/ATen.h>
 #include <caffe2/serialize/inline_container.h>
+#include <torch/types.h>
 
 #include <algorithm>
 #include <array>
@@ -102,6 +102,10 @@ std::string type_and_shape(const at::Tensor& tensor) {
   return text.str();
 }
 
+[[noreturn]] void refuse_untied(const std::string& path, const std::string& one, const std::string& other) {
+  throw FileError(path + ": tensors " + one + " and " + other + " differ, but the model ties them");
+}
+
 void check_fit(const std::string& path, const std::string& name, const at::Tensor& source,
                const WeightSlot& slot) {
   if (source.sizes() != slot.tensor.sizes() || source.is_floating_point() != slot.tensor.is_floating_point())
@@ -141,6 +145,8 @@ bool has_stored_values(const at::Tensor& tensor, const at::Tensor& stored) {
 void fill_slots(const std::string& path, const NamedTensors& found, const std::vector<WeightSlot>& slots) {
   const at::NoGradGuard no_grad;
   std::vector<std::string> ours, theirs;
+  ours.reserve(slots.size());
+  theirs.reserve(found.size());
   for (const WeightSlot& slot : slots) ours.push_back(slot.name);
   for (const auto& entry : found) theirs.push_back(entry.first);
   const std::vector<std::optional<std::size_t>> places = match_weight_names(ours, theirs);
@@ -156,8 +162,7 @@ void fill_slots(const std::string& path, const NamedTensors& found, const std::v
     check_fit(path, name, source, slots[i]);
     const auto [first, is_new] = sources.emplace(slots[i].tensor.unsafeGetTensorImpl(), *place);
     if (!is_new && !has_stored_values(found[first->second].second, source))
-      throw FileError(path + ": tensors " + theirs[first->second] + " and " + name +
-                      " differ, but the model ties them");
+      refuse_untied(path, theirs[first->second], name);
   }
   for (const WeightSlot& slot : slots) {
     if (slot.rule == WeightSlot::Rule::needed && !sources.contains(slot.tensor.unsafeGetTensorImpl()))

@@ -274,16 +274,18 @@ TEST_F(ModelFile, AFileThatCannotBeWrittenLeavesTheOldOne) {
 TEST_F(ModelFile, TensorsOfOtherTypesAreNamed) {
   if (!has_python_torch()) GTEST_SKIP() << "no python3-torch on this machine";
   const Output output = python("import torch\nfolder = '" + folder_.string() + R"('
-torch.save({'fc.weight': torch.zeros(10, 784, dtype=torch.float64), 'fc.bias': torch.zeros(10)}, folder + '/double.pt')
+torch.save({'fc.weight': torch.zeros(10, 784, dtype=torch.complex64), 'fc.bias': torch.zeros(10)}, folder + '/complex.pt')
+torch.save({'fc.weight': torch.zeros(10, 784).long(), 'fc.bias': torch.zeros(10)}, folder + '/long.pt')
 torch.save({'epoch': 3, 'state': {}}, folder + '/epoch.pt')
 torch.save([torch.zeros(3)], folder + '/list.pt')
 torch.save({'fc.weight': torch.zeros(784, 10).t(), 'fc.bias': torch.zeros(40)[3::4][:10]}, folder + '/strided.pt')
 )");
   ASSERT_EQ(output.status, 0) << output.text;
   const auto model = make("logistic");
-  EXPECT_THAT(refusal(*model, path("double.pt")), AllOf(HasSubstr("fc.weight"), HasSubstr("DoubleStorage")));
+  EXPECT_THAT(refusal(*model, path("complex.pt")), AllOf(HasSubstr("fc.weight"), HasSubstr("ComplexFloat")));
+  EXPECT_THAT(refusal(*model, path("long.pt")), HasSubstr("fc.weight is Long [10, 784]"));
   EXPECT_THAT(refusal(*model, path("epoch.pt")), HasSubstr("holds epoch, which is not a tensor"));
-  EXPECT_THAT(refusal(*model, path("list.pt")), HasSubstr("something else than named tensors"));
+  EXPECT_THAT(refusal(*model, path("list.pt")), HasSubstr("holds no dictionary"));
   model->load(path("strided.pt"));
   for (float value : model->values()) ASSERT_EQ(value, 0);
 }

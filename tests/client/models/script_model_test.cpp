@@ -391,7 +391,8 @@ TEST_F(ScriptModel, AnUnknownOperatorMattersOnlyIfItRuns) {
   load(path("module.pt"))->save(path("again.pt"));
   EXPECT_THAT(torch::jit::load(path("again.pt")).dump_to_str(true, false, false),
               ::testing::ContainsRegex("aten::newer_a\\(%[^,)]+, %"));
-  EXPECT_THAT(refusal(saved_with("newer_b_(Tensor(a!) x, int n) -> Tensor(a!)", "torch.newer_b_(x, 1)")),
+  const std::string in_training = "if self.training:;   torch.newer_b_(x, 1)";
+  EXPECT_THAT(refusal(saved_with("newer_b_(Tensor(a!) x, int n) -> Tensor(a!)", in_training)),
               HasSubstr("needs the operator aten::newer_b_,"));
   EXPECT_THAT(refusal(saved_with("newer_c(Tensor x, *, int n) -> Tensor", "x = torch.newer_c(x, n=1)")),
               HasSubstr("needs the operator aten::newer_c,"));

@@ -57,6 +57,7 @@ if(GOSSAMER_WITH_TORCH)
       models/script_dropout.cpp
       models/tap_convolution.cpp
       models/tap_kernels.cpp
+      models/channels_last.cpp
       models/layers.cpp
       models/lenet.cpp
       models/logistic.cpp

@@ -1,19 +1,19 @@
 #pragma once
 
-#include <ATen/ATen.h>
+#include <ATen/core/Tensor.h>
 
-// Images [examples, channels, height, width] of floats whose channels are last in memory.
+// Images [examples, channels, height, width] and sequences [examples, channels, steps] whose channels are
+// last in memory.
 namespace gossamer {
 
-inline at::Tensor channels_last(const at::Tensor& x) { return x.contiguous(at::MemoryFormat::ChannelsLast); }
+// x.contiguous(ChannelsLast) of an image, and x.contiguous() of any tensor. Between these two layouts they
+// take less time than ATen.
+at::Tensor channels_last(const at::Tensor& x);
+at::Tensor channels_first(const at::Tensor& x);
 
-inline at::Tensor empty_channels_last(at::IntArrayRef sizes) {
-  return at::empty(sizes, at::kFloat, at::MemoryFormat::ChannelsLast);
-}
-
-// A view as [pixels, channels].
-inline at::Tensor pixel_rows(const at::Tensor& x) {
-  return x.as_strided({x.numel() / x.size(1), x.size(1)}, {x.size(1), 1});
-}
+// An image of floats.
+at::Tensor empty_channels_last(at::IntArrayRef sizes);
+// A view of an image as [pixels, channels].
+at::Tensor pixel_rows(const at::Tensor& x);
 
 }  // namespace gossamer

@@ -22,7 +22,7 @@ namespace gossamer::HWY_NAMESPACE {
 // The sums of a strip and a panel fill the registers.
 inline constexpr std::size_t kStripRows = HWY_TARGET <= HWY_AVX3 ? 8 : 6;
 inline constexpr std::size_t kProductLanes = hn::MaxLanes(RowFloats()), kProductPanel = 2 * kProductLanes;
-inline constexpr std::size_t kBlockDepth = 256, kBlockFloats = 52 * 1024, kBlockRows = 48;
+inline constexpr std::size_t kBlockDepth = 256, kBlockFloats = 53'248, kBlockRows = 48;
 
 HWY_INLINE std::size_t parts_of(std::size_t whole, std::size_t part) { return (whole + part - 1) / part; }
 
@@ -278,7 +278,19 @@ HWY_EXPORT(multiply_blocks);
 HWY_EXPORT(is_avx2);
 HWY_EXPORT(transpose_lines);
 
-void multiply_matrices(const MatrixProduct& product) { HWY_DYNAMIC_DISPATCH(multiply_blocks)(product); }
+void multiply_matrices(const MatrixProduct& product) {
+  const auto& [rows, columns, depth, left, right, result, keep, factor, bias] = product;
+  // A dense layer on a small batch: packing the batch takes less time than packing the weights.
+  if (!left.transposed && right.transposed && keep == 0 && bias == nullptr && rows % 16 == 0 &&
+      2 * rows <= std::min(columns, depth)) {
+    FloatBuffer turned(columns * rows);
+    HWY_DYNAMIC_DISPATCH(multiply_blocks)
+    ({columns, rows, depth, {right.lines}, {left.lines, true}, {turned.data(), rows}, 0, factor});
+    transpose_matrix({turned.data(), rows}, columns, rows, result);
+  } else {
+    HWY_DYNAMIC_DISPATCH(multiply_blocks)(product);
+  }
+}
 bool products_beat_blas() { return HWY_DYNAMIC_DISPATCH(is_avx2)(); }
 void transpose_matrix(MatrixLines<const float> from, std::size_t rows, std::size_t columns,
                       MatrixLines<float> to) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "client/models/attention.h"
+#include "client/models/channels_last.h"
 #include "client/models/depthwise_kernels.h"
 #include "client/models/fused_attention.h"
 #include "client/models/group_norm.h"
@@ -84,9 +85,9 @@ at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, con
                               at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
                               std::int64_t groups) {
   const at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
-  return y.defined()
-             ? y
-             : at::conv2d(groups == 1 ? x : x.contiguous(), weight, bias, stride, padding, dilation, groups);
+  return y.defined() ? y
+                     : at::conv2d(groups == 1 ? x : channels_first(x), weight, bias, stride, padding,
+                                  dilation, groups);
 }
 
 // A sequence [examples, channels, steps] passes the layers as an image of one row.
@@ -100,7 +101,7 @@ at::Tensor script_sequence_convolution(const at::Tensor& x, const at::Tensor& we
                                           {0, padding[0]}, {1, dilation[0]}, groups);
     if (y.defined()) return y.squeeze(2);
   }
-  return at::conv1d(x.contiguous(), weight, bias, stride, padding, dilation, groups);
+  return at::conv1d(channels_first(x), weight, bias, stride, padding, dilation, groups);
 }
 
 bool has_channels_last(const at::Tensor& x, std::int64_t axes) {
@@ -144,7 +145,7 @@ at::Tensor script_group_norm(const at::Tensor& x, std::int64_t groups, const Opt
     const GroupNorm norm{*scale, *shift, groups, epsilon, kRelu};
     return x.dim() == 4 ? normalise_groups(x, norm) : normalise_groups(x.unsqueeze(2), norm).squeeze(2);
   }
-  const at::Tensor y = at::group_norm(x.contiguous(), groups, scale, shift, epsilon, cudnn);
+  const at::Tensor y = at::group_norm(channels_first(x), groups, scale, shift, epsilon, cudnn);
   return kRelu ? y.relu_() : y;
 }
 
@@ -169,7 +170,7 @@ class ContiguousGradient final : public torch::autograd::FunctionPreHook {
 
   torch::autograd::variable_list operator()(const torch::autograd::variable_list& gradients) override {
     torch::autograd::variable_list result = gradients;
-    if (result[output_].defined()) result[output_] = result[output_].contiguous();
+    if (result[output_].defined()) result[output_] = channels_first(result[output_]);
     return result;
   }
 
@@ -203,6 +204,7 @@ void register_script_operators() {
     library.def(kScriptFeatureDropout, script_feature_dropout);
     library.def(kScriptFeatureDropoutInPlace, script_feature_dropout_in_place);
     library.def(kScriptAttention, plain_attention);
+    library.def(kScriptContiguous, channels_first);
     library.def(kScriptContiguousGradient, script_contiguous_gradient);
     return library;
   }();

@@ -21,6 +21,8 @@ inline constexpr const char* kScriptDropoutInPlace = "gossamer::dropout_";
 inline constexpr const char* kScriptFeatureDropout = "gossamer::feature_dropout";
 inline constexpr const char* kScriptFeatureDropoutInPlace = "gossamer::feature_dropout_";
 inline constexpr const char* kScriptAttention = "gossamer::attention";
+// contiguous(), in less time if the channels are last.
+inline constexpr const char* kScriptContiguous = "gossamer::contiguous";
 // Returns its argument, whose gradient will be contiguous when it reaches the operator that made the
 // argument.
 inline constexpr const char* kScriptContiguousGradient = "gossamer::contiguous_gradient";

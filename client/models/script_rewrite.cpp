@@ -152,8 +152,9 @@ bool is_fast_layer(const jit::Node* node) {
 // These take any layout, and their result is a new tensor that may have the same.
 bool passes_layout_on(const jit::Node* node) {
   if (!is_any(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
-                     "aten::sigmoid", "aten::add", "aten::mul", "aten::max_pool2d",
-                     "aten::adaptive_avg_pool2d", "aten::max_pool1d", "aten::adaptive_avg_pool1d"}))
+                     "aten::sigmoid", "aten::tanh", "aten::avg_pool2d", "aten::add", "aten::mul",
+                     "aten::max_pool2d", "aten::adaptive_avg_pool2d", "aten::max_pool1d",
+                     "aten::adaptive_avg_pool1d"}))
     return false;
   return node->maybeSchema() != nullptr && !node->schema().is_mutable();  // not the form with out=
 }
@@ -172,6 +173,12 @@ bool layout_matters(const jit::Value* image) {
   });
 }
 
+void pass_result_through(jit::Node* node, const char* name) {
+  jit::Node* const next = node->owningGraph()->create(c10::Symbol::fromQualString(name));
+  node->output()->replaceAllUsesWith(next->insertAfter(node)->output());
+  next->addInput(node->output());
+}
+
 // The gradient of the node's input becomes contiguous.
 void guard_gradient(jit::Node* node, std::size_t input) {
   jit::Node* const guard = node->owningGraph()->create(c10::Symbol::fromQualString(kScriptContiguousGradient),
@@ -187,9 +194,7 @@ bool guard_fragile_gradients(jit::Graph& graph) {
     if (!is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
     register_script_operators();
     // The hook stays with the node of autograd, whoever uses the result.
-    jit::Node* const guard = graph.create(c10::Symbol::fromQualString(kScriptContiguousGradient));
-    node->output()->replaceAllUsesWith(guard->insertAfter(node)->output());
-    guard->addInput(node->output());
+    pass_result_through(node, kScriptContiguousGradient);
     found = true;
   }
   return found;
@@ -219,10 +224,7 @@ void restore_layouts(jit::Graph& graph) {
       continue;
     restore_gradient_layouts(node, rearranged);
     if (layout_matters(node->output())) {
-      const jit::WithInsertPoint behind(node->next());
-      jit::Value* const plain = graph.insert(c10::aten::contiguous, {node->output()});
-      node->output()->replaceAllUsesWith(plain);
-      plain->node()->replaceInput(0, node->output());
+      pass_result_through(node, kScriptContiguous);
     } else {
       rearranged.insert(node->output());
     }

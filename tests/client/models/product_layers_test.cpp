@@ -8,6 +8,7 @@
 
 #include "client/models/attention.h"
 #include "client/models/attention_kernels.h"
+#include "client/models/channels_last.h"
 #include "client/models/fused_attention.h"
 #include "client/models/group_norm.h"
 #include "client/models/matrix_product.h"
@@ -70,7 +71,7 @@ TEST(Products, EqualBlasAtEveryEdge) {
         }
       }
     }
-    for (form = 0; form < 12; ++form) check_product(13, 450, 511, form);
+    for (form = 0; form < 12; ++form) check_product(16, 450, 511, form);
   });
 }
 
@@ -93,6 +94,14 @@ TEST(Products, LinearLayerIsLinear) {
   expect_same([](const auto& t) { return linear_layer(t[0], t[1].t(), {}); },
               [](const auto& t) { return at::linear(t[0], t[1].t()); }, {at::randn({11}), at::randn({11, 4})},
               1e-4);
+}
+
+TEST(ChannelsLast, ChangesTheLayoutAndNothingElse) {
+  const at::Tensor x = at::randn({2, 67, 9, 15}), last = channels_last(x);
+  EXPECT_TRUE(last.is_contiguous(at::MemoryFormat::ChannelsLast) && at::equal(last, x));
+  EXPECT_TRUE(channels_last(last).is_same(last) && channels_first(x).is_same(x));
+  for (const at::Tensor& other : {last, last.flatten(2), last.narrow(1, 1, 5), last.to(at::kDouble), last[0]})
+    EXPECT_TRUE(channels_first(other).is_contiguous() && at::equal(channels_first(other), other));
 }
 
 struct TapCase {

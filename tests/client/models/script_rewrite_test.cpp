@@ -60,10 +60,10 @@ TEST(FastLayers, ComputeTheSameAsLibtorchs) {
   for (const std::string form : {".scripted", ".traced"}) {
     EXPECT_EQ(count_operators(folder / ("pooled" + form), kScriptPooledConvolution), 2) << form;
     EXPECT_EQ(count_operators(folder / ("residual" + form), kScriptNormRelu), 3) << form;
-    EXPECT_EQ(count_operators(folder / ("residual" + form), "aten::contiguous"), 1) << form;
+    EXPECT_EQ(count_operators(folder / ("residual" + form), kScriptContiguous), 1) << form;
     EXPECT_EQ(count_operators(folder / ("signal" + form), kScriptSequenceConvolution), 3) << form;
     EXPECT_EQ(count_operators(folder / ("signal" + form), kScriptGroupNormRelu), 1) << form;
-    EXPECT_EQ(count_operators(folder / ("signal" + form), "aten::contiguous"), 1) << form;
+    EXPECT_EQ(count_operators(folder / ("signal" + form), kScriptContiguous), 1) << form;
   }
   for (const std::string name : {"views.scripted", "small_maps.scripted"}) {
     const ScriptEffects effects = effects_of(torch::jit::load(folder / name));

@@ -185,7 +185,7 @@ class Composer:
 
     def unit_of_taps(self):
         """A convolution of any geometry, for images or sequences, with a norm that reads its channels last."""
-        c, axes, outputs = self.shape[0], len(self.shape) - 1, self.pick(16, 24, 32, 32, 64)
+        c, axes, outputs = self.shape[0], len(self.shape) - 1, self.pick(16, 40, 32, 32, 64)
         options = self.pick("3, 1, 1", "3, 2, 1", "7, 2, 3", "1, 2", "2", "3, 1, 3, 2", "4, 3, 5")
         if self.layer(f"Conv{axes}d({c}, {outputs}, {options}, bias={self.pick(True, False)})"):
             self.layer(self.pick(f"GroupNorm({self.pick(1, 4, 8)}, {outputs})", f"BatchNorm{axes}d({outputs})"))

@@ -37,9 +37,11 @@ void plan_compressed_mean(const Options& options, const ParameterLayout& layout,
   for (Rank rank = 0; rank < peers; ++rank)
     routes.push_back(routes_of_compressed_mean(topology, rank, peers, cost.form));
   std::size_t sends = 0;
-  for (const Stage& stage : routes[0].stages) sends += stage.sends.size();
+  for (const Routes& own : routes) {
+    for (const Stage& stage : own.stages) sends += stage.sends.size();
+  }
   if (sends == 0) return;
-  const std::size_t message = cost.bytes / sends / at.size();
+  const std::size_t message = cost.bytes / sends;
   for (std::size_t stage = 0; stage < routes[0].stages.size(); ++stage) {
     std::vector<PeerWires::Message> messages;
     for (Rank rank = 0; rank < peers; ++rank) {
@@ -72,7 +74,7 @@ PeerPlan plan_of_peers(const Options& options, const Model& model) {
         if (entry.peer != peer) messages.push_back({peer, entry.peer, frame, 0});
       }
     }
-    plan.known = payload.has_value();
+    plan.known = payload.has_value() && options.text("topology.gossip.method") != "gaia";
     plan.bytes = messages.size() * frame;
     wires.deliver(std::move(messages), 1, at);
   } else if (options.text("compression.up") != "none" && !every_step) {

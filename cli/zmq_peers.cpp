@@ -6,7 +6,7 @@
 #include "cli/peers.h"
 #include "client/intervals.h"
 #include "comms/codec.h"
-#include "comms/collectives/zmq_link.h"
+#include "comms/collectives/zmq_link_source.h"
 #include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/run_ended.h"
@@ -95,6 +95,8 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   ServerLine server(transport);
   std::optional<ZmqEndpoint> endpoint;
   std::unique_ptr<Transport> inbox;
+  PeerPlace place;
+  std::string address;
   if (plan) {
     ZmqServerSettings settings;
     settings.listen = listen;
@@ -102,6 +104,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     settings.keys = keys;
     settings.limits = limits;
     inbox = at_a_distance(options, make_zmq_server(settings));
+    address = inbox->endpoint();
   } else {
     ZmqLinkSettings settings;
     settings.listen = listen;
@@ -111,24 +114,26 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     settings.heartbeat_interval = limits.heartbeat_interval;
     settings.heartbeat_timeout = limits.heartbeat_timeout;
     settings.while_meeting = [&] { server.throw_if_run_ended(Transport::Clock::now()); };
-    endpoint.emplace(settings);
+    if (membership::min_peers(options) > 0) {
+      place.links = make_zmq_link_source(
+          settings, [&](std::unique_ptr<Link> link) { return at_a_distance(options, std::move(link)); });
+    }
+    address = place.links ? place.links->listen() : endpoint.emplace(settings).address();
   }
   PeerProcess process(options, *federation.data);
-  const auto introduction =
-      register_peer(transport, options, *federation.initial->layout, client,
-                    plan ? inbox->endpoint() : endpoint->address(), timeout, federation.stop_requested);
+  const auto introduction = register_peer(transport, options, *federation.initial->layout, client, address,
+                                          timeout, federation.stop_requested);
   if (!introduction) return 0;
   if (std::ssize(introduction->addresses) != options.integer("data.clients"))
     throw RunError("the server's list of peers: not one address a client");
 
   std::map<ClientId, std::string> neighbours;
-  PeerPlace place;
   place.patience = timeout;
   place.word_of_a_loss += limits.resume_timeout;  // the server waits for a lost peer first
   if (plan) {
     for (const Rank peer : plan->graph().neighbours[static_cast<std::size_t>(introduction->client)])
       neighbours[peer] = introduction->addresses[static_cast<std::size_t>(peer)];
-  } else {
+  } else if (!place.links) {
     try {
       sum_over(link_to_peers(options, *topology, *endpoint, server, *introduction, place), options, *topology,
                place);

@@ -19,6 +19,7 @@ set(comms_sources
   topologies/gossip.cpp
   topologies/graph.cpp
   topologies/grouped_ring.cpp
+  topologies/reduction_tree.cpp
   topologies/mpi_allreduce.cpp
   topologies/parameter_server.cpp
   topologies/registry.cpp
@@ -34,7 +35,7 @@ set(comms_sources
 set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND comms_sources admitted_keys.cpp curve_keys.cpp tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
-       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp)
+       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp collectives/zmq_link_source.cpp)
   list(APPEND comms_packages PkgConfig::LIBZMQ)
 endif()
 if(GOSSAMER_HAVE_MPI)

@@ -403,8 +403,8 @@ void add_compression_options(OptionSchema& schema) {
   schema.add(
       text_option(
           "compression.all_reduce", "auto",
-          "with topology.name = ring, grouped_ring or all_to_all: each peer's update compressed once and "
-          "passed to all (gather), or sums of chunks compressed again at every hop of the ring "
+          "between peers that sum: each peer's update compressed once and passed to all (gather), or sums "
+          "compressed again at every hop of a ring or tree "
           "(reduce_scatter); auto: which of these sends fewer bytes; with compression.up = terngrad also "
           "exact "
           "sums of ternary numbers in units that all have agreed on (shared_scaler)")

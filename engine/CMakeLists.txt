@@ -1,7 +1,7 @@
 # A run without libtorch, models or data: its configuration with all rules, its course, and its roles.
 set(sources
   check_aggregator.cpp check_attack.cpp check_compression.cpp check_energy.cpp check_privacy.cpp check_sync.cpp
-  check_secure_sum.cpp second_link.cpp sum_notices.cpp
+  check_secure_sum.cpp check_min_peers.cpp second_link.cpp sum_notices.cpp
   check_topology.cpp combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp
   foreign_loop.cpp method_notices.cpp privacy_notices.cpp schema.cpp
   adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp

@@ -92,8 +92,9 @@ void check_compression(Options& options, const Topology& topology) {
     refuse_way("compression.down", where + " sends updates only; use compression.up");
     const auto peers = static_cast<int>(options.integer("data.clients"));
     const std::string& form = options.text("compression.all_reduce");
-    const bool by_chunks = form == "reduce_scatter" || form == "shared_scaler";
-    if (by_chunks && topology.all_reduce_routes(0, peers).back().chunks == 1)
+    const Routes routes = topology.all_reduce_routes(0, peers).back();
+    if ((form == "reduce_scatter" && routes.stages.size() <= 1) ||
+        (form == "shared_scaler" && routes.chunks == 1))
       refuse("compression.all_reduce = " + form + ": " + where +
              " passes no chunks around; use gather, or topology.name = ring");
     if (form == "shared_scaler" && options.text("compression.up") != "terngrad")

@@ -1,4 +1,5 @@
 #include "client/trainers/presets.h"
+#include "core/kept_momentum.h"
 #include "engine/configuration_checks.h"
 #include "server/edge_aggregator.h"
 #include "server/sharded_coordinator.h"
@@ -38,6 +39,31 @@ void check_no_server(Options& options, const std::string& chosen, const Algorith
   }
 }
 
+void check_gaia(Options& options, bool lockstep) {
+  const std::string chosen = "topology.gossip.method = gaia";
+  const auto refuse_if = [&](bool unfit, const char* key, const std::string& why) {
+    if (unfit) refuse(std::string(key) + " = " + options.raw(key) + ": " + why);
+  };
+  if (options.text("topology.gossip.method") != "gaia") {
+    for (const char* key : {"topology.gossip.significance", "topology.gossip.max_lead"})
+      refuse_if(options.changed(key), key, "only used with " + chosen);
+    return;
+  }
+  options.preset("topology.graph", "complete", chosen);
+  for (const char* key : {"compression.down", "topology.gossip.overlap", "topology.gossip.probability",
+                          "topology.gossip.weights"}) {
+    refuse_if(options.changed(key), key,
+              chosen + " sends its significant updates to all centres after each round; leave it out");
+  }
+  refuse_if(lockstep && options.changed("topology.gossip.max_lead"), "topology.gossip.max_lead",
+            "in lockstep no centre leads; use sync.mode = async");
+  refuse_if(keeps_momentum(options), "client.optimizer_state",
+            "with " + chosen + " a peer keeps its residual alone; use client.optimizer_state = reset");
+  refuse_if(!lockstep && options.flag("run.resume"), "run.resume",
+            "with " + chosen + " and sync.mode = async no checkpoint has the updates under way; only a run " +
+                "with sync.mode = bsp can be resumed");
+}
+
 }  // namespace
 
 // What peers ask of the rest of the configuration.
@@ -54,6 +80,7 @@ void check_peers(Options& options, const Topology& topology, const AlgorithmTrai
   if (topology.kind() != TopologyKind::gossip) return;
   options.preset("server.weighting", "uniform", chosen);
   const bool lockstep = options.text("sync.mode") == "bsp";
+  check_gaia(options, lockstep);
   const std::string method = "topology.gossip.method = " + options.text("topology.gossip.method");
   const bool learns = options.text("topology.gossip.method") == "codistillation";
   if (learns && algorithm.needs != AlgorithmTraits::Needs::neighbours)

@@ -143,6 +143,7 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   check_scaling(options);
   check_poisson_cohorts(options);
   check_privacy(options, *topology, traits, examples_a_client);
+  check_min_peers(options, traits, place);
   check_private_states(options, place);
   check_listening_cohorts(options);  // makes the sampler, which reads the settled privacy keys
   check_measured(options, place);

@@ -40,6 +40,7 @@ const std::vector<ValueLimit>& value_limits() {
       {"privacy.lot_size", {}, "is for noise inside the local steps"},
       {"privacy.setup_noise", {}, "is for noise inside the local steps"},
       {"topology.name", {"parameter_server", "tree"}, "needs peers, which run the local steps"},
+      {"topology.min_peers", {}, "needs peers, which run the local steps"},
       {"server.optimizer",
        {"sgd", "momentum", "adam", "yogi", "adagrad"},
        "needs exact gradients and losses"},

@@ -10,6 +10,7 @@
 #include "core/logging.h"
 #include "core/memory.h"
 #include "engine/coordinators.h"
+#include "peers/membership.h"
 #include "peers/peer_coordinator.h"
 #include "server/phases/registry.h"
 #include "server/sums/secure_sums.h"
@@ -56,6 +57,9 @@ ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
   limits.crawl_timeout = std::chrono::ceil<milliseconds>(patience(options, "server.crawl_timeout_s"));
   // A killed process looks like a broken connection, so it is missed this much later.
   limits.resume_timeout = std::min<milliseconds>(timeout / 4, std::chrono::seconds(10));
+  // All peers wait for a missing one, and it can join again.
+  if (membership::min_peers(options) > 0)
+    limits.resume_timeout = std::min(limits.resume_timeout, milliseconds(1'000));
   return limits;
 }
 

@@ -142,6 +142,11 @@ std::shared_ptr<const OptionSchema> full_schema() {
   add_attack_options(*schema);
   add_place_options(*schema);
   add_methods(*schema, topologies().describe());
+  schema->add(integer_option("topology.min_peers", 0,
+                             "ring and all_to_all over ZeroMQ: peers may be lost and join again, and the run "
+                             "goes on while so many are left; 0: it needs all")
+                  .at_least(0)
+                  .newer());
   add_methods(*schema, update_filters().describe(), "topology.name", "tree");
   add_server_options(*schema);
   add_compression_options(*schema);

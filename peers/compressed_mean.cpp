@@ -23,8 +23,10 @@ bool can_take(MeanForm form, const Options& options, const Topology& topology, c
   switch (form) {
     case MeanForm::gather:
       return true;
-    case MeanForm::reduce_scatter:
-      return passes_chunks(topology, world_size) && can_recompress_chunks(options, layout, world_size);
+    case MeanForm::reduce_scatter: {
+      const Routes routes = routes_of_compressed_mean(topology, 0, world_size, form);
+      return routes.stages.size() > 1 && can_recompress_chunks(options, layout, routes.chunks);
+    }
     case MeanForm::shared_scaler:
       return passes_chunks(topology, world_size) && can_share_scalers(options, layout, world_size);
   }
@@ -66,7 +68,7 @@ CompressedMeanCost cost_of_compressed_mean(const Options& options, const Paramet
                                            const Topology& topology, int world_size) {
   const MeanForm form = form_of_compressed_mean(options, layout, topology, world_size);
   return form == MeanForm::shared_scaler ? shared_scaler_cost(options, layout, topology, world_size)
-                                         : payload_mean_cost(options, layout, world_size, form);
+                                         : payload_mean_cost(options, layout, topology, world_size, form);
 }
 
 MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
@@ -82,7 +84,7 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
   }
   if (!can_take(MeanForm::reduce_scatter, options, topology, layout, world_size)) return MeanForm::gather;
   const auto bytes = [&](MeanForm form) {
-    return payload_mean_cost(options, layout, world_size, form).bytes;
+    return payload_mean_cost(options, layout, topology, world_size, form).bytes;
   };
   return bytes(MeanForm::reduce_scatter) < bytes(MeanForm::gather) ? MeanForm::reduce_scatter
                                                                    : MeanForm::gather;

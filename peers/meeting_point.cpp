@@ -28,10 +28,13 @@ MeetingPoint::MeetingPoint(const Options& options, Transport& transport)
 std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
                               const std::function<bool()>& stop_requested) {
   coordinator_ = &coordinator;
+  run_keeper_ = &keeper;
+  std::vector<FrameType> answers{FrameType::state};
+  if (membership::min_peers(options_) > 0) answers.push_back(FrameType::ready);  // votes
   // A peer reports each round once. It shows its model at most once per round and per request.
   connections_.emplace(options_, *coordinator.model()->layout, transport_,
                        Connections::Rules{.population = coordinator.population(),
-                                          .answers = {FrameType::state},
+                                          .answers = std::move(answers),
                                           .once_per_round = FrameType::report});
   const Clock::time_point start = Clock::now();
   const Seconds offset = keeper.time_offset();
@@ -50,12 +53,14 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
       continue;
     }
     take(transport_.receive(Clock::now() + kDriverPoll));
+    if (memberships_) follow_recorder();
     ping();
     if (!introduced_) {
       keeper.work_begins();  // not before now
       connections_->wait_in_lobby(0, [&](ClientId client) { return connections_->has(client); });
     }
   }
+  if (memberships_) see_newcomers_off();
   static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
@@ -67,6 +72,7 @@ void MeetingPoint::take(Result<Message> received) {
                  [&](const Connections::Applicant& applicant) { admit(applicant); },
                  [&](const Frame& frame) {
                    if (frame.header.type == FrameType::address) return note_address(frame);
+                   if (memberships_) return take_from_member(frame);
                    recorder_->take(frame);
                  },
                  [&](const Connections::Lost& lost) { lose(lost); },
@@ -78,6 +84,7 @@ void MeetingPoint::take(Result<Message> received) {
 void MeetingPoint::admit(const Connections::Applicant& applicant) {
   const ClientId client = applicant.client;
   const Rank rank = applicant.message.from;
+  if (memberships_) return admit_newcomer(applicant);
   if (introduced_) {
     if (connections_->rank_of(client) == rank && coordinator_->is_present(client)) return;  // asks again
     return connections_->refuse(
@@ -90,6 +97,7 @@ void MeetingPoint::admit(const Connections::Applicant& applicant) {
 // The last one introduces all peers to one another.
 void MeetingPoint::note_address(const Frame& frame) {
   const std::string address = decode_text(frame).value_or("");
+  if (newcomers_.erase(frame.header.client) > 0) return introduce_newcomer(frame.header.client);
   if (introduced_ || !is_address(address)) return;
   addresses_[frame.header.client] = address;
   if (std::ssize(addresses_) < coordinator_->population()) return;
@@ -100,13 +108,18 @@ void MeetingPoint::note_address(const Frame& frame) {
   const std::vector<ClientId> peers = connections_->clients();
   for (const ClientId client : peers) connections_->send(client, encode_roster(run_id_, client, roster));
   for (const ClientId client : peers) recorder_->join(client);
+  if (membership::min_peers(options_) > 0) begin_memberships(peers);
 }
 
 void MeetingPoint::lose(const Connections::Lost& lost) {
   for (const ClientId client : lost.clients) {
     connections_->remove(client);
     addresses_.erase(client);
-    if (introduced_) recorder_->leave(client, lost.reason);
+    if (memberships_) {
+      dismiss(client, lost.reason);
+    } else if (introduced_) {
+      recorder_->leave(client, lost.reason);
+    }
   }
 }
 

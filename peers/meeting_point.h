@@ -3,9 +3,12 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "comms/transport.h"
+#include "peers/membership_keeper.h"
 #include "peers/peer_recorder.h"
 #include "server/connections.h"
 
@@ -31,6 +34,16 @@ class MeetingPoint {
   void lose(const Connections::Lost& lost);
   void ping();
 
+  // meeting_members.cpp
+  void begin_memberships(const std::vector<ClientId>& peers);
+  void admit_newcomer(const Connections::Applicant& applicant);
+  void introduce_newcomer(ClientId client);
+  void take_from_member(const Frame& frame);
+  void dismiss(ClientId client, const std::string& reason);
+  void follow_recorder();
+  void perform(const membership::Keeper::Actions& actions);
+  void see_newcomers_off();
+
   const Options& options_;
   Transport& transport_;
   std::uint64_t run_id_;
@@ -40,6 +53,10 @@ class MeetingPoint {
   std::map<ClientId, std::string> addresses_;  // present peers that have given theirs
   bool introduced_ = false;
   Clock::time_point last_ping_{};
+  RunKeeper* run_keeper_ = nullptr;
+  std::optional<membership::Keeper> memberships_;  // with topology.min_peers, once the run has begun
+  std::set<ClientId> entered_;                     // peers that have been given to the coordinator
+  std::set<ClientId> newcomers_;                   // welcomed; their addresses are awaited
 };
 
 }  // namespace gossamer

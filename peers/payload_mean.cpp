@@ -27,15 +27,15 @@ bool can_recompress(const Compressor& compressor) {
 
 }  // namespace
 
-bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int world_size) {
+bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks) {
   return can_recompress(*up_compressors().make(options, layout)) &&
-         2 * static_cast<std::size_t>(world_size) <= layout.parameter_count();
+         2 * static_cast<std::size_t>(chunks) <= layout.parameter_count();
 }
 
-CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout, int world_size,
-                                     MeanForm form) {
+CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout,
+                                     const Topology& topology, int world_size, MeanForm form) {
   const bool scatter = form == MeanForm::reduce_scatter;
-  const ShardPlan plan(layout, scatter ? world_size : 1);
+  const ShardPlan plan(layout, scatter ? routes_of_compressed_mean(topology, 0, world_size, form).chunks : 1);
   CompressedMeanCost cost{form, 0, true};
   for (std::size_t s = 0; s < plan.shards(); ++s) {
     const auto payload = up_compressors().make(options, plan.layout(s))->payload_bytes();
@@ -53,9 +53,9 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       routes_(routes_of_compressed_mean(topology, self, world_size,
                                         reduce_scatter ? MeanForm::reduce_scatter : MeanForm::gather)),
-      reducing_stages_(reduce_scatter ? static_cast<std::size_t>(world_size - 1) : 0),
+      reducing_stages_(reduce_scatter ? routes_.stages.size() / 2 : 0),
       messages_(static_cast<std::size_t>(world_size)) {
-  const ShardPlan plan(layout, reduce_scatter ? world_size : 1);
+  const ShardPlan plan(layout, reduce_scatter ? routes_.chunks : 1);
   std::size_t state_floats = 0;
   for (std::size_t s = 0; s < plan.shards(); ++s) {
     const ShardPlan::Range range = plan.range(s);

@@ -10,8 +10,8 @@
 
 namespace gossamer {
 
-// A mean of what compressors make of updates, gathered or, along a ring, compressed again at every hop. What
-// compression leaves out of a chunk stays with the rank that compressed it, for the next mean.
+// A mean of what compressors make of updates, gathered or, along the routes, compressed again at every hop.
+// What compression leaves out of a chunk stays with the rank that compressed it, for the next mean.
 class PayloadMean final : public CompressedMean {
  public:
   PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
@@ -55,9 +55,9 @@ class PayloadMean final : public CompressedMean {
 };
 
 // Whether means so far may be compressed again, and the layout cut into as many chunks.
-bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int world_size);
+bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks);
 // Of gather or reduce_scatter.
-CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout, int world_size,
-                                     MeanForm form);
+CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout,
+                                     const Topology& topology, int world_size, MeanForm form);
 
 }  // namespace gossamer

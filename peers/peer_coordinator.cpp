@@ -9,6 +9,8 @@
 #include "core/error.h"
 #include "core/kept_momentum.h"
 #include "core/reported_loss.h"
+#include "peers/gaia_centre.h"
+#include "peers/membership.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
 
@@ -23,6 +25,7 @@ std::string state_name(ClientId client) { return "peer " + std::to_string(client
 
 bool peers_show_more(const Options& options) {
   if (keeps_momentum(options)) return true;
+  if (peers_are_centres(options)) return options.text("sync.mode") == "bsp";
   return kind_of(options) == TopologyKind::gossip ? sends_differences(options) : keeps_state(options);
 }
 
@@ -39,7 +42,8 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
       target_accuracy_(options.real("run.target_accuracy")),
       schedule_(options),
       members_({}, options.integer("data.clients")),
-      model_(std::move(initial)) {}
+      model_(std::move(initial)),
+      min_peers_(membership::min_peers(options)) {}
 
 PeerActions PeerCoordinator::joined(ClientId client, Seconds) {
   if (finished_ || running_) return {};
@@ -51,9 +55,27 @@ PeerActions PeerCoordinator::joined(ClientId client, Seconds) {
   return grant_up_to(version_ + (lockstep_ ? kRoundsAhead : 1));
 }
 
+PeerActions PeerCoordinator::rejoined(ClientId client, Round first) {
+  if (finished_ || !running_ || min_peers_ == 0 || !members_.join(client)) return {};
+  first_rounds_[client] = first;
+  return {Grant{granted_, {client}, {}}};
+}
+
+PeerActions PeerCoordinator::go_on_without(ClientId client, const std::string& reason, Seconds now) {
+  if (members_.present() < min_peers_) {
+    return finish(false, "client " + std::to_string(client) + " is lost (" + reason + "); " +
+                             std::to_string(members_.present()) + " of " + std::to_string(population()) +
+                             " peers are left, topology.min_peers = " + std::to_string(min_peers_));
+  }
+  if (taking_part(version_ + 1).empty()) return fail(kModelIsLost);
+  if (asked_ == client) asked_.reset();
+  return close_if_ready(now);
+}
+
 PeerActions PeerCoordinator::left(ClientId client, const std::string& reason, Seconds now) {
   if (finished_ || !members_.leave(client, reason) || !running_) return {};
   ++dropped_;
+  if (min_peers_ > 0) return go_on_without(client, reason, now);
   if (needs_everybody_) {
     return finish(false, "client " + std::to_string(client) + " is lost (" + reason +
                              "); topology.name = " + topology_ + " cannot go on without it");
@@ -113,6 +135,11 @@ PeerActions PeerCoordinator::stop(Seconds) {
     stopping_ = true;
     return {};
   }
+  if (min_peers_ > 0) {
+    stopping_ = true;
+    forced_ = granted_;
+    return {};
+  }
   // An evaluation may have asked for one peer's model, and the checkpoint needs everybody's state.
   const auto asked = std::ssize(due(granted_) ? showing(granted_) : std::vector<ClientId>{});
   stopping_ = true;
@@ -134,8 +161,9 @@ PeerActions PeerCoordinator::grant_up_to(Round round) {
   PeerActions actions;
   while (granted_ < std::min(round, rounds_)) {
     ++granted_;
-    actions.emplace_back(Grant{granted_, members_.here(),
-                               lockstep_ && due(granted_) ? showing(granted_) : std::vector<ClientId>{}});
+    const bool shows = lockstep_ && min_peers_ == 0 && due(granted_);
+    actions.emplace_back(
+        Grant{granted_, members_.here(), shows ? showing(granted_) : std::vector<ClientId>{}});
   }
   return actions;
 }
@@ -146,14 +174,19 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
     const auto found = open_.find(version_ + 1);
     if (found == open_.end()) return {};
     const Open& open = found->second;
-    const auto here = members_.here();
+    const auto here = taking_part(version_ + 1);
     const bool all_reported =
         std::ranges::all_of(here, [&](ClientId client) { return open.reports.contains(client); });
     if (!all_reported) return {};
     if (due(version_ + 1) && !std::ranges::all_of(showing(version_ + 1), [&](ClientId client) {
           return open.states.contains(client);
-        }))
-      return {};
+        })) {
+      // Any survivor can show it, since the next sum does not count before this round is closed.
+      if (min_peers_ == 0 || asked_) return {};
+      asked_ = here.front();
+      return {Show{version_ + 1, {*asked_}}};
+    }
+    asked_.reset();
     closing_ = std::move(found->second);
     open_.erase(found);
     return close(now);
@@ -254,8 +287,16 @@ bool PeerCoordinator::stopping_at(Round round) const { return stopping_ && (!for
 
 // Whose model is wanted: everybody's, or one's where all have the same and nothing else is saved.
 std::vector<ClientId> PeerCoordinator::showing(Round round) const {
-  std::vector<ClientId> here = members_.here();
+  std::vector<ClientId> here = taking_part(round);
   if (needs_everybody_ && !(shows_more_ && saves(round)) && !here.empty()) here.resize(1);
+  return here;
+}
+
+std::vector<ClientId> PeerCoordinator::taking_part(Round round) const {
+  std::vector<ClientId> here = members_.here();
+  for (const auto& [client, first] : first_rounds_) {
+    if (first > round) std::erase(here, client);
+  }
   return here;
 }
 

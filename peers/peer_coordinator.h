@@ -55,8 +55,10 @@ class PeerCoordinator final : public VersionedModel {
  public:
   PeerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial);
 
-  // Events. Work starts when all data.clients peers have joined; nobody joins after that.
+  // Events. Work starts when all data.clients peers have joined; others come by rejoined().
   PeerActions joined(ClientId client, Seconds now);
+  // With topology.min_peers: a peer that is not present takes part from this round on.
+  PeerActions rejoined(ClientId client, Round first);
   PeerActions left(ClientId client, const std::string& reason, Seconds now);
   PeerActions reported(const PeerReport& report, Seconds now);
   // A peer's model, and what else it keeps: `state` as encode_state() made it.
@@ -64,6 +66,8 @@ class PeerCoordinator final : public VersionedModel {
   PeerActions committed(std::optional<double> accuracy, Seconds now);
   // In place of committed(), if the run ends with this commit for somebody else's reason.
   PeerActions end(std::string reason) { return finish(true, std::move(reason)); }
+  PeerActions fail(std::string reason) { return finish(false, std::move(reason)); }
+  static constexpr const char* kModelIsLost = "all peers that had the model are lost";
   // Ends the run at a round that everybody can complete.
   PeerActions stop(Seconds now);
 
@@ -91,6 +95,8 @@ class PeerCoordinator final : public VersionedModel {
   bool due(Round round) const;
   bool saves(Round round) const;
   std::vector<ClientId> showing(Round round) const;
+  std::vector<ClientId> taking_part(Round round) const;
+  PeerActions go_on_without(ClientId client, const std::string& reason, Seconds now);
   PeerActions grant_up_to(Round round);
   PeerActions go_on(Seconds now);
   PeerActions close_if_ready(Seconds now);
@@ -125,6 +131,9 @@ class PeerCoordinator final : public VersionedModel {
   std::shared_ptr<const Parameters> model_;
   std::map<ClientId, std::shared_ptr<FloatBuffer>> states_;  // at the end of states_round_
   Round states_round_ = 0;
+  const std::int64_t min_peers_;            // above 0: sums go on without a lost peer
+  std::map<ClientId, Round> first_rounds_;  // of peers that have joined again
+  std::optional<ClientId> asked_;           // with min_peers_: for the model of the next round to close
 };
 
 }  // namespace gossamer

@@ -31,6 +31,18 @@ void PeerProtocol::share_model(ClientId client) {
   }
 }
 
+// Gaia: after a round of the centre's own.
+void PeerProtocol::publish(ClientId client, FloatBuffer update) {
+  Peer& peer = peers_.at(client);
+  const Compressed content = peer.centre->publish(std::move(update), peer.model);
+  for (ClientId other = 0; other < population_; ++other) {
+    if (other != client) send(FrameType::difference, {client, other, peer.completed + 1, 0, content});
+  }
+  if (!lockstep_) return complete(client);
+  peer.waits_for_models = true;
+  use_models(client);
+}
+
 // Once the peer waits for models and has those of all neighbours who are left: it learns from them in this
 // round, or mixes them after its step.
 void PeerProtocol::use_models(ClientId client) {
@@ -53,6 +65,13 @@ void PeerProtocol::use_models(ClientId client) {
 
 void PeerProtocol::mix(ClientId client, const std::map<ClientId, Compressed>& arrived) {
   Peer& peer = peers_.at(client);
+  if (peer.centre) {
+    for (const auto& [from, content] : arrived) {
+      const PeerShare share{from, client, peer.completed + 1, 0, content};
+      if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
+    }
+    return complete(client);
+  }
   const auto self = static_cast<Rank>(client);
   const std::size_t malformed = copies_ ? approach_copies(peer, self, arrived)
                                         : peer.model.mix(peer.row, self, peer.own.values, arrived, *down_);
@@ -106,7 +125,8 @@ void PeerProtocol::take(FrameType type, PeerShare share) {
   Peer& peer = found->second;
   if (!peer.is_here) {
     // Its neighbours have begun already: their frames and the recorder's come in any order.
-    if (std::ssize(early_) < (kRoundsAhead + 1) * population_ * std::ssize(peers_))
+    const Round ahead = std::max(kRoundsAhead, peer.centre ? peer.centre->max_lead() : 0);
+    if (std::ssize(early_) < (ahead + 1) * population_ * std::ssize(peers_))
       early_.emplace_back(type, std::move(share));
   } else if (copies_ && type == FrameType::share) {
     take_copy(share);
@@ -131,6 +151,10 @@ void PeerProtocol::take_copy(const PeerShare& share) {
 void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
+  if (peer.centre) {
+    if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
+    return go_on(share.to);
+  }
   if (type == FrameType::difference) {
     if (peer.waits_for != share.from || share.round != peer.completed + 1)
       return drop(share, "an answer that was not asked for");

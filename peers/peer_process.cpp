@@ -47,9 +47,11 @@ std::string PeerProcess::run(PeerPlace place) {
   if (exchanges_gradients_)
     exchange_.emplace(*place_.all_reduce, *topology_, exchange_settings(options_, client_.model()),
                       [this](int turns) { wait_for_step(turns); });
+  if (place_.links) begin_surviving();
   while (!is_over()) {
     pump_all();
     if (is_over()) break;
+    if (sums_ && tend_sums()) continue;
     if (work_.empty() || protocol_->is_done()) {
       pump(Clock::now() + kExchangePoll);
     } else {
@@ -119,6 +121,10 @@ void PeerProcess::wait_for_step(int turns) {
 }
 
 void PeerProcess::perform(const PeerProtocol::Sum& sum) {
+  if (sums_) {
+    summed_ = sum.vector;
+    return sums_->start(summed_);
+  }
   bool has_begun = false;
   for (int idle = 0;;) {
     Result<bool> complete = false;
@@ -157,6 +163,52 @@ ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
   static_cast<void>(place_.all_reduce->finish(Clock::now()));
   return all_reduce_bytes(*topology_, place_.all_reduce->self(), place_.all_reduce->world_size(),
                           sum.vector.size());
+}
+
+void PeerProcess::begin_surviving() {
+  const ClientId self = place_.clients.front();
+  const auto read_model = [this, self](std::span<float> values) {
+    std::ranges::copy(protocol_->model_of(self).values(), values.begin());
+  };
+  const auto keeps_waiting = [this] {
+    pump_all();
+    return !is_called_off();
+  };
+  sums_.emplace(*topology_, *place_.links,
+                SurvivingSums::Surroundings{self, run_id_, client_.model().layout()->size(), read_model,
+                                            [this](const Frame& frame) { place_.network->tell(frame); },
+                                            keeps_waiting});
+}
+
+// Returns false if the peer is free to train. So it answers a call between two rounds of work, and nobody
+// waits on a link for a peer that trains.
+bool PeerProcess::tend_sums() {
+  if (sums_->is_at_rest()) return false;
+  const ClientId self = place_.clients.front();
+  SurvivingSums::Outcome outcome = sums_->progress();
+  if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
+    std::ranges::copy(counted->sum, summed_.begin());
+    perform(protocol_->summed(self, counted->bytes));
+  } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
+    if (!protocol_->model_of(self).values().empty())
+      throw RunError("client " + std::to_string(self) + " has missed a sum; start it again");
+    const Compressed model = as_they_are(SharedFloats::of(std::move(adopted->state)));
+    perform(protocol_->heard(encode_model(run_id_, adopted->step, self, 0, model)));
+  } else if (sums_->waits_for_keeper()) {
+    idle_turns_ = 0;
+    pump(Clock::now() + kExchangePoll);
+  } else if (++idle_turns_ >= kBusyTurns) {
+    pump(Clock::now() + kIdleCollective);
+  }
+  return true;
+}
+
+// Returns whether the frame was for the sums alone. All first peers get one model from the recorder.
+bool PeerProcess::take_order(const Frame& frame) {
+  if (frame.header.type == FrameType::model) sums_->hold({frame.header.round, 0});
+  if (!membership::is_order(frame.header.type)) return false;
+  if (const auto heard = sums_->heard(frame); !heard) log_warning("dropped a frame: " + heard.fault().reason);
+  return true;
 }
 
 void PeerProcess::give_up(const Fault& fault) {
@@ -244,7 +296,7 @@ void PeerProcess::handle(const Frame& frame) {
       failed_ = is_failure(frame);
       break;
     default:
-      perform(protocol_->heard(frame));
+      if (!sums_ || !take_order(frame)) perform(protocol_->heard(frame));
   }
 }
 

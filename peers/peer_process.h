@@ -14,6 +14,7 @@
 #include "comms/collectives/message_exchange.h"
 #include "comms/peer_network.h"
 #include "peers/peer_protocol.h"
+#include "peers/surviving_sums.h"
 
 namespace gossamer {
 
@@ -31,6 +32,8 @@ struct PeerPlace {
   std::chrono::duration<double> patience;  // without a word from the recorder
   // A peer that misses another waits so long for the recorder's reason, and then speaks for itself.
   std::chrono::milliseconds word_of_a_loss{5'000};
+  // With topology.min_peers, instead of all_reduce: the links of one peer's memberships.
+  std::unique_ptr<LinkSource> links{};
 };
 
 // Sets all_reduce or messages, over this link.
@@ -55,7 +58,7 @@ class PeerProcess {
   using Clock = PeerNetwork::Clock;
 
   // Nobody waits for this process any more.
-  bool is_called_off() const { return end_.has_value() && (failed_ || stopped_ || !lockstep_); }
+  bool is_called_off() const { return end_.has_value() && (failed_ || stopped_ || !lockstep_ || sums_); }
   // Rounds that were granted are completed, so that nobody is left alone in an exchange.
   bool is_over() const { return is_called_off() || (end_.has_value() && protocol_->is_idle()); }
 
@@ -75,6 +78,11 @@ class PeerProcess {
   void give_up(const Fault& fault);
   void wait_for_step(int turns);
 
+  // With topology.min_peers.
+  void begin_surviving();
+  bool tend_sums();
+  bool take_order(const Frame& frame);
+
   bool pump(Clock::time_point deadline);
   void pump_all();
   void handle(const Frame& frame);
@@ -90,6 +98,9 @@ class PeerProcess {
   std::optional<PeerProtocol> protocol_;
   std::optional<GradientExchange> exchange_;
   PeerPlace place_;
+  std::optional<SurvivingSums> sums_;  // over place_.links
+  std::span<float> summed_;            // its input, and the place of the sum
+  int idle_turns_ = 0;
   std::deque<PeerProtocol::Train> work_;
   std::optional<std::string> end_;
   bool failed_ = false;

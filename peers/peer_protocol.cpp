@@ -58,6 +58,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       topology_->kind() == TopologyKind::all_reduce && !exchanges_gradients && compresses(options);
   for (const ClientId client : clients) {
     Peer& peer = peers_[client];
+    if (peers_are_centres(options)) peer.centre.emplace(options, layout, client);
     if (compresses_sums)
       peer.mean = make_compressed_mean(options, layout, *topology_, static_cast<Rank>(client),
                                        static_cast<int>(population_));
@@ -102,12 +103,14 @@ PeerProtocol::Actions PeerProtocol::lost(ClientId client) {
   std::vector<ClientId> waiting;
   for (auto& [id, peer] : peers_) {
     peer.teachers.erase(client);
-    if (peer.waits_for_models || peer.waits_for == client) waiting.push_back(id);
+    if (peer.waits_for_models || peer.waits_for == client || peer.centre) waiting.push_back(id);
   }
   for (const ClientId id : waiting) {
     if (!peers_.contains(id)) continue;
     if (lockstep_) {
       use_models(id);
+    } else if (peers_.at(id).centre) {
+      go_on(id);
     } else {
       complete(id);
     }
@@ -128,6 +131,8 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
       complete(client, exchanged);
     } else if (!plan_) {
       begin_sum(client, update.values);
+    } else if (peer.centre) {
+      publish(client, std::move(update.values));
     } else if (!lockstep_) {
       peer.model.set_last(peer.statistics);
       peer.model.add(update.values);
@@ -208,7 +213,8 @@ void PeerProtocol::leave(ClientId client, const std::string& reason) {
 
 void PeerProtocol::begin(ClientId client, const Frame& model) {
   Peer& peer = peers_.at(client);
-  peer.completed = peer.granted = model.header.round;
+  peer.completed = model.header.round;
+  peer.granted = std::max(peer.granted, peer.completed);  // a newcomer's grant may come before its model
   FloatBuffer values;
   if (const auto restored = restore(client, model, values); !restored)
     return leave(client, restored.fault().reason);
@@ -216,15 +222,17 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
   peer.is_here = true;
   if (copies_) hold_copies(client, peer.completed);
   for (auto& [type, share] : std::exchange(early_, {})) take(type, std::move(share));
+  if (lockstep_ && peers_.contains(client)) go_on(client);
 }
 
 Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model, FloatBuffer& values) {
   Peer& peer = peers_.at(client);
-  const bool keeps_more = peer.mean || copies_ || keeps_state_;
+  const bool keeps_more = peer.mean || peer.centre || copies_ || keeps_state_;
   values.resize(keeps_more ? std::max(floats_, model.payload.size() / sizeof(float)) : floats_);
   const std::span<const float> kept = std::span(values).subspan(floats_);
   auto restored = read_floats(model, values);
   if (restored && peer.mean) restored = peer.mean->restore(kept);
+  if (restored && peer.centre) restored = peer.centre->begin(model.header.round, kept);
   if (restored && copies_)
     restored = copies_->begin(client, std::span(values).first(floats_), kept, model.header.round);
   if (restored && keeps_state_) restored = restore_state(kept, trained_floats_, peer.state);
@@ -236,6 +244,7 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
 std::vector<std::span<const float>> PeerProtocol::kept_by(ClientId client) const {
   const Peer& peer = peers_.at(client);
   if (peer.mean) return {peer.mean->left_out()};
+  if (peer.centre && lockstep_) return {peer.centre->residual()};
   if (copies_) return copies_->kept(client);
   return {peer.state.begin(), peer.state.end()};
 }
@@ -254,6 +263,7 @@ void PeerProtocol::show(ClientId client) {
 void PeerProtocol::go_on(ClientId client) {
   const Peer& peer = peers_.at(client);
   if (!peer.is_here || peer.is_at_work || is_done_ || peer.completed >= peer.granted) return;
+  if (peer.centre && !peer.centre->may_begin_round(lost_)) return;
   ready_.insert(client);
   begin_rounds();
 }

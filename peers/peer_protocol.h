@@ -16,6 +16,7 @@
 #include "comms/peer_codec.h"
 #include "comms/topologies/topology.h"
 #include "peers/compressed_mean.h"
+#include "peers/gaia_centre.h"
 #include "peers/peer_model.h"
 #include "peers/public_copies.h"
 
@@ -87,6 +88,7 @@ class PeerProtocol {
     PeerModel model;
     std::vector<FloatBuffer> state;        // of its trainer
     std::unique_ptr<CompressedMean> mean;  // if compressed updates are summed
+    std::optional<GaiaCentre> centre;
     FloatBuffer sums;
     Round completed = 0;
     Round granted = 0;
@@ -124,6 +126,7 @@ class PeerProtocol {
   // peer_gossip.cpp
   void hold_copies(ClientId client, Round round);
   void share_model(ClientId client);
+  void publish(ClientId client, FloatBuffer update);
   void use_models(ClientId client);
   void mix(ClientId client, const std::map<ClientId, Compressed>& arrived);
   std::size_t approach_copies(Peer& peer, Rank self, const std::map<ClientId, Compressed>& arrived);

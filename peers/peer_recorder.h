@@ -20,6 +20,10 @@ class PeerRecorder {
 
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
+  // With topology.min_peers: a peer takes part again from this round on; one is put out; the run fails.
+  void rejoin(ClientId client, Round first) { perform(coordinator_.rejoined(client, first)); }
+  void expel(ClientId client, const std::string& reason) { perform(Expel{client, reason}); }
+  void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
   // A report, a state or a leave. What it is not is dropped.
   void take(const Frame& frame) { take(frame, {}); }
   // From a peer in this process. `notes`: of the update behind a report, whose frame carries none.

@@ -90,7 +90,12 @@ struct ZmqEndpoint::Socket {
                is_tcp(at) ? 0 : zmq_milliseconds(settings.heartbeat_timeout));
   }
 
+  ClientId client_at(Rank rank) const {
+    return clients.empty() ? rank : clients[static_cast<std::size_t>(rank)];
+  }
+
   ZmqLinkSettings settings;
+  std::vector<ClientId> clients;  // by rank; empty: the ranks themselves
   zmq::context_t context;
   std::unique_ptr<ZapHandler> zap;  // null without keys; outlives the socket
   zmq::socket_t in;
@@ -271,8 +276,8 @@ class ZmqLink final : public Link {
     entry->is_over_tcp = is_tcp(parsed);
     socket_->configure(entry->out, parsed);
     if (const auto& keys = socket_->settings.keys)
-      use_keys(entry->out,
-               ZmqClientKeys{keys->secret_key, read_public_key(public_key_file(keys->clients, rank))});
+      use_keys(entry->out, ZmqClientKeys{keys->secret_key, read_public_key(public_key_file(
+                                                               keys->clients, socket_->client_at(rank)))});
     entry->out.set(zmq::sockopt::sndhwm, 0);
     entry->out.set(zmq::sockopt::immediate, true);  // nothing waits for a connection, or outlives one
     entry->out.set(zmq::sockopt::reconnect_ivl, 20);
@@ -312,7 +317,8 @@ class ZmqLink final : public Link {
 
   // Without keys everybody may speak for any rank.
   bool speaks_for(const char* key, Rank rank) const {
-    return !socket_->zap || (key != nullptr && socket_->zap->keys().client_of(key) == rank);
+    return !socket_->zap ||
+           (key != nullptr && socket_->zap->keys().client_of(key) == socket_->client_at(rank));
   }
 
   // Takes in all that is here. Who is none of us is not heard.
@@ -470,6 +476,11 @@ ZmqEndpoint::~ZmqEndpoint() = default;
 ZmqEndpoint::ZmqEndpoint(ZmqEndpoint&&) noexcept = default;
 
 const std::string& ZmqEndpoint::address() const noexcept { return socket_->address; }
+
+void ZmqEndpoint::set_group(std::uint64_t group, std::vector<ClientId> clients) {
+  socket_->settings.group = group;
+  socket_->clients = std::move(clients);
+}
 
 Result<std::unique_ptr<Link>> ZmqEndpoint::connect(const Topology& topology, Rank self,
                                                    std::span<const std::string> addresses,

@@ -7,6 +7,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "comms/collectives/link.h"
 #include "comms/zmq_transport.h"
@@ -42,6 +43,10 @@ class ZmqEndpoint {
 
   // With the port that was taken.
   const std::string& address() const noexcept;
+
+  // Before connect(), if the group is known only now: replaces settings.group, and rank r's key is that of
+  // clients[r].
+  void set_group(std::uint64_t group, std::vector<ClientId> clients);
 
   // Once only. addresses[r] is rank r's. Waits until all peers of this rank have connected too; `timeout`
   // with the rank of one that has not. Over this link a peer that is lost, ours or of one of our peers, is

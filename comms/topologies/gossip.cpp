@@ -18,10 +18,11 @@ class Gossip final : public Topology {
   explicit Gossip(const Options& options)
       : graph_(options.text("topology.graph")), degree_(options.integer("topology.degree")) {
     const std::string& method = options.text("topology.gossip.method");
-    settings_.method = method == "d_psgd"     ? GossipMethod::d_psgd
-                       : method == "pairwise" ? GossipMethod::pairwise
-                       : method == "go_sgd"   ? GossipMethod::go_sgd
-                                              : GossipMethod::codistillation;
+    // Gaia's centres have the neighbours of D-PSGD, and rules of their own (peers/gaia_centre.h).
+    settings_.method = method == "d_psgd" || method == "gaia" ? GossipMethod::d_psgd
+                       : method == "pairwise"                 ? GossipMethod::pairwise
+                       : method == "go_sgd"                   ? GossipMethod::go_sgd
+                                                              : GossipMethod::codistillation;
     settings_.weights = options.text("topology.gossip.weights") == "uniform" ? GraphWeights::uniform
                                                                              : GraphWeights::metropolis;
     settings_.overlap = options.flag("topology.gossip.overlap");
@@ -94,8 +95,17 @@ std::vector<OptionSpec> gossip_options() {
       text_option("topology.gossip.method", "d_psgd",
                   "bsp: d_psgd (all neighbours) or pairwise (a matching a round); async: pairwise (left "
                   "alone) or go_sgd; codistillation: set by algorithm.name = codistillation, whose peers "
-                  "mix nothing")
-          .one_of({"d_psgd", "pairwise", "go_sgd", "codistillation"}),
+                  "mix nothing; gaia: peers are centres, which send significant updates to all others")
+          .one_of({"d_psgd", "pairwise", "go_sgd", "codistillation", "gaia"}),
+      real_option("topology.gossip.significance", 0.01,
+                  "gaia: v0; a value is sent in round t once its change exceeds v0 / sqrt(t) of the value")
+          .at_least(0)
+          .newer(),
+      integer_option("topology.gossip.max_lead", 2,
+                     "gaia with sync.mode = async: a centre waits while it leads another by more rounds")
+          .at_least(0)
+          .at_most(100)
+          .newer(),
       text_option(
           "topology.gossip.weights", "metropolis",
           "d_psgd: weight of a neighbour, by the degrees of both peers, or by the largest degree of all")

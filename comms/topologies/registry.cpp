@@ -25,6 +25,11 @@ const Registry<Topology>& topologies() {
          "hardware/algorithm co-design to accelerate distributed training of deep neural networks, 2018",
          grouped_ring_options()},
         make_grouped_ring},
+       {{"reduction_tree", "peers in a tree; sums go up to its root, and the result goes back down",
+         "Iandola, Ashraf, Moskewicz, Keutzer: FireCaffe: near-linear acceleration of deep neural network "
+         "training on compute clusters, 2016",
+         reduction_tree_options()},
+        make_reduction_tree},
        {{"all_to_all", "peers; each sends its vector to every other and sums in rank order", "", {}},
         make_all_to_all},
        {{"mpi_allreduce", "peers; the sum is MPI_Allreduce (under mpirun only)", "", {}}, make_mpi_allreduce},
@@ -32,7 +37,8 @@ const Registry<Topology>& topologies() {
          "Lian, Zhang, Zhang, Hsieh, Zhang, Liu: Can decentralized algorithms outperform centralized "
          "algorithms?, 2017; Jin, Yuan, Iandola, Keutzer: How to scale distributed deep learning?, 2016; "
          "Blot, Picard, Cord, Thome: Gossip training for deep learning, 2016; Koloskova, Stich, Jaggi: "
-         "Decentralized stochastic optimization and gossip algorithms with compressed communication, 2019",
+         "Decentralized stochastic optimization and gossip algorithms with compressed communication, 2019; "
+         "Hsieh et al.: Gaia: geo-distributed machine learning approaching LAN speeds, 2017",
          gossip_options()},
         make_gossip}}};
   return table;

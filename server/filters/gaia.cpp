@@ -16,13 +16,7 @@ class Gaia final : public UpdateFilter {
 
   Compressed pass(FloatBuffer update, std::span<const float> model, Round round) override {
     waiting_.resize(update.size(), 0.0F);
-    const auto least = static_cast<float>(threshold_ / std::sqrt(static_cast<double>(round)));
-    for (std::size_t i = 0; i < update.size(); ++i) {
-      const float sum = waiting_[i] + update[i];
-      const bool significant = std::abs(sum) > least * std::abs(model[i]);
-      update[i] = significant ? sum : 0;
-      waiting_[i] = significant ? 0 : sum;
-    }
+    hold_back_insignificant(update, waiting_, model, threshold_, round);
     return encode_sparse(update);
   }
   std::unique_ptr<Compressor> codec() const override { return make_sparse_codec(); }
@@ -33,6 +27,17 @@ class Gaia final : public UpdateFilter {
 };
 
 }  // namespace
+
+void hold_back_insignificant(std::span<float> update, std::span<float> residual, std::span<const float> model,
+                             double threshold, Round round) {
+  const auto least = static_cast<float>(threshold / std::sqrt(static_cast<double>(round)));
+  for (std::size_t i = 0; i < update.size(); ++i) {
+    const float sum = residual[i] + update[i];
+    const bool significant = std::abs(sum) > least * std::abs(model[i]);
+    update[i] = significant ? sum : 0;
+    residual[i] = significant ? 0 : sum;
+  }
+}
 
 std::unique_ptr<UpdateFilter> make_gaia(const Options& options) {
   return std::make_unique<Gaia>(options.real("topology.tree.filter.threshold"));

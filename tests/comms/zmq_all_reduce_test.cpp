@@ -104,6 +104,7 @@ std::vector<Case> cases() {
   }
   all.push_back({"ring", false, 2});
   all.push_back({"grouped_ring", true, 4});
+  all.push_back({"reduction_tree", true, 5});
   all.push_back({"ring", true, 3, true});
   all.push_back({"all_to_all", true, 4, true});
   return all;

@@ -27,6 +27,8 @@ std::vector<Options> make_settings() {
                                      {{"compression.down", "one_bit"}},
                                      {{method, "pairwise"}},
                                      {{method, "codistillation"}},
+                                     {{method, "gaia"}},
+                                     {{"sync.mode", "async"}, {method, "gaia"}},
                                      {{"sync.mode", "async"}, {method, "pairwise"}},
                                      {{"sync.mode", "async"}, {method, "go_sgd"}},
                                      {{"sync.mode", "async"}, {method, "codistillation"}}}) {

@@ -26,7 +26,7 @@ function(gossamer_python_test name file)
 endfunction()
 
 if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
-  foreach(test failures faults keys many_clients three_ways peers private_examples program released restarts shards sites standby tree)
+  foreach(test failures faults keys many_clients three_ways peers private_examples program released restarts shards sites standby surviving_peers tree)
     gossamer_test(${test}_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
       SOURCES ${test}_test.cpp LINKS integration_support gossamer_core)
   endforeach()

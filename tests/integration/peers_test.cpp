@@ -76,6 +76,13 @@ INSTANTIATE_TEST_SUITE_P(
         Lockstep{"grouped_ring_bounded_error",
                  {"--topology.name", "grouped_ring", "--compression.up", "bounded_error"},
                  false},
+        Lockstep{"reduction_tree_top_k",
+                 {"--topology.name", "reduction_tree", "--compression.up", "top_k"},
+                 false},
+        Lockstep{"reduction_tree_sync_sgd",
+                 {"--topology.name", "reduction_tree", "--algorithm.name", "sync_sgd"},
+                 false},
+        Lockstep{"gaia", {"--topology.name", "gossip", "--topology.gossip.method", "gaia"}, true},
         Lockstep{"all_to_all_qsgd", {"--topology.name", "all_to_all", "--compression.up", "qsgd"}, false},
         Lockstep{"d_psgd_int8",
                  {"--topology.name", "gossip", "--compression.down", "int8", "--compression.int8.rounding",
@@ -114,7 +121,7 @@ TEST(Peers, MpisOwnSumGivesTheRingsModelUpToRounding) {
 }
 
 TEST(Peers, WithoutCommonRoundsTheyComeToAModelEverywhere) {
-  for (const char* method : {"pairwise", "go_sgd"}) {
+  for (const char* method : {"pairwise", "go_sgd", "gaia"}) {
     const TemporaryFolder folder;
     const Words keys{"--data.clients",
                      "4",
@@ -181,7 +188,7 @@ TEST(Peers, RefusalsAreOneLine) {
         (folder / "edges").string()},
        "not connected"},
       {{"simulate", "--algorithm.name", "sync_sgd"},
-       "use topology.name = ring, grouped_ring, all_to_all or mpi_allreduce"},
+       "use topology.name = ring, grouped_ring, reduction_tree, all_to_all or mpi_allreduce"},
       {{"client", "--topology.name", "ring", "--client.listen", "tcp://0.0.0.0:*", "--security.insecure"},
        "client.listen"},
       {{"client", "--topology.name", "gossip", "--client.listen", "tcp://192.0.2.1:*"}, "security.insecure"},

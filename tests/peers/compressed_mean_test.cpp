@@ -49,6 +49,20 @@ TEST(CompressedMean, WhatLosesNothingGivesTheMeanInGroups) {
   }
 }
 
+TEST(CompressedMean, WhatLosesNothingGivesTheMeanInATree) {
+  for (const char* form : {"gather", "reduce_scatter"}) {
+    for (std::size_t ranks = 2; ranks <= 9; ++ranks) {
+      const auto weights = weights_of(ranks);
+      Ring tree(kLossless + Keys{{"topology.name", "reduction_tree"}, {"compression.all_reduce", form}},
+                weights);
+      const auto vectors = random_updates(ranks, ranks);
+      EXPECT_THAT(tree.mean_of(vectors, 1),
+                  testing::Pointwise(testing::FloatNear(2e-6F), exact_mean(vectors, weights)))
+          << form << ' ' << ranks;
+    }
+  }
+}
+
 // A chunk is compressed again with every step of its way, of which there are fewer in groups.
 TEST(CompressedMean, GroupsLoseLessThanOneLongRing) {
   const auto error_of = [](const Keys& topology) {
@@ -125,7 +139,7 @@ TEST(CompressedMean, WhatIsLeftOutIsWhatIsMissing) {
 TEST(CompressedMean, TakesTheCheaperFormAndKnowsWhatItSends) {
   for (std::size_t ranks = 2; ranks <= 6; ++ranks) {
     for (const char* form : {"auto", "gather", "reduce_scatter"}) {
-      for (const char* topology : {"ring", "grouped_ring"}) {
+      for (const char* topology : {"ring", "grouped_ring", "reduction_tree"}) {
         Ring ring({{"topology.name", topology}, {"compression.up", "int8"}, {"compression.all_reduce", form}},
                   weights_of(ranks));
         ring.mean_of(random_updates(ranks, 1), 1);

@@ -18,6 +18,8 @@ const Keys kCodistillation{{"topology.name", "gossip"},
                            {"algorithm.name", "codistillation"},
                            {"algorithm.codistillation.burn_in_rounds", "1"}};
 
+const Keys kGaia{{"topology.name", "gossip"}, {"topology.gossip.method", "gaia"}};
+
 PeerOutcome simulate_peers(const Keys& given, int threads = 2) {
   const TemporaryFolder folder;
   return simulate_peers_in(folder, kSmall + given, threads);
@@ -33,7 +35,7 @@ double largest_difference(std::span<const float> a, std::span<const float> b) {
 TEST(PeerSimulation, SumsGiveTheServersModelToEverybody) {
   // Federated averaging with a server, up to the order of the sums.
   const Outcome server = simulate(kSmall + Keys{{"data.partition", "quantity_skew"}}, 2);
-  for (const char* topology : {"ring", "grouped_ring", "all_to_all"}) {
+  for (const char* topology : {"ring", "grouped_ring", "reduction_tree", "all_to_all"}) {
     const PeerOutcome peers =
         simulate_peers({{"topology.name", topology}, {"data.partition", "quantity_skew"}});
     EXPECT_LT(largest_difference(peers.model, server.model), 1e-5) << topology;
@@ -173,6 +175,15 @@ TEST(PeerSimulation, SyncSgdSumsInEveryStep) {
               0.01);
 }
 
+TEST(PeerSimulation, GaiaWithoutItsFilterIsTheMeanOfAllUpdates) {
+  const PeerOutcome sum = simulate_peers({{"topology.name", "all_to_all"}, {"server.weighting", "uniform"}});
+  const Keys unfiltered = kGaia + Keys{{"topology.gossip.significance", "0"}};
+  const PeerOutcome lockstep = simulate_peers(unfiltered);
+  for (const FloatBuffer& model : lockstep.models) EXPECT_LT(largest_difference(model, sum.model), 1e-5);
+  const PeerOutcome filtered = simulate_peers(kGaia + Keys{{"topology.gossip.significance", "0.5"}});
+  EXPECT_LT(filtered.rounds[3].bytes_up, lockstep.rounds[3].bytes_up / 2);
+}
+
 TEST(PeerSimulation, CountsWhatPeersSend) {
   const std::uint64_t floats = 7850;  // of logistic regression on 28 x 28
   const auto bytes = [](const Keys& keys) {
@@ -238,6 +249,8 @@ TEST(PeerSimulation, AResumedRunEndsWithTheSameModel) {
       {{"topology.name", "gossip"}, {"client.optimizer", "adam"}, {"client.optimizer_state", "keep"}},
       {{"topology.name", "ring"}, {"compression.up", "top_k"}, {"run.eval_every", "4"}},
       {{"topology.name", "all_to_all"}, {"compression.up", "one_bit"}},
+      {{"topology.name", "reduction_tree"}, {"compression.up", "top_k"}},
+      kGaia,
       {{"topology.name", "grouped_ring"}, {"compression.up", "bounded_error"}},
       {{"topology.name", "gossip"},
        {"compression.down", "int8"},
@@ -313,6 +326,16 @@ TEST(PeerSimulation, WhatCannotWorkIsRefusedInOneLine) {
       {kCodistillation + Keys{{"topology.gossip.method", "pairwise"}},
        "topology.gossip.method = codistillation"},
       {kCodistillation + Keys{{"topology.gossip.overlap", "true"}}, "use sync.mode = async"},
+      {{{"topology.name", "reduction_tree"},
+        {"compression.up", "terngrad"},
+        {"compression.all_reduce", "shared_scaler"}},
+       "passes no chunks around"},
+      {{{"topology.name", "gossip"}, {"topology.gossip.significance", "1"}}, "topology.gossip.method = gaia"},
+      {kGaia + Keys{{"topology.graph", "ring"}}, "means topology.graph = complete"},
+      {kGaia + Keys{{"compression.down", "int8"}}, "compression.down = int8"},
+      {kGaia + Keys{{"topology.gossip.max_lead", "1"}}, "use sync.mode = async"},
+      {kGaia + Keys{{"client.optimizer", "adam"}, {"client.optimizer_state", "keep"}}, "its residual alone"},
+      {kGaia + Keys{{"sync.mode", "async"}, {"run.resume", "true"}}, "the updates under way"},
       {kCodistillation + Keys{{"compression.down", "top_k"}}, "learns from whole models"},
   };
   for (const Case& one : cases) {

@@ -7,7 +7,7 @@ from pathlib import Path
 NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
                        r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients)$|data\.(path|own)$|"
                        r"model\.(file_checksum|frozen_checksum|out)$|privacy\.(insecure_seed|not_covered|signed)$|"
-                       r".*(listen|connect|second|timeout_s)$")
+                       r"topology\.min_peers$|.*(listen|connect|second|timeout_s)$")
 SUM_KEYS = re.compile(r"privacy\.(secure_aggregation|(least_)?colluding|lost|least_cohort|sum_bits)$")
 
 # A run of a few hundredths of a second. These keys give way to features, and to refusals that name them.

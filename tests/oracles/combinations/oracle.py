@@ -30,7 +30,7 @@ MOST_REFUSALS = 8  # per seed
 ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
 OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
-SUMS = ("ring", "grouped_ring", "all_to_all")
+SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")

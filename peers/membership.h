@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "comms/collectives/link_source.h"
+#include "comms/frame.h"
+#include "core/options.h"
+
+// The messages between the members of sums that survive and their keeper (docs/internals/memberships.md).
+namespace gossamer::membership {
+
+// topology.min_peers; 0 if a sum needs every peer.
+std::int64_t min_peers(const Options& options);
+
+// Names the state that members share. Equal marks mean equal first states and equal sums since then.
+struct Mark {
+  Round step = 0;
+  std::uint64_t hash = 0;
+
+  bool operator==(const Mark&) const = default;
+};
+
+// The peer has no link, and listens at a new address.
+struct Ready {
+  ClientId from = 0;
+  std::string address;
+  std::optional<Mark> state{};        // not set: a newcomer
+  std::uint64_t number = 0;           // of the last membership that had this state
+  std::optional<ClientId> suspect{};  // set if its link broke
+};
+// The member holds the complete sum of a step.
+struct Vote {
+  ClientId from = 0;
+  std::uint64_t number = 0;
+  Round step = 0;
+  std::uint64_t checksum = 0;
+};
+using Answer = std::variant<Ready, Vote>;
+
+// Ends a membership, and asks for Ready. A sum without a verdict does not count.
+struct Call {};
+// The first member holds the state. The others follow by their ids.
+struct Membership {
+  LinkGroup group;
+  Mark state;
+  bool copies = false;  // a member lacks the state, so the first one sends it
+};
+// The sum counts, and leads to this state.
+struct Verdict {
+  std::uint64_t number = 0;
+  Mark state;
+  bool is_last = false;  // a newcomer waits: also a Call
+};
+using Order = std::variant<Call, Membership, Verdict>;
+
+Frame encode(std::uint64_t run_id, const Answer& answer);
+Frame encode(std::uint64_t run_id, ClientId to, const Order& order);
+bool is_answer(FrameType type) noexcept;
+bool is_order(FrameType type) noexcept;
+// Both trust nothing: `malformed`.
+Result<Answer> decode_answer(const Frame& frame);
+Result<Order> decode_order(const Frame& frame);
+
+}  // namespace gossamer::membership

@@ -1,0 +1,155 @@
+// The vote follows Keiblinger, Sieg, Ong, Jaghouar, Hagemann: Prime Collective Communications Library, 2025.
+#include "peers/membership_keeper.h"
+
+#include <algorithm>
+
+namespace gossamer::membership {
+
+Keeper::Keeper(std::size_t min_members, std::set<ClientId> awaited)
+    : min_members_(std::max<std::size_t>(1, min_members)), awaited_(std::move(awaited)) {}
+
+Keeper::Actions Keeper::came(ClientId client) {
+  if (here_.insert(client).second) actions_.emplace_back(Send{client, Call{}});
+  return take_actions();
+}
+
+Keeper::Actions Keeper::lost(ClientId client) {
+  forget(client);
+  form();
+  return take_actions();
+}
+
+Keeper::Actions Keeper::heard(const Answer& answer) {
+  std::visit(
+      [this](const auto& one) {
+        if (here_.contains(one.from)) take(one);
+      },
+      answer);
+  return take_actions();
+}
+
+Keeper::Actions Keeper::allow(Round step) {
+  allowed_ = step;
+  decide();
+  return take_actions();
+}
+
+// A newcomer waits for the next verdict, so that it breaks no sum.
+void Keeper::take(const Ready& ready) {
+  if (!ready_.try_emplace(ready.from, ready).second) return;
+  awaited_.erase(ready.from);
+  if (members_.contains(ready.from)) {
+    blame(ready.from, ready.suspect);
+    dissolve();
+  }
+  form();
+}
+
+void Keeper::take(const Vote& vote) {
+  if (!members_.contains(vote.from) || vote.number != number_ || vote.step != state_.step + 1) return;
+  votes_[vote.from] = vote.checksum;
+  decide();
+}
+
+void Keeper::forget(ClientId client) {
+  here_.erase(client);
+  ready_.erase(client);
+  const bool was_member = members_.erase(client) > 0;
+  if (awaited_.erase(client) > 0 || was_member) {  // which explains the failures
+    failures_ = 0;
+    blamed_.clear();
+  }
+  if (was_member) dissolve();
+}
+
+// Either end of a broken link may be at fault, so the peer that all failures have in common is blamed most.
+void Keeper::blame(ClientId witness, std::optional<ClientId> suspect) {
+  constexpr int kOfWitness = 3, kOfSuspect = 4;
+  ++failures_;
+  blamed_[witness] += kOfWitness;
+  if (suspect && *suspect != witness && members_.contains(*suspect)) blamed_[*suspect] += kOfSuspect;
+}
+
+void Keeper::dissolve() {
+  votes_.clear();
+  for (const ClientId member : std::exchange(members_, {})) {
+    if (ready_.contains(member)) continue;
+    awaited_.insert(member);
+    actions_.emplace_back(Send{member, Call{}});
+  }
+}
+
+void Keeper::decide() {
+  if (members_.empty() || votes_.size() < members_.size() || state_.step >= allowed_) return;
+  std::map<std::uint64_t, std::size_t> holders;
+  for (const auto& [member, checksum] : votes_) ++holders[checksum];
+  if (holders.size() > 1) {
+    const auto rarest =
+        std::ranges::min_element(votes_, {}, [&](const auto& vote) { return holders.at(vote.second); });
+    blame(rarest->first, std::nullopt);
+    return dissolve();
+  }
+  constexpr std::uint64_t kOddFactor = 0x9E3779B97F4A7C15;
+  state_ = {state_.step + 1, state_.hash * kOddFactor + holders.begin()->first};
+  has_counted_ = true;
+  failures_ = 0;
+  blamed_.clear();
+  votes_.clear();
+  const bool is_last = !ready_.empty();
+  for (const ClientId member : members_)
+    actions_.emplace_back(Send{member, Verdict{number_, state_, is_last}});
+  if (is_last) awaited_ = std::exchange(members_, {});
+}
+
+void Keeper::form() {
+  if (!members_.empty() || !awaited_.empty()) return;
+  if (failures_ >= kAttempts) expel_worst();
+  if (ready_.size() < min_members_) return;
+  const std::optional<Mark> state = has_counted_ ? state_ : newest_state();
+  const auto holds = [&](const auto& entry) { return state && entry.second.state == state; };
+  const auto first = std::ranges::find_if(ready_, holds);
+  if (first == ready_.end()) {
+    actions_.emplace_back(StateIsLost{});
+    return;
+  }
+  state_ = *state;
+  Membership formed{
+      {0, {first->first}, {first->second.address}}, state_, !std::ranges::all_of(ready_, holds)};
+  for (const auto& [client, ready] : ready_) {
+    number_ = std::max(number_, ready.number);
+    members_.insert(client);
+    if (client == first->first) continue;
+    formed.group.members.push_back(client);
+    formed.group.addresses.push_back(ready.address);
+  }
+  formed.group.number = ++number_;
+  ready_.clear();
+  for (const ClientId member : members_) actions_.emplace_back(Send{member, formed});
+}
+
+// A peer without the state goes first: the others have summed without it.
+void Keeper::expel_worst() {
+  const auto guilt = [&](const auto& entry) {
+    const auto found = ready_.find(entry.first);
+    return std::pair(found != ready_.end() && found->second.state != state_, entry.second);
+  };
+  const ClientId worst = std::ranges::max_element(blamed_, {}, guilt)->first;
+  failures_ = 0;
+  blamed_.clear();
+  if (!here_.contains(worst)) return;
+  forget(worst);
+  actions_.emplace_back(Expel{worst, "sums with it failed " + std::to_string(kAttempts) +
+                                         " times in a row; can the peers reach each other's client.listen?"});
+}
+
+// The verdict of an earlier keeper may have reached some members only.
+std::optional<Mark> Keeper::newest_state() const {
+  const Ready* newest = nullptr;
+  const auto age = [](const Ready& ready) { return std::pair(ready.number, ready.state->step); };
+  for (const auto& [client, ready] : ready_) {
+    if (ready.state && (newest == nullptr || age(ready) > age(*newest))) newest = &ready;
+  }
+  return newest != nullptr ? newest->state : std::nullopt;
+}
+
+}  // namespace gossamer::membership

@@ -1,0 +1,73 @@
+#pragma once
+
+#include <limits>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "peers/membership.h"
+
+namespace gossamer::membership {
+
+// The meeting point's side of sums that survive: it numbers memberships, and decides whether a sum counts.
+// It stores nothing, so a new one can take over from the members' answers. Messages to and from one peer
+// must keep their order. Deterministic; no I/O, no clock. Not thread-safe.
+class Keeper {
+ public:
+  // After so many memberships in a row that broke although nobody was lost, one peer is expelled.
+  static constexpr int kAttempts = 3;
+
+  struct Send {
+    ClientId to;
+    Order order;
+  };
+  // The peer is forgotten, as by lost(). The driver tells it.
+  struct Expel {
+    ClientId client;
+    std::string reason;
+  };
+  // No peer that is here holds the state.
+  struct StateIsLost {};
+  using Action = std::variant<Send, Expel, StateIsLost>;
+  using Actions = std::vector<Action>;
+
+  // The first membership waits until each of `awaited` is ready or lost(): after a restart, all that may
+  // hold the state. No membership has fewer than `min_members`; until then the keeper waits.
+  Keeper(std::size_t min_members, std::set<ClientId> awaited);
+
+  // A peer has a new connection. lost() comes between two such calls.
+  Actions came(ClientId client);
+  Actions lost(ClientId client);
+  Actions heard(const Answer& answer);
+  // Verdicts on later steps wait, so that members keep the state before them. At first none waits.
+  Actions allow(Round step);
+
+ private:
+  void take(const Ready& ready);
+  void take(const Vote& vote);
+  void forget(ClientId client);
+  void blame(ClientId witness, std::optional<ClientId> suspect);
+  void dissolve();
+  void decide();
+  void form();
+  void expel_worst();
+  std::optional<Mark> newest_state() const;
+  Actions take_actions() { return std::exchange(actions_, {}); }
+
+  const std::size_t min_members_;
+  std::set<ClientId> here_;
+  std::set<ClientId> awaited_;  // before the next membership
+  std::map<ClientId, Ready> ready_;
+  std::set<ClientId> members_;  // empty between memberships
+  std::uint64_t number_ = 0;
+  Mark state_;
+  bool has_counted_ = false;  // a sum; from then on state_ is the only valid one
+  std::map<ClientId, std::uint64_t> votes_;
+  Round allowed_ = std::numeric_limits<Round>::max();
+  int failures_ = 0;  // since the last verdict or loss
+  std::map<ClientId, int> blamed_;
+  Actions actions_;
+};
+
+}  // namespace gossamer::membership

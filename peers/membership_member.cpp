@@ -1,0 +1,66 @@
+#include "peers/membership_member.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace gossamer::membership {
+
+void Member::heard(const Order& order) {
+  if (const auto* formed = std::get_if<Membership>(&order)) {
+    const auto& members = formed->group.members;
+    if (phase_ != Phase::ready || std::ranges::find(members, self_) == members.end()) return;
+    if (state_ != formed->state && (!formed->copies || members.front() == self_)) return;
+    membership_ = *formed;
+    if (!lacks_state()) number_of_state_ = membership_.group.number;
+    phase_ = Phase::connecting;
+  } else if (const auto* verdict = std::get_if<Verdict>(&order)) {
+    if (phase_ != Phase::voted || verdict->number != membership_.group.number ||
+        verdict->state.step != state_->step + 1)
+      return;
+    state_ = verdict->state;
+    has_verdict_ = true;
+    phase_ = verdict->is_last ? Phase::called : Phase::summing;
+  } else if (phase_ != Phase::ready) {  // otherwise the call has crossed the answer
+    phase_ = Phase::called;
+  }
+}
+
+Member::Duty Member::duty() const noexcept {
+  if (has_verdict_) return Duty::apply;
+  switch (phase_) {
+    case Phase::called:
+      return Duty::listen;
+    case Phase::connecting:
+      return Duty::connect;
+    case Phase::copying:
+      return Duty::copy;
+    case Phase::summing:
+      return Duty::sum;
+    default:
+      return Duty::wait;
+  }
+}
+
+Ready Member::listening(std::string address) {
+  phase_ = Phase::ready;
+  return {self_, std::move(address), state_, number_of_state_, std::exchange(suspect_, std::nullopt)};
+}
+
+void Member::copied() noexcept {
+  state_ = membership_.state;
+  number_of_state_ = membership_.group.number;
+  phase_ = Phase::summing;
+}
+
+Vote Member::summed(std::uint64_t checksum) noexcept {
+  phase_ = Phase::voted;
+  return {self_, membership_.group.number, state_->step + 1, checksum};
+}
+
+void Member::broke(Rank rank) {
+  const auto& members = membership_.group.members;
+  if (rank >= 0 && rank < std::ssize(members)) suspect_ = members[static_cast<std::size_t>(rank)];
+  phase_ = Phase::called;
+}
+
+}  // namespace gossamer::membership

@@ -1,0 +1,53 @@
+#pragma once
+
+#include "peers/membership.h"
+
+namespace gossamer::membership {
+
+// A peer's side of sums that survive. Its driver does the duty() and reports the outcome by the function that
+// is named beside it. Deterministic; no I/O, no clock, no vectors. Not thread-safe.
+class Member {
+ public:
+  enum class Duty : std::uint8_t {
+    wait,     // for the keeper
+    listen,   // drop the link and take a new address: listening()
+    connect,  // to the membership(): connected() or broke()
+    copy,     // the first member's state: copied() or broke()
+    sum,      // the next step's input, once there is one: summed() or broke()
+    apply,    // the sum that it has voted for: applied()
+  };
+
+  explicit Member(ClientId self) : self_(self) {}
+
+  // The state with which the peer begins. Without one it is a newcomer.
+  void hold(const Mark& state) { state_ = state; }
+  // Orders that do not fit are ignored.
+  void heard(const Order& order);
+  // The connection to the keeper is new, and the keeper may be too.
+  void reconnected() noexcept { phase_ = Phase::apart; }
+
+  Duty duty() const noexcept;
+  const Membership& membership() const noexcept { return membership_; }
+  bool lacks_state() const noexcept { return state_ != membership_.state; }
+
+  Ready listening(std::string address);
+  void connected() noexcept { phase_ = membership_.copies ? Phase::copying : Phase::summing; }
+  void copied() noexcept;
+  Vote summed(std::uint64_t checksum) noexcept;
+  void applied() noexcept { has_verdict_ = false; }
+  // `rank`: in the membership, as a link's Fault::peer.
+  void broke(Rank rank);
+
+ private:
+  enum class Phase : std::uint8_t { apart, called, ready, connecting, copying, summing, voted };
+
+  ClientId self_;
+  Phase phase_ = Phase::apart;
+  bool has_verdict_ = false;
+  Membership membership_;
+  std::optional<Mark> state_;
+  std::uint64_t number_of_state_ = 0;
+  std::optional<ClientId> suspect_;
+};
+
+}  // namespace gossamer::membership

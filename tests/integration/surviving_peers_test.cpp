@@ -1,0 +1,86 @@
+// topology.min_peers with real processes.
+#include <gmock/gmock.h>
+
+#include <algorithm>
+#include <csignal>
+
+#include "integration/fleet.h"
+
+namespace gossamer::testing {
+namespace {
+
+using ::testing::HasSubstr;
+
+const Words kThreePeers{"--data.clients", "3", "--model.name", "logistic", "--run.seed", "5", "-q"};
+const Words kEndless = kThreePeers + Words{"--run.rounds", "100000", "--topology.min_peers", "2"};
+const FleetShape kThree{3, {}, {}};
+
+TEST(SurvivingPeers, WithoutALossTheModelAndTheBytesAreThoseOfASimulation) {
+  const TemporaryFolder folder;
+  const Words keys = kThreePeers + Words{"--topology.name",  "ring",          "--run.rounds",     "4",
+                                         "--data.partition", "quantity_skew", "--run.eval_every", "3"};
+  const Outcome simulated = outcome_of(run_to_end({kProgram, "simulate"}, keys, folder / "simulate"));
+  Fleet fleet(keys + Words{"--topology.min_peers", "2"}, folder, kThree);
+  EXPECT_EQ(outcome_of(fleet.finish()), simulated);
+  fleet.expect_others_end(0);
+}
+
+// Client 0 shows the models. After it has come back it is the only witness of the model that it was sent.
+TEST(SurvivingPeers, AKilledPeerIsLeftOutAndJoinsAgainWithTheModel) {
+  const TemporaryFolder folder;
+  Fleet fleet(kEndless + Words{"--topology.name", "ring"}, folder, kThree);
+  ASSERT_TRUE(fleet.wait_for_rounds(5)) << fleet.root().output();
+  fleet.client(0).signal(SIGKILL);
+  Fleet::expect_end(fleet.client(0), 128 + SIGKILL);
+  ASSERT_TRUE(fleet.wait_for_clients(2)) << fleet.root().output();
+  ASSERT_TRUE(fleet.wait_for_rounds(fleet.rounds() + 2)) << fleet.root().output();
+  const double before = fleet.last_round().at("test_accuracy");
+  fleet.restart_client(0);
+  ASSERT_TRUE(fleet.wait_for_clients(3)) << fleet.root().output();
+  fleet.root().signal(SIGTERM);
+  const auto summary = fleet.finish();
+  EXPECT_EQ(summary.at("stopped_by"), "signal");
+  EXPECT_GT(summary.at("final_test_accuracy"), before - 0.05);
+  fleet.expect_others_end(0);
+}
+
+TEST(SurvivingPeers, AHangingPeerIsLeftOutAndTooFewEndTheRun) {
+  const TemporaryFolder folder;
+  Fleet fleet(kEndless + Words{"--topology.name", "all_to_all", "--server.client_timeout_s", "5"}, folder,
+              kThree);
+  ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
+  fleet.client(1).signal(SIGSTOP);
+  ASSERT_TRUE(fleet.wait_for_clients(2)) << fleet.root().output();
+  fleet.client(1).signal(SIGKILL);
+  fleet.client(2).signal(SIGTERM);
+  fleet.finish(3);
+  EXPECT_THAT(fleet.root().output(), HasSubstr("1 of 3 peers are left, topology.min_peers = 2"));
+  Fleet::expect_end(fleet.client(0), 3);
+}
+
+TEST(SurvivingPeers, OtherFeaturesAreRefusedByName) {
+  const TemporaryFolder folder;
+  const std::vector<std::pair<Words, std::string>> cases{
+      {{"simulate", "--topology.name", "ring"}, "gossamer client"},
+      {{"server"}, "topology.name = parameter_server"},
+      {{"server", "--topology.name", "ring", "--data.clients", "1"}, "at most data.clients"},
+      {{"server", "--topology.name", "ring", "--algorithm.name", "sync_sgd"}, "algorithm.name = sync_sgd"},
+      {{"server", "--topology.name", "ring", "--compression.up", "top_k"}, "compression.up = top_k"},
+      {{"server", "--topology.name", "ring", "--client.momentum", "0.9", "--client.optimizer_state", "keep"},
+       "client.optimizer_state = keep"},
+      {{"server", "--topology.name", "ring", "--privacy.mechanism", "gaussian", "--privacy.placement",
+        "client", "--privacy.noise_multiplier", "1", "--privacy.clip_norm", "1"},
+       "privacy.placement = client"},
+  };
+  for (const auto& [words, says] : cases) {
+    Process process(Words{kProgram} + words + Words{"--topology.min_peers", "2", "--dry-run"},
+                    folder / "log");
+    EXPECT_EQ(process.wait(kLimit), 2) << process.output();
+    EXPECT_THAT(process.output(), HasSubstr("topology.min_peers = 2: "));
+    EXPECT_THAT(process.output(), HasSubstr(says));
+    EXPECT_EQ(std::ranges::count(process.output(), '\n'), 1) << process.output();
+  }
+}
+
+}  // namespace
+}  // namespace gossamer::testing

@@ -1,0 +1,311 @@
+#include "tests/peers/mortal_peers.h"
+
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <set>
+#include <stdexcept>
+#include <vector>
+
+#include "comms/codec.h"
+#include "comms/topologies/methods.h"
+#include "core/rng.h"
+#include "peers/membership_keeper.h"
+#include "peers/surviving_sums.h"
+
+namespace gossamer::testing {
+namespace {
+
+using membership::Keeper;
+
+constexpr Round kStorySteps = 6;
+constexpr std::array kKindsOfFrame{"call",    "ready", "membership", "state segment",
+                                   "segment", "vote",  "verdict"};
+
+void promise(bool holds, const std::string& text) {
+  if (!holds) throw std::runtime_error(text);
+}
+
+std::string kind_of_frame(FrameType type) {
+  static const std::map<FrameType, std::string> kinds{{FrameType::cancel, "call"},
+                                                      {FrameType::linked, "ready"},
+                                                      {FrameType::roster, "membership"},
+                                                      {FrameType::ready, "vote"},
+                                                      {FrameType::order, "verdict"}};
+  return kinds.at(type);
+}
+
+// The segments between addresses.
+struct Wires {
+  std::map<std::pair<std::string, std::string>, std::deque<std::vector<std::byte>>> queues;
+  std::set<std::string> closed;
+  int addresses = 0;
+};
+
+class WireLink final : public Link {
+ public:
+  // `passes` decides about each segment; the link breaks if it returns false.
+  WireLink(Wires& wires, LinkGroup group, Rank self, std::function<bool()> passes)
+      : wires_(wires), group_(std::move(group)), self_(self), passes_(std::move(passes)) {}
+
+  Rank self() const noexcept override { return self_; }
+  int world_size() const noexcept override { return static_cast<int>(group_.members.size()); }
+  const LinkSettings& settings() const noexcept override { return settings_; }
+  bool send(Rank to, std::span<const std::byte> segment, bool stays) override {
+    if (broken_ < 0 && !passes_()) broken_ = to;
+    if (broken_ >= 0) return false;
+    queue(self_, to).emplace_back(segment.begin(), segment.end());
+    staying_ += stays ? 1 : 0;
+    return true;
+  }
+  std::span<const std::byte> front(Rank from) override {
+    const auto& waiting = queue(from, self_);
+    return waiting.empty() ? std::span<const std::byte>{} : waiting.front();
+  }
+  void pop(Rank from) override { queue(from, self_).pop_front(); }
+  std::uint64_t settled() override { return staying_; }
+  Result<std::monostate> pause(Rank awaited, int, Clock::time_point) override {
+    if (broken_ >= 0) return Fault{FaultKind::malformed, "damaged", broken_};
+    if (awaited >= 0 && wires_.closed.contains(address(awaited)))
+      return Fault{FaultKind::disconnected, "closed", awaited};
+    return std::monostate{};
+  }
+
+ private:
+  const std::string& address(Rank rank) const { return group_.addresses.at(static_cast<std::size_t>(rank)); }
+  std::deque<std::vector<std::byte>>& queue(Rank from, Rank to) {
+    return wires_.queues[{address(from), address(to)}];
+  }
+
+  Wires& wires_;
+  LinkGroup group_;
+  Rank self_, broken_ = -1;
+  std::function<bool()> passes_;
+  LinkSettings settings_{1024, 4};
+  std::uint64_t staying_ = 0;
+};
+
+// One life of a peer.
+struct Life final : LinkSource {
+  explicit Life(Wires& given) : wires(given) {}
+
+  std::string listen() override {
+    wires.closed.insert(address);
+    return address = "wire:" + std::to_string(++wires.addresses);
+  }
+  Result<std::unique_ptr<Link>> connect(const Topology&, const LinkGroup& group, Rank self,
+                                        const std::function<bool()>&) override {
+    return std::unique_ptr<Link>(std::make_unique<WireLink>(wires, group, self, passes));
+  }
+
+  Wires& wires;
+  std::string address;
+  std::function<bool()> passes;
+  std::optional<SurvivingSums> sums;
+  std::deque<Frame> up, down;
+  bool is_alive = true, is_connected = false, is_missed = false, is_copying = false;
+  Round step = -1;
+  FloatBuffer state, input;
+  std::map<Round, FloatBuffer> history;
+};
+
+class Story {
+ public:
+  Story(std::uint64_t seed, std::map<std::string, int>& seen)
+      : rng_(seed, Purpose::test),
+        seen_(seen),
+        count_(2 + draw(5)),
+        least_(1 + draw(count_)),
+        immortal_(draw(count_)),
+        floats_(draw(3) == 0 ? 1100 : 12),  // a ring sums short vectors in one exchange
+        damages_(draw(Keeper::kAttempts)),
+        restarts_(draw(3)) {
+    const Options none(std::make_shared<OptionSchema>());
+    topology_ = draw(2) == 0 ? make_ring(none) : make_all_to_all(none);
+    for (int kill = draw(4); kill >= 0; --kill)
+      kills_.emplace(kKindsOfFrame.at(static_cast<std::size_t>(draw(kKindsOfFrame.size()))),
+                     draw(2 * count_));
+    lives_.resize(static_cast<std::size_t>(count_));
+    for (int id = 0; id < count_; ++id) {
+      Life& life = begin_life(id);
+      life.step = 0;
+      life.state.assign(floats_, 0.0F);
+      life.sums->hold({0, 0});
+    }
+    start_keeper();
+  }
+
+  void run() {
+    const auto is_done = [](const auto& life) { return !life->is_alive || life->step >= kStorySteps; };
+    for (int turn = 0; !std::ranges::all_of(lives_, is_done); ++turn) {
+      promise(turn < 200'000, "the sums hang");
+      const int id = draw(count_);
+      if (restarts_ > 0 && draw(150 * count_) == 0) {
+        --restarts_;
+        ++seen_["restart"];
+        start_keeper();
+      } else if (!at(id).is_alive) {
+        mourn(id);
+      } else if (!at(id).is_connected) {
+        at(id).is_connected = true;
+        at(id).sums->reconnected();
+        perform(keeper_->came(id));
+      } else if (const int choice = draw(3); choice == 0) {
+        work(id);
+      } else {
+        deliver(id, choice == 1);
+      }
+    }
+  }
+
+ private:
+  int draw(int bound) { return static_cast<int>(rng_.below(static_cast<std::uint64_t>(bound))); }
+  Life& at(ClientId id) { return *lives_.at(static_cast<std::size_t>(id)); }
+
+  Life& begin_life(int id) {
+    lives_[static_cast<std::size_t>(id)] = std::make_unique<Life>(wires_);
+    Life& life = at(id);
+    life.passes = [this, id, &life] {
+      if (!survives(id, life.is_copying ? "state segment" : "segment")) return false;
+      if (damages_ == 0 || draw(40) > 0) return true;
+      --damages_;
+      ++seen_["damage"];
+      return false;
+    };
+    life.sums.emplace(
+        *topology_, life,
+        SurvivingSums::Surroundings{
+            id, 0, floats_, [&life](std::span<float> out) { std::ranges::copy(life.state, out.begin()); },
+            [&life](const Frame& frame) { life.up.push_back(frame); }, [] { return true; }});
+    return life;
+  }
+
+  void start_keeper() {
+    std::set<ClientId> all;
+    for (int id = 0; id < count_; ++id) {
+      all.insert(id);
+      at(id).is_connected = at(id).is_missed = false;
+      at(id).up.clear();
+      at(id).down.clear();
+    }
+    keeper_.emplace(static_cast<std::size_t>(least_), all);
+  }
+
+  // The links of a peer that hangs stay open.
+  bool survives(int id, const std::string& kind) {
+    const auto kill = kills_.find(kind);
+    if (!at(id).is_alive) return false;
+    if (id == immortal_ || kill == kills_.end() || kill->second-- > 0) return true;
+    kills_.erase(kill);
+    at(id).is_alive = false;
+    const bool hangs = draw(3) == 0;
+    if (!hangs) wires_.closed.insert(at(id).address);
+    ++seen_[hangs ? "hang" : "death"];
+    ++seen_[kind];
+    return false;
+  }
+
+  // The keeper hears of a loss late. The peer comes back, at the latest if too few are left.
+  void mourn(int id) {
+    if (draw(6) > 0) return;
+    if (!std::exchange(at(id).is_missed, true)) return perform(keeper_->lost(id));
+    const auto alive = std::ranges::count_if(lives_, [](const auto& life) { return life->is_alive; });
+    if (alive < least_ || draw(8) == 0) begin_life(id);
+  }
+
+  // A peer dies before or after a frame has passed.
+  void deliver(int id, bool upwards) {
+    Life& life = at(id);
+    std::deque<Frame>& queue = upwards ? life.up : life.down;
+    if (queue.empty()) return;
+    const Frame frame = pass_through(queue.front()).value();
+    queue.pop_front();
+    if (!survives(id, kind_of_frame(frame.header.type)) && draw(2) == 0) return;
+    if (upwards) return perform(keeper_->heard(membership::decode_answer(frame).value()));
+    promise(life.sums->heard(frame).ok(), "an order is refused");
+    if (frame.header.type == FrameType::roster) life.is_copying = frame.header.weight > 0;
+  }
+
+  void perform(const Keeper::Actions& actions) {
+    for (const Keeper::Action& action : actions) {
+      const auto* send = std::get_if<Keeper::Send>(&action);
+      promise(send != nullptr, "the keeper gives up a peer or the state");
+      at(send->to).down.push_back(membership::encode(0, send->to, send->order));
+    }
+  }
+
+  // Whole numbers, so that sums are exact. The first elements show who is in a sum.
+  float input_of(int id, Round step, std::size_t i) const {
+    if (std::cmp_less(i, count_)) return std::cmp_equal(i, id) ? 1.0F : 0.0F;
+    return static_cast<float>((id + 1) * (step + static_cast<Round>(i % 17)));
+  }
+
+  void work(int id) {
+    Life& life = at(id);
+    if (life.sums->is_at_rest()) {
+      life.is_copying = false;
+      life.input.resize(floats_);
+      for (std::size_t i = 0; i < floats_; ++i) life.input[i] = input_of(id, life.step + 1, i);
+      life.sums->start(life.input);
+    }
+    SurvivingSums::Outcome outcome = life.sums->progress();
+    if (!life.is_alive) return;
+    if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
+      apply(id, counted->sum);
+    } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
+      ++seen_[life.step < 0 ? "newcomer" : "missed verdict"];
+      promise(adopted->step > life.step, "a survivor loses a step");
+      life.step = adopted->step;
+      life.state = std::move(adopted->state);
+    } else {
+      return;
+    }
+    life.history[life.step] = life.state;
+    for (const auto& other : lives_) {
+      const auto theirs = other->history.find(life.step);
+      promise(!other->is_alive || theirs == other->history.end() || theirs->second == life.state,
+              "survivors differ after step " + std::to_string(life.step));
+    }
+  }
+
+  void apply(int id, std::span<const float> sum) {
+    Life& life = at(id);
+    ++life.step;
+    std::vector<int> set;
+    for (int other = 0; other < count_; ++other) {
+      if (sum[static_cast<std::size_t>(other)] != 0) set.push_back(other);
+    }
+    promise(std::ssize(set) >= least_ && std::ranges::count(set, id) == 1, "a sum of the wrong peers");
+    if (std::ssize(set) < count_) ++seen_["smaller sum"];
+    for (std::size_t i = 0; i < floats_; ++i) {
+      float expected = 0;
+      for (const int other : set) expected += input_of(other, life.step, i);
+      if (sum[i] != expected) promise(false, "not the sum of one set");
+      life.state[i] += sum[i] / static_cast<float>(set.size());
+    }
+  }
+
+  Rng rng_;
+  std::map<std::string, int>& seen_;
+  const int count_, least_, immortal_;
+  const std::size_t floats_;
+  int damages_, restarts_;
+  std::multimap<std::string, int> kills_;  // the kind of frame, and how many of them pass before
+  std::unique_ptr<Topology> topology_;
+  Wires wires_;
+  std::vector<std::unique_ptr<Life>> lives_;
+  std::optional<Keeper> keeper_;
+};
+
+}  // namespace
+
+std::string tell_story_of_sums(std::uint64_t seed, std::map<std::string, int>& seen) {
+  try {
+    Story(seed, seen).run();
+  } catch (const std::runtime_error& broken) {
+    return broken.what();
+  }
+  return {};
+}
+
+}  // namespace gossamer::testing

@@ -32,8 +32,10 @@ void check_example_gradients(const Options& options, Model& model) {
   check_grid(options, plan, model.layout()->parameter_count());
   const std::string chosen = chosen_model_of(options);
   try {
-    if (make_clipped_gradients(model)->one_by_one())
-      log_warning(chosen + "its gradients are taken example by example, many times slower than a plain step");
+    const auto gradients = make_clipped_gradients(model);
+    if (gradients->one_by_one())
+      log_warning(chosen + "its gradients are taken example by example, many times slower than a plain step" +
+                  (gradients->obstacle().empty() ? "" : ": " + gradients->obstacle()));
   } catch (const ConfigError& error) {
     throw ConfigError(chosen + error.what());
   }

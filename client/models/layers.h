@@ -22,8 +22,7 @@ struct LstmWeights {
   at::Tensor of_input, of_hidden;      // [4 * width, in], [4 * width, width]
   at::Tensor input_bias, hidden_bias;  // [4 * width]
 };
-// One layer of at::lstm() that begins with zeros: x [steps, n, in] -> [steps, n, width]. In host memory, with
-// a width that is a multiple of 32.
+// One layer of at::lstm() that begins with zeros: x [steps, n, in] -> [steps, n, width]. In host memory.
 at::Tensor lstm_layer(const at::Tensor& x, const LstmWeights& weights);
 // conv2d(x, weight, {}, 1, 1) of x [n, in, height, width] with weight [out, in, 3, 3], by an arithmetic with
 // fewer products. In host memory the result has its channels last, and is faster if x has, too.

@@ -14,7 +14,7 @@ namespace {
 
 // `body` turns x, [n, 4, 6, 6], into y. The names of the parameters give their shapes: w4x6 is [4, 6]. Those
 // that begin with f are frozen, and those with b are buffers.
-std::unique_ptr<Model> script_with(const std::string& body) {
+std::unique_ptr<Model> script_with(const std::string& body, const std::string& fast = "true") {
   torch::manual_seed(1);
   torch::jit::Module module("Net");
   module.register_attribute("training", c10::BoolType::get(), true);
@@ -34,9 +34,8 @@ std::unique_ptr<Model> script_with(const std::string& body) {
   module.define(source);
   const TemporaryFolder folder;
   module.save(folder / "net.pt");
-  return make_model(
-      testing::model_options({{"model.file", folder / "net.pt"}, {"model.fast_layers", "false"}}),
-      testing::images(4, 6));
+  return make_model(testing::model_options({{"model.file", folder / "net.pt"}, {"model.fast_layers", fast}}),
+                    testing::images(4, 6));
 }
 
 struct ScriptSum {
@@ -183,6 +182,10 @@ TEST(BatchedScript, NamesTheReasonForSinglePasses) {
     EXPECT_THAT(gradients->obstacle(), ::testing::HasSubstr(reason)) << body;
     EXPECT_EQ(testing::copy(*model), before) << body;
   }
+}
+
+TEST(BatchedScript, NeedsTheFastLayers) {
+  EXPECT_EQ(make_clipped_gradients(*script_with("y = x", "false"))->obstacle(), "model.fast_layers = false");
 }
 
 TEST(BatchedScript, AFailingExampleLeavesTheOthersAlone) {

@@ -57,6 +57,7 @@ def write_mobile_net(path: str) -> None:
     try:
         import torch
         from torch import nn
+        from torch.jit._script import script
     except ImportError as error:
         raise Skipped(f"the TorchScript file: {error}") from error
 
@@ -70,7 +71,7 @@ def write_mobile_net(path: str) -> None:
         layers += unit(channels, channels, 3, stride, channels) + unit(channels, outputs, 1, 1, 1)
         channels = outputs
     net = nn.Sequential(*layers, nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(channels, 10))
-    torch.jit.script(net).save(path)
+    script(net).save(path)
 
 
 def measure_training(gossamer: str) -> list[Value]:

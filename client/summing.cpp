@@ -23,7 +23,7 @@ Summing::Summing(const Options& options, const ParameterLayout& layout, std::sha
       form_(make_summed_form(options, layout)),
       encoding_(make_round_encoding(options, form_->layout())),
       notes_(options),
-      settings_(options),
+      settings_(options, layout),
       floats_(layout.size()),
       has_line_search_(has_line_search(options)),
       uniform_weights_(options.text("server.weighting") == "uniform") {}

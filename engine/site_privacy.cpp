@@ -24,10 +24,15 @@ bool has_set_noise(const Options& given) {
   });
 }
 
-// Empty if the site has set no key of secure aggregation.
+// Empty if the site has set no key of secure aggregation. A number at its default is a demand too, except in
+// a run's config.ini, which gives every key.
 std::string own_key_of_sums(const Options& given) {
-  const auto found =
-      std::ranges::find_if(kKeysOfSums, [&](std::string_view key) { return given.changed(key); });
+  const bool names_scheme = given.given("privacy.secure_aggregation");
+  const auto found = std::ranges::find_if(kKeysOfSums, [&](std::string_view key) {
+    const OptionKind kind = given.schema().find(key)->kind;
+    const bool is_number = kind == OptionKind::integer || kind == OptionKind::real;
+    return given.changed(key) || (is_number && given.given(key) && !names_scheme);
+  });
   return found == kKeysOfSums.end() ? std::string() : std::string(*found);
 }
 

@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-AgreedSettings::AgreedSettings(const Options& options) {
+AgreedSettings::AgreedSettings(const Options& options, const ParameterLayout& layout) {
   secure_sum::start_crypto();
   for (const OptionSpec& spec : options.schema().specs()) {
     const auto chooses = [&](const std::string& chooser) { return options.raw(chooser) == spec.method; };
@@ -16,6 +16,10 @@ AgreedSettings::AgreedSettings(const Options& options) {
     const std::string line = spec.key + '=' + compared_value(options, spec.key);
     if (options.raw(spec.key) != spec.default_value)
       keys_ = secure_sum::hash("key", keys_, std::as_bytes(std::span(line)));
+  }
+  for (const TensorSpec& tensor : layout.tensors()) {
+    keys_ = secure_sum::hash("tensor", keys_, std::as_bytes(std::span(tensor.name)), tensor.shape,
+                             tensor.role, tensor.type, static_cast<std::uint8_t>(tensor.personal));
   }
 }
 

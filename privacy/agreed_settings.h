@@ -1,16 +1,18 @@
 #pragma once
 
+#include "core/layout.h"
 #include "core/options.h"
 #include "privacy/secure_sum/crypto.h"
 
 namespace gossamer {
 
 // The server's choices that come before a request. A secure sum is bound to them, or else a server could give
-// all clients but one a learning rate of 0, or a scale that wipes out their features. agreed_digest() is not
-// enough, since a collision of that checksum can be constructed.
+// all clients but one a learning rate of 0, a scale that wipes out their features, or another order of the
+// tensors. agreed_digest() and the layout's fingerprint are not enough, since a collision of these checksums
+// can be constructed.
 class AgreedSettings {
  public:
-  explicit AgreedSettings(const Options& options);
+  AgreedSettings(const Options& options, const ParameterLayout& layout);
 
   // The `encoding` of request_digest(). `scale`: the content of WorkTerms::kScale; empty without one, and in
   // the sum of kMeasure. `encoding`: RoundEncoding::settings(), or empty.

@@ -42,7 +42,7 @@ class SecureSums::Steps final : public RoundPhase {
 };
 
 SecureSums::SecureSums(const Options& options, const ParameterLayout& layout)
-    : series_(options),
+    : series_(options, layout),
       form_(make_summed_form(options, layout)),
       encoding_(make_round_encoding(options, form_->layout())),
       notes_(options),

@@ -7,11 +7,11 @@
 
 namespace gossamer {
 
-SumSeries::SumSeries(const Options& options)
+SumSeries::SumSeries(const Options& options, const ParameterLayout& layout)
     : settings_(secure_sum::settings_of(options).value()),
       roster_(secure_sum::roster_of(options)),
       run_(agreed_digest(options)),
-      agreed_(options),
+      agreed_(options, layout),
       patience_s_(options.real("cohort.deadline_s")) {}
 
 void SumSeries::open_round(Round round) {

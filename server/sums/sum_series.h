@@ -19,7 +19,7 @@ namespace gossamer {
 class SumSeries {
  public:
   // Requires secure aggregation. Reads the roster, and throws FileError.
-  explicit SumSeries(const Options& options);
+  SumSeries(const Options& options, const ParameterLayout& layout);
 
   const secure_sum::Settings& settings() const noexcept { return settings_; }
   UsedDigests& digests() noexcept { return digests_; }

@@ -16,9 +16,9 @@
 namespace gossamer::sessions {
 
 struct SummingSite {
-  explicit SummingSite(const Keys& keys)
+  explicit SummingSite(const Keys& keys, std::shared_ptr<const ParameterLayout> tensors = layout())
       : options(options_of(keys)),
-        journey(options, layout()),
+        journey(options, std::move(tensors)),
         host(options, journey, {.examples = [](ClientId) { return 10.0; }}) {
     journey.handle(WorkTerms::kScale, {.subject = "a scale",
                                        .takes_model = false,
@@ -62,10 +62,10 @@ class LyingServer {
     restart_all();
   }
 
-  void restart(ClientId client, Keys own = {}) {
+  void restart(ClientId client, Keys own = {}, std::shared_ptr<const ParameterLayout> tensors = layout()) {
     own.insert(keys_.begin(), keys_.end());
     sites_[client].reset();
-    sites_[client] = std::make_unique<SummingSite>(own);
+    sites_[client] = std::make_unique<SummingSite>(own, std::move(tensors));
   }
   void restart_all() {
     for (ClientId client = 0; client < kClients; ++client) restart(client);

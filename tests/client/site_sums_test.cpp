@@ -59,6 +59,22 @@ TEST_P(Lies, AnotherScaleForOneClientSpoilsTheSum) {
   EXPECT_FALSE(server_.reads_update(sum));
 }
 
+// A foreign loop takes the order of its tensors from the server, so equal bytes may be another model.
+TEST_P(Lies, AnotherOrderOfTensorsForOneClientSpoilsTheSum) {
+  const auto in_order = [](const char* first, const char* second) {
+    return std::make_shared<const ParameterLayout>(std::vector<TensorSpec>{
+        {first, {2}, 0, 0, TensorRole::parameter}, {second, {2}, 0, 0, TensorRole::parameter}});
+  };
+  for (const bool lies : {false, true}) {
+    LyingServer server(folder_ / std::to_string(lies), GetParam(), {{"client.state_dir", ""}});
+    for (ClientId client = 0; client < LyingServer::kClients; ++client)
+      server.restart(client, {}, lies && client == 0 ? in_order("b", "a") : in_order("a", "b"));
+    SumServer sum = server.prepare(server.terms({1, 0}));
+    EXPECT_EQ(server.mask(sum), 0);
+    EXPECT_EQ(server.reads_update(sum), !lies);
+  }
+}
+
 TEST_P(Lies, AnotherLearningRateForOneClientKeepsItOut) {
   server_.restart(0, {{"client.lr", "0.37"}});
   EXPECT_THAT(why_declined(server_.ask(server_.begin(server_.terms({1, 0})), 0)), HasSubstr("another run"));

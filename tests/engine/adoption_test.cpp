@@ -92,12 +92,15 @@ TEST(Adoption, NamesAContradictionWithBothValues) {
 
 // Whoever adds a key to this list has made sure that no code opens or connects to its value.
 TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
-  const std::set<std::string> travelling{
-      "client.class_weights", "compression.skip", "data.categorical",   "data.classes",
-      "data.client_column",   "data.columns",     "data.deviation",     "data.drop",
-      "data.label",           "data.mean",        "data.merge_classes", "model.file_checksum",
-      "model.mlp.hidden",     "model.personal",   "topology.tree.sync", "topology.tree.fanout",
-      "data.inputs",          "model.frozen_checksum"};
+  const std::set<std::string> travelling{"client.class_weights", "compression.skip",
+                                         "data.categorical",     "data.classes",
+                                         "data.client_column",   "data.columns",
+                                         "data.deviation",       "data.drop",
+                                         "data.label",           "data.mean",
+                                         "data.merge_classes",   "model.file_checksum",
+                                         "model.mlp.hidden",     "model.personal",
+                                         "topology.tree.sync",   "topology.tree.fanout",
+                                         "data.inputs",          "model.frozen_checksum"};
   auto schema = std::make_shared<OptionSchema>(*full_schema());
   schema->add(text_option("model.cache", "", "a key whose author has not thought of scopes"));
   const Options given(schema);
@@ -185,6 +188,11 @@ TEST(SitePrivacy, ASitesDemandsOnSecureSumsBind) {
   EXPECT_EQ(refusal_at_site(site, secure({{"privacy.colluding", "0.3"}})), "");
   EXPECT_THAT(refusal_at_site(site, described({})), HasSubstr("bonawitz here, none at the server"));
   EXPECT_THAT(refusal_at_site({{"privacy.least_cohort", "4"}}, described({})), HasSubstr("that binds"));
+  for (const GivenKeys& as_default :
+       {GivenKeys{{"privacy.least_cohort", "3"}}, GivenKeys{{"privacy.lost", "0.25"}}}) {
+    EXPECT_THAT(refusal_at_site(as_default, described({})), HasSubstr("that binds"));
+    EXPECT_EQ(refusal_at_site({as_default[0], {"privacy.secure_aggregation", "none"}}, described({})), "");
+  }
   EXPECT_EQ(joined_site({{"privacy.least_cohort", "8"}}, secure({})).integer("privacy.least_cohort"), 8);
   EXPECT_THAT(refusal_at_site({{"privacy.least_cohort", "9"}}, secure({})), HasSubstr("least_cohort = 9"));
   for (const GivenKeys& weaker :

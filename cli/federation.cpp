@@ -10,6 +10,7 @@
 #include "client/datasets/absent_data.h"
 #include "client/datasets/shared_scale.h"
 #include "client/evaluator.h"
+#include "client/models/losses.h"
 #include "client/models/model_options.h"
 #include "client/models/module_checksum.h"
 #include "client/trainers/federated_model.h"
@@ -52,7 +53,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   choose_default_model(options, data->shape());
   resolve(options, place, examples_a_client(options, *data));
   if ((place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty())
-    options.set("model.file_checksum", module_checksum(options.text("model.file")));
+    options.set("model.file_checksum", module_checksum(options.text("model.file"), has_own_loss(options)));
   if (place != RunsIn::anywhere) check_metric(options, data->shape());
   keep_measured(options, data->shape());
   model = make_federated_model(options, data->shape());

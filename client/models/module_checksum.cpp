@@ -68,13 +68,14 @@ void describe_attributes(const torch::jit::Module& module, std::ostream& out) {
 
 }  // namespace
 
-std::string module_checksum(const std::string& path) {
+std::string module_checksum(const std::string& path, bool with_loss) {
   std::ostringstream described;
   try {
     const torch::jit::Module module = load_module(path);
     for (torch::jit::Function* hook : module.type()->getForwardPreHooks()) describe_code(*hook, described);
     describe_code(module.get_method("forward").function(), described);
     for (torch::jit::Function* hook : module.type()->getForwardHooks()) describe_code(*hook, described);
+    if (with_loss) describe_code(module.get_method("loss").function(), described);
     describe_attributes(module, described);
   } catch (const std::exception&) {
     return {};  // the model's own loader names the reason

@@ -22,6 +22,18 @@ class Tagger(torch.nn.Module):
         return self.fc(self.embedding(ids).masked_fill(padding.unsqueeze(2), 0.0))
 
 
+class SquaredError(torch.nn.Linear):
+    @torch.jit.export
+    def loss(self, output, target):
+        return (output - target).square().mean()
+
+
+class AbsoluteError(torch.nn.Linear):
+    @torch.jit.export
+    def loss(self, output, target):
+        return (output - target).abs().mean()
+
+
 class Arrays(fleets.Runs):
     def write_site(self, name, ids):
         padding = ids > 15
@@ -56,6 +68,19 @@ class Arrays(fleets.Runs):
         numpy.testing.assert_array_equal(served, numpy.load(self.top / "simulated.npy"))
         said = self.finish(self.launch(f"evaluate --model {self.top}/served/model.pt --data.path {self.top}/all.npz"))
         self.assertIn("test_iou", said)
+
+    def test_a_site_with_another_loss_is_refused(self):
+        for name, kind in (("squared", SquaredError), ("absolute", AbsoluteError)):
+            script(kind(3, 2)).save(str(self.top / f"{name}.pt"))
+        x = numpy.random.default_rng(1).normal(size=(20, 3))
+        numpy.savez(self.top / "all.npz", x_train=x, y_train=x[:, :2])
+        address, data = fleets.address_of(self.free_port()), f"--data.path {self.top}/all.npz"
+        server = self.launch(f"server --data.dataset npy {data} --data.target number --data.clients 1 --run.rounds 1 "
+                             f"--model.file {self.top}/squared.pt --model.loss module --server.listen {address} "
+                             f"--run.out {self.top}/served")
+        client = f"client --server.connect {address} {data} --model.file {self.top}"
+        self.assertIn("a module with checksum", self.finish(self.launch(f"{client}/absolute.pt"), code=2))
+        self.finish(server, self.launch(f"{client}/squared.pt"))
 
 
 if __name__ == "__main__":

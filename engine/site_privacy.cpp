@@ -59,8 +59,12 @@ std::string accepted_noise(const Options& options) {
 std::string accepted_sums(const Options& options) {
   const std::string sums = "secure sums of at least " + options.raw("privacy.least_cohort") + " clients (" +
                            options.text("privacy.secure_aggregation") + "), ";
-  if (options.text("security.roster").empty())
-    return sums + "against a curious server only, since security.roster is not set";
+  if (options.text("security.roster").empty()) {
+    const bool forgets_epsilon =
+        options.text("privacy.placement") == "distributed" && options.text("client.state_dir").empty();
+    return sums + "against a curious server only, since security.roster is not set" +
+           (forgets_epsilon ? "; without client.state_dir a restart forgets the epsilon spent so far" : "");
+  }
   const bool has_record = options.text("privacy.secure_aggregation") == "bonawitz" ||
                           options.text("privacy.placement") == "distributed";
   return sums + (has_record && options.text("client.state_dir").empty()

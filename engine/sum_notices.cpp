@@ -3,6 +3,7 @@
 #include <cmath>
 #include <string>
 
+#include "client/descriptions.h"
 #include "comms/topologies/topology.h"
 #include "core/cohort_size.h"
 #include "core/logging.h"
@@ -56,6 +57,11 @@ void announce_secure_sum(const Options& options) {
       options.text("security.second_server_key").empty())
     log_warning(
         "server.second is not set: a stand-in in this process is the second server, and protects nothing");
+  const AlgorithmRules& algorithm = rules_of_algorithm(options);
+  if (algorithm.traits.client_state && !algorithm.companion.empty() && options.real("cohort.deadline_s") > 0)
+    log_warning("algorithm.name = " + options.text("algorithm.name") +
+                ": a round that cohort.deadline_s makes the server give up moves the clients' states and not "
+                "the server's, which biases the model; check sums_given_up, or use fedprox");
   constexpr double kManyRounds = 0.05;
   const double dropout = options.real("devices.dropout");
   if (dropout == 0) return;

@@ -38,6 +38,8 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       models_(host.journey().shards().shards()) {
   // Under mpirun no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.expect_returns();
+  // A job of mpirun goes back to its checkpoint as a whole, and repeats the sums since then.
+  if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->keep_in({});
 }
 
 std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {

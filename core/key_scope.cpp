@@ -39,6 +39,7 @@ constexpr auto kScopeRules = std::to_array<ScopeRule>({
     {"data.categorical", Scope::by_default},
     {"data.client_column", Scope::by_default},
     {"data.drop", Scope::by_default},
+    {"data.inputs", Scope::by_default},
     {"data.label", Scope::by_default},
     {"data.pictures.channels", Scope::by_default},
     {"privacy.repeats", Scope::by_default},

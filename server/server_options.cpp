@@ -23,7 +23,7 @@ void add_server_options(OptionSchema& schema) {
                          "the measure that best_model.pt, run.patience and the curve follow; for "
                          "data.target = number, accuracy means r2")
                  .one_of({"accuracy", "loss", "auc", "average_precision", "balanced_accuracy", "f1", "r2",
-                          "rmse", "mae"})
+                          "rmse", "mae", "iou"})
                  .local());
   schema.add(flag_option("run.tensorboard", false, "also write the metrics as an event file for TensorBoard")
                  .local());

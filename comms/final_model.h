@@ -15,7 +15,7 @@ namespace gossamer {
 struct FinalModel {
   SharedFloats values;
   Round version = 0;
-  std::optional<double> epsilon{};  // set in a private run, if it is finite
+  std::optional<double> epsilon{};            // set in a private run, if it is finite
   std::optional<double> epsilon_outsiders{};  // likewise, with privacy.placement = distributed
 };
 Frame encode_final_model(std::uint64_t run_id, const FinalModel& model);

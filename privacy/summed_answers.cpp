@@ -23,7 +23,8 @@ constexpr WideTotals kGradientDigits{3};
 constexpr WideTotals kMomentDigits{13};  // for the square of any float, times 2^53
 
 constexpr std::size_t kTotalsPerFeature = 1 + 2 * kMomentDigits.digits;
-constexpr std::size_t kEvaluationTotals = 7 + 6 * kMomentDigits.digits + kNamedMetricTotals, kTotalsPerClass = 3;
+constexpr std::size_t kEvaluationTotals = 7 + 6 * kMomentDigits.digits + kNamedMetricTotals,
+                      kTotalsPerClass = 3;
 constexpr std::size_t kGradientTotals = 2 + 3 * kGradientDigits.digits;
 
 std::uint64_t take_count(PooledTotals& totals) {

@@ -54,7 +54,7 @@ std::string limit_named(const std::string& name, const Options& options, const P
            (plan.placement == Placement::central
                 ? ", metrics.jsonl tells who took part, and a journal has the updates"
             : plan.placement == Placement::distributed ? ", and they tell who took part"
-                : "") +
+                                                       : "") +
            "; publish the model and epsilon";
   if (name == "repeats") return limit_of_repeats(options, plan);
   if (name == "row_count")

@@ -29,7 +29,7 @@ const char* own_dropout_for(const torch::jit::Node* node);
 // The effects of a call of a module, as far as the code of forward() and its hooks shows them.
 struct ScriptEffects {
   bool may_draw = false;                                        // random numbers
-  bool needs_generator = false;  // libtorch's, after forward() is rewritten
+  bool needs_generator = false;                                 // libtorch's, after forward() is rewritten
   std::set<std::pair<const c10::Type*, std::string>> assigned;  // attributes, by their class and name
 };
 ScriptEffects effects_of(const torch::jit::Module& module);

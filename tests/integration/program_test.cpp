@@ -172,7 +172,7 @@ TEST(Program, EvaluateFindsWhatTheRunFound) {
   std::snprintf(expected, sizeof expected, "test_accuracy %.4f",
                 summary.at("final_test_accuracy").get<double>());
   EXPECT_THAT(said.text, HasSubstr(expected));
-  EXPECT_EQ(std::ranges::count(said.text, '\n'), 7) << "and AUC, average precision, balanced accuracy, F1";
+  EXPECT_EQ(std::ranges::count(said.text, '\n'), 8) << "and AUC, average precision, balanced accuracy, F1, IoU";
   const Said classes =
       say(Words{"evaluate", "--by_class", "--model", (folder / "run").string() + "/best_model.pt"} + keys);
   std::snprintf(expected, sizeof expected, "test_accuracy %.4f",

@@ -7,7 +7,6 @@
 #include "client/models/layers.h"
 #include "client/models/methods.h"
 #include "client/models/native_model.h"
-#include "client/models/tap_convolution.h"
 
 namespace gossamer {
 namespace {
@@ -88,16 +87,11 @@ class ResNet18 final : public NativeModel {
     return unit;
   }
 
-  static at::Tensor convolution(const at::Tensor& x, const at::Tensor& weight, std::int64_t stride) {
-    const std::int64_t kernel = weight.size(2);
-    if (stride == 1 && kernel == 3) return same_convolution(x, weight);
-    const auto taps = tap_shape(x, weight, stride, kernel / 2, 1);
-    if (x.is_cpu() && taps && taps_are_faster(*taps)) return tap_convolution(x, weight, {}, *taps);
-    return at::conv2d(x, weight, /*bias=*/{}, stride, kernel / 2);
-  }
-
   at::Tensor apply(const Unit& unit, const at::Tensor& x, std::int64_t stride, const NormTail& tail) const {
-    const at::Tensor y = convolution(x, unit.weight, stride);
+    const std::int64_t kernel = unit.weight.size(2);
+    const at::Tensor y = stride == 1 && kernel == 3
+                             ? same_convolution(x, unit.weight)
+                             : at::conv2d(x, unit.weight, /*bias=*/{}, stride, kernel / 2);
     return normalise(y, unit.norm, training(), tail);
   }
 

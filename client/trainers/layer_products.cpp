@@ -7,7 +7,6 @@
 #include <numeric>
 #include <tuple>
 
-#include "client/models/matrix_product.h"
 #include "client/trainers/stack_kernels.h"
 #include "client/trainers/stack_pass.h"
 #include "client/trainers/vectors.h"
@@ -131,7 +130,8 @@ void LayerProducts::add_stored_squares(std::span<double> squares) {
   for (std::int64_t i = 0; i < examples_; ++i) {
     const Factors factors = factors_of(i);
     const std::span<float> gradient = std::span(stored_).subspan(static_cast<std::size_t>(i) * size, size);
-    multiply_into(view_of(gradient, {out_, in_}), factors.delta, factors.input.t());
+    at::Tensor product = view_of(gradient, {out_, in_});
+    at::mm_out(product, factors.delta, factors.input.t());
     row_squares(gradient,
                 std::span(row_).subspan(static_cast<std::size_t>(i), 1));  // while it is in the cache
   }
@@ -237,7 +237,12 @@ void LayerProducts::add_product(const at::Tensor& delta, bool add, std::span<flo
     combine(weight, add ? 1 : 0, 1, floats(gradient.contiguous()));
     return;
   }
-  multiply_into(view_of(weight, {out_, in_}), delta.t(), trace_.input, add ? 1 : 0);
+  at::Tensor sum = view_of(weight, {out_, in_});
+  if (add) {
+    sum.addmm_(delta.t(), trace_.input);
+  } else {
+    at::mm_out(sum, delta.t(), trace_.input);
+  }
 }
 
 void LayerProducts::add_table(std::span<const float> factors, bool add, std::span<float> weight) {

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/models/matrix_product.h"
 #include "client/trainers/gradients.h"
 #include "client/trainers/stack_kernels.h"
 #include "client/trainers/stack_pass.h"
@@ -28,7 +27,11 @@ class StackGradients final : public Gradients {
     const auto use_dense = [&](std::size_t layer) {
       const StackPass::Dense& dense = dense_[layer];
       const std::size_t i = 2 * (convolutions().size() + layer);
-      multiply_into(gradients_[i], dense.delta_t, dense.input, keep);
+      if (add) {
+        gradients_[i].addmm_(dense.delta_t, dense.input);
+      } else {
+        at::mm_out(gradients_[i], dense.delta_t, dense.input);
+      }
       add_rows(floats(dense.delta), keep, 1, floats(gradients_[i + 1]));
     };
     const auto use_convolution = [&](std::size_t layer, const at::Tensor& weight, const at::Tensor& bias) {
@@ -75,7 +78,7 @@ class StackGradients final : public Gradients {
     const float loss = pass_.forward(features, labels, 1);
     const auto use_dense = [&](std::size_t layer) {
       StackPass::Dense& dense = dense_[layer];
-      multiply_into(dense.weight, dense.delta_t, dense.input, step.keep, -step.rate);
+      dense.weight.addmm_(dense.delta_t, dense.input, step.keep, -step.rate);
       add_rows(floats(dense.delta), step.keep, -step.rate, floats(dense.bias));
     };
     const auto use_convolution = [&](std::size_t layer, const at::Tensor& weight, const at::Tensor& bias) {
@@ -118,8 +121,8 @@ class StackGradients final : public Gradients {
     const std::int64_t columns = dense.weight.size(1);
     const auto product = [&](std::span<float> into, std::int64_t row) {
       const std::int64_t rows = static_cast<std::int64_t>(into.size()) / columns;
-      const at::Tensor block = at::from_blob(into.data(), {rows, columns}, at::kFloat);
-      multiply_into(block, dense.delta_t.narrow(0, row, rows), dense.input);
+      at::Tensor block = at::from_blob(into.data(), {rows, columns}, at::kFloat);
+      at::mm_out(block, dense.delta_t.narrow(0, row, rows), dense.input);
     };
     if (flow.step_of(weight) % static_cast<std::size_t>(columns) != 0) {  // a row is longer than a part
       scratch_.resize(weight.size);

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "client/models/layers.h"
-#include "client/models/matrix_product.h"
 #include "client/models/pooled_kernels.h"
 #include "client/trainers/stack_kernels.h"
 
@@ -71,7 +70,7 @@ float StackPass::forward(const at::Tensor& features, const at::Tensor& labels, f
   for (std::size_t i = 0; i < dense_.size(); ++i) {
     Dense& layer = dense_[i];
     announce(flow, convolutions_.size() + i);
-    multiply_into(layer.output, layer.input, layer.weight_t);
+    at::mm_out(layer.output, layer.input, layer.weight_t);
     add_bias(floats(layer.output), floats(layer.bias), layer.relu);
   }
   Dense& last = dense_.back();
@@ -106,7 +105,7 @@ float StackPass::forward(const at::Tensor& features, const at::Tensor& labels, f
 
 void StackPass::through_dense(std::size_t layer) {
   Dense& below = dense_[layer - 1];
-  multiply_into(below.delta, dense_[layer].delta, dense_[layer].weight);
+  at::mm_out(below.delta, dense_[layer].delta, dense_[layer].weight);
   if (below.relu) mask_by_relu(floats(below.delta), floats(below.output));
 }
 

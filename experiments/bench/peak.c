@@ -4,40 +4,40 @@
 #include <time.h>
 
 #if defined(__AVX512F__)
-enum { kLanes = 16, kChains = 24 };
+enum { lanes = 16, chain_count = 24 };
 #elif defined(__AVX__)
-enum { kLanes = 8, kChains = 12 };
+enum { lanes = 8, chain_count = 12 };
 #elif defined(__aarch64__)
-enum { kLanes = 4, kChains = 24 };
+enum { lanes = 4, chain_count = 24 };
 #else
-enum { kLanes = 4, kChains = 12 };
+enum { lanes = 4, chain_count = 12 };
 #endif
-enum { kSteps = 4000000, kTries = 20 };
+enum { steps = 4000000, tries = 20 };
 
-typedef float Vector __attribute__((vector_size(kLanes * sizeof(float))));
+typedef float Vector __attribute__((vector_size(lanes * sizeof(float))));
 
 // Volatile, so that the compiler can neither precompute nor drop the loop.
 static volatile float factor = 0.5F;
 static volatile Vector sink;
 
 static double rate(void) {
-  Vector chains[kChains];
+  Vector chains[chain_count];
   const Vector by = (Vector){0} + factor;
 #pragma GCC unroll 24
-  for (int k = 0; k < kChains; ++k) chains[k] = by + (float)k;
+  for (int k = 0; k < chain_count; ++k) chains[k] = by + (float)k;
   const clock_t start = clock();
-  for (int step = 0; step < kSteps; ++step) {
+  for (int step = 0; step < steps; ++step) {
 #pragma GCC unroll 24
-    for (int k = 0; k < kChains; ++k) chains[k] = chains[k] * by + by;
+    for (int k = 0; k < chain_count; ++k) chains[k] = chains[k] * by + by;
   }
 #pragma GCC unroll 24
-  for (int k = 0; k < kChains; ++k) sink = chains[k];
-  return 2.0 * kLanes * kChains * kSteps * CLOCKS_PER_SEC / (double)(clock() - start);
+  for (int k = 0; k < chain_count; ++k) sink = chains[k];
+  return 2.0 * lanes * chain_count * steps * CLOCKS_PER_SEC / (double)(clock() - start);
 }
 
 int main(void) {
   double best = 0;
-  for (int i = 0; i < kTries; ++i) {
+  for (int i = 0; i < tries; ++i) {
     const double found = rate();
     if (found > best) best = found;
   }

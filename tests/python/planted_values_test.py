@@ -99,6 +99,8 @@ class PlantedValues(Federations):
                 self.assertLessEqual(found_in(files_of(run.folder, True)), {"state"})
                 kept = {key: value for key, value in keys.items()
                         if key.startswith(("privacy.", "compression.", "server.evaluate", "run.rounds"))}
+                if kept.get("privacy.secure_aggregation") == "two_servers":  # only a simulation has a stand-in
+                    kept["privacy.secure_aggregation"] = "bonawitz"
                 heard = self.tapped(folder / "served", {**kept, "cohort.fraction": 1, "server.checkpoint_every": 2})
                 files = files_of(folder / "served", False) + files_of(folder / "served", True)
                 self.assertEqual(found_in(heard + files), set())

@@ -15,6 +15,7 @@ inline void expect_same(const TensorFunction& ours, const TensorFunction& refere
                         const std::vector<at::Tensor>& inputs, double tolerance) {
   const auto run = [&](const TensorFunction& function) {
     std::vector<at::Tensor> leaves;
+    leaves.reserve(inputs.size());
     for (const at::Tensor& input : inputs) leaves.push_back(input.detach().clone().set_requires_grad(true));
     std::vector<at::Tensor> results{function(leaves)};
     results[0].backward(at::arange(1.0, static_cast<double>(results[0].numel()) + 1, at::kFloat)

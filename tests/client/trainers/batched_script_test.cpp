@@ -127,8 +127,8 @@ TEST(BatchedScript, NormsAndPooling) {
       "y = torch.group_norm(x * self.w6, 2, self.w4, self.f4)",
       "y = torch.instance_norm(x * self.w6, self.w4, self.v4, None, None, True, 0.1, 1e-5, False)",
       "y = torch.prelu(x - 0.5, self.w4) + torch.prelu(0.5 - x, self.w1)",
-      "y = torch.max_pool2d(x * self.w6, [2, 2]) + torch.avg_pool2d(x, [2, 2]) * "
-      "torch.adaptive_avg_pool2d(x, [1, 1])",
+      "y = torch.max_pool2d(x * self.w6, [2, 2]) + torch.avg_pool2d(x, [2, 2])",
+      "y = x * torch.adaptive_avg_pool2d(x * self.w6, [1, 1])",
       "y = torch.max_pool1d(x.flatten(2), [2]) + torch.adaptive_max_pool1d(x[:, 0], [1])[0][:, :4]",
       "y = torch.pixel_shuffle(torch.constant_pad_nd(x * self.w6, [1, 0, 0, 2], 0.5), 2)",
   });

@@ -55,7 +55,6 @@ def run_json(words: list[str], accepted: tuple[int, ...] = (0,)) -> list[dict]:
 def write_mobile_net(path: str) -> None:
     """Depthwise separable convolutions with batch norm, for images of 3x32x32."""
     try:
-        import torch
         from torch import nn
         from torch.jit._script import script
     except ImportError as error:

@@ -13,7 +13,9 @@ TEST(ManPage, HasEveryCommandWithItsFlagsAndEveryKey) {
   schema.add(text_option("model.name", "mlp", "what is trained").one_of({"mlp", "cnn"}));
   const std::string page = man_page(commands(), schema);
   for (const CommandSpec& spec : commands()) {
-    EXPECT_THAT(page, HasSubstr("\\fBgossamer " + spec.name));
+    std::string name;
+    for (const char letter : spec.name) name += letter == '-' ? "\\-" : std::string(1, letter);
+    EXPECT_THAT(page, HasSubstr("\\fBgossamer " + name));
     for (const CommandFlag& flag : spec.flags) EXPECT_THAT(page, HasSubstr("\\fB\\-\\-" + flag.name));
   }
   EXPECT_THAT(page, HasSubstr(".TP\n\\fBmodel.name = mlp\\fR\nwhat is trained (mlp, cnn)\n"));

@@ -151,7 +151,8 @@ at::Tensor script_group_norm(const at::Tensor& x, std::int64_t groups, const Opt
 
 at::Tensor script_linear(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias) {
   if (x.dim() > 0 && is_host_floats(x, x.dim()) && is_host_floats(weight, 2) &&
-      x.size(-1) == weight.size(1) && (!bias || is_per_channel(bias, weight.size(0))))
+      x.size(-1) == weight.size(1) && (!bias || is_per_channel(bias, weight.size(0))) &&
+      static_cast<std::size_t>(weight.size(0)) >= kPanelColumns)
     return linear_layer(x, weight, bias);
   return at::linear(x, weight, bias);
 }

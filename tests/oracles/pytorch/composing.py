@@ -224,7 +224,7 @@ class Composer:
                    "x = {}(x.transpose(1, 2))[0].transpose(1, 2)")
 
     def linear(self):
-        self.layer(f"Linear({self.shape[-1]}, {self.pick(5, 8, 16)}, bias={self.pick(True, True, False)})")
+        self.layer(f"Linear({self.shape[-1]}, {self.pick(5, 16, 40)}, bias={self.pick(True, True, False)})")
 
     def tied(self):
         """Two layers with one weight: the same, or its transpose."""

@@ -30,6 +30,7 @@ fi
 export COMPOSE_PROJECT_NAME=gossamer-test-$$ COMPOSE_FILE=compose.yml
 RESULTS=$(mktemp -d)
 export RESULTS CLIENTS=10
+# Nothing may be up yet, and a failure here must not hide the result of the test.
 cleanup() {
   COMPOSE_FILE=compose.yml:compose.tree.yml:compose.second.yml \
     "${compose[@]}" down --volumes --remove-orphans >/dev/null 2>&1 || true

@@ -2,6 +2,7 @@ gossamer_library(gossamer_peers
   SOURCES compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
           peer_protocol.cpp peer_recorder.cpp public_copies.cpp shared_scaler_mean.cpp
           meeting_members.cpp membership.cpp membership_keeper.cpp membership_member.cpp surviving_sums.cpp
+          repeatable_mean.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_server)
 # Loops over floats: see client/CMakeLists.txt.
 set_source_files_properties(peer_model.cpp PROPERTIES COMPILE_OPTIONS -fno-math-errno)

@@ -90,6 +90,13 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
                                                                    : MeanForm::gather;
 }
 
+MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
+                                          const Topology& topology, int world_size) {
+  const auto form = form_named(options.text("compression.all_reduce"));
+  if (form && !can_take(*form, options, topology, layout, world_size)) return MeanForm::gather;
+  return form_of_compressed_mean(options, layout, topology, world_size);
+}
+
 Routes routes_of_compressed_mean(const Topology& topology, Rank self, int world_size, MeanForm form) {
   Routes routes = form == MeanForm::reduce_scatter ? topology.all_reduce_routes(self, world_size).back()
                                                    : topology.gather_routes(self, world_size);
@@ -104,7 +111,13 @@ std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, con
                                                      const Topology& topology, Rank self, int world_size) {
   if (topology.kind() != TopologyKind::all_reduce)
     throw std::logic_error("make_compressed_mean: this topology is no all-reduce");
-  const MeanForm form = form_of_compressed_mean(options, layout, topology, world_size);
+  return make_compressed_mean(options, layout, topology, self, world_size,
+                              form_of_compressed_mean(options, layout, topology, world_size));
+}
+
+std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, const ParameterLayout& layout,
+                                                     const Topology& topology, Rank self, int world_size,
+                                                     MeanForm form) {
   if (form == MeanForm::shared_scaler)
     return std::make_unique<SharedScalerMean>(options, layout, topology, self, world_size);
   return std::make_unique<PayloadMean>(options, layout, topology, self, world_size,

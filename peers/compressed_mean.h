@@ -50,10 +50,17 @@ class CompressedMean : public MessageHandler {
 MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                  const Topology& topology, int world_size);
 
+// The same, but gather in place of a form that so many ranks cannot take.
+MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
+                                          const Topology& topology, int world_size);
+
 // Of vectors of this layout. Throws std::logic_error where the topology is no all-reduce, ConfigError like
 // form_of_compressed_mean().
 std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, const ParameterLayout& layout,
                                                      const Topology& topology, Rank self, int world_size);
+std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, const ParameterLayout& layout,
+                                                     const Topology& topology, Rank self, int world_size,
+                                                     MeanForm form);
 
 // The form that a mean takes, and what all ranks together send in one, with prefixes. Throws like
 // form_of_compressed_mean().

@@ -89,9 +89,8 @@ void Keeper::decide() {
     blame(rarest->first, std::nullopt);
     return dissolve();
   }
-  constexpr std::uint64_t kOddFactor = 0x9E3779B97F4A7C15;
-  state_ = {state_.step + 1, state_.hash * kOddFactor + holders.begin()->first};
-  has_counted_ = true;
+  before_ = std::exchange(state_, state_.next(holders.begin()->first));
+  counted_in_ = number_;
   failures_ = 0;
   blamed_.clear();
   votes_.clear();
@@ -105,16 +104,16 @@ void Keeper::form() {
   if (!members_.empty() || !awaited_.empty()) return;
   if (failures_ >= kAttempts) expel_worst();
   if (ready_.size() < min_members_) return;
-  const std::optional<Mark> state = has_counted_ ? state_ : newest_state();
-  const auto holds = [&](const auto& entry) { return state && entry.second.state == state; };
-  const auto first = std::ranges::find_if(ready_, holds);
+  const std::optional<Mark> state = number_ > 0 ? state_ : newest_state();
+  const auto has_it = [&](const auto& entry) { return state && holds(entry.second, *state); };
+  const auto first = std::ranges::find_if(ready_, has_it);
   if (first == ready_.end()) {
     actions_.emplace_back(StateIsLost{});
     return;
   }
   state_ = *state;
   Membership formed{
-      {0, {first->first}, {first->second.address}}, state_, !std::ranges::all_of(ready_, holds)};
+      {0, {first->first}, {first->second.address}}, state_, !std::ranges::all_of(ready_, has_it)};
   for (const auto& [client, ready] : ready_) {
     number_ = std::max(number_, ready.number);
     members_.insert(client);
@@ -140,6 +139,11 @@ void Keeper::expel_worst() {
   forget(worst);
   actions_.emplace_back(Expel{worst, "sums with it failed " + std::to_string(kAttempts) +
                                          " times in a row; can the peers reach each other's client.listen?"});
+}
+
+// A member that has missed the last verdict still has the sum, and applies it.
+bool Keeper::holds(const Ready& ready, const Mark& state) const {
+  return ready.state == state || (counted_in_ > 0 && ready.number == counted_in_ && ready.state == before_);
 }
 
 // The verdict of an earlier keeper may have reached some members only.

@@ -27,7 +27,7 @@ class Keeper {
     ClientId client;
     std::string reason;
   };
-  // No peer that is here holds the state.
+  // No peer that is here holds the state. The keeper goes on if one comes.
   struct StateIsLost {};
   using Action = std::variant<Send, Expel, StateIsLost>;
   using Actions = std::vector<Action>;
@@ -52,6 +52,7 @@ class Keeper {
   void decide();
   void form();
   void expel_worst();
+  bool holds(const Ready& ready, const Mark& state) const;
   std::optional<Mark> newest_state() const;
   Actions take_actions() { return std::exchange(actions_, {}); }
 
@@ -60,9 +61,10 @@ class Keeper {
   std::set<ClientId> awaited_;  // before the next membership
   std::map<ClientId, Ready> ready_;
   std::set<ClientId> members_;  // empty between memberships
-  std::uint64_t number_ = 0;
+  std::uint64_t number_ = 0;    // above 0: state_ is the only valid one
   Mark state_;
-  bool has_counted_ = false;  // a sum; from then on state_ is the only valid one
+  Mark before_;                   // the last verdict
+  std::uint64_t counted_in_ = 0;  // that verdict's membership
   std::map<ClientId, std::uint64_t> votes_;
   Round allowed_ = std::numeric_limits<Round>::max();
   int failures_ = 0;  // since the last verdict or loss

@@ -5,11 +5,22 @@
 
 namespace gossamer::membership {
 
+void Member::hold(const Mark& state) noexcept {
+  state_ = state;
+  voted_for_.reset();
+  has_verdict_ = false;
+}
+
 void Member::heard(const Order& order) {
   if (const auto* formed = std::get_if<Membership>(&order)) {
     const auto& members = formed->group.members;
     if (phase_ != Phase::ready || std::ranges::find(members, self_) == members.end()) return;
+    if (voted_for_ == formed->state) {  // the verdict was lost with a connection
+      state_ = voted_for_;
+      has_verdict_ = true;
+    }
     if (state_ != formed->state && (!formed->copies || members.front() == self_)) return;
+    voted_for_.reset();
     membership_ = *formed;
     if (!lacks_state()) number_of_state_ = membership_.group.number;
     phase_ = Phase::connecting;
@@ -18,6 +29,7 @@ void Member::heard(const Order& order) {
         verdict->state.step != state_->step + 1)
       return;
     state_ = verdict->state;
+    voted_for_.reset();
     has_verdict_ = true;
     phase_ = verdict->is_last ? Phase::called : Phase::summing;
   } else if (phase_ != Phase::ready) {  // otherwise the call has crossed the answer
@@ -54,6 +66,7 @@ void Member::copied() noexcept {
 
 Vote Member::summed(std::uint64_t checksum) noexcept {
   phase_ = Phase::voted;
+  voted_for_ = state_->next(checksum);
   return {self_, membership_.group.number, state_->step + 1, checksum};
 }
 

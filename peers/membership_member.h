@@ -19,8 +19,8 @@ class Member {
 
   explicit Member(ClientId self) : self_(self) {}
 
-  // The state with which the peer begins. Without one it is a newcomer.
-  void hold(const Mark& state) { state_ = state; }
+  // The state with which the peer begins. Without one it is a newcomer. Not within a membership.
+  void hold(const Mark& state) noexcept;
   // Orders that do not fit are ignored.
   void heard(const Order& order);
   // The connection to the keeper is new, and the keeper may be too.
@@ -28,6 +28,7 @@ class Member {
 
   Duty duty() const noexcept;
   const Membership& membership() const noexcept { return membership_; }
+  const std::optional<Mark>& state() const noexcept { return state_; }
   bool lacks_state() const noexcept { return state_ != membership_.state; }
 
   Ready listening(std::string address);
@@ -46,6 +47,7 @@ class Member {
   bool has_verdict_ = false;
   Membership membership_;
   std::optional<Mark> state_;
+  std::optional<Mark> voted_for_;  // until a verdict or the next membership
   std::uint64_t number_of_state_ = 0;
   std::optional<ClientId> suspect_;
 };

@@ -167,8 +167,9 @@ ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
 
 void PeerProcess::begin_surviving() {
   const ClientId self = place_.clients.front();
-  const auto read_model = [this, self](std::span<float> values) {
-    std::ranges::copy(protocol_->model_of(self).values(), values.begin());
+  const auto read_model = [this, self] {
+    const auto values = protocol_->model_of(self).values();
+    return FloatBuffer(values.begin(), values.end());
   };
   const auto keeps_waiting = [this] {
     pump_all();

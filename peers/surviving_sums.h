@@ -9,6 +9,7 @@
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/link_source.h"
 #include "peers/membership_member.h"
+#include "peers/repeatable_mean.h"
 
 namespace gossamer {
 
@@ -20,19 +21,21 @@ class SurvivingSums {
   struct Surroundings {
     ClientId self = 0;
     std::uint64_t run_id = 0;
-    std::size_t state_floats = 0;                      // the same at all peers
-    std::function<void(std::span<float>)> read_state;  // for a newcomer
-    std::function<void(const Frame&)> tell;            // queues a frame for the keeper
+    std::size_t most_state_floats = 0;         // a longer state is its sender's fault
+    std::function<FloatBuffer()> read_state;   // for a newcomer: the state after the last sum that counted
+    std::function<void(const Frame&)> tell;    // queues a frame for the keeper
     // Called while a link is being made. It passes the keeper's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
+    RepeatableMean* mean = nullptr;  // for start_mean(); outlives the sums
   };
 
-  // The sum counts for all members. The caller applies it before the next progress().
+  // The step counts for all members. The caller applies it before the next progress().
   struct Counted {
-    std::span<const float> sum;
-    ExchangeBytes bytes;  // of the attempt that counted
+    std::span<const float> sum;  // after start_mean() the mean; empty after vote()
+    ExchangeBytes bytes;         // of the attempt that counted
+    int members = 0;             // in that attempt
   };
-  // The caller takes this state instead of its own. An input that was started is dropped.
+  // The caller takes this state instead of its own. An input that was started is dropped, and the residual.
   struct Adopted {
     Round step;
     FloatBuffer state;
@@ -43,38 +46,69 @@ class SurvivingSums {
   SurvivingSums(const Topology& topology, LinkSource& links, Surroundings surroundings);
 
   // As membership::Member's. heard() only takes note, so it may be called at any time.
-  void hold(const membership::Mark& state) { member_.hold(state); }
+  void hold(const membership::Mark& state);
   void reconnected() noexcept { member_.reconnected(); }
   Result<std::monostate> heard(const Frame& order);
+  const std::optional<membership::Mark>& state() const noexcept { return member_.state(); }
+  // The newest membership.
+  const LinkGroup& group() const noexcept { return member_.membership().group; }
 
-  // The input of the next step. It is only read, once per attempt, and stays until an outcome.
-  void start(std::span<const float> input) { input_ = input; }
-  // Waits only while it makes a link.
-  Outcome progress();
+  // The input of the next step. It is only read, once per attempt, and stays until an outcome. All members
+  // begin a step by the same function.
+  void start(std::span<const float> input) { input_ = Input{input}; }
+  // The same for a weighted mean of compressed inputs, as CompressedMean::begin().
+  void start_mean(std::span<const float> input, float weight, MessageContext context) {
+    input_ = Input{input, weight, context};
+  }
+  // Waits while it makes a link, and for the next segment up to `until`. Throws RunError if the input of a
+  // mean is not finite.
+  Outcome progress(Link::Clock::time_point until = Link::Clock::time_point::min());
+
+  // Instead of start(), at rest: the caller runs any collectives, and votes with a checksum of their result
+  // or names the rank that broke them. It gives up as soon as the sums are not at rest. If they come to
+  // rest again without an outcome, it repeats the step, over a collective with a higher links_made().
+  AllReduce& collective() noexcept { return *all_reduce_; }
+  std::uint64_t links_made() const noexcept { return links_made_; }
+  void vote(std::uint64_t checksum, ExchangeBytes bytes);
+  void broke(Rank rank) { member_.broke(rank); }
 
   // Whether progress() has nothing to do until start(): the time to compute the next input.
   bool is_at_rest() const noexcept { return member_.duty() == Duty::sum && !input_; }
-  // Whether it has nothing to do until heard().
+  // Whether the caller may sleep until heard(), but only for milliseconds: progress() sends segments again
+  // that have arrived damaged.
   bool waits_for_keeper() const noexcept { return member_.duty() == Duty::wait; }
 
  private:
   using Duty = membership::Member::Duty;
+  struct Input {
+    std::span<const float> values;
+    std::optional<float> weight{};  // set for a mean
+    MessageContext context{};
+  };
+  enum class UnderWay : std::uint8_t { nothing, length, state, step };
 
   void listen();
   void connect();
   Outcome copy();
   void sum();
+  void average();
+  Counted apply();
   bool is_complete();
 
   const Topology& topology_;
   LinkSource& links_;
   Surroundings surroundings_;
   membership::Member member_;
-  std::optional<std::span<const float>> input_;
-  ExchangeBytes bytes_;
-  bool is_under_way_ = false;
-  FloatBuffer values_;  // before the collective, which may read them until it is destroyed
-  std::unique_ptr<AllReduce> all_reduce_;
+  std::optional<Input> input_;
+  Counted voted_for_;
+  UnderWay under_way_ = UnderWay::nothing;
+  std::uint64_t links_made_ = 0;
+  Link::Clock::time_point until_ = Link::Clock::time_point::min();  // of the last progress()
+  CompressedMean* mean_ = nullptr;      // of the attempt
+  FloatBuffer values_, length_, state_;  // before the link, which may read them until it is destroyed
+  std::unique_ptr<Link> link_;
+  std::unique_ptr<AllReduce> all_reduce_;  // both borrow the link
+  std::optional<MessageExchange> messages_;
 };
 
 }  // namespace gossamer

@@ -175,7 +175,7 @@ class Story {
     life.sums.emplace(
         *topology_, life,
         SurvivingSums::Surroundings{
-            id, 0, floats_, [&life](std::span<float> out) { std::ranges::copy(life.state, out.begin()); },
+            id, 0, floats_, [&life] { return life.state; },
             [&life](const Frame& frame) { life.up.push_back(frame); }, [] { return true; }});
     return life;
   }

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "cli/commands.h"
+#include "cli/directions_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/shared_scale.h"
@@ -70,6 +71,13 @@ int pca_command(const CommandLine& line) {
       principal_directions(noisy_second_moments(*examples, noise, *source), dimensions);
   write_examples(folder, "train", directions, *examples);
   write_examples(folder, "test", directions, *data->test());
+  const at::Tensor floats = directions.to(at::kFloat).contiguous();
+  const DataDescription described = describe_data(options, *data);
+  const bool has_measured = options.raw("data.standardize") != "false" ||
+                            (described.missing == MissingRule::mean && line.options.text("data.fill").empty());
+  write_directions(folder, {described,
+                            {floats.data_ptr<float>(), floats.data_ptr<float>() + floats.numel()},
+                            noise == 0 || seed >= 0 || has_measured});
   std::string ini =
       "[data]\ndataset = npy\npath = " + std::filesystem::absolute(folder).string() + "\nclients = 1\n";
   if (noise > 0) {

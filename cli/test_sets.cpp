@@ -8,6 +8,7 @@
 #include "client/datasets/array_options.h"
 #include "client/datasets/data_changes.h"
 #include "client/datasets/example_sets.h"
+#include "client/datasets/new_examples.h"
 #include "client/datasets/pictures.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -181,6 +182,28 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
                                           : test_set_of(saved, name, examples));
   }
   return tests;
+}
+
+std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedModel& saved,
+                                                                 const TestSets& tests,
+                                                                 std::int64_t most_clients) {
+  if (saved.federation ? !saved.federation->has_data : !tests.data) return {};
+  const FederatedData& data = saved.federation ? *saved.federation->data : *tests.data;
+  std::vector<std::shared_ptr<const ExampleSet>> sets;
+  const std::int64_t count = std::min(data.clients(), most_clients);
+  for (std::int64_t i = 0; i < count; ++i) {
+    LabelledExamples examples;
+    examples.set = data.client(static_cast<ClientId>(i * data.clients() / count));
+    if (!saved.federation) examples.set = test_set_of(saved, "the training data", examples).examples;
+    if (examples.set->size() > 0) sets.push_back(examples.set);
+  }
+  return sets;
+}
+
+std::shared_ptr<const ExampleSet> unlabelled_set_for(const SavedModel& saved, const std::string& file) {
+  LabelledExamples examples;
+  examples.set = read_new_examples(saved.description.data, file).examples;
+  return test_set_of(saved, file, examples).examples;
 }
 
 }  // namespace gossamer

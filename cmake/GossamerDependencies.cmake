@@ -101,6 +101,25 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_WITH_TORCH AND NOT GOSSAMER_WITH_GLOO STREQUAL
   endif()
 endif()
 
+# Only ONNX's messages, and not by its CMake files: these declare targets that some builds of libtorch have too. PyTorch's
+# own builds hide their copies of ONNX and Protocol Buffers, so the distribution's work beside them.
+set(GOSSAMER_HAVE_ONNX OFF)
+if(GOSSAMER_WITH_TORCH AND NOT GOSSAMER_WITH_ONNX STREQUAL "OFF")
+  find_path(GOSSAMER_ONNX_INCLUDE onnx/onnx-ml.pb.h)
+  find_library(GOSSAMER_ONNX_LIBRARY libonnx_proto.so)  # libtorch's archives have a static one, in another namespace
+  pkg_check_modules(PROTOBUF_FOR_ONNX QUIET IMPORTED_TARGET GLOBAL protobuf)
+  if(GOSSAMER_ONNX_INCLUDE AND GOSSAMER_ONNX_LIBRARY AND PROTOBUF_FOR_ONNX_FOUND)
+    set(GOSSAMER_HAVE_ONNX ON)
+    gossamer_own_headers(PROTOBUF_FOR_ONNX)
+    add_library(gossamer_onnx INTERFACE)
+    target_include_directories(gossamer_onnx SYSTEM INTERFACE ${GOSSAMER_ONNX_INCLUDE})
+    target_compile_definitions(gossamer_onnx INTERFACE ONNX_ML=1 ONNX_NAMESPACE=onnx)
+    target_link_libraries(gossamer_onnx INTERFACE ${GOSSAMER_ONNX_LIBRARY} PkgConfig::PROTOBUF_FOR_ONNX)
+  elseif(GOSSAMER_WITH_ONNX STREQUAL "ON")
+    gossamer_missing("ONNX" "libonnx-dev libprotobuf-dev")
+  endif()
+endif()
+
 include(GossamerCuda)
 
 if(GOSSAMER_BUILD_TESTS)

@@ -17,14 +17,14 @@ packages=(
   libtorch-dev libopenblas0-pthread libopenmpi-dev openmpi-bin libzmq3-dev cppzmq-dev libcereal-dev
   libboost-program-options-dev libgtest-dev libgmock-dev libbenchmark-dev libspdlog-dev nlohmann-json3-dev
   libxxhash-dev libhwy-dev libsodium-dev zlib1g-dev gnuplot-nox libjs-chart.js
-  libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev
+  libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev libprotobuf-dev
 )
 # Clang brings libFuzzer; torch for Python loads the models that the program saves; Gloo is what all-reduce is
 # compared with. The second line is for scripts/lint.sh; scikit-learn is what first models are compared with.
 test_packages=(
   clang libclang-rt-dev python3-torch python3-numpy python3-pil libgloo-dev git curl
   clang-format clang-tidy shellcheck flake8 mypy
-  python3-sklearn python3-pandas python3-cloudpickle python3-matplotlib
+  python3-sklearn python3-pandas python3-cloudpickle python3-matplotlib python3-onnx
 )
 slow_packages=(debootstrap iproute2 hostname python3 python3-venv slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium)
 # One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.

@@ -84,11 +84,15 @@ void check_missing(const Options& options) {
                       "nothing is replaced; use data.missing = mean");
 }
 
-bool is_missing(std::string_view field) {
+std::span<const std::string_view> missing_words() {
   static constexpr std::array<std::string_view, 16> kWords{"",     "NA",   "na",  "N/A", "n/a",  "#N/A",
                                                            "#NA",  "<NA>", "NaN", "nan", "-NaN", "-nan",
                                                            "NULL", "null", "\\N", "?"};
-  return std::ranges::find(kWords, field) != kWords.end();
+  return kWords;
+}
+
+bool is_missing(std::string_view field) {
+  return std::ranges::find(missing_words(), field) != missing_words().end();
 }
 
 bool is_missing_number(std::string_view field) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -22,6 +23,8 @@ void check_missing(const Options& options);
 // Whether a field of a table says that its value is missing, as pandas, R, spreadsheets, databases and the
 // UCI repository write it.
 bool is_missing(std::string_view field);
+// All such fields.
+std::span<const std::string_view> missing_words();
 // The same for columns of numbers, in which a dash, a point or "none" say so too. Elsewhere these may be
 // names.
 bool is_missing_number(std::string_view field);

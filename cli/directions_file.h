@@ -1,0 +1,17 @@
+#pragma once
+
+#include <filesystem>
+
+#include "client/export/onnx_model.h"
+
+// The file in which gossamer pca leaves its projection for gossamer export.
+namespace gossamer {
+
+inline constexpr const char* kDirectionsFile = "directions.safetensors";
+
+// Throws RunError.
+void write_directions(const std::filesystem::path& folder, const Projection& projection);
+// Throws FileError.
+Projection read_directions(const std::filesystem::path& folder);
+
+}  // namespace gossamer

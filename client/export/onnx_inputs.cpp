@@ -1,0 +1,173 @@
+#include "client/export/onnx_inputs.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <limits>
+#include <numeric>
+#include <optional>
+
+#include "client/datasets/array_inputs.h"
+#include "client/datasets/feature_columns.h"
+#include "client/models/network.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+// Not set unless each category is a number that a float tells from its neighbours.
+std::optional<std::vector<float>> categories_as_numbers(const FeatureColumn& column) {
+  constexpr float kFirstInexact = 1 << 24;
+  std::vector<float> numbers;
+  for (const std::string& category : column.categories) {
+    float number = 0;
+    const char* const end = category.data() + category.size();
+    const auto parsed = std::from_chars(category.data(), end, number);
+    if (parsed.ec != std::errc{} || parsed.ptr != end || !(std::abs(number) < kFirstInexact) ||
+        std::ranges::count(numbers, number) > 0)
+      return std::nullopt;
+    numbers.push_back(number);
+  }
+  return numbers;
+}
+
+// The texts that the reader of tables takes for this category: it turns commas into blanks, and ignores the
+// blank behind a separator.
+std::vector<std::string> spellings_of(const std::string& category) {
+  constexpr std::size_t kMostSpellings = 16;
+  std::vector<std::string> spellings{category};
+  const auto vary = [&](const char* blanks) {
+    for (std::size_t at = category.find(blanks); at != std::string::npos;
+         at = category.find(blanks, at + 1)) {
+      const std::size_t known = spellings.size();
+      for (std::size_t i = 0; i < known && known < kMostSpellings; ++i) {
+        spellings.push_back(spellings[i]);
+        spellings.back()[at] = ',';
+      }
+    }
+  };
+  vary("  ");
+  vary(" ");
+  for (std::size_t i = 0, known = spellings.size(); i < known; ++i) spellings.push_back(' ' + spellings[i]);
+  return spellings;
+}
+
+// [n, 1] floats: the category's number, -1 for another text, and NaN for a missing value.
+std::string category_numbers(OnnxGraph& graph, const std::string& texts, const FeatureColumn& column) {
+  constexpr std::int64_t kMissing = -2;
+  std::map<std::string, std::int64_t> numbers;
+  for (std::size_t i = 0; i < column.categories.size(); ++i)
+    numbers.emplace(in_utf8(column.categories[i]), i);
+  for (std::size_t i = 0; i < column.categories.size(); ++i) {
+    for (const std::string& spelling : spellings_of(in_utf8(column.categories[i])))
+      numbers.emplace(spelling, i);
+  }
+  for (const std::string_view word : missing_words()) {
+    numbers.emplace(word, kMissing);
+    numbers.emplace(' ' + std::string(word), kMissing);
+  }
+  std::vector<std::string> keys;
+  std::vector<std::int64_t> values;
+  for (const auto& [key, value] : numbers) {
+    keys.push_back(key);
+    values.push_back(value);
+  }
+  const std::string found = graph.batch_of(
+      graph.node("LabelEncoder", {texts},
+                 {{"keys_strings", keys}, {"values_int64s", values}, {"default_int64", std::int64_t{-1}}}),
+      {1});
+  return graph.node("Where", {graph.node("Equal", {found, graph.scalar("missing", kMissing)}),
+                              graph.scalar("nan", std::numeric_limits<float>::quiet_NaN()),
+                              graph.cast(found, OnnxType::float32)});
+}
+
+std::string features_of_column(OnnxGraph& graph, const std::string& input, const FeatureColumn& column) {
+  if (column.categories.empty()) return graph.batch_of(input, {1});
+  std::optional<std::vector<float>> numbers = categories_as_numbers(column);
+  const std::string given = numbers ? graph.batch_of(input, {1}) : category_numbers(graph, input, column);
+  if (!numbers) {
+    numbers.emplace(column.categories.size());
+    std::iota(numbers->begin(), numbers->end(), 0.0F);
+  }
+  const std::string ones =
+      graph.cast(graph.node("Equal", {given, graph.list("categories", *numbers)}), OnnxType::float32);
+  return graph.node("Where", {graph.node("IsNaN", {given}), given, ones});
+}
+
+std::string floats_of_bytes(OnnxGraph& graph, const std::string& bytes) {
+  return graph.node("Div", {graph.cast(bytes, OnnxType::float32), graph.scalar("white", 255.0F)});
+}
+
+// The inputs take their names before any other value does.
+std::vector<std::string> parts_of_columns(OnnxGraph& graph, const std::vector<std::string>& names) {
+  std::vector<std::string> parts;
+  for (const std::string& name : names) {
+    const FeatureColumn column = parse_column(name);
+    parts.push_back(
+        graph.input(column.name, categories_as_numbers(column) ? OnnxType::float32 : OnnxType::text, {}));
+  }
+  for (std::size_t i = 0; i < names.size(); ++i)
+    parts[i] = features_of_column(graph, parts[i], parse_column(names[i]));
+  return parts;
+}
+
+std::vector<std::string> parts_of_arrays(OnnxGraph& graph, const std::vector<InputArray>& arrays) {
+  using Type = InputArray::Type;
+  std::vector<std::string> parts;
+  for (const InputArray& array : arrays) {
+    const OnnxType type = array.type == Type::bytes      ? OnnxType::uint8
+                          : array.type == Type::integers ? OnnxType::int64
+                          : array.type == Type::flags    ? OnnxType::flag
+                                                         : OnnxType::float32;
+    parts.push_back(graph.input(array.name, type, converted_extents(array)));
+  }
+  for (std::size_t i = 0; i < arrays.size(); ++i) {
+    const std::string floats = arrays[i].type == Type::bytes ? floats_of_bytes(graph, parts[i])
+                                                             : graph.cast(parts[i], OnnxType::float32);
+    parts[i] = graph.batch_of(floats, {element_count(arrays[i].extents)});
+  }
+  return parts;
+}
+
+// From one value for all features, per channel, or per run of features.
+OnnxTensor over_features(const std::vector<float>& values, const OnnxShape& features) {
+  if (values.size() == 1 || std::ssize(values) == features.front()) {
+    OnnxShape shape(features.size(), 1);
+    shape.front() = std::ssize(values);
+    return onnx_tensor(values, shape);
+  }
+  std::vector<float> all;
+  for (const float value : values)
+    all.insert(all.end(), static_cast<std::size_t>(element_count(features)) / values.size(), value);
+  return onnx_tensor(all, features);
+}
+
+}  // namespace
+
+std::string add_inputs(OnnxGraph& graph, const ExampleShape& shape, bool as_floats) {
+  if (shape.kind == FeatureKind::tokens) return graph.input("tokens", OnnxType::int64, shape.features);
+  if (!as_floats && (shape.arrays.size() > 1 || (!shape.names.empty() && shape.kind == FeatureKind::reals))) {
+    const auto parts =
+        shape.arrays.size() > 1 ? parts_of_arrays(graph, shape.arrays) : parts_of_columns(graph, shape.names);
+    return graph.batch_of(graph.node("Concat", parts, {{"axis", std::int64_t{1}}}), shape.features);
+  }
+  if (!as_floats && shape.kind == FeatureKind::pixels)
+    return floats_of_bytes(graph, graph.input("pixels", OnnxType::uint8, shape.features));
+  return graph.input("features", OnnxType::float32, shape.features);
+}
+
+std::string add_preparation(OnnxGraph& graph, std::string features, const DataDescription& data) {
+  const auto constant = [&](const char* name, const std::vector<float>& values) {
+    return graph.constant(name, over_features(values, data.shape.features));
+  };
+  if (!data.preparation.fill.empty())
+    features = graph.node(
+        "Where", {graph.node("IsNaN", {features}), constant("fill", data.preparation.fill), features});
+  for (const FeatureScale& scale : data.preparation.scales) {
+    features = graph.node("Sub", {features, constant("mean", scale.mean)});
+    features = graph.node("Mul", {features, constant("factor", scale.inverse_deviation)});
+  }
+  return features;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,17 @@
+#pragma once
+
+#include <string>
+
+#include "client/datasets/data_description.h"
+#include "client/export/onnx_graph.h"
+
+namespace gossamer {
+
+// Adds the graph's inputs, and returns the features as a file's reader gives them: [n, shape.features...].
+// `as_floats`: one input of these features, in place of bytes, columns or several arrays.
+std::string add_inputs(OnnxGraph& graph, const ExampleShape& shape, bool as_floats);
+
+// Fills and scales the features, like prepared().
+std::string add_preparation(OnnxGraph& graph, std::string features, const DataDescription& data);
+
+}  // namespace gossamer

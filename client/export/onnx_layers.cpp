@@ -1,0 +1,199 @@
+#include "client/export/onnx_layers.h"
+
+#include <algorithm>
+#include <stdexcept>
+
+namespace gossamer {
+namespace {
+
+// PyTorch's gates are input, forget, cell, output; ONNX's are input, output, forget, cell.
+template <class T>
+std::vector<T> with_onnx_gates(std::vector<T> values) {
+  const std::ptrdiff_t gate = std::ssize(values) / 4;
+  std::rotate(values.begin() + gate, values.begin() + 3 * gate, values.end());
+  return values;
+}
+
+class LayerWriter {
+ public:
+  LayerWriter(OnnxGraph& graph, const TrainedNetwork& trained, const IntegerNetwork& integers,
+              bool packs_zeros)
+      : graph_(graph), trained_(trained), integers_(integers), packs_zeros_(packs_zeros) {}
+
+  std::string write(const std::string& input) {
+    std::string last = values_[kNetworkInput] = rounded(kNetworkInput, input);
+    for (const Operation* operation : trained_.operations()) {
+      const std::string& x = values_.at(operation->inputs.front());
+      last = values_[operation->name] =
+          changes_nothing(*operation) ? x : rounded(operation->name, apply(*operation, x));
+    }
+    return last;
+  }
+
+ private:
+  // A grid that begins at 0 is a ReLU.
+  bool changes_nothing(const Operation& operation) const {
+    if (operation.kind == Operation::Kind::dropout && integers_.grids.empty()) return true;
+    const auto in = integers_.grids.find(operation.inputs.front()),
+               out = integers_.grids.find(operation.name);
+    if (in == integers_.grids.end() || out == integers_.grids.end() ||
+        in->second.scale != out->second.scale || in->second.zero_point != out->second.zero_point)
+      return false;
+    return operation.kind == Operation::Kind::dropout ||
+           (operation.kind == Operation::Kind::relu && in->second.zero_point == 0);
+  }
+
+  std::string rounded(const std::string& name, const std::string& value) {
+    const auto grid = integers_.grids.find(name);
+    if (grid == integers_.grids.end()) return value;
+    const std::string scale = graph_.scalar(name + ".scale", grid->second.scale);
+    const std::string zero =
+        graph_.scalar(name + ".zero_point", static_cast<std::uint8_t>(grid->second.zero_point));
+    return graph_.node("DequantizeLinear",
+                       {graph_.node("QuantizeLinear", {value, scale, zero}), scale, zero});
+  }
+
+  // ONNX's own sparse tensors spend 8 bytes on each position. These are gaps of one byte, as in Han, Mao,
+  // Dally: "Deep compression", ICLR 2016, with operators that a runtime computes once, when it loads the
+  // file.
+  template <class T>
+  std::string stored(const std::string& name, const std::vector<T>& values, const OnnxShape& shape) {
+    constexpr std::size_t kLongestGap = 255, kBytesOfOperators = 500;
+    std::vector<std::uint8_t> gaps;
+    std::vector<T> kept;
+    for (std::size_t i = 0, last = 0; packs_zeros_ && i < values.size(); ++i) {
+      if (values[i] == 0 && i > 0 && i - last < kLongestGap) continue;
+      gaps.push_back(static_cast<std::uint8_t>(i - std::exchange(last, i)));
+      kept.push_back(values[i]);
+    }
+    if (!packs_zeros_ ||
+        kept.size() * (1 + sizeof(T)) + kBytesOfOperators > values.size() * sizeof(T) * 9 / 10)
+      return graph_.constant(name, onnx_tensor(values, shape));
+    const std::string steps = graph_.cast(graph_.list(name + ".gaps", gaps), OnnxType::int64);
+    const std::string positions = graph_.node("CumSum", {steps, graph_.scalar("axis", std::int64_t{0})});
+    const std::string zeros =
+        graph_.node("ConstantOfShape", {graph_.list("size", OnnxShape{std::ssize(values)})},
+                    {{"value", onnx_tensor(std::vector<T>(1), {1})}});
+    const std::string flat = graph_.node("ScatterElements", {zeros, positions, graph_.list(name, kept)});
+    return graph_.node("Reshape", {flat, graph_.list("shape", shape)});
+  }
+
+  std::string tensor(const std::string& name, bool has_gates = false) {
+    OnnxShape shape = trained_.network.tensor(name).shape;
+    const std::int64_t rows = shape.front();
+    if (has_gates) shape.insert(shape.begin(), 1);
+    const auto ordered = [&](const auto& values) { return has_gates ? with_onnx_gates(values) : values; };
+    const std::map<std::string, OnnxAttribute> by_row{{"axis", std::int64_t{0}}};
+    if (const auto bias = integers_.biases.find(name); bias != integers_.biases.end())
+      return graph_.node(
+          "DequantizeLinear",
+          {graph_.list(name, bias->second.levels), graph_.list(name + ".scale", bias->second.scales)},
+          by_row);
+    const auto weight = integers_.weights.find(name);
+    if (weight == integers_.weights.end()) return stored(name, ordered(trained_.values.at(name)), shape);
+    const std::string levels = stored(name, ordered(weight->second.levels), shape);
+    if (integers_.grids.empty()) {
+      // Runtimes would repeat a DequantizeLinear before a float operator in each call.
+      const OnnxTensor scales = onnx_tensor(ordered(weight->second.scales), {rows, 1});
+      return graph_.node("Mul",
+                         {graph_.cast(levels, OnnxType::float32), graph_.constant(name + ".scale", scales)});
+    }
+    return graph_.node(
+        "DequantizeLinear",
+        {levels, graph_.list(name + ".scale", weight->second.scales),
+         graph_.list(name + ".zero_point", std::vector<std::int8_t>(static_cast<std::size_t>(rows)))},
+        by_row);
+  }
+
+  std::vector<std::string> with_tensors(const std::string& x, const Operation& operation) {
+    std::vector<std::string> inputs{x};
+    for (const std::string& name : operation.tensors) inputs.push_back(tensor(name));
+    return inputs;
+  }
+
+  std::string dense(const Operation& operation, const std::string& x) {
+    const bool has_steps = operation.shape.size() > 1;
+    const std::string rows = has_steps ? graph_.batch_of(x, {input_shape(operation).back()}) : x;
+    const std::string y = graph_.node("Gemm", with_tensors(rows, operation), {{"transB", std::int64_t{1}}});
+    return has_steps ? graph_.batch_of(y, operation.shape) : y;
+  }
+
+  std::string crop(const Operation& operation, const std::string& x) {
+    const std::int64_t size = operation.kernel;
+    const std::int64_t top = (input_shape(operation)[1] - size) / 2,
+                       left = (input_shape(operation)[2] - size) / 2;
+    return graph_.node("Slice", {x, graph_.list("starts", OnnxShape{top, left}),
+                                 graph_.list("ends", OnnxShape{top + size, left + size}),
+                                 graph_.list("axes", OnnxShape{2, 3})});
+  }
+
+  std::string lstm(const Operation& operation, const std::string& x) {
+    const std::int64_t width = operation.shape.back();
+    const std::map<std::string, OnnxAttribute> swapped{{"perm", OnnxShape{1, 0, 2}}};
+    std::vector<float> biases = with_onnx_gates(trained_.values.at(operation.tensors[2]));
+    for (const float bias : with_onnx_gates(trained_.values.at(operation.tensors[3]))) biases.push_back(bias);
+    const std::string steps =
+        graph_.node("LSTM",
+                    {graph_.node("Transpose", {x}, swapped), tensor(operation.tensors[0], true),
+                     tensor(operation.tensors[1], true),
+                     graph_.constant(operation.name + ".bias", onnx_tensor(biases, {1, 8 * width}))},
+                    {{"hidden_size", width}});
+    return graph_.node("Transpose", {graph_.node("Squeeze", {steps, graph_.list("axes", OnnxShape{1})})},
+                       swapped);
+  }
+
+  std::string apply(const Operation& operation, const std::string& x) {
+    const std::map<std::string, OnnxAttribute> window{{"kernel_shape", OnnxShape(2, operation.kernel)},
+                                                      {"strides", OnnxShape(2, operation.stride)},
+                                                      {"pads", OnnxShape(4, operation.padding)}};
+    switch (operation.kind) {
+      case Operation::Kind::reshape:
+        return graph_.batch_of(x, operation.shape);
+      case Operation::Kind::crop:
+        return crop(operation, x);
+      case Operation::Kind::convolution:
+        return graph_.node("Conv", with_tensors(x, operation), window);
+      case Operation::Kind::dense:
+        return dense(operation, x);
+      case Operation::Kind::relu:
+        return graph_.node("Relu", {x});
+      case Operation::Kind::tanh:
+        return graph_.node("Tanh", {x});
+      case Operation::Kind::max_pool:
+        return graph_.node("MaxPool", {x}, window);
+      case Operation::Kind::add:
+        return graph_.node("Add", {x, values_.at(operation.inputs.back())});
+      case Operation::Kind::mean:
+        return graph_.batch_of(rounded(operation.name, graph_.node("GlobalAveragePool", {x})),
+                               operation.shape);
+      case Operation::Kind::dropout:
+        return x;
+      case Operation::Kind::embedding:
+        return graph_.node("Gather", {tensor(operation.tensors.front()), x});
+      case Operation::Kind::lstm:
+        return lstm(operation, x);
+      case Operation::Kind::batch_norm:
+        break;
+    }
+    throw std::logic_error(operation.name + ": an operation without an export");
+  }
+
+  const OnnxShape& input_shape(const Operation& operation) const {
+    return trained_.network.shape_of(operation.inputs.front());
+  }
+
+  OnnxGraph& graph_;
+  const TrainedNetwork& trained_;
+  const IntegerNetwork& integers_;
+  bool packs_zeros_;
+  std::map<std::string, std::string> values_;  // the graph's name of each output
+};
+
+}  // namespace
+
+std::string add_layers(OnnxGraph& graph, const std::string& input, const TrainedNetwork& trained,
+                       const IntegerNetwork& integers, bool packs_zeros) {
+  return LayerWriter(graph, trained, integers, packs_zeros).write(input);
+}
+
+}  // namespace gossamer

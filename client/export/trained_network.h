@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "client/models/network.h"
+
+namespace gossamer {
+
+// A network with the values of its parameters and buffers, for evaluation only.
+struct TrainedNetwork {
+  Network network;
+  std::map<std::string, std::vector<float>> values;  // by the tensors' names, in row-major order
+
+  // Each behind its inputs; the last one gives the logits.
+  std::vector<const Operation*> operations() const;
+  std::int64_t parameters() const;
+  std::int64_t nonzero_parameters() const;
+  std::int64_t multiplications() const;  // per example
+};
+
+// Whether the operation is a convolution or a dense layer: its weight has a row per output channel.
+bool has_weight_rows(const Operation& operation);
+
+// Moves each batch norm into the convolution before it, which takes over the name of its output.
+void fold_batch_norms(TrainedNetwork& trained);
+
+// Removes the filters and hidden units that are always 0, or that nothing reads, with the weights that read
+// them. Each layer keeps at least one. The logits stay the same. Requires folded batch norms.
+void remove_dead_channels(TrainedNetwork& trained);
+
+}  // namespace gossamer

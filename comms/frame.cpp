@@ -92,6 +92,9 @@ bool is_from_member(FrameType type) noexcept {
     case FrameType::chunk:
     case FrameType::repeat:
     case FrameType::description:
+    case FrameType::activation:
+    case FrameType::gradient:
+    case FrameType::stage:
       return false;
   }
   return false;

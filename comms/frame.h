@@ -54,8 +54,13 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
   repeat = 27,  // server -> client: your update of `round` again, which your hello says you have
 
   description = 28,  // server -> client: the run, before the client joins it (run_description.h)
+
+  // Across a cut of the model:
+  activation = 29,  // device <-> edge: the values at the cut
+  gradient = 30,    // their gradient
+  stage = 31,       // within a pipeline, and between it and its conductor (pipeline/messages.h)
 };
-inline constexpr FrameType kLastFrameType = FrameType::description;
+inline constexpr FrameType kLastFrameType = FrameType::stage;
 
 // What a client that has been admitted says to its server. A driver asks this of every frame, so that a new
 // type is let through or dropped in one place.

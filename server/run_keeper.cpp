@@ -26,6 +26,9 @@ std::optional<double> target_of(const Options& options) {
   return std::nullopt;
 }
 
+// Their replay has no whole models, so the best one is written before the journal has its round.
+bool has_copied_shards(const Options& options) { return options.integer("server.replicas") > 0; }
+
 bool has_content(const std::filesystem::path& file) {
   std::error_code error;
   const auto size = std::filesystem::file_size(file, error);
@@ -71,6 +74,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   metrics.wall_s = wall_s();
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
+  if (has_copied_shards(options_)) save_best();
   if (patience_ > 0 && goes_on && end_ == nullptr && metrics.is_evaluated() &&
       best_round_.rounds_without_gain(metrics.round) >= patience_)
     end_ = kOutOfPatience;
@@ -114,6 +118,7 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
     best_ = subject.model();
   else if (best_ && best_->values.size() > kMostKeptFloats)
     save_best();
+  if (services_.remote_sha256) save_best();
   recorder_->add(metrics);
   events_.add(metrics);
   if (services_.recorded) services_.recorded(metrics);
@@ -123,6 +128,7 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
 void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& subject) {
   bytes_up_ = bytes_down_ = bytes_control_ = 0;  // they are in the metrics
   record(metrics, subject);
+  if (has_copied_shards(options_)) best_ = nullptr;
   wall_offset_ += metrics.wall_s - wall_s();
   progress_.start_at(metrics.round, metrics.wall_s);
 }
@@ -148,7 +154,8 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   if (privacy_) privacy_->sync();
   services_.save_model(*subject.model(), folder_.model());
   save_best();
-  RunSummary summary = recorder_->summary(sha256(subject.model()->values), stopped_by);
+  RunSummary summary = recorder_->summary(
+      services_.remote_sha256 ? services_.remote_sha256() : sha256(subject.model()->values), stopped_by);
   summary.wall_s = wall_s();
   if (unscored_) {
     summary.final_measures = measures_of(*unscored_);

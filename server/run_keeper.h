@@ -39,6 +39,9 @@ struct RunServices {
   std::vector<std::string> advisory_keys{};  // for the summary
   // privacy.secure_aggregation = two_servers: waits for the second server's answer to a question.
   std::function<Result<std::vector<std::byte>>(std::span<const std::byte>)> second_server{};
+  // Set if the values lie in other processes, and VersionedModel::model() has only their layout. `evaluate`
+  // and `save_model` then work on the newest version, so a best one is saved at once.
+  std::function<std::string()> remote_sha256{};
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,
@@ -100,6 +103,8 @@ class RunKeeper {
   void save_now(VersionedModel& subject);
   // Those of the last commit.
   const RoundMetrics& last() const noexcept { return last_; }
+  // The round of best_model.pt; 0: there is none yet.
+  Round best_round() const noexcept { return best_round_.best().round; }
   // Writes summary and models. `stopped_by`: rounds, target_accuracy, patience, signal, or why the run
   // failed.
   RunSummary finish(VersionedModel& subject, const std::string& stopped_by);

@@ -58,9 +58,9 @@ class Runs(unittest.TestCase):
         self.addCleanup(started.kill)
         return started
 
-    def launch(self, words):
+    def launch(self, words, launcher=()):
         """Without the keys of a small built-in model."""
-        started = Started([PROGRAM, *words.split()], self.new_path())
+        started = Started([*launcher, PROGRAM, *words.split()], self.new_path())
         self.addCleanup(started.kill)
         return started
 

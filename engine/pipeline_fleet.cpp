@@ -1,0 +1,60 @@
+#include "comms/describing.h"
+#include "core/logging.h"
+#include "engine/adoption.h"
+#include "engine/emulated_network.h"
+#include "engine/limits.h"
+#include "engine/pipeline_run.h"
+#include "engine/security.h"
+#include "pipeline/zmq_stages.h"
+
+namespace gossamer {
+namespace {
+
+ZmqServerSettings stage_listener(const Options& options, const ModelOutline& model, const char* key,
+                                 std::optional<ZmqServerKeys> keys) {
+  ZmqServerSettings settings;
+  settings.listen = options.text(key);
+  settings.insecure = options.flag("security.insecure");
+  settings.keys = std::move(keys);
+  if (settings.keys) settings.keys->first_server = PipelinePlan(options).conductor();
+  settings.limits = zmq_limits(options, most_pipeline_bytes(options, model));
+  return settings;
+}
+
+}  // namespace
+
+std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host) {
+  const Options& options = setup.options;
+  const ModelOutline& model = host.outline();
+  const ParameterLayout layout(model.tensors(model.whole()));
+  const Node nodes = PipelinePlan(options).nodes();
+  const ZmqServerSettings settings = stage_listener(options, model, "server.listen", server_keys(options));
+  allow_connections(nodes);
+  const auto listener = describing(at_a_distance(options, make_zmq_server(settings)),
+                                   describe_run(options, layout, settings.limits.max_payload_bytes));
+  RunFolder folder = RunFolder::create(options);
+  log_info("listening on " + listener->endpoint() + " for " + std::to_string(nodes) + " stages");
+  const auto network = await_stages(options, layout, *listener, setup.stop_requested);
+  if (!network) return std::nullopt;
+  return conduct_pipelines(setup, host, std::move(folder), {{}, true, network.get()});
+}
+
+bool join_pipelines(RunSetup& setup, StageHost& host) {
+  const Options& options = setup.options;
+  const ModelOutline& model = host.outline();
+  check_reachable("client.listen", options.text("client.listen"), "the other stages");
+  StageConnection connection{
+      {},
+      stage_listener(options, model, "client.listen", peer_keys(options)),
+      patience(options, "client.server_timeout_s"),
+      [&](std::unique_ptr<Transport> hub) { return at_a_distance(options, std::move(hub)); }};
+  connection.server.connect = options.text("server.connect");
+  connection.server.keys = client_keys(options);
+  connection.server.limits = connection.inbox.limits;
+  const auto stage =
+      join_stages(options, ParameterLayout(model.tensors(model.whole())), connection, setup.stop_requested);
+  return stage && Switchboard(options, host, {{stage->node}, false, stage->network.get()})
+                      .follow(setup.stop_requested);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,191 @@
+#include "engine/pipeline_run.h"
+
+#include <cmath>
+#include <numeric>
+#include <utility>
+
+#include "core/error.h"
+#include "core/kept_momentum.h"
+#include "core/logging.h"
+#include "engine/coordinators.h"
+#include "pipeline/pipeline_server.h"
+#include "pipeline/resident_model.h"
+
+namespace gossamer {
+namespace {
+
+// Whether other cuts give another model. Then they must not depend on a measurement.
+bool do_cuts_matter(const Options& options, const PipelinePlan& plan) {
+  return plan.schedule == Schedule::pipedream || plan.compresses ||
+         options.text("compression.up") != "none" || (plan.has_ring() && plan.pipelines > 2);
+}
+
+// `machine`: null in virtual time.
+std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline& model,
+                                      PipelineHost* machine) {
+  const PipelinePlan plan(options);
+  if (const std::string& cuts = options.text("pipeline.cuts"); !cuts.empty())
+    return cut_at(model, "pipeline.cuts", cuts);
+  check_stage_count(model, "pipeline.stages", plan.stages);
+  const std::int64_t batch = options.integer("client.batch_size");
+  const std::int64_t parts = plan.schedule == Schedule::pipedream ? 1 : plan.micro_batches;
+  const std::int64_t examples =
+      cut_batch(batch > 0 ? batch : 256, parts, smallest_micro_batch(model)).front();
+  CutCosts costs = VirtualStages(options, model).costs(examples);
+  if (machine != nullptr && !do_cuts_matter(options, plan)) {
+    if (std::vector<double> seconds = machine->measure(examples); !seconds.empty())
+      costs = {std::move(seconds), examples, std::move(costs.link_rates)};
+  }
+  return choose_cuts(model, plan.stages, costs);
+}
+
+class Conductor {
+ public:
+  Conductor(RunSetup& setup, PipelineHost& host, Switchboard& board)
+      : setup_(setup),
+        options_(setup.options),
+        host_(host),
+        board_(board),
+        crew_(options_, host.outline(), board) {
+    driving_.clock = board.is_virtual() ? "virtual" : "wall";
+  }
+
+  RunResult run(RunFolder folder) {
+    return crew_.plan().has_server ? run_server(std::move(folder)) : run_ring(std::move(folder));
+  }
+
+ private:
+  void begin(RunKeeper& keeper) {
+    if (!crew_.is_set_up()) {
+      const auto stages = choose_stages(options_, host_.outline(), board_.is_virtual() ? nullptr : &host_);
+      if (options_.text("pipeline.cuts").empty())
+        log_info("the model is cut as by pipeline.cuts = " + cut_names(host_.outline(), stages));
+      crew_.set_up(stages);
+      // Stages on other machines have no model.initial, and may have a module with other weights.
+      const bool has_file = !options_.text("model.initial").empty() || !options_.text("model.file").empty();
+      if (has_file && !crew_.plan().has_server && !board_.has_nodes()) crew_.scatter_weights(host_);
+    }
+    crew_.start_clock(keeper.time_offset());
+    keeper.work_begins();
+  }
+
+  void write_timeline(const RunFolder& folder) {
+    const Timeline* const timeline = crew_.timeline();
+    if (timeline == nullptr) return;
+    write_atomically(folder.path() / "pipeline.json", to_json(*timeline) + "\n");
+    host_.draw(*timeline, folder);
+  }
+
+  RunResult run_ring(RunFolder folder) {
+    ResidentModel model(options_, host_.outline(), crew_);
+    std::string sha256;
+    setup_.evaluate = [&](const Parameters&) {
+      return host_.evaluate([&](const StageInput& input) { return crew_.predict(input); });
+    };
+    setup_.save_model = [&](const Parameters&, const std::filesystem::path& path, SpentEpsilons) {
+      sha256.clear();
+      if (model.can_save())  // otherwise the summary still tells of the failure
+        sha256 = host_.save([&](const Crew::WeightSink& sink) { crew_.gather_weights(sink); }, path);
+    };
+    driving_.services.remote_sha256 = [&] { return sha256; };
+    driving_.drive = [&](RunKeeper& keeper) {
+      begin(keeper);
+      std::string stopped_by = model.train(keeper, setup_.stop_requested);
+      write_timeline(keeper.folder());
+      return stopped_by;
+    };
+    return run_to_end(setup_, model, std::move(folder), std::move(driving_));
+  }
+
+  RunResult run_server(RunFolder folder) {
+    RunSetup whole{with_plain_updates(options_), setup_.initial, setup_.examples};
+    const auto coordinator = choose_coordinator(whole, {});
+    whole.initial.reset();
+    if (keeps_momentum(options_) || keeps_state(options_))
+      driving_.services.save_clients = [&](CheckpointWriter& writer) { crew_.save(writer); };
+    driving_.restore_clients = [&](const CheckpointReader& reader) { crew_.restore(reader); };
+    driving_.drive = [&](RunKeeper& keeper) {
+      begin(keeper);
+      std::string stopped_by =
+          PipelineServer(options_, crew_, *coordinator, keeper).run(setup_.stop_requested);
+      // So that no message is under way when the processes end.
+      while (!board_.is_virtual() && crew_.is_at_work()) crew_.next_outcome();
+      write_timeline(keeper.folder());
+      return stopped_by;
+    };
+    return run_to_end(setup_, *coordinator, std::move(folder), std::move(driving_));
+  }
+
+  RunSetup& setup_;
+  const Options& options_;
+  PipelineHost& host_;
+  Switchboard& board_;
+  Crew crew_;
+  Driving driving_;
+};
+
+}  // namespace
+
+RunResult conduct_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
+                            const Switchboard::Parts& parts) {
+  Switchboard board(setup.options, host, parts);
+  try {
+    RunResult result = Conductor(setup, host, board).run(std::move(folder));
+    board.finish(result.summary.stopped_by, true);
+    return result;
+  } catch (const std::exception& error) {
+    board.finish(error.what(), false);
+    throw;
+  }
+}
+
+RunResult simulate_pipelines(RunSetup& setup, PipelineHost& host) {
+  VirtualStages virtual_time(setup.options, host.outline());
+  std::vector<Node> nodes(static_cast<std::size_t>(PipelinePlan(setup.options).nodes()));
+  std::iota(nodes.begin(), nodes.end(), 0);
+  return conduct_pipelines(setup, host, RunFolder::create(setup.options),
+                           {std::move(nodes), true, nullptr, &virtual_time});
+}
+
+void check_pipeline_ranks(const Options& options, int ranks) {
+  const PipelinePlan plan(options);
+  const std::int64_t needed = rank_of_node(plan, plan.nodes() - 1) + 1;
+  if (ranks == needed) return;
+  throw ConfigError("pipeline.stages = " + std::to_string(plan.stages) + ": each stage of data.clients = " +
+                    options.raw("data.clients") + " pipelines has a rank" +
+                    (plan.has_server ? ", and so has the server" : "") + ", but the job has " +
+                    std::to_string(ranks) + "; start it with mpirun -n " + std::to_string(needed));
+}
+
+std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Transport& transport) {
+  const PipelinePlan plan(setup.options);
+  const auto network = make_rank_stages(transport, plan);
+  Switchboard::Parts parts{{}, transport.self() == 0, network.get()};
+  if (const Node own = transport.self() - rank_of_node(plan, 0); own >= 0) parts.nodes = {own};
+  if (parts.has_conductor) return conduct_pipelines(setup, host, RunFolder::create(setup.options), parts);
+  // mpirun passes a signal on to every rank, and rank 0 ends the run for all.
+  Switchboard(setup.options, host, parts).follow([] { return false; });
+  return std::nullopt;
+}
+
+std::string plan_of_pipelines(const Options& options, const ModelOutline& model) {
+  const PipelinePlan plan(options);
+  const std::vector<BlockRange> stages = choose_stages(options, model, nullptr);
+  const std::vector<double> shares = counted_shares(model);
+  std::string text = "# " + std::to_string(plan.pipelines) + " x " + std::to_string(plan.stages) +
+                     " stages, cut behind " + cut_names(model, stages) + ", " +
+                     std::to_string(ParameterLayout(model.tensors(model.whole())).size()) +
+                     " floats a model\n";
+  for (std::size_t stage = 0; stage < stages.size(); ++stage) {
+    const auto [first, end] = stages[stage];
+    double share = 0;
+    for (std::size_t block = first; block < end; ++block) share += shares[block];
+    text += "# stage " + std::to_string(stage) + ": " +
+            std::to_string(ParameterLayout(model.tensors(stages[stage])).size()) + " floats, " +
+            std::to_string(std::lround(100 * share)) + "% of the work, " +
+            std::to_string(floats_in(model.blocks[end - 1].output)) + " outputs per example\n";
+  }
+  return text;
+}
+
+}  // namespace gossamer

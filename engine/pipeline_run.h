@@ -1,0 +1,56 @@
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "engine/run.h"
+#include "pipeline/crew.h"
+
+// The course of a run of pipelines (docs/pipelines.md). All functions block, call their host on this thread,
+// and throw like run_to_end().
+//
+// With a parameter server the conductor's RunSetup is that of any server. Otherwise `initial` needs only its
+// layout, and the host's evaluate() and save() replace the setup's.
+namespace gossamer {
+
+class PipelineHost : public StageHost {
+ public:
+  // CutCosts::block_seconds on this machine; empty if it cannot tell.
+  virtual std::vector<double> measure(std::int64_t /*examples*/) { return {}; }
+  // `predict` returns the logits of at most kLargestMicroBatch examples.
+  using Predict = std::function<FloatBuffer(const StageInput&)>;
+  virtual Evaluation evaluate(const Predict& predict) = 0;
+  // As RunSetup::save_model, from the weights that `gather` gives to its sink. Returns their SHA-256.
+  using Gather = std::function<void(const Crew::WeightSink&)>;
+  virtual std::string save(const Gather& gather, const std::filesystem::path& path) = 0;
+  // At the end, if a round was trained.
+  virtual void draw(const Timeline& /*timeline*/, const RunFolder& /*folder*/) {}
+};
+
+// All stages in this process, in virtual time.
+RunResult simulate_pipelines(RunSetup& setup, PipelineHost& host);
+
+// One rank, over a transport that reaches all. Only rank 0 has a result.
+std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Transport& transport);
+// Throws ConfigError unless there is a rank per stage, and one for a server.
+void check_pipeline_ranks(const Options& options, int ranks);
+
+#ifdef GOSSAMER_HAVE_ZMQ
+// The conductor. Not set after a request to stop before all stages have come. With model.initial or
+// model.file and no parameter server, it makes each stage once to send its weights.
+std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host);
+// One stage. Returns false after a request to stop.
+bool join_pipelines(RunSetup& setup, StageHost& host);
+#endif
+
+// For --dry-run: the stages of a simulation, as comments of a configuration.
+std::string plan_of_pipelines(const Options& options, const ModelOutline& model);
+
+// The part that the three ways share.
+RunResult conduct_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
+                            const Switchboard::Parts& parts);
+
+}  // namespace gossamer

@@ -1,0 +1,120 @@
+#include "pipeline/plan.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <numeric>
+#include <string_view>
+
+#include "pipeline/cut_codec.h"
+
+namespace gossamer {
+namespace {
+
+Schedule schedule_named(const std::string& name) {
+  if (name == "gpipe") return Schedule::gpipe;
+  return name == "1f1b" ? Schedule::one_f_one_b : Schedule::pipedream;
+}
+
+}  // namespace
+
+void add_pipeline_options(OptionSchema& schema) {
+  schema.add(
+      integer_option("pipeline.stages", 1,
+                     "cuts the model into so many stages, each with a process or virtual device of its "
+                     "own; data.clients is then the number of pipelines")
+          .at_least(1)
+          .at_most(256)
+          .newer());
+  schema.add(text_option("pipeline.cuts", "",
+                         "the blocks behind which the model is cut, separated by commas; empty: chosen from "
+                         "the blocks' times and sizes and the links' rates")
+                 .newer());
+  schema.add(text_option("pipeline.schedule", "1f1b",
+                         "gpipe: all forward passes of a batch, then all backward passes; 1f1b: in turns, "
+                         "with the same result in less memory; pipedream: whole batches in turns, without a "
+                         "flush, on stashed weights")
+                 .one_of({"gpipe", "1f1b", "pipedream"})
+                 .newer());
+  schema.add(integer_option("pipeline.micro_batches", 4, "gpipe and 1f1b: the parts of each batch")
+                 .at_least(1)
+                 .at_most(256)
+                 .newer());
+  schema.add(text_option("pipeline.compression", "none", "how activations travel between stages")
+                 .one_of(cut_methods())
+                 .newer());
+  schema.add(text_option("pipeline.gradient_compression", "none", "how their gradients travel back")
+                 .one_of(cut_methods())
+                 .newer());
+  schema.add(real_option("pipeline.density", 0.25, "fraction of the values that top_k sends between stages")
+                 .above(0)
+                 .at_most(1)
+                 .newer());
+}
+
+std::int64_t stage_count(const Options& options) {
+  if (options.schema().find("pipeline.stages") == nullptr) return 1;
+  const std::string& cuts = options.text("pipeline.cuts");
+  return cuts.empty() ? options.integer("pipeline.stages") : std::ranges::count(cuts, ',') + 2;
+}
+
+bool is_pipelined(const Options& options) { return stage_count(options) > 1; }
+
+PipelinePlan::PipelinePlan(const Options& options)
+    : stages(stage_count(options)),
+      pipelines(options.integer("data.clients")),
+      micro_batches(options.integer("pipeline.micro_batches")),
+      schedule(schedule_named(options.text("pipeline.schedule"))),
+      has_server(options.text("topology.name") == "parameter_server"),
+      sums_gradients(options.text("algorithm.name") == "sync_sgd"),
+      weighs_by_examples(options.text("server.weighting") == "examples"),
+      compresses(options.text("pipeline.compression") != "none" ||
+                 options.text("pipeline.gradient_compression") != "none") {}
+
+std::vector<Node> PipelinePlan::neighbours(Node node) const {
+  std::vector<Node> others;
+  if (!is_first(node)) others.push_back(node - 1);
+  if (!is_last(node)) others.push_back(node + 1);
+  if (has_ring()) others.push_back(ring_next(node));
+  return others;
+}
+
+std::string PipelinePlan::name_of(Node node) const {
+  if (node == conductor()) return "the server";
+  return "stage " + std::to_string(stage_of(node)) +
+         (pipelines > 1 ? " of pipeline " + std::to_string(pipeline_of(node)) : "");
+}
+
+std::size_t floats_in(const std::vector<std::int64_t>& shape) {
+  return static_cast<std::size_t>(
+      std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>()));
+}
+
+std::int64_t smallest_micro_batch(const ModelOutline& model) {
+  const auto is_buffer = [](const TensorSpec& tensor) { return tensor.role == TensorRole::buffer; };
+  return std::ranges::any_of(model.tensors(model.whole()), is_buffer) ? 2 : 1;
+}
+
+std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model) {
+  constexpr std::uint64_t kSlack = 1 << 23;  // for chunks of states, and the batch sizes of a round
+  std::size_t widest = floats_in(model.input);
+  for (const BlockOutline& block : model.blocks) widest = std::max(widest, floats_in(block.output));
+  const auto rows =
+      static_cast<std::size_t>(PipelinePlan(options).schedule == Schedule::pipedream
+                                   ? std::max(kLargestMicroBatch, options.integer("client.batch_size"))
+                                   : kLargestMicroBatch);
+  // Tokens and labels have 8 bytes.
+  return 8 * std::max(rows * widest, ParameterLayout(model.tensors(model.whole())).size()) + kSlack;
+}
+
+std::vector<Slice> slices_of(const ParameterLayout& stage, const ParameterLayout& model) {
+  std::map<std::string_view, std::size_t> offsets;
+  for (const TensorSpec& tensor : model.tensors()) offsets.emplace(tensor.name, tensor.offset);
+  std::vector<Slice> slices;
+  slices.reserve(stage.tensors().size());
+  for (const TensorSpec& tensor : stage.tensors())
+    slices.push_back({tensor.offset, offsets.at(tensor.name), tensor.size});
+  return slices;
+}
+
+}  // namespace gossamer

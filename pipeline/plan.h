@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/models/cuts.h"
+#include "core/options.h"
+#include "core/types.h"
+#include "pipeline/schedule.h"
+
+namespace gossamer {
+
+// One stage of one pipeline: pipeline * stages + stage. The conductor has the number after the last one.
+using Node = ClientId;
+
+// The keys pipeline.*.
+void add_pipeline_options(OptionSchema& schema);
+bool is_pipelined(const Options& options);
+// The stages of each pipeline, by pipeline.cuts or pipeline.stages; 1 without either.
+std::int64_t stage_count(const Options& options);
+
+// Who takes part in a run of pipelines, from resolved options.
+struct PipelinePlan {
+  explicit PipelinePlan(const Options& options);
+
+  Node nodes() const noexcept { return pipelines * stages; }
+  Node conductor() const noexcept { return nodes(); }
+  Node node(ClientId pipeline, std::int64_t stage) const noexcept { return pipeline * stages + stage; }
+  ClientId pipeline_of(Node node) const noexcept { return node / stages; }
+  std::int64_t stage_of(Node node) const noexcept { return node % stages; }
+  bool is_first(Node node) const noexcept { return stage_of(node) == 0; }
+  bool is_last(Node node) const noexcept { return stage_of(node) + 1 == stages; }
+  // The same stage of the next pipeline in the ring, and of the previous one.
+  Node ring_next(Node node) const noexcept { return (node + stages) % nodes(); }
+  Node ring_previous(Node node) const noexcept { return (node + nodes() - stages) % nodes(); }
+  bool has_ring() const noexcept { return !has_server && pipelines > 1; }
+  // The nodes to which this one sends.
+  std::vector<Node> neighbours(Node node) const;
+  // "stage 1", or "stage 1 of pipeline 0".
+  std::string name_of(Node node) const;
+
+  std::int64_t stages, pipelines, micro_batches;
+  Schedule schedule;
+  // The conductor is a parameter server. Otherwise the weights stay in the stages, and nobody has them all.
+  bool has_server;
+  bool sums_gradients;  // in each step; otherwise a ring takes the mean of the weights after each round
+  bool weighs_by_examples;
+  bool compresses;  // at the cuts
+};
+
+// Floats per example.
+std::size_t floats_in(const std::vector<std::int64_t>& shape);
+// 2 for a model with batch norm, else 1.
+std::int64_t smallest_micro_batch(const ModelOutline& model);
+// The longest payload between the processes of the run.
+std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model);
+
+// A tensor's place in the flat vector of its stage and in that of the whole model.
+struct Slice {
+  std::size_t in_stage, in_model, size;
+};
+std::vector<Slice> slices_of(const ParameterLayout& stage, const ParameterLayout& model);
+
+}  // namespace gossamer

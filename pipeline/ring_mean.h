@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "pipeline/stage_post.h"
+
+namespace gossamer {
+
+// The weighted mean of a vector over one stage of all pipelines: a reduce-scatter and an all-gather around
+// the ring. All get the same bits. It never blocks, so one thread can run many nodes.
+class RingMean {
+ public:
+  // `post` and `values` outlive it. `weight` is above 0.
+  RingMean(StagePost& post, Round round, std::span<float> values, double weight);
+
+  // Takes the segments that have arrived. Returns whether `values` has the mean. Throws RunError.
+  bool advance();
+  std::uint64_t sent_bytes() const noexcept { return sent_bytes_; }
+
+ private:
+  // The segment that this node sends in a hop, which is the one that it has received in the hop before.
+  std::span<float> segment_of(std::int64_t hop) const;
+  void send(double weight);
+
+  StagePost& post_;
+  Round round_;
+  std::span<float> values_;
+  double weight_;
+  std::int64_t hop_ = 0;
+  std::uint64_t sent_bytes_ = 0;
+};
+
+}  // namespace gossamer

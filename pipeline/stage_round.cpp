@@ -1,0 +1,233 @@
+#include "pipeline/stage_round.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "core/checksum.h"
+#include "core/error.h"
+#include "core/metrics.h"
+
+namespace gossamer {
+namespace {
+
+constexpr double kForwardShare = 1.0 / 3;  // of the virtual time of both passes
+// Apart from the streams of updates, which have the nodes' own numbers.
+constexpr std::uint64_t kCutStreams = std::uint64_t{1} << 40U;
+constexpr std::int64_t kLargestBatch = 1 << 25;
+
+[[noreturn]] void stop_diverged(const std::string& what) {
+  throw RunError("training diverged: " + what +
+                 " is not finite; a lower client.lr or scaled features may help");
+}
+
+}  // namespace
+
+StageRound::StageRound(StagePost& post, StageTools& tools, const Letter& command)
+    : post_(post),
+      tools_(tools),
+      stage_(*tools.stage),
+      round_(command.round),
+      asked_steps_(command.count),
+      origin_(tools.virtual_time != nullptr ? command.sent : post.now()),
+      rounding_(tools.seed, Purpose::compression, kCutStreams + static_cast<std::uint64_t>(post.self),
+                static_cast<std::uint64_t>(round_)) {
+  stage_.set_randomness(Rng(tools.seed, Purpose::dropout,
+                            static_cast<std::uint64_t>(post.plan.pipeline_of(post.self)),
+                            static_cast<std::uint64_t>(round_)));
+}
+
+StageRound::Progress StageRound::advance() {
+  if (!batches_ && !learn_batches()) return Progress::waits;
+  if (steps_.empty() && !batches_->empty()) plan_next_flush();
+  if (!steps_.empty()) return follow(steps_.front());
+  if (!mix_weights()) return Progress::waits;
+  if (!all_finite(std::as_bytes(stage_.values()))) stop_diverged("a weight");
+  return Progress::done;
+}
+
+bool StageRound::learn_batches() {
+  std::vector<std::int64_t> sizes;
+  if (tools_.source) {
+    sizes = tools_.source->begin(round_, asked_steps_);
+    examples_ = static_cast<double>(tools_.source->examples());
+  } else {
+    if (!post_.has(Subject::batches)) return false;
+    const Letter letter = take(Subject::batches, 0);
+    const auto is_size = [](std::int64_t size) { return size > 0 && size <= kLargestBatch; };
+    if (!unpack_all(letter.content, sizes) || !std::ranges::all_of(sizes, is_size) || letter.weight < 1)
+      reject(post_.plan, letter, "invalid sizes of batches");
+    examples_ = letter.weight;
+  }
+  if (!post_.plan.is_last(post_.self)) {
+    post_.send(post_.self + 1, {.subject = Subject::batches,
+                                .round = round_,
+                                .weight = examples_,
+                                .content = pack<std::int64_t>(sizes)});
+  }
+  if (tools_.virtual_time != nullptr) {
+    example_seconds_ = tools_.virtual_time->example_seconds(post_.self, tools_.blocks, round_,
+                                                            static_cast<std::int64_t>(examples_));
+  }
+  batches_.emplace(sizes.begin(), sizes.end());
+  return true;
+}
+
+void StageRound::plan_next_flush() {
+  const PipelinePlan& plan = post_.plan;
+  first_ += std::ssize(pieces_);
+  pieces_.clear();
+  if (plan.schedule == Schedule::pipedream) {
+    for (const std::int64_t batch : *batches_) pieces_.push_back({batch, batch, true});
+    batches_->clear();
+  } else {
+    const std::int64_t batch = batches_->front();
+    batches_->pop_front();
+    for (const std::int64_t size : cut_batch(batch, plan.micro_batches, tools_.smallest_micro_batch))
+      pieces_.push_back({size, batch, pieces_.empty()});
+  }
+  for (StageStep step :
+       steps_between_flushes(plan.schedule, plan.stage_of(post_.self), plan.stages, std::ssize(pieces_))) {
+    step.micro_batch += first_;
+    steps_.push_back(step);
+  }
+}
+
+StageRound::Progress StageRound::follow(const StageStep& step) {
+  using Kind = StageStep::Kind;
+  const PipelinePlan& plan = post_.plan;
+  const Piece& work = piece(step.micro_batch);
+  // Labels are sent in front of their activation.
+  if (step.kind == Kind::forward && !plan.is_first(post_.self) && !post_.has(Subject::activation))
+    return Progress::waits;
+  if (step.kind == Kind::backward && !plan.is_last(post_.self) && !post_.has(Subject::gradient))
+    return Progress::waits;
+  if (step.kind == Kind::update && plan.sums_gradients &&
+      !take_mean(stage_.gradient(), static_cast<double>(work.batch_examples)))
+    return Progress::waits;
+
+  const Seconds before = post_.now();
+  Seconds modelled = 0;
+  if (step.kind == Kind::update) {
+    update();
+  } else {
+    const bool is_forward = step.kind == Kind::forward;
+    modelled = example_seconds_ * static_cast<double>(work.examples) *
+               (is_forward ? kForwardShare : 1 - kForwardShare);
+    is_forward ? forward(step.micro_batch, modelled) : backward(step.micro_batch, modelled);
+  }
+  // In virtual time the step has also waited for its input.
+  const Seconds end = post_.now(), busy = tools_.virtual_time != nullptr ? modelled : end - before;
+  report_.totals.busy += busy;
+  if (report_.spans.size() < StageReport::kMostSpans && busy > 0) {
+    report_.spans.push_back({static_cast<std::int32_t>(step.kind),
+                             static_cast<std::int32_t>(step.micro_batch), std::max(0.0, end - busy - origin_),
+                             end - origin_});
+  }
+  steps_.pop_front();
+  return Progress::moved;
+}
+
+void StageRound::forward(std::int64_t number, Seconds modelled) {
+  const Piece& work = piece(number);
+  const bool is_last = post_.plan.is_last(post_.self);
+  LabelledInput batch;
+  SharedFloats received;
+  if (tools_.source) {
+    batch = tools_.source->next(work.examples);
+  } else {
+    const Letter activation = take(Subject::activation, number);
+    if (!post_.has(Subject::labels) || !unpack_all(take(Subject::labels, number).content, labels_))
+      reject(post_.plan, activation, "an activation without labels");
+    received = floats_of(activation, tools_.activations,
+                         static_cast<std::size_t>(work.examples) * floats_in(stage_.shape().input));
+    batch = {{work.examples, received.values}, labels_};
+  }
+  if (!is_last) send(Subject::labels, number, pack(batch.labels));
+  MicroBatch micro_batch{static_cast<std::uint64_t>(number), work.begins_batch ? work.batch_examples : 0};
+  if (post_.plan.schedule == Schedule::pipedream && !is_last) micro_batch.stash_version = updates_;
+  const std::span<const float> output = stage_.forward(micro_batch, batch.input);
+  post_.pass(modelled);
+  samples_ += work.examples;
+  if (!is_last) return send(Subject::activation, number, tools_.activations.encode(output, rounding_));
+  const float share = static_cast<float>(work.examples) / static_cast<float>(work.batch_examples);
+  const float loss = stage_.loss(micro_batch.id, batch.labels, share);
+  if (!std::isfinite(loss)) stop_diverged("the loss");
+  loss_sum_ += static_cast<double>(loss) * static_cast<double>(work.examples);
+}
+
+void StageRound::backward(std::int64_t number, Seconds modelled) {
+  SharedFloats of_output;
+  if (!post_.plan.is_last(post_.self)) {
+    of_output =
+        floats_of(take(Subject::gradient, number), tools_.gradients,
+                  static_cast<std::size_t>(piece(number).examples) * floats_in(stage_.shape().output));
+  }
+  const std::span<const float> of_input =
+      stage_.backward(static_cast<std::uint64_t>(number), of_output.values);
+  post_.pass(modelled);
+  if (!post_.plan.is_first(post_.self))
+    send(Subject::gradient, number, tools_.gradients.encode(of_input, rounding_));
+}
+
+void StageRound::update() {
+  const std::span<const float> gradient = stage_.gradient();
+  tools_.optimizer->begin_step();
+  if (!gradient.empty()) tools_.optimizer->step(stage_.values().first(gradient.size()), gradient, 0);
+  stage_.clear_gradient();
+  ++updates_;
+}
+
+bool StageRound::take_mean(std::span<float> values, double weight) {
+  if (!post_.plan.has_ring() || values.empty()) return true;
+  if (!mean_) mean_.emplace(post_, round_, values, weight);
+  if (!mean_->advance()) return false;
+  report_.totals.bytes_up += mean_->sent_bytes();
+  mean_.reset();
+  return true;
+}
+
+// Frozen tensors lie between parameters and buffers, and keep their bits.
+bool StageRound::mix_weights() {
+  const PipelinePlan& plan = post_.plan;
+  const ParameterLayout& layout = *stage_.layout();
+  const double weight = plan.weighs_by_examples && !plan.sums_gradients ? examples_ : 1;
+  has_mixed_parameters_ = has_mixed_parameters_ || plan.sums_gradients ||
+                          take_mean(stage_.values().first(layout.parameter_count()), weight);
+  if (!has_mixed_parameters_) return false;
+  const auto buffer = std::ranges::find(layout.tensors(), TensorRole::buffer, &TensorSpec::role);
+  return buffer == layout.tensors().end() || take_mean(stage_.values().subspan(buffer->offset), weight);
+}
+
+Letter StageRound::take(Subject subject, std::int64_t number) {
+  Letter letter = post_.take(subject);
+  if (letter.round != round_ || letter.index != number) reject(post_.plan, letter, "a message out of turn");
+  return letter;
+}
+
+SharedFloats StageRound::floats_of(const Letter& letter, CutCodec& codec, std::size_t floats) const {
+  if (letter.content.elements != floats) reject(post_.plan, letter, "a micro-batch of another size");
+  auto values = codec.decode(letter.content, floats);
+  if (!values) reject(post_.plan, letter, values.fault().reason);
+  return std::move(values).value();
+}
+
+void StageRound::send(Subject subject, std::int64_t number, Compressed content) {
+  const bool goes_back = subject == Subject::gradient;
+  Letter letter{.subject = subject, .round = round_, .index = number, .content = std::move(content)};
+  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += letter.wire_bytes();
+  post_.send(post_.self + (goes_back ? -1 : 1), std::move(letter));
+}
+
+Letter StageRound::report() {
+  report_.totals.end = post_.now() - origin_;
+  report_.totals.peak_rss_mb = peak_rss_mb();
+  return {.subject = Subject::report,
+          .round = round_,
+          .count = samples_,
+          .weight = examples_,
+          .loss = samples_ == 0 ? 0 : loss_sum_ / static_cast<double>(samples_),
+          .content = encode_stage_report(report_)};
+}
+
+}  // namespace gossamer

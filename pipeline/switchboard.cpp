@@ -1,0 +1,144 @@
+#include "pipeline/switchboard.h"
+
+#include <utility>
+
+#include "client/intervals.h"
+#include "comms/codec.h"
+#include "core/agreed_digest.h"
+#include "core/error.h"
+#include "core/run_ended.h"
+
+namespace gossamer {
+namespace {
+
+class RankStages final : public StageNetwork {
+ public:
+  RankStages(Transport& transport, const PipelinePlan& plan) : transport_(transport), plan_(plan) {}
+
+  void send(Node to, const Frame& frame) override {
+    if (const auto sent = transport_.send(rank_of_node(plan_, to), frame); !sent)
+      throw RunError("cannot send to " + plan_.name_of(to) + " (" + sent.fault().reason + ")");
+  }
+  std::optional<Frame> receive(Clock::time_point deadline) override {
+    auto message = transport_.receive(deadline);
+    if (message) return std::move(message.value().frame);
+    if (message.fault().kind == FaultKind::timeout) return std::nullopt;
+    throw RunError(message.fault().reason);
+  }
+  void flush(Clock::time_point deadline) override { static_cast<void>(transport_.flush(deadline)); }
+
+ private:
+  Transport& transport_;
+  PipelinePlan plan_;
+};
+
+}  // namespace
+
+std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const PipelinePlan& plan) {
+  return std::make_unique<RankStages>(transport, plan);
+}
+
+Rank rank_of_node(const PipelinePlan& plan, Node node) {
+  return node == plan.conductor() ? 0 : static_cast<Rank>(node) + (plan.has_server ? 1 : 0);
+}
+
+Switchboard::Switchboard(const Options& options, StageHost& host, const Parts& parts)
+    : plan_(options),
+      run_id_(agreed_digest(options)),
+      has_conductor_(parts.has_conductor),
+      network_(parts.network),
+      virtual_time_(parts.virtual_time) {
+  for (const Node node : parts.nodes) {
+    nodes_[node] = std::make_unique<StageNode>(
+        options, host, node, virtual_time_, [this](Node to, Letter letter) { send(to, std::move(letter)); });
+  }
+}
+
+void Switchboard::send(Node to, Letter letter) {
+  if (virtual_time_ != nullptr) letter.arrives = virtual_time_->arrival(letter, to);
+  if (to == plan_.conductor() ? has_conductor_ : nodes_.contains(to)) return deliver(to, std::move(letter));
+  network_->send(to, encode_letter(run_id_, letter));
+}
+
+void Switchboard::deliver(Node to, Letter letter) {
+  if (to == plan_.conductor()) return conductors_.push_back(std::move(letter));
+  nodes_.at(to)->deliver(std::move(letter));
+  awake_.insert(to);
+}
+
+bool Switchboard::turn() {
+  if (failure_) std::rethrow_exception(failure_);
+  try {
+    return step();
+  } catch (...) {
+    failure_ = std::current_exception();
+    throw;
+  }
+}
+
+bool Switchboard::step() {
+  if (network_ != nullptr) {
+    // Also between steps, so that transfers go on meanwhile.
+    const auto now = StageNetwork::Clock::now();
+    if (auto frame = network_->receive(awake_.empty() ? now + kPollInterval : now)) {
+      take(std::move(*frame));
+      return true;
+    }
+  }
+  if (awake_.empty()) return network_ != nullptr;
+  const Node node = *awake_.begin();
+  if (!nodes_.at(node)->advance()) awake_.erase(node);
+  return true;
+}
+
+// A process with a network has one node at most.
+void Switchboard::take(Frame frame) {
+  const FrameHeader header = frame.header;
+  if (header.type == FrameType::leave && has_conductor_)
+    throw RunError(decode_text(frame).value_or(plan_.name_of(header.client) + " has left"));
+  if (header.type == FrameType::finish && !has_conductor_) {
+    is_over_ = true;
+    if (is_failure(frame)) throw RunEnded(decode_text(frame).value_or("no reason"));
+  }
+  if (header.type != FrameType::stage) return;
+  auto letter = decode_letter(std::move(frame));
+  if (!letter) reject(plan_, {.from = header.client}, letter.fault().reason);
+  if (has_conductor_ && is_expected(plan_, letter.value(), plan_.conductor()))
+    return deliver(plan_.conductor(), std::move(letter).value());
+  if (nodes_.empty()) reject(plan_, letter.value(), "a message that is not for the server");
+  deliver(nodes_.begin()->first, std::move(letter).value());
+}
+
+void Switchboard::finish(const std::string& reason, bool success) noexcept {
+  if (network_ == nullptr || std::exchange(is_over_, true)) return;
+  for (Node node = 0; node < plan_.nodes(); ++node) {
+    try {
+      if (!nodes_.contains(node)) network_->send(node, encode_finish(run_id_, node, reason, success));
+    } catch (const Error&) {  // it is lost, and the others still have to hear
+    }
+  }
+  try {
+    network_->flush(StageNetwork::Clock::now() + kFlushTime);
+  } catch (const Error&) {
+  }
+}
+
+bool Switchboard::follow(const std::function<bool()>& stop_requested) {
+  const Node self = nodes_.begin()->first;
+  const auto leave = [&](const std::string& reason) {
+    network_->send(plan_.conductor(), encode_text(FrameType::leave, run_id_, self, reason));
+    network_->flush(StageNetwork::Clock::now() + kFlushTime);
+  };
+  try {
+    while (!is_over_ && !stop_requested()) turn();
+  } catch (const RunEnded&) {
+    throw;
+  } catch (const Error& error) {
+    leave(error.what());
+    throw;
+  }
+  if (!is_over_) leave(plan_.name_of(self) + " is lost (stopped by a signal)");
+  return is_over_;
+}
+
+}  // namespace gossamer

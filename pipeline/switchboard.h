@@ -1,0 +1,81 @@
+#pragma once
+
+#include <deque>
+#include <exception>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "comms/transport.h"
+#include "pipeline/stage_node.h"
+
+namespace gossamer {
+
+// Frames between the processes of a run of pipelines, by node. One thread.
+class StageNetwork {
+ public:
+  using Clock = Transport::Clock;
+  virtual ~StageNetwork() = default;
+  // Never waits. Throws RunError if the frame cannot be queued.
+  virtual void send(Node to, const Frame& frame) = 0;
+  // The next frame, whose sender is checked as far as the transport can tell. Not set at the deadline. Throws
+  // RunError, with its name, if a process is lost.
+  virtual std::optional<Frame> receive(Clock::time_point deadline) = 0;
+  virtual void flush(Clock::time_point deadline) = 0;
+};
+
+// For a transport that reaches every rank, and outlives the result. The conductor is on rank 0, with node 0
+// unless it is a parameter server.
+std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const PipelinePlan& plan);
+Rank rank_of_node(const PipelinePlan& plan, Node node);
+
+// The nodes of one process, and their letters to one another, to the conductor and to the network.
+class Switchboard {
+ public:
+  struct Parts {
+    std::vector<Node> nodes{};
+    bool has_conductor = false;
+    StageNetwork* network = nullptr;        // null if everybody is here
+    VirtualStages* virtual_time = nullptr;  // null on the wall clock
+  };
+  // All references and parts outlive it.
+  Switchboard(const Options& options, StageHost& host, const Parts& parts);
+  Switchboard(const Switchboard&) = delete;
+  Switchboard& operator=(const Switchboard&) = delete;
+
+  void send(Node to, Letter letter);
+  // One step of a node; if none can move, a short wait for the network. Returns false if nothing is left to
+  // happen. Throws RunError if the run has failed, here or elsewhere, and again in each later call.
+  bool turn();
+  // Tells the other processes of the end, which is a failure unless `success`. Does not throw.
+  void finish(const std::string& reason, bool success) noexcept;
+
+  // Without the conductor: serves it until it ends the run. Throws like turn(), after telling it the reason.
+  // Returns false after a request to stop.
+  bool follow(const std::function<bool()>& stop_requested);
+
+  std::deque<Letter>& conductors_letters() noexcept { return conductors_; }
+  bool is_virtual() const noexcept { return virtual_time_ != nullptr; }
+  bool has_failed() const noexcept { return failure_ != nullptr; }
+  bool has_nodes() const noexcept { return !nodes_.empty(); }
+
+ private:
+  bool step();
+  void deliver(Node to, Letter letter);
+  void take(Frame frame);
+
+  const PipelinePlan plan_;
+  const std::uint64_t run_id_;
+  const bool has_conductor_;
+  StageNetwork* network_;
+  VirtualStages* virtual_time_;
+  std::map<Node, std::unique_ptr<StageNode>> nodes_;
+  std::set<Node> awake_;
+  std::deque<Letter> conductors_;
+  bool is_over_ = false;
+  std::exception_ptr failure_;
+};
+
+}  // namespace gossamer

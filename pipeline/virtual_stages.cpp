@@ -1,0 +1,67 @@
+#include "pipeline/virtual_stages.h"
+
+#include <algorithm>
+#include <numeric>
+
+namespace gossamer {
+namespace {
+
+bool takes_time(const Letter& letter) {
+  const Subject subject = letter.subject;
+  return subject > Subject::batches || subject == Subject::update ||
+         (subject == Subject::train && letter.content.elements > 0);
+}
+
+}  // namespace
+
+std::vector<double> counted_shares(const ModelOutline& model) {
+  const bool is_counted =
+      std::ranges::any_of(model.blocks, [](const BlockOutline& block) { return block.multiplications > 0; });
+  std::vector<double> shares;
+  for (const BlockOutline& block : model.blocks) {
+    double weights = 1;
+    for (const TensorSpec& tensor : block.tensors) weights += static_cast<double>(floats_in(tensor.shape));
+    shares.push_back(is_counted ? static_cast<double>(block.multiplications) : weights);
+  }
+  const double sum = std::accumulate(shares.begin(), shares.end(), 0.0);
+  for (double& share : shares) share /= sum;
+  return shares;
+}
+
+VirtualStages::VirtualStages(const Options& options, const ModelOutline& model)
+    : plan_(options), devices_(options), shares_(counted_shares(model)) {}
+
+Seconds VirtualStages::example_seconds(Node node, BlockRange blocks, Round round,
+                                       std::int64_t examples) const {
+  double share = 0;
+  for (std::size_t block = blocks.first; block < blocks.end; ++block) share += shares_[block];
+  return share * devices_.training_seconds(examples, node, round) /
+         static_cast<double>(devices_.planned_samples(examples, node, round));
+}
+
+Seconds VirtualStages::arrival(const Letter& letter, Node to) {
+  if (!takes_time(letter)) return letter.sent;
+  const std::size_t bytes = letter.wire_bytes();
+  if (letter.from == plan_.conductor())
+    return letter.sent + devices_.download_seconds(bytes, to, letter.round);
+  if (to == plan_.conductor()) return letter.sent + devices_.upload_seconds(bytes, letter.from, letter.round);
+  const DeviceModel::Wire out = devices_.wire(letter.from, letter.round);
+  const double rate = std::min(out.up, devices_.wire(to, letter.round).down);
+  Seconds& busy_until = busy_until_[{letter.from, to}];
+  busy_until = std::max(busy_until, letter.sent) + out.transmissions * static_cast<double>(bytes) / rate;
+  return busy_until + out.transmissions * out.latency;
+}
+
+CutCosts VirtualStages::costs(std::int64_t examples) const {
+  const auto seconds = [&](Node node) { return example_seconds(node, {0, shares_.size()}, 1, examples); };
+  CutCosts costs{shares_, examples};
+  for (double& block : costs.block_seconds) block *= seconds(0) * static_cast<double>(examples);
+  for (Node node = 0; node < plan_.stages; ++node) {
+    costs.stage_speeds.push_back(seconds(0) / seconds(node));
+    if (!plan_.is_last(node))
+      costs.link_rates.push_back(std::min(devices_.wire(node, 1).up, devices_.wire(node + 1, 1).down));
+  }
+  return costs;
+}
+
+}  // namespace gossamer

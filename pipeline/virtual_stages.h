@@ -1,0 +1,35 @@
+#pragma once
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "pipeline/messages.h"
+#include "simulation/device_model.h"
+
+namespace gossamer {
+
+// Each block's share of a forward pass, by its multiplications; if these are unknown, by its weights.
+std::vector<double> counted_shares(const ModelOutline& model);
+
+// Stages and their links in virtual time. Each node is a device of [devices] and [network].
+class VirtualStages {
+ public:
+  VirtualStages(const Options& options, const ModelOutline& model);
+
+  // The time of one example's forward and backward pass through these blocks.
+  Seconds example_seconds(Node node, BlockRange blocks, Round round, std::int64_t examples) const;
+  // A link carries one letter at a time in each direction. Only weights, labels, activations and gradients
+  // take time.
+  Seconds arrival(const Letter& letter, Node to);
+  // For choose_cuts(), of the first pipeline.
+  CutCosts costs(std::int64_t examples) const;
+
+ private:
+  PipelinePlan plan_;
+  DeviceModel devices_;
+  std::vector<double> shares_;
+  std::map<std::pair<Node, Node>, Seconds> busy_until_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,206 @@
+#include "pipeline/zmq_stages.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "comms/curve_keys.h"
+#include "comms/peer_codec.h"
+#include "comms/zmq_hub.h"
+#include "core/agreed_digest.h"
+#include "core/error.h"
+#include "peers/peer_registration.h"
+#include "server/connections.h"
+#include "server/intervals.h"
+
+namespace gossamer {
+namespace {
+
+class ConductorLinks final : public StageNetwork {
+ public:
+  ConductorLinks(const Options& options, const ParameterLayout& layout, Transport& listener)
+      : plan_(options),
+        run_id_(agreed_digest(options)),
+        listener_(listener),
+        connections_(options, layout, listener,
+                     {.population = plan_.nodes(), .answers = {FrameType::stage}}) {}
+
+  // Returns whether all have come.
+  bool gather(const std::function<bool()>& stop_requested) {
+    while (std::ssize(addresses_) < plan_.nodes()) {
+      if (stop_requested()) return false;
+      const std::optional<Frame> frame = receive(Clock::now() + kDriverPoll);
+      if (frame && frame->header.type == FrameType::address) {
+        const std::string address = decode_text(*frame).value_or("");
+        if (!address.empty() && address.size() <= kMaxAddressBytes)
+          addresses_[frame->header.client] = address;
+      }
+      connections_.wait_in_lobby(0, [&](Node node) { return connections_.has(node); });
+    }
+    std::vector<std::string> roster;
+    roster.reserve(addresses_.size());
+    for (const auto& entry : addresses_) roster.push_back(entry.second);
+    for (Node node = 0; node < plan_.nodes(); ++node)
+      connections_.send(node, encode_roster(run_id_, node, roster));
+    has_begun_ = true;
+    return true;
+  }
+
+  void send(Node to, const Frame& frame) override {
+    // A round has two answers, and a prediction is answered by the last stage.
+    connections_.ask(to, 2);
+    if (to == 0) connections_.ask(plan_.stages - 1, 1);
+    connections_.send(to, frame);
+  }
+
+  std::optional<Frame> receive(Clock::time_point deadline) override {
+    Connections::News news = connections_.take(listener_.receive(deadline));
+    if (auto* const frame = std::get_if<Frame>(&news)) return std::move(*frame);
+    if (const auto* const applicant = std::get_if<Connections::Applicant>(&news)) admit(*applicant);
+    if (const auto* const lost = std::get_if<Connections::Lost>(&news)) lose(lost->clients, lost->reason);
+    if (const auto* const bad = std::get_if<Connections::Garbled>(&news)) lose(bad->clients, bad->reason);
+    return std::nullopt;
+  }
+
+  void flush(Clock::time_point deadline) override { static_cast<void>(listener_.flush(deadline)); }
+
+ private:
+  void admit(const Connections::Applicant& applicant) {
+    const Node node = applicant.client;
+    if (!has_begun_) {
+      if (connections_.seat(applicant) != Connections::Seat::none)
+        connections_.send(node, encode_text(FrameType::welcome, run_id_, node, ""));
+    } else if (connections_.rank_of(node) != applicant.message.from) {
+      connections_.refuse(applicant.message.from, "client.id = " + std::to_string(node) +
+                                                      ": the pipelines have begun; nobody can join now");
+    }
+  }
+
+  void lose(const std::vector<Node>& nodes, const std::string& reason) {
+    for (const Node node : nodes) {
+      connections_.remove(node);
+      addresses_.erase(node);
+      if (has_begun_) throw RunError(plan_.name_of(node) + " is lost (" + reason + ")");
+    }
+  }
+
+  PipelinePlan plan_;
+  std::uint64_t run_id_;
+  Transport& listener_;
+  Connections connections_;
+  std::map<Node, std::string> addresses_;
+  bool has_begun_ = false;
+};
+
+// The hub's rank 0 is the conductor, and the next ones are this stage's connections to its neighbours. Their
+// frames come in over connections of their own.
+class StageLinks final : public StageNetwork {
+ public:
+  StageLinks(const Options& options, std::unique_ptr<Transport> hub, Node self, std::vector<Node> neighbours)
+      : plan_(options),
+        run_id_(agreed_digest(options)),
+        hub_(std::move(hub)),
+        self_(self),
+        neighbours_(std::move(neighbours)) {}
+
+  // A connection that never comes about reports no fault, so the stage waits for each here.
+  void greet(std::chrono::duration<double> patience, const std::vector<std::string>& addresses,
+             const std::function<bool()>& stop_requested) {
+    for (const Node node : neighbours_) send(node, encode_hello(run_id_, self_, {}));
+    const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(patience);
+    while (!hub_->flush(Clock::now() + kDriverPoll) && !stop_requested()) {
+      if (Clock::now() < deadline) continue;
+      std::string places;
+      for (const Node node : neighbours_)
+        places += (places.empty() ? "" : " or ") + addresses[static_cast<std::size_t>(node)];
+      return complain(plan_.name_of(self_) + " cannot reach " + places + "; check client.listen");
+    }
+  }
+
+  void send(Node to, const Frame& frame) override {
+    const auto place = std::ranges::find(neighbours_, to) - neighbours_.begin();
+    const auto sent = hub_->send(to == plan_.conductor() ? 0 : static_cast<Rank>(1 + place), frame);
+    if (!sent && to != plan_.conductor())
+      complain(plan_.name_of(to) + " is lost (" + sent.fault().reason + ")");
+  }
+
+  std::optional<Frame> receive(Clock::time_point deadline) override {
+    auto message = hub_->receive(deadline);
+    if (!message) {
+      take(message.fault());
+      return std::nullopt;
+    }
+    const FrameHeader& header = message.value().frame.header;
+    const Rank from = message.value().from;
+    if (from == 0) return std::move(message.value().frame);
+    if (header.run_id != run_id_ || header.client >= plan_.nodes()) return std::nullopt;
+    senders_[from] = header.client;
+    if (header.type != FrameType::stage) return std::nullopt;
+    return std::move(message.value().frame);
+  }
+
+  void flush(Clock::time_point deadline) override { static_cast<void>(hub_->flush(deadline)); }
+
+ private:
+  void take(const Fault& fault) {
+    if (fault.kind == FaultKind::timeout || fault.peer < 0) return;
+    if (fault.peer == 0) throw RunError("the server is lost (" + fault.reason + ")");
+    const auto place = static_cast<std::size_t>(fault.peer - 1);
+    if (place >= neighbours_.size() && !senders_.contains(fault.peer)) return;  // a stranger
+    const Node node = place < neighbours_.size() ? neighbours_[place] : senders_[fault.peer];
+    complain(plan_.name_of(node) + " is lost (" + fault.reason + ")");
+  }
+
+  // The neighbour may only have heard of the run's end first, so the conductor decides.
+  void complain(const std::string& reason) {
+    if (std::exchange(has_complained_, true)) return;
+    static_cast<void>(hub_->send(0, encode_text(FrameType::leave, run_id_, self_, reason)));
+  }
+
+  PipelinePlan plan_;
+  std::uint64_t run_id_;
+  std::unique_ptr<Transport> hub_;
+  Node self_;
+  std::vector<Node> neighbours_;
+  std::map<Rank, Node> senders_;
+  bool has_complained_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<StageNetwork> await_stages(const Options& options, const ParameterLayout& layout,
+                                           Transport& listener, const std::function<bool()>& stop_requested) {
+  auto links = std::make_unique<ConductorLinks>(options, layout, listener);
+  if (!links->gather(stop_requested)) return nullptr;
+  return links;
+}
+
+std::optional<JoinedStage> join_stages(const Options& options, const ParameterLayout& layout,
+                                       const StageConnection& connection,
+                                       const std::function<bool()>& stop_requested) {
+  const PipelinePlan plan(options);
+  std::unique_ptr<ZmqHub> own = make_zmq_hub(connection.inbox);
+  ZmqHub& hub = *own;
+  hub.connect(connection.server);
+  std::unique_ptr<Transport> transport = connection.wrap(std::move(own));
+  const std::int64_t id = options.integer("client.id");
+  const auto introduction = register_peer(*transport, options, layout, id < 0 ? kUnassignedClient : id,
+                                          hub.endpoint(), connection.patience, stop_requested);
+  if (!introduction) return std::nullopt;
+  const Node self = introduction->client;
+  if (std::ssize(introduction->addresses) != plan.nodes() || self >= plan.nodes())
+    throw RunError("the server's list of stages: not one address per stage");
+  for (const Node node : plan.neighbours(self)) {
+    ZmqClientSettings link;
+    link.connect = introduction->addresses[static_cast<std::size_t>(node)];
+    link.limits = connection.server.limits;
+    if (const auto& keys = connection.inbox.keys)
+      link.keys = {keys->secret_key, read_public_key(public_key_file(keys->clients, node))};
+    hub.connect(link);
+  }
+  auto links = std::make_unique<StageLinks>(options, std::move(transport), self, plan.neighbours(self));
+  links->greet(connection.patience, introduction->addresses, stop_requested);
+  return JoinedStage{self, std::move(links)};
+}
+
+}  // namespace gossamer

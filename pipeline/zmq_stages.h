@@ -1,0 +1,38 @@
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "comms/zmq_transport.h"
+#include "pipeline/switchboard.h"
+
+// Pipelines over ZeroMQ. The conductor introduces the stages, which then connect to their neighbours.
+namespace gossamer {
+
+// The conductor's end, once all stages have come to `listener`. Null after a request to stop. `layout` is the
+// whole model's. All references outlive the result.
+std::unique_ptr<StageNetwork> await_stages(const Options& options, const ParameterLayout& layout,
+                                           Transport& listener, const std::function<bool()>& stop_requested);
+
+struct StageConnection {
+  ZmqClientSettings server;
+  ZmqServerSettings inbox;  // for the neighbours; with keys it also has theirs
+  std::chrono::duration<double> patience{};
+  // For network.emulated_latency_ms.
+  std::function<std::unique_ptr<Transport>(std::unique_ptr<Transport>)> wrap;
+};
+
+struct JoinedStage {
+  Node node;
+  std::unique_ptr<StageNetwork> network;
+};
+
+// A stage's end, as node client.id or one that the conductor assigns. Not set after a request to stop. Throws
+// like register_peer().
+std::optional<JoinedStage> join_stages(const Options& options, const ParameterLayout& layout,
+                                       const StageConnection& connection,
+                                       const std::function<bool()>& stop_requested);
+
+}  // namespace gossamer

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""A model in stages, as a user runs it.
+
+    GOSSAMER=PROGRAM pipelines_test.py [unittest's arguments]
+"""
+
+import array
+import json
+import signal
+import struct
+import unittest
+import xml.dom.minidom
+
+from fleets import LIMIT_S, Runs, address_of, model_in
+
+FOUR_BLOCKS = ("--model.mlp.hidden 12,10,8 --data.digits.samples_per_client 23 --client.batch_size 10 "
+               "--client.momentum 0.5 --client.optimizer_state keep --run.rounds 2 --data.clients 1")
+ENDLESS = "--pipeline.cuts fc1 --run.rounds 1000000 --server.checkpoint_every 2"
+
+
+def summary_in(folder):
+    return json.loads((folder / "summary.json").read_text())
+
+
+def tensors_in(folder):
+    data = (folder / "model.safetensors").read_bytes()
+    begin = 8 + struct.unpack_from("<Q", data)[0]
+    return {name: array.array("f", data[begin + spec["data_offsets"][0]:begin + spec["data_offsets"][1]])
+            for name, spec in json.loads(data[8:begin]).items() if name != "__metadata__"}
+
+
+def settled(keys):
+    """The last value of each key, since the program refuses a key that is given twice."""
+    words = keys.split()
+    return " ".join(f"{key} {value}" for key, value in dict(zip(words[::2], words[1::2])).items())
+
+
+class Stages(Runs):
+    def start(self, command, keys, launcher=()):
+        small = ("--model.name mlp --data.digits.samples_per_client 10 --data.digits.test_samples 20 "
+                 "--server.client_timeout_s 200 --client.server_timeout_s 200")
+        return self.launch(f"{command} -q {settled(f'{small} {keys}')}", launcher)
+
+    def simulated(self, keys):
+        folder = self.new_path()
+        self.simulate(keys, folder)
+        return folder
+
+    def fleet(self, keys, folder, stages):
+        address = address_of(self.free_port())
+        return (self.start("server", f"{keys} --server.listen {address} --run.out {folder}"),
+                *(self.launch(f"client -q --server.connect {address} --client.id {node} --client.server_timeout_s 200")
+                  for node in range(stages)))
+
+    def assert_close(self, folder, expected):
+        ours, theirs = tensors_in(folder), tensors_in(expected)
+        self.assertEqual(list(ours), list(theirs))
+        self.assertLess(max(abs(a - b) for name in ours for a, b in zip(ours[name], theirs[name], strict=True)), 1e-5)
+        for measure in ("final_test_loss", "final_test_accuracy"):
+            self.assertAlmostEqual(summary_in(folder)[measure], summary_in(expected)[measure], delta=1e-5)
+
+    def assert_same_run(self, folder, expected):
+        for field in ("model_sha256", "bytes_up", "bytes_down", "rounds"):
+            self.assertEqual(summary_in(folder)[field], summary_in(expected)[field], field)
+
+
+class Quick(Stages):
+    def test_equals_one_process_and_resumes_from_place_to_place(self):
+        keys = f"{FOUR_BLOCKS} --pipeline.cuts fc2 --run.rounds 3"
+        staged = self.simulated(keys)
+        self.assert_close(staged, self.simulated(f"{FOUR_BLOCKS} --run.rounds 3"))
+        picture = xml.dom.minidom.parse(str(staged / "pipeline.svg")).toxml()
+        for stage in json.loads((staged / "pipeline.json").read_text())["stages"]:
+            self.assertIn(f">{round(100 * stage['idle_share'])}% idle<", picture)
+        folder = self.new_path()
+        self.train(2, f"{keys} --run.rounds 1", folder)
+        self.finish(*self.fleet(f"{keys} --run.resume true", folder, 2))
+        self.assert_same_run(folder, staged)
+
+
+class Slow(Stages):
+    def test_two_to_four_stages_equal_one_process(self):
+        whole = self.simulated(FOUR_BLOCKS)
+        for stages in (2, 3, 4):
+            gpipe, in_turns = (self.simulated(f"{FOUR_BLOCKS} --pipeline.stages {stages} --pipeline.schedule {name}")
+                               for name in ("gpipe", "1f1b"))
+            self.assert_close(gpipe, whole)
+            self.assertEqual(model_in(gpipe), model_in(in_turns))
+
+    def test_other_models_and_keys_equal_one_process(self):
+        for keys in ("--model.name lenet --client.random_crop 2 --client.class_weights balanced",
+                     "--model.name easgd_cnn --client.weight_decay 0.01 --client.decay_all false",
+                     "--client.batch_size 0 --data.digits.samples_per_client 2300 --client.lr_schedule cosine",
+                     "--data.clients 3 --cohort.fraction 1 --server.optimizer momentum",
+                     "--data.clients 3 --topology.name ring --data.partition quantity_skew",
+                     "--data.clients 2 --topology.name ring --algorithm.name sync_sgd",
+                     "--algorithm.name downpour --client.lr 0.05"):
+            with self.subTest(keys):
+                keys = f"--data.clients 1 --run.rounds 2 {keys}"
+                self.assert_close(self.simulated(f"{keys} --pipeline.stages 3"), self.simulated(keys))
+
+    def test_one_run_in_all_three_ways(self):
+        for keys, server in (("--pipeline.schedule pipedream --topology.name ring", 0),
+                             ("--pipeline.compression int8 --pipeline.gradient_compression qsgd "
+                              "--compression.up top_k", 1)):
+            with self.subTest(keys):
+                keys = f"{FOUR_BLOCKS} --data.clients 2 --pipeline.stages 2 {keys}"
+                expected, cluster, fleet = self.simulated(keys), self.new_path(), self.new_path()
+                self.train(4 + server, keys, cluster)
+                self.finish(*self.fleet(keys, fleet, 4))
+                self.assert_same_run(cluster, expected)
+                self.assert_same_run(fleet, expected)
+
+    def test_a_fleet_begins_with_the_servers_initial_model(self):
+        first = self.simulated(f"{FOUR_BLOCKS} --run.seed 7")
+        keys, folder = f"{FOUR_BLOCKS} --model.initial {first}/model.safetensors", self.new_path()
+        self.finish(*self.fleet(f"{keys} --pipeline.stages 2", folder, 2))
+        self.assert_close(folder, self.simulated(keys))
+
+    def test_a_stage_that_dies_ends_all_with_one_line(self):
+        for way in (signal.SIGKILL, signal.SIGTERM):
+            folder = self.new_path()
+            keys = f"{ENDLESS} --server.client_timeout_s 20"
+            server, first, last = self.fleet(keys, folder, 2)
+            self.wait_until(lambda: any((folder / "checkpoint").glob("*.ckpt")), server)
+            last.process.send_signal(way)
+            for started in (server, first):
+                self.assertRegex(self.finish(started, code=3), r"\Agossamer: .*stage 1 is lost .*\n\Z")
+            self.assertIn("stage 1 is lost", summary_in(folder)["stopped_by"])
+            rounds = f"--run.rounds {summary_in(folder)['rounds'] + 2}"
+            self.simulate(f"{keys} {rounds} --run.resume true", folder)
+            self.assertEqual(model_in(folder), self.uninterrupted(f"{keys} {rounds}"))
+
+    def test_stages_end_if_their_server_dies(self):
+        folder = self.new_path()
+        server, *stages = self.fleet(f"{ENDLESS} --server.client_timeout_s 20", folder, 2)
+        self.wait_until(lambda: any((folder / "checkpoint").glob("*.ckpt")), server)
+        server.kill()
+        for started in stages:
+            self.assertRegex(self.finish(started, code=3), r"\Agossamer: the server is lost .*\n\Z")
+
+    def test_a_rank_that_fails_ends_the_job_with_one_line(self):
+        for ranks, keys, code, line in ((2, "--client.lr 1e30", 3, "training diverged"), (3, "", 2, "mpirun -n 2")):
+            launcher = ("mpirun", "--allow-run-as-root", "--oversubscribe", "-n", str(ranks))
+            job = self.start("train", f"{FOUR_BLOCKS} --pipeline.stages 2 {keys} --run.out {self.new_path()}", launcher)
+            self.assertEqual(job.process.wait(LIMIT_S), code, job.said())
+            ours = [said for said in job.said().splitlines() if said.startswith("gossamer:")]
+            self.assertEqual(len(ours), 1, job.said())
+            self.assertIn(line, ours[0])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,187 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <sstream>
+
+#include "core/error.h"
+#include "engine/configuration.h"
+#include "tests/core/temporary_folder.h"
+#include "tests/pipeline/scalar_stages.h"
+
+namespace gossamer {
+namespace {
+
+using testing::FloatNear;
+using testing::HasSubstr;
+using testing::Pointwise;
+using testing::ThrowsMessage;
+
+// `keys`: pairs of words.
+Options staged_options(const std::string& keys) {
+  Options options(full_schema());
+  std::istringstream words(keys);
+  for (std::string key, value; words >> key >> value;) options.set(key, value);
+  resolve(options, RunsIn::simulation);
+  return options;
+}
+
+class Pipelines : public testing::Test {
+ protected:
+  // One example takes one second in all stages together, and links take no time.
+  RunSummary run(ScalarHost& host, const std::string& keys) {
+    RunSetup setup{
+        staged_options("run.rounds 1 client.lr 0.1 devices.speed 1 network.latency_ms 0 network.up_mbps 1e15 "
+                       "network.down_mbps 1e15 server.evaluate never pipeline.stages " +
+                       std::to_string(host.weights.size()) + " run.out " +
+                       (top_.path() / std::to_string(++runs_)).string() + ' ' + keys)};
+    const auto layout = std::make_shared<ParameterLayout>(host.outline().tensors(host.outline().whole()));
+    setup.initial =
+        std::make_shared<Parameters>(Parameters{layout, {host.weights.begin(), host.weights.end()}});
+    setup.save_model = [&](const Parameters& model, const std::filesystem::path&, SpentEpsilons) {
+      host.weights.assign(model.values.begin(), model.values.end());
+    };
+    return simulate_pipelines(setup, host).summary;
+  }
+
+  std::vector<float> weights_after(const std::string& keys, std::vector<std::int64_t> batches = {1, 1, 1}) {
+    ScalarHost host({1, 0.5, 2}, std::move(batches));
+    run(host, keys);
+    return host.weights;
+  }
+
+  TemporaryFolder top_;
+  int runs_ = 0;
+};
+
+TEST_F(Pipelines, GiveTheTableOfThreeScalarStages) {
+  const std::vector<float> sgd{0.855162F, 0.148826F, 1.929481F}, stashed{0.772405F, 0.001432F, 1.884139F};
+  EXPECT_THAT(weights_after("pipeline.schedule pipedream"), Pointwise(FloatNear(1e-6F), stashed));
+  for (const char* schedule : {"pipeline.schedule gpipe", "pipeline.schedule 1f1b"}) {
+    EXPECT_THAT(weights_after(schedule), Pointwise(FloatNear(1e-6F), sgd));
+    EXPECT_THAT(weights_after(schedule, {7, 3, 10}), Pointwise(FloatNear(1e-6F), sgd));
+  }
+}
+
+TEST_F(Pipelines, IdleAsTheFormulaSays) {
+  for (const auto& [stages, parts] : {std::pair{2, 4}, {3, 6}, {4, 4}, {4, 32}, {8, 32}}) {
+    const std::string flushed = " pipeline.micro_batches " + std::to_string(parts);
+    for (const std::string& schedule : {"gpipe" + flushed, "1f1b" + flushed, std::string("pipedream")}) {
+      ScalarHost host(std::vector<float>(static_cast<std::size_t>(stages), 1),
+                      schedule == "pipedream" ? std::vector<std::int64_t>(static_cast<std::size_t>(parts), 1)
+                                              : std::vector<std::int64_t>{parts, parts});
+      run(host, "client.lr 0.001 pipeline.schedule " + schedule);
+      ASSERT_EQ(std::ssize(host.timeline.rows), stages);
+      for (const Timeline::Row& row : host.timeline.rows)
+        EXPECT_NEAR(row.idle_share, (stages - 1.0) / (parts + stages - 1), 1e-9) << schedule;
+    }
+  }
+}
+
+TEST_F(Pipelines, TakeTheTimesOfASlowMiddleStage) {
+  for (const auto& [schedule, units] : {std::pair{"gpipe", 42}, {"1f1b", 40}}) {
+    ScalarHost host({1, 1, 1}, {6}, {1, 2, 1});
+    const RunSummary summary =
+        run(host, std::string("pipeline.micro_batches 6 pipeline.schedule ") + schedule);
+    EXPECT_NEAR(summary.time_s * 12, units, 1e-9);  // a unit is the first stage's forward pass
+    EXPECT_NEAR(host.timeline.rows[1].idle_share, 1 - 36.0 / units, 1e-9);
+  }
+}
+
+TEST_F(Pipelines, WaitForTheirLinksAndCountTheirBytes) {
+  ScalarHost host({1, 1}, {1});
+  const RunSummary summary = run(host, "network.latency_ms 500 network.up_mbps 0.008");
+  // A label and an activation go forward at 1000 bytes per second, and a gradient goes back.
+  EXPECT_EQ(summary.bytes_up, 2 * kFrameHeaderBytes + 12);
+  EXPECT_EQ(summary.bytes_down, kFrameHeaderBytes + 4);
+  // The label travels during the first forward pass.
+  EXPECT_NEAR(summary.time_s, 1 + 2 * 0.5 + 2 * 0.1, 1e-9);
+}
+
+TEST_F(Pipelines, InARingEqualThoseOfAServer) {
+  for (const std::string keys :
+       {"data.clients 2", "data.clients 4", "data.clients 3 server.weighting uniform"}) {
+    const std::vector<float> ring = weights_after(keys + " run.rounds 2 client.lr 0.02 topology.name ring");
+    EXPECT_THAT(ring, Pointwise(FloatNear(1e-6F), weights_after(keys + " run.rounds 2 client.lr 0.02")));
+    EXPECT_NE(ring, weights_after("run.rounds 2 client.lr 0.02"));
+  }
+}
+
+TEST_F(Pipelines, SumTheirGradientsInEachStep) {
+  // The labels 0, 1 and 2 have the mean 1, and so the gradient of the label 1.
+  ScalarHost host({1, 1, 2}, {2, 2});
+  run(host, "data.clients 3 topology.name ring algorithm.name sync_sgd");
+  float a = 1, b = 1, c = 2;
+  for (int step = 0; step < 2; ++step) {
+    const float change = 0.1F * (a * b * c - 1);
+    std::tie(a, b, c) = std::tuple(a - change * b * c, b - change * a * c, c - change * a * b);
+  }
+  EXPECT_THAT(host.weights, Pointwise(FloatNear(1e-6F), {a, b, c}));
+}
+
+TEST_F(Pipelines, ResumeToTheUninterruptedModel) {
+  for (const std::string keys :
+       {"client.optimizer adam client.optimizer_state keep", "pipeline.schedule pipedream",
+        "data.clients 2 topology.name ring client.momentum 0.5 client.optimizer_state keep",
+        "data.clients 2 compression.up fp16 compression.error_feedback on compression.min_size 0",
+        "data.clients 3 algorithm.name downpour devices.distribution pareto"}) {
+    const std::string common = keys + " client.lr 0.01 server.checkpoint_every 2 run.rounds ";
+    const std::string again = " run.resume true run.out " + (top_.path() / std::to_string(++runs_)).string();
+    const std::vector<float> halfway = weights_after(common + "4" + again);
+    const std::vector<float> resumed = weights_after(common + "8" + again);
+    EXPECT_EQ(resumed, weights_after(common + "8")) << keys;
+    EXPECT_NE(resumed, halfway) << keys;
+  }
+}
+
+TEST_F(Pipelines, NameTheStageThatDivergesAndKeepTheSummary) {
+  ScalarHost host({1e15F, 1e10F}, {1});
+  EXPECT_THAT([&] { run(host, ""); },
+              ThrowsMessage<RunError>(HasSubstr("stage 1, round 1: training diverged")));
+  EXPECT_THAT(read_text(top_.path() / "1" / "summary.json"), HasSubstr("training diverged"));
+}
+
+TEST(PipelineKeys, AreRefusedByName) {
+  for (const std::string keys :
+       {"privacy.mechanism gaussian", "model.personal fc2", "client.clip_gradients 1",
+        "algorithm.name scaffold", "topology.name tree", "compression.up fp16", "compression.down fp16",
+        "server.shards 2", "sync.backup_workers 1 data.clients 3",
+        "pipeline.micro_batches 2 pipeline.schedule pipedream",
+        "compression.up top_k data.clients 2 sync.mode async", "client.id 2", "pipeline.density 0.5",
+        "pipeline.stages 2 pipeline.cuts a,b"}) {
+    EXPECT_THAT([&] { staged_options("pipeline.stages 2 " + keys); },
+                ThrowsMessage<ConfigError>(testing::StartsWith(keys.substr(0, keys.find(' ')) + " = ")));
+  }
+  EXPECT_THAT([] { staged_options("pipeline.schedule gpipe"); },
+              ThrowsMessage<ConfigError>(HasSubstr("only used with pipeline.stages")));
+}
+
+TEST(StageNode, RejectsLettersThatItDoesNotExpect) {
+  const Options options = staged_options("pipeline.stages 3");
+  const std::vector<std::uint64_t> blocks{1, 2};
+  const std::vector<std::int64_t> one{1};
+  const std::vector<float> two{1, 2};
+  const Letter batches{
+      .subject = Subject::batches, .round = 1, .weight = 1, .content = pack<std::int64_t>(one)};
+  const Letter labels{.subject = Subject::labels, .round = 1, .content = pack<std::int64_t>(one)};
+  const std::vector<std::vector<Letter>> stories{
+      {{.subject = Subject::gradient, .from = 0}},
+      {{.subject = Subject::put, .from = 2}},
+      {{.subject = Subject::batches, .round = 2, .weight = 1}},
+      {batches, {.subject = Subject::activation, .round = 1}},
+      {batches, labels, {.subject = Subject::activation, .round = 1, .content = pack<float>(two)}}};
+  for (const std::vector<Letter>& story : stories) {
+    ScalarHost host({1, 1, 1}, {1});
+    StageNode node(options, host, 1, nullptr, [](Node, const Letter&) {});
+    node.deliver({.subject = Subject::set_up, .from = 3, .content = pack<std::uint64_t>(blocks)});
+    node.deliver({.subject = Subject::train, .from = 3, .round = 1});
+    const auto tell = [&] {
+      for (const Letter& letter : story) node.deliver(letter);
+      while (node.advance()) {
+      }
+    };
+    EXPECT_THAT(tell, ThrowsMessage<RunError>(HasSubstr("invalid data from stage")));
+  }
+}
+
+}  // namespace
+}  // namespace gossamer

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "cli/commands.h"
+#include "cli/cut_prediction.h"
 #include "cli/test_sets.h"
 #include "client/confusion_matrix.h"
 #include "client/evaluator.h"
@@ -74,7 +75,7 @@ std::string table_of_measures(const std::vector<EvaluatedPair>& pairs) {
 // Adds the model on each set, and on all of them together. Returns the tables of --by_class.
 std::string evaluate_model(const CommandLine& line, const std::string& file,
                            std::vector<EvaluatedPair>& pairs) {
-  const SavedModel saved = open_saved_model(line, file);
+  const SavedModel saved = open_model_or_device(line, file);
   if (saved.lacks_personal_layers()) log_warning(lack_of_personal_layers(saved));
   const ExampleShape& shape = saved.description.data.shape;
   std::optional<ConfusionMatrix> matrix;

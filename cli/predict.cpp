@@ -9,6 +9,7 @@
 #include "cli/array_predictions.h"
 #include "cli/commands.h"
 #include "cli/csv_field.h"
+#include "cli/cut_prediction.h"
 #include "cli/saved_model.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/new_examples.h"
@@ -143,7 +144,7 @@ int predict_command(const CommandLine& line) {
         values != line.all_extra.end() && values->second.size() > 1)
       throw ConfigError("--" + flag + " is given more than once; gossamer predict takes one");
   }
-  const SavedModel saved = open_saved_model(line, line.extra.at("model"));
+  const SavedModel saved = open_model_or_device(line, line.extra.at("model"));
   if (saved.lacks_personal_layers()) {
     if (saved.is_safetensors) throw ConfigError(lack_of_personal_layers(saved));
     log_warning(lack_of_personal_layers(saved));

@@ -33,6 +33,7 @@ class AnswerBook {
   void begin_answer(const Parcel& question);
   // The answer to the client's last begin_update() or begin_answer() for its task.
   void record(const Parcel& answer);
+  void forget_updates() noexcept { updates_.clear(); }
 
  private:
   struct PhaseEntry {

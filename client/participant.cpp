@@ -8,7 +8,6 @@
 #include "client/trainers/federated_model.h"
 
 namespace gossamer {
-namespace {
 
 HostedData hosted_data(const Options& options, const FederatedData& data) {
   return {[&](ClientId client) {
@@ -18,8 +17,6 @@ HostedData hosted_data(const Options& options, const FederatedData& data) {
           },
           [&](ClientId client, Round round) { check_site_data(options, data, client, round); }};
 }
-
-}  // namespace
 
 Participant::Participant(const Options& options, const FederatedData& data)
     : Participant(options, data, make_federated_model(options, data.shape())) {}

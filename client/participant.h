@@ -13,6 +13,9 @@
 
 namespace gossamer {
 
+// `options` and `data` outlive the result.
+HostedData hosted_data(const Options& options, const FederatedData& data);
+
 // A process's part in a federation with built-in models and data: a Client in a ClientHost, and the loop over
 // a ClientSession. Used by one thread.
 class Participant {

@@ -8,6 +8,8 @@ void Traffic::count(const Frame& frame) noexcept {
       model_bytes += frame.wire_bytes();
       break;
     case FrameType::update:
+    case FrameType::activation:
+    case FrameType::gradient:
       update_bytes += frame.wire_bytes();
       break;
     default:

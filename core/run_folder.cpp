@@ -52,6 +52,10 @@ void delete_earlier_run(const RunFolder& folder) {
                     folder.privacy_ledger(),
                     folder.best_model(),
                     folder.journal(),
+                    folder.path() / "pipeline.json",
+                    folder.path() / "pipeline.svg",
+                    folder.path() / "model.exit.safetensors",
+                    folder.path() / "best_model.exit.safetensors",
                     RunFolder::described(folder.model()),
                     RunFolder::described(folder.best_model())};
   std::error_code ignored;

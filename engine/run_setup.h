@@ -18,7 +18,9 @@
 
 namespace gossamer {
 
+class Coordinator;
 class ProgressPrinter;
+class Transport;
 
 // All that the engine knows of the examples. The defaults suit a model that it does not know.
 struct ExampleFacts {
@@ -51,6 +53,12 @@ struct RunSetup {
   std::function<void(const RoundMetrics&)> recorded{};
   // Summary and models are in this folder, also after a failure.
   std::function<void(const RunFolder&)> written{};
+
+  // For a server that trains some layers itself, whose `initial` has only the clients' tensors. The first
+  // replaces choose_coordinator(), and the second wraps the transport on which the root listens.
+  std::function<std::unique_ptr<Coordinator>()> coordinator{};
+  std::function<std::unique_ptr<Transport>(std::unique_ptr<Transport>)> listener{};
+  std::uint64_t least_payload_bytes = 0;  // for frames that may be longer than the model
 };
 
 }  // namespace gossamer

@@ -49,6 +49,10 @@ std::string limit_named(const std::string& name, const Options& options, const P
     return chosen("data.clients") +
            "the list of clients is found in the data, which privacy does not cover: their number, and "
            "cohorts that are drawn from run.seed, tell who is on it";
+  if (name == "labels")
+    return chosen("split.cut") +
+           "the edge gets the labels and the number of examples as they are; epsilon covers only the "
+           "features, and only if the layers in front of the cut were not trained on them";
   if (name == "records")
     return std::string("the run's records are for its operator: times and bytes are without noise") +
            (plan.placement == Placement::central

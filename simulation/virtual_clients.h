@@ -26,6 +26,8 @@ class VirtualClients {
   virtual void begin(Work work, const Parcel& model) = 0;
   // Waits for the update.
   virtual Result<Parcel> outcome(Work work) = 0;
+  // After outcome(), if the update's length was not known: the time that the training has spent on exchanges.
+  virtual Seconds exchange_seconds(Work /*work*/) const { return 0; }
   // The update has reached the server. If its length was not known, that is later than outcome().
   virtual void arrived(Work work) { static_cast<void>(work); }
   virtual void forget(Work work) = 0;

@@ -14,6 +14,7 @@
 #include "core/files.h"
 #include "core/ini.h"
 #include "core/rng.h"
+#include "core/split_learning.h"
 
 namespace gossamer {
 namespace {
@@ -65,7 +66,8 @@ void settle_split(Options& options) {
                       " has no file of single examples; leave it out");
   }
   if (!is_private_run(options) || name == "digits") return;
-  if (options.text(kSplitKey) == "auto" && has_rows && !resumes_by_position(options)) {
+  if (options.text(kSplitKey) == "auto" && has_rows && !is_split_learning(options) &&
+      !resumes_by_position(options)) {
     options.set(kSplitKey, "content");
   } else {
     options.set_default(kSplitKey, "position");  // and so no part of the digest, as in stored runs

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "client/journey.h"
+#include "pipeline/split/learner.h"
+#include "pipeline/split/wire.h"
+#include "pipeline/stage_host.h"
+#include "privacy/privacy_plan.h"
+
+namespace gossamer {
+
+// Sends a frame to the edge and waits for the answer. Not set if the work is called off meanwhile.
+using AskEdge = std::function<std::optional<Frame>(const Frame&)>;
+
+// `head` and `exit` are null unless the plan has them.
+struct DeviceStages {
+  std::unique_ptr<ModelStage> lower, head, exit;
+};
+
+// Mao et al.'s release of activations: each example's are clipped to privacy.clip_norm and noised, for a
+// sensitivity of twice that norm. `lower` sees one example at a time, so that none can influence another's.
+// Values that fail or are not finite become zeros before the noise.
+FloatBuffer private_activations(ModelStage& lower, const StageInput& input, std::size_t floats,
+                                const PrivacyPlan& privacy, NoiseSource& noise);
+
+// A device's half of split learning, for any number of clients one after another. Not thread-safe.
+class SplitDevice {
+ public:
+  using MakeSource = std::function<std::unique_ptr<BatchSource>(ClientId)>;
+
+  SplitDevice(const Options& options, SplitPlan plan, DeviceStages stages, MakeSource make_source);
+
+  // Before and after train(), with the device's tensors.
+  Journey& journey() noexcept { return journey_; }
+  // Not set if the work was called off. Exceptions of `ask` pass.
+  std::optional<Result<Update>> train(const Assignment& work, const AskEdge& ask);
+  // The whole journey, for a device in the edge's own process.
+  Result<Parcel> take_part(const Parcel& model, const AskEdge& ask);
+
+ private:
+  struct Conversation;
+
+  Update train_batches(const Assignment& work, Conversation& edge);
+  float train_part(const LabelledInput& part, const MicroBatch& place, std::int64_t batch,
+                   Conversation& edge);
+  CutContent exchange(Conversation& edge, FrameHeader header, std::span<const float> values,
+                      std::span<const std::int64_t> labels, FrameType expected, std::size_t floats);
+  // Those that are trained.
+  std::vector<SplitLearner*> learners();
+
+  const SplitPlan plan_;
+  const PrivacyPlan privacy_;
+  const MakeSource make_source_;
+  SplitLearner lower_;
+  std::optional<SplitLearner> head_, exit_;
+  CutWire wire_;
+  Journey journey_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,111 @@
+#include "pipeline/split/lines.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "client/intervals.h"
+#include "core/error.h"
+
+namespace gossamer {
+namespace {
+
+class EdgeLine final : public ForwardingTransport {
+ public:
+  EdgeLine(std::unique_ptr<Transport> transport, std::shared_ptr<SplitEdge> edge)
+      : ForwardingTransport(*transport), transport_(std::move(transport)), edge_(std::move(edge)) {}
+
+  Result<Message> receive(Clock::time_point deadline) override {
+    for (;;) {
+      Result<Message> received = ForwardingTransport::receive(deadline);
+      if (!received || !is_from_device(received.value())) return received;
+      // A failure is reported by the next receive().
+      static_cast<void>(forward(received.value().from, edge_->answer(received.value().frame)));
+      if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "nothing but activations"};
+    }
+  }
+
+ private:
+  bool is_from_device(const Message& message) const {
+    const auto found = ranks_.find(message.frame.header.client);
+    return crosses_cut(message.frame.header.type) && found != ranks_.end() && found->second == message.from;
+  }
+
+  Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
+    if (frame.header.type == FrameType::model) ranks_[frame.header.client] = to;
+    return forward(to, frame);
+  }
+
+  std::unique_ptr<Transport> transport_;
+  std::shared_ptr<SplitEdge> edge_;
+  std::map<ClientId, Rank> ranks_;
+};
+
+bool ends_the_wait(const Result<Message>& received, const FrameHeader& question) {
+  // A frame that was dropped may have been the answer, but then the connection is ended too.
+  if (!received) return received.fault().kind == FaultKind::disconnected;
+  const FrameHeader& header = received.value().frame.header;
+  return header.type == FrameType::finish || header.type == FrameType::refuse ||
+         (header.type == FrameType::rejected && header.client == question.client &&
+          is_out(received.value().frame));
+}
+
+}  // namespace
+
+std::unique_ptr<Transport> make_edge_line(std::unique_ptr<Transport> transport,
+                                          std::shared_ptr<SplitEdge> edge) {
+  return std::make_unique<EdgeLine>(std::move(transport), std::move(edge));
+}
+
+DeviceLine::DeviceLine(Transport& transport, std::chrono::seconds patience,
+                       std::function<bool()> stop_requested)
+    : ForwardingTransport(transport), patience_(patience), stop_requested_(std::move(stop_requested)) {}
+
+std::optional<Frame> DeviceLine::ask(const Frame& question) {
+  if (!forward(0, question)) return std::nullopt;
+  const Clock::time_point asked = Clock::now();
+  while (!stop_requested_()) {
+    Result<Message> received = ForwardingTransport::receive(Clock::now() + kPollInterval);
+    if (received && is_answer_to(received.value().frame.header, question.header))
+      return std::move(received).value().frame;
+    const bool ends = ends_the_wait(received, question.header);
+    if (received ? received.value().frame.header.type != FrameType::heartbeat
+                 : received.fault().kind != FaultKind::timeout)
+      kept_.push_back(std::move(received));
+    if (ends) break;
+    if (Clock::now() - std::max(asked, last_heard()) > patience_)
+      throw RunError("no answer from the edge at " + endpoint() + " for " +
+                     std::to_string(patience_.count()) + " s (client.server_timeout_s)");
+  }
+  return std::nullopt;
+}
+
+Result<Message> DeviceLine::receive(Clock::time_point deadline) {
+  if (kept_.empty()) return ForwardingTransport::receive(deadline);
+  Result<Message> first = std::move(kept_.front());
+  kept_.pop_front();
+  return first;
+}
+
+DeviceEnd serve_as_device(const Options& options, SplitDevice& device, Transport& transport,
+                          SessionSettings settings, HostedData data,
+                          const std::function<bool()>& stop_requested) {
+  DeviceLine line(transport, settings.patience, stop_requested);
+  ClientHost host(options, device.journey(), std::move(data));
+  ClientSession session(host, line, std::move(settings));
+  while (!session.end()) {
+    if (stop_requested()) {
+      session.leave("stopped by a signal");
+      return {"signal"};
+    }
+    const auto work = session.next(Transport::Clock::now() + kPollInterval);
+    // A process with several clients would otherwise train those whose run is over.
+    if (!work || session.called_off(*work)) continue;
+    auto update = device.train(*work, [&](const Frame& question) { return line.ask(question); });
+    if (update) session.submit(*work, *std::move(update));
+    host.forget_updates();
+  }
+  return {*session.end(), session.is_out()};
+}
+
+}  // namespace gossamer

@@ -1,0 +1,109 @@
+#include "pipeline/split/plan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/models/network_builder.h"
+#include "core/error.h"
+
+namespace gossamer {
+namespace {
+
+std::vector<BlockRange> parts_of_split(const Options& options, const ModelOutline& model) {
+  const std::string& cuts = options.text("split.cut");
+  const bool keeps_labels = options.text("split.labels") == "device";
+  std::vector<BlockRange> parts = cut_at(model, "split.cut", cuts);
+  if (parts.size() == (keeps_labels ? 3 : 2)) return parts;
+  if (parts.size() != 2)
+    throw ConfigError("split.cut = " + cuts + ": expected one cut, or two with split.labels = device");
+  const std::string last = model.possible_cuts().back();
+  if (cut_names(model, parts) == last)
+    throw ConfigError("split.labels = device: the last layers stay with the labels, and split.cut = " + cuts +
+                      " is the last cut of " + model.name + "; give an earlier one, or split.labels = edge");
+  return cut_at(model, "split.cut", cuts + ',' + last);
+}
+
+// One dense layer. Large images are pooled first, so that the exit stays small beside the lower layers.
+Network exit_behind(const std::vector<std::int64_t>& cut, std::int64_t classes) {
+  constexpr std::int64_t kMostInputs = 4096;
+  constexpr std::uint64_t kFirstStream = 1'000'000;  // beyond those of any model
+  NetworkBuilder builder(cut, false, kFirstStream);
+  builder.block("split.exit");
+  std::int64_t pool = 1;
+  while (cut.size() == 3 && pool < std::min(cut[1], cut[2]) &&
+         cut[0] * (cut[1] / pool) * (cut[2] / pool) > kMostInputs)
+    ++pool;
+  if (pool > 1) builder.max_pool(pool, pool);
+  return builder.flatten().dense("split.exit", classes).finish();
+}
+
+}  // namespace
+
+SplitPlan::SplitPlan(const Options& options, const ModelOutline& model, ExampleShape examples)
+    : shape(std::move(examples)),
+      is_frozen(options.flag("split.frozen")),
+      exit_weight(static_cast<float>(options.real("split.exit_weight"))),
+      logits(model.blocks.back().output) {
+  const std::vector<BlockRange> parts = parts_of_split(options, model);
+  lower = parts[0];
+  upper = parts[1];
+  if (parts.size() == 3) head = parts[2];
+  const std::vector<std::int64_t>& cut = model.blocks[lower.end - 1].output;
+  cut_floats = static_cast<std::size_t>(element_count(cut));
+  upper_floats = static_cast<std::size_t>(element_count(model.blocks[upper.end - 1].output));
+  for (std::size_t i = 0; i < model.blocks.size(); ++i)
+    (i >= upper.first && i < upper.end ? edge_multiplications : device_multiplications) +=
+        model.blocks[i].multiplications;
+
+  if (exit_weight > 0) {
+    if (shape.has_numbers() || shape.labels != 1 || logits != std::vector{shape.classes})
+      throw ConfigError(
+          "split.exit_weight = " + options.raw("split.exit_weight") +
+          ": an exit needs examples with one class each, and one output per class; leave it out");
+    exit = exit_behind(cut, shape.classes);
+    device_multiplications += exit->multiplications(exit->blocks.front().operations.back());
+  }
+  std::vector<TensorSpec> tensors = model.tensors(lower);
+  for (const auto& more : {head ? model.tensors(*head) : std::vector<TensorSpec>(), exit_tensors(*this)})
+    tensors.insert(tensors.end(), more.begin(), more.end());
+  if (tensors.empty())
+    throw ConfigError("split.cut = " + options.text("split.cut") +
+                      ": a device would have no weights; give a later cut");
+  for (TensorSpec& tensor : tensors) tensor.role = TensorRole::parameter;
+  device_layout = std::make_shared<const ParameterLayout>(std::move(tensors));
+}
+
+std::uint64_t SplitPlan::most_payload_bytes(std::int64_t examples) const {
+  constexpr std::uint64_t kSlack = 1U << 16U;
+  const auto count = static_cast<std::uint64_t>(examples);
+  // A sparse code adds less than a byte per float.
+  return count * std::max(cut_floats, upper_floats) * (sizeof(float) + 1) +
+         count * static_cast<std::uint64_t>(shape.labels) * sizeof(std::int32_t) + kSlack;
+}
+
+std::vector<TensorSpec> exit_tensors(const SplitPlan& plan) {
+  if (!plan.exit) return {};
+  std::vector<TensorSpec> tensors = outline_of(*plan.exit, "the exit").tensors(plan.exit->whole());
+  for (TensorSpec& tensor : tensors) tensor.role = TensorRole::companion;
+  return tensors;
+}
+
+void TensorMap::to_part(std::span<const float> whole, std::span<float> part) const {
+  for (const Slice& slice : slices_)
+    std::ranges::copy(whole.subspan(slice.in_model, slice.size), part.subspan(slice.in_stage).begin());
+}
+
+void TensorMap::to_whole(std::span<const float> part, std::span<float> whole) const {
+  for (const Slice& slice : slices_)
+    std::ranges::copy(part.subspan(slice.in_stage, slice.size), whole.subspan(slice.in_model).begin());
+}
+
+void TensorMap::difference(std::span<const float> part, std::span<const float> base,
+                           std::span<float> update) const {
+  for (const Slice& slice : slices_) {
+    for (std::size_t i = 0; i < slice.size; ++i)
+      update[slice.in_model + i] = part[slice.in_stage + i] - base[slice.in_model + i];
+  }
+}
+
+}  // namespace gossamer

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "client/models/cuts.h"
+#include "pipeline/plan.h"
+
+// Split learning (Gupta, Raskar 2018) for many devices (SplitFed; Thapa et al. 2022): docs/split_learning.md.
+namespace gossamer {
+
+// Which blocks a device has and which the edge. Every process derives the same plan from the configuration.
+struct SplitPlan {
+  // A longer batch crosses the cut in parts.
+  static constexpr std::int64_t kMostExamples = 1000;
+
+  // Throws ConfigError if split.cut, split.labels or split.exit_weight do not fit the model.
+  SplitPlan(const Options& options, const ModelOutline& model, ExampleShape examples);
+
+  ExampleShape shape;
+  BlockRange lower, upper;
+  std::optional<BlockRange> head;  // the last blocks, if they stay on the device with the labels
+  std::optional<Network> exit;     // from the cut to the classes
+  bool is_frozen;                  // the lower blocks
+  float exit_weight;
+  std::size_t cut_floats = 0, upper_floats = 0;  // of one example: the outputs of `lower` and `upper`
+  std::vector<std::int64_t> logits;              // their shape
+  // The tensors of lower blocks, head and exit. All count as parameters, so that all travel.
+  std::shared_ptr<const ParameterLayout> device_layout;
+  // Of one example's forward pass; 0 if unknown.
+  std::int64_t device_multiplications = 0, edge_multiplications = 0;
+
+  // The longest payload of so many examples.
+  std::uint64_t most_payload_bytes(std::int64_t examples) const;
+};
+
+// The exit's tensors as companions of the whole model; empty without an exit.
+std::vector<TensorSpec> exit_tensors(const SplitPlan& plan);
+
+// Copies tensors between a part of a model and the whole, by their names.
+class TensorMap {
+ public:
+  TensorMap(const ParameterLayout& part, const ParameterLayout& whole) : slices_(slices_of(part, whole)) {}
+
+  void to_part(std::span<const float> whole, std::span<float> part) const;
+  void to_whole(std::span<const float> part, std::span<float> whole) const;
+  // update = part - base, at the part's places in the whole.
+  void difference(std::span<const float> part, std::span<const float> base, std::span<float> update) const;
+
+ private:
+  std::vector<Slice> slices_;
+};
+
+}  // namespace gossamer

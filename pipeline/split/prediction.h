@@ -1,0 +1,73 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "pipeline/split/device.h"
+
+// Prediction across a cut, with an early exit (Teerapittayanon, McDanel, Kung: BranchyNet, 2016; DDNN, 2017).
+namespace gossamer {
+
+// The entropy of the softmax, in natural logarithms; infinite unless the logits are finite.
+double entropy_of(std::span<const float> logits);
+
+// An example with a known class, at the exit and at the model's own output.
+struct ExitTrial {
+  double entropy = 0;
+  bool exit_is_right = false, model_is_right = false;
+};
+
+// The threshold below which most of these examples exit, while their accuracy is at most `most_loss` (0 .. 1)
+// below the model's own. It lies halfway between two entropies. 0: no example exits.
+double choose_threshold(std::vector<ExitTrial> trials, double most_loss);
+
+// The edge's side. It keeps nothing between frames. Not thread-safe.
+class EdgePredictor {
+ public:
+  // `identity` stands for the model, its cuts and the coding; a device with another one is refused.
+  EdgePredictor(const Options& options, SplitPlan plan, std::unique_ptr<ModelStage> upper,
+                std::uint64_t identity);
+
+  Frame answer(const Frame& question);
+
+ private:
+  SplitPlan plan_;
+  std::unique_ptr<ModelStage> upper_;
+  CutWire wire_;
+  std::uint64_t identity_;
+};
+
+// The device's side, for at most SplitPlan::kMostExamples at a time. Throws RunError if the edge fails or
+// refuses. Not thread-safe.
+class DevicePredictor {
+ public:
+  using Ask = std::function<Frame(const Frame&)>;
+  struct Counts {
+    std::int64_t examples = 0, exits = 0;  // of predict()
+    std::uint64_t bytes_up = 0, bytes_down = 0;
+  };
+
+  DevicePredictor(const Options& options, SplitPlan plan, DeviceStages stages, std::uint64_t identity,
+                  Ask ask);
+
+  // The logits: the exit's if their entropy is below `threshold`, and otherwise the whole model's.
+  FloatBuffer predict(const StageInput& input, double threshold);
+  const Counts& counts() const noexcept { return counts_; }
+
+  // The steps of predict(). Each span is valid until the next call of the same function.
+  std::span<const float> cut_of(const StageInput& input) { return stages_.lower->evaluate(input); }
+  std::span<const float> exit_logits(const StageInput& cut) { return stages_.exit->evaluate(cut); }
+  FloatBuffer model_logits(const StageInput& cut);
+
+ private:
+  SplitPlan plan_;
+  DeviceStages stages_;
+  CutWire wire_;
+  Ask ask_;
+  FrameHeader header_;
+  Counts counts_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <functional>
+#include <future>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "pipeline/split/device.h"
+#include "pipeline/split/edge.h"
+#include "simulation/simulated_clients.h"
+
+namespace gossamer {
+
+// The devices of a simulation. Each round of work has a thread, which also does the edge's half of it. Its
+// frames take virtual time on the device's link; the edge's computing takes no time.
+class SimulatedDevices final : public SimulatedClients {
+ public:
+  // As many rounds of work run at a time as there are `devices`.
+  SimulatedDevices(const Options& options, std::shared_ptr<SplitEdge> edge,
+                   std::vector<std::unique_ptr<SplitDevice>> devices,
+                   std::function<std::int64_t(ClientId)> examples);
+
+  const ShardPlan& shards() const override { return devices_.front()->journey().shards(); }
+  std::int64_t examples(ClientId client) const override { return examples_(client); }
+  std::size_t ahead() const override { return devices_.size(); }
+
+  void begin(Work work, const Parcel& model) override;
+  Result<Parcel> outcome(Work work) override;
+  Seconds exchange_seconds(Work work) const override { return seconds_.at(work); }
+  void forget(Work work) override { running_.erase(work); }
+  void go_on(Work, const FrameHeader&) override {}
+  void wait(Work) override {}
+
+ private:
+  struct Trained {
+    Result<Parcel> update;
+    Seconds exchanges;
+  };
+  struct Running {
+    SplitDevice* device;  // null once the work is done
+    std::future<Trained> result;
+  };
+
+  SplitDevice& idle_device();
+
+  const DeviceModel links_;
+  const std::shared_ptr<SplitEdge> edge_;
+  const std::vector<std::unique_ptr<SplitDevice>> devices_;
+  const std::function<std::int64_t(ClientId)> examples_;
+  std::map<Work, Seconds> seconds_;
+  std::map<Work, Running> running_;  // the last member: a future waits for its thread when it is destroyed
+};
+
+}  // namespace gossamer

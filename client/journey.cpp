@@ -3,11 +3,13 @@
 #include <stdexcept>
 #include <utility>
 
+#include "client/journey_masks.h"
 #include "client/summing.h"
 #include "comms/codec.h"
 #include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/pruning_plan.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {
@@ -40,6 +42,10 @@ Journey::Journey(const Options& options, std::shared_ptr<const ParameterLayout> 
     residual_floats_ = summing_->state_floats();
   } else {
     up_ = one_a_shard(up_compressors(), options, plan_);
+  }
+  if (pruning_plan(options).method != PruningMethod::none) {
+    masking_ = std::make_shared<JourneyMasks>(options, layout_);
+    if (masking_->random) up_.front() = make_update_compressor(options, *layout_);
   }
   down_ = one_a_shard(down_compressors(), options, plan_);
   if (!setup_.received && sends_differences(options))
@@ -75,10 +81,21 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
   if (phase == nullptr && terms->task != WorkTerms::kTrain) return malformed("a request for an unknown task");
   if (phase != nullptr && is_private_) return malformed("asked for " + phase->subject + " in a private run");
   if (!clipper_->takes(terms->clip_norm)) return malformed("a model with a clip norm that is none here");
+  if (!masking_ || terms->task != WorkTerms::kTrain) return open_request(std::move(work), models);
 
-  if (summing_ && is_summed(terms->task)) return open_summed(std::move(work), models);
-  if (summing_ && terms->task != WorkTerms::kScale)
-    return malformed("asked for " + phase->subject + ", which no secure sum takes");
+  const auto bare = take_mask(work, models);
+  if (!bare) return bare.fault();
+  use_mask(work.mask);
+  if (masking_->random)
+    work.mask = std::make_shared<const Mask>(masking_->random->of(compression_stream(work)));
+  return open_request(std::move(work), bare.value());
+}
+
+Result<Opened> Journey::open_request(Assignment work, const Parcel& models) {
+  const std::int64_t task = work.terms.task;
+  if (summing_ && is_summed(task)) return open_summed(std::move(work), models);
+  if (summing_ && task != WorkTerms::kScale)
+    return malformed("asked for " + handler(task)->subject + ", which no secure sum takes");
   if (auto fault = take_content(work, models)) return *fault;
   return hand_out(std::move(work));
 }
@@ -104,13 +121,17 @@ std::optional<Fault> Journey::take_content(Assignment& work, const Parcel& model
     work.content = models.first.payload;
     return std::nullopt;
   }
-  auto model = receive(models);
+  // The model of a phase has its mask inside the content, which a secure sum is bound to.
+  const auto bare = masking_ && work.terms.task != WorkTerms::kTrain ? take_mask(work, models) : models;
+  if (!bare) return bare.fault();
+  auto model = work.mask && masking_->received ? masking_->opened->receive(bare.value()) : receive(models);
   if (!model) return model.fault();
   work.model = std::move(model).value();
   return std::nullopt;
 }
 
 Result<Opened> Journey::hand_out(Assignment work) {
+  if (work.mask && masking_->received) work.model = masking_->opened->packing().unpacked(work.model.values);
   const PhaseHandler* const phase = handler(work.terms.task);
   if (phase == nullptr && work.state != nullptr && !work.state->failure.empty())
     return Fault{FaultKind::failed, work.state->failure};
@@ -128,13 +149,12 @@ Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
   }
   auto released = privatize(work, std::move(update));
   if (!released) return summing_ ? concealed(released.fault(), work) : released.fault();
+  use_mask(work.mask);
   if (summing_) {
     if (!work.sum) throw std::logic_error("an update without a secure sum");
     return bare_answer(work, summing_->mask(work, std::move(released).value(), residuals(work.state)));
   }
-  Rng rng(seed_, Purpose::compression,
-          setup_.stream_of ? setup_.stream_of(work.client) : static_cast<std::uint64_t>(work.client),
-          static_cast<std::uint64_t>(work.round));
+  Rng rng = compression_stream(work);
   // A compressor's warm-up follows the model's round; the answer names the round that was asked for.
   released.value().info.round = work.round_of_schedules();
   CompressedUpdate compressed = compress(up_, plan_, std::move(released).value(), residuals(work.state), rng,
@@ -143,9 +163,17 @@ Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
   return encode_update_parcel(work.run_id, compressed);
 }
 
+Rng Journey::compression_stream(const Assignment& work) const {
+  return {seed_, Purpose::compression,
+          setup_.stream_of ? setup_.stream_of(work.client) : static_cast<std::uint64_t>(work.client),
+          static_cast<std::uint64_t>(work.round)};
+}
+
 Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> update) {
   if (!update && !is_private_) return update.fault();
   Update values = update ? std::move(update).value() : zeros_for(update.fault(), plan_.floats());
+  // A foreign loop may have left the mask, and that part must not use up the clip norm.
+  if (work.mask) work.mask->clear_outside(values.values);
   values.info.client = work.client;
   values.info.round = work.round;
   values.info.sequence = static_cast<std::uint64_t>(work.round);
@@ -170,6 +198,7 @@ Parcel Journey::bare_answer(const Assignment& work, SharedBytes payload) const {
 
 void Journey::rewind(ClientId client, Round round) {
   if (setup_.received) setup_.received->rewind(client, round);
+  if (masking_ && masking_->received) masking_->received->rewind(client, round);
 }
 
 Result<SharedFloats> Journey::receive(const Parcel& models) {
@@ -191,10 +220,12 @@ Result<SharedFloats> Journey::receive(const Parcel& models) {
   return SharedFloats{nullptr, decoded_};
 }
 
-// Zeros in the client's first round, or if the server has been divided otherwise since.
+// Zeros in the client's first round, or if the server has been divided otherwise or has pruned more since.
 std::span<float> Journey::residuals(ClientState* state) const {
   if (residual_floats_ == 0) return {};
-  if (state->compression.size() != residual_floats_) state->compression.assign(residual_floats_, 0.0F);
+  std::size_t floats = residual_floats_;
+  if (masking_) floats = summing_ ? summing_->state_floats() : up_.front()->state_floats();
+  if (state->compression.size() != floats) state->compression.assign(floats, 0.0F);
   return state->compression;
 }
 

@@ -20,6 +20,9 @@
 
 namespace gossamer {
 
+class JourneyMasks;
+class Mask;
+class ReceivedMasks;
 class SiteSums;
 class Summing;
 struct SummedWork;
@@ -35,6 +38,7 @@ struct Assignment {
   ClientState* state = nullptr;  // the caller's; null if the client keeps no state
   std::uint64_t run_id = 0;
   std::shared_ptr<const SummedWork> sum{};  // with secure aggregation, if the answer is to be masked
+  std::shared_ptr<const Mask> mask{};       // with pruning: the values that training may change; null: all
 
   // Schedules, such as the learning rate's, follow this round.
   Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
@@ -97,6 +101,8 @@ class Journey {
   SiteSums* sums() const noexcept;
   // Before the first request, if several journeys serve the same clients. Requires secure aggregation.
   void share_sums(std::shared_ptr<SiteSums> sums);
+  // The same for the masks of a pruned model. Requires pruning.
+  void share_masks(std::shared_ptr<ReceivedMasks> masks);
 
   bool keeps_state() const noexcept { return setup_.trainer_keeps_state || residual_floats_ > 0; }
   bool is_private() const noexcept { return is_private_; }
@@ -111,6 +117,10 @@ class Journey {
   std::optional<Fault> take_content(Assignment& work, const Parcel& models);
   Parcel bare_answer(const Assignment& work, SharedBytes payload) const;
   Result<SharedFloats> receive(const Parcel& models);
+  Result<Parcel> take_mask(Assignment& work, const Parcel& models);
+  void use_mask(const std::shared_ptr<const Mask>& mask);
+  Result<Opened> open_request(Assignment work, const Parcel& models);
+  Rng compression_stream(const Assignment& work) const;
   std::span<float> residuals(ClientState* state) const;
 
   std::shared_ptr<const ParameterLayout> layout_;
@@ -123,6 +133,7 @@ class Journey {
   std::vector<std::unique_ptr<Compressor>> up_, down_;  // one per shard
   std::size_t residual_floats_ = 0;                     // summed over up_
   std::unique_ptr<Summing> summing_;                    // in place of up_, with secure aggregation
+  std::shared_ptr<JourneyMasks> masking_;               // null without pruning.method
   FloatBuffer decoded_;
   std::map<std::int64_t, PhaseHandler> handlers_;
 };

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "compression/packing.h"
 #include "core/line_search.h"
 #include "core/logging.h"
 #include "privacy/summed_answers.h"
@@ -28,6 +29,13 @@ Summing::Summing(const Options& options, const ParameterLayout& layout, std::sha
       has_line_search_(has_line_search(options)),
       uniform_weights_(options.text("server.weighting") == "uniform") {}
 
+void Summing::use(const Options& options, const ParameterLayout& layout,
+                  std::shared_ptr<const Packing> packing) {
+  packing_ = std::move(packing);
+  form_ = make_summed_form(options, packing_ ? *packing_->layout() : layout);
+  encoding_ = make_round_encoding(options, form_->layout());
+}
+
 SharedBytes Summing::step(const Assignment& question) const {
   return answer_or_decline(sums_->answer(question.client, question.content.bytes));
 }
@@ -43,6 +51,8 @@ Result<std::shared_ptr<const SummedWork>> Summing::begin(const Assignment& work,
   if (is_encoded(work)) {
     if (auto fault = encoding_->refuse(round)) return *fault;
     encoding = encoding_->settings(request.bounds);
+    // Otherwise a lying server could give each client a mask of its own, and find its values in the sum.
+    if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
   }
   const SharedBytes scale = work.terms.task == WorkTerms::kMeasure ? SharedBytes() : sums_->scale();
   const secure_sum::Digest settings = settings_.with(scale.bytes, encoding);
@@ -55,6 +65,7 @@ SharedBytes Summing::mask(const Assignment& work, PrivateUpdate update, std::spa
   update.bring_to_host();
   if (!is_encoded(work))
     return mask(work, CompressedUpdate{update.info, as_they_are(SharedFloats::of(std::move(update.values)))});
+  if (packing_) update.values = packing_->mask()->pack(update.values);
   EncodedUpdate vector = encoding_->encode(form_->pack(std::move(update.values), residuals, work.round),
                                            update.info, work.sum->round);
   notes_.append(update.info, vector.totals, work.sum->terms.shape.totals);

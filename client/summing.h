@@ -12,6 +12,8 @@
 
 namespace gossamer {
 
+class Packing;
+
 // The secure sum that takes the answer to an assignment.
 struct SummedWork {
   secure_sum::Terms terms;
@@ -30,6 +32,8 @@ class Summing {
 
   SiteSums& sums() const noexcept { return *sums_; }
   void share(std::shared_ptr<SiteSums> sums) noexcept { sums_ = std::move(sums); }
+  // The following updates are those of a model under this mask; null: of a dense one.
+  void use(const Options& options, const ParameterLayout& layout, std::shared_ptr<const Packing> packing);
   std::size_t state_floats() const { return form_->state_floats(); }
 
   // The answer to WorkTerms::kSum.
@@ -46,6 +50,7 @@ class Summing {
   SharedBytes mask(const Assignment& work, const EncodedUpdate& vector) const;
 
   std::shared_ptr<SiteSums> sums_;
+  std::shared_ptr<const Packing> packing_;
   std::unique_ptr<SummedForm> form_;
   std::unique_ptr<RoundEncoding> encoding_;
   SummedNotes notes_;

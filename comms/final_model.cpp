@@ -1,15 +1,37 @@
 #include "comms/final_model.h"
 
+#include <algorithm>
+#include <bit>
+#include <iterator>
 #include <utility>
 
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
+#include "core/checksum.h"
+#include "core/mask.h"
 
 namespace gossamer {
 namespace {
 
 // The `sequence` of a server's `state`.
 constexpr std::uint64_t kFinalWithEpsilon = 1, kFirstLayers = 2;
+
+Result<std::monostate> read_pruned_floats(const Frame& frame, std::span<float> values) {
+  const std::span<const std::byte> bytes = frame.payload.bytes;
+  const std::size_t bit_bytes = (values.size() + 7) / 8;
+  if (frame.header.elements != values.size() || bytes.size() < bit_bytes) return read_floats(frame, values);
+  Mask::Flags flags(values.size());
+  for (std::size_t i = 0; i < flags.size(); ++i)
+    flags[i] = std::to_integer<std::uint8_t>((bytes[i / 8] >> (i % 8)) & std::byte{1});
+  const Mask mask(std::move(flags));
+  const auto floats = bytes.subspan(bit_bytes);
+  if (floats.size() != mask.kept() * sizeof(float) || !all_finite(floats))
+    return malformed("a pruned model whose values do not fit their places, or are not finite");
+  FloatBuffer kept(mask.kept());
+  std::ranges::copy(floats, std::as_writable_bytes(std::span(kept)).begin());
+  mask.unpack(kept, values);
+  return std::monostate{};
+}
 
 }  // namespace
 
@@ -21,9 +43,24 @@ Frame encode_final_model(std::uint64_t run_id, const FinalModel& model) {
   return frame;
 }
 
+Frame encode_pruned_final_model(std::uint64_t run_id, const FinalModel& model) {
+  const Frame dense = encode_final_model(run_id, model);
+  const std::span<const float> values = model.values.values;
+  ByteBuffer payload((values.size() + 7) / 8, std::byte{0});
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    if (std::bit_cast<std::uint32_t>(values[i]) == 0) continue;
+    payload[i / 8] |= std::byte{1} << (i % 8);
+    std::ranges::copy(std::as_bytes(values.subspan(i, 1)), std::back_inserter(payload));
+  }
+  return payload.size() < dense.payload.size() ? make_frame(dense.header, SharedBytes::of(std::move(payload)))
+                                               : dense;
+}
+
 Result<FinalModel> decode_final_model(const Frame& frame, std::size_t floats) {
   FloatBuffer values(floats);
-  if (const auto read = read_floats(frame, values); !read) return read.fault();
+  const bool is_pruned = frame.payload.size() < floats * sizeof(float);
+  if (const auto read = is_pruned ? read_pruned_floats(frame, values) : read_floats(frame, values); !read)
+    return read.fault();
   FinalModel model{SharedFloats::of(std::move(values)), frame.header.round};
   if (frame.header.sequence == kFinalWithEpsilon) model.epsilon = frame.header.weight;
   if (frame.header.train_loss > 0) model.epsilon_outsiders = frame.header.train_loss;

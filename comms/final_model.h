@@ -19,6 +19,8 @@ struct FinalModel {
   std::optional<double> epsilon_outsiders{};  // likewise, with privacy.placement = distributed
 };
 Frame encode_final_model(std::uint64_t run_id, const FinalModel& model);
+// The same for a pruned model: its values that are not zero, and a bit for each place.
+Frame encode_pruned_final_model(std::uint64_t run_id, const FinalModel& model);
 // `malformed` unless the frame has so many floats, all of them finite.
 Result<FinalModel> decode_final_model(const Frame& frame, std::size_t floats);
 

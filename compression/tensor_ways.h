@@ -22,6 +22,10 @@ class TensorWays {
   std::vector<std::string> skipped_;
 };
 
+// The words of a list like compression.skip. Each is a tensor's own name, or its beginning up to a dot.
+std::vector<std::string> listed_names(const std::string& list);
+bool names_tensor(const std::string& word, const std::string& tensor);
+
 // Throws RunError: an update cannot travel because of this tensor's values.
 [[noreturn]] void refuse_not_finite(const std::string& tensor);
 

@@ -38,7 +38,11 @@ set(sources
   named_metrics.cpp
   tensor_type.cpp
   config_file.cpp
-  listing.cpp)
+  listing.cpp
+  value_range.cpp
+  mask.cpp
+  pruning_plan.cpp
+  file_mapping.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON)

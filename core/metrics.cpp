@@ -350,6 +350,7 @@ std::string to_json(const RoundMetrics& m) {
   if (m.gradient_max) object["gradient_max"] = number(m.gradient_max);
   if (m.exchanges) object["exchanges"] = *m.exchanges;
   if (m.epsilon_outsiders) object["epsilon_outsiders"] = number(m.epsilon_outsiders);
+  if (m.sparsity) object["sparsity"] = number(m.sparsity);
   if (m.sums_given_up) object["sums_given_up"] = *m.sums_given_up;
   write_named(object, "metrics", m.named);
   write_named(object, "test_metrics", m.test_named);
@@ -391,6 +392,7 @@ RoundMetrics round_from_json(std::string_view json) {
     m.gradient_max = optional_number(object, "gradient_max");
     m.exchanges = optional_integer(object, "exchanges");
     m.epsilon_outsiders = optional_number(object, "epsilon_outsiders");
+    m.sparsity = optional_number(object, "sparsity");
     m.sums_given_up = optional_integer(object, "sums_given_up");
     m.named = read_named(object, "metrics");
     m.test_named = read_named(object, "test_metrics");

@@ -63,6 +63,7 @@ struct RoundMetrics {
   // With secure aggregation: the round's sums that were given up.
   std::optional<std::int64_t> sums_given_up{};
   std::optional<double> epsilon_outsiders{};  // SpentEpsilons::outsiders
+  std::optional<double> sparsity{};           // with pruning: the pruned share of the model's parameters
 
   static constexpr std::size_t kMostWrittenSites = 32;
 

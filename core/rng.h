@@ -32,6 +32,7 @@ enum class Purpose : std::uint32_t {
   gossip = 23,
   graph = 24,
   attack = 31,
+  update_mask = 46,
   test = 99,
 };
 

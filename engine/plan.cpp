@@ -11,6 +11,7 @@
 #include "compression/model_codec.h"
 #include "compression/summed_form.h"
 #include "core/cohort_size.h"
+#include "core/pruning_plan.h"
 #include "core/subtree_report.h"
 #include "privacy/fixed_point/round_encoding.h"
 #include "privacy/secure_sum/settings.h"
@@ -158,6 +159,8 @@ std::string plan_of_round(const Options& options, const ParameterLayout& layout,
   }
   if (secure_sum::is_chosen(options))
     out << "# secure aggregation: its keys, shares and exchanges come on top of these bytes and times\n";
+  if (pruning_plan(options).method != PruningMethod::none)
+    out << "# pruning.method: these bytes and times are those without it\n";
   write_states(out, states_mb, state_budget);
   return out.str();
 }

@@ -9,6 +9,7 @@
 #include "core/logging.h"
 #include "engine/compression_notices.h"
 #include "engine/method_notices.h"
+#include "engine/pruning_rules.h"
 #include "engine/second_link.h"
 #include "server/phases/scaling.h"
 
@@ -50,6 +51,7 @@ FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {
   const Options& options = setup.options;
   if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
+  if (setup.initial) check_prunable(options, *setup.initial->layout);
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);
@@ -83,6 +85,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     if (!failure) throw;  // else the first one says more
   }
   if (failure) std::rethrow_exception(failure);
+  announce_unpruned(options, summary);
   return {std::move(summary), current_model(subject, keeper), keeper.folder().path()};
 }
 

@@ -26,6 +26,8 @@ struct SendModel {
   std::vector<Compressed> more{};  // the ranges of a server's further shards, where they are in this process
   // Of a difference: the mark of what it is a difference to, of each range. Empty: a whole model.
   std::vector<std::uint64_t> bases{};
+  // The bytes of a mask that these clients have had before a restart. They are not counted again.
+  std::size_t repeated_bytes = 0;
 
   std::uint64_t base() const noexcept { return bases.empty() ? 0 : bases.front(); }
 };

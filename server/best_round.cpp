@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/logging.h"
+#include "core/pruning_plan.h"
 
 namespace gossamer {
 
@@ -14,7 +15,8 @@ const Metric& chosen_metric(const Options& options) {
   return *find_metric(options.text("run.metric"));
 }
 
-BestRound::BestRound(const Options& options) : metric_(&chosen_metric(options)) {
+BestRound::BestRound(const Options& options)
+    : metric_(&chosen_metric(options)), first_result_(pruning_plan(options).end_round) {
   const auto need = [&](const std::string& key) {
     if (options.schema().find(key) != nullptr && options.changed(key))
       needs_accuracy_ = key + " = " + options.raw(key);
@@ -29,7 +31,7 @@ std::optional<double> BestRound::value_of(const RoundMetrics& metrics) const {
 }
 
 bool BestRound::add(const RoundMetrics& metrics) {
-  if (!metrics.is_evaluated()) return false;
+  if (!metrics.is_evaluated() || metrics.round < first_result_) return false;
   if (!metrics.test_accuracy && !needs_accuracy_.empty())
     log_warning(std::exchange(needs_accuracy_, {}) + ": not used, since the evaluation of round " +
                 std::to_string(metrics.round) + " reports no accuracy");

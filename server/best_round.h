@@ -45,6 +45,7 @@ class BestRound {
   std::optional<double> value_of(const RoundMetrics& metrics) const;
 
   const Metric* metric_;
+  Round first_result_ = 0;  // earlier models are not pruned in full, and do not compete
   Records records_;
   // A key that is given and needs the accuracy, which a foreign loop need not report; empty once warned of.
   std::string needs_accuracy_;

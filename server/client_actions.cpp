@@ -26,7 +26,7 @@ void ClientActions::send(const SendModel& work) {
     const bool has_answer = held && held.mapped() == work.round && work.terms.task == WorkTerms::kTrain;
     const Frame frame =
         has_answer ? encode_signal(FrameType::repeat, run_id_, client, work.round) : readdress(model, client);
-    if (counts_models_) run_.count_down(frame.wire_bytes());
+    if (counts_models_) run_.count_down(frame.wire_bytes() - (has_answer ? 0 : work.repeated_bytes));
     if (connections_.has(client)) {
       connections_.ask(client, on_request_ ? 2 : 1);
       if (board_ != nullptr) board_->asked(client, run_.now());

@@ -7,6 +7,7 @@
 #include "core/straggler.h"
 #include "core/text.h"
 #include "server/phases/append.h"
+#include "server/pruning/pruner.h"
 #include "server/sums/secure_sums.h"
 
 namespace gossamer {
@@ -40,6 +41,7 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       chosen_(make_round_terms(options, server_)),
       examples_per_step_(examples_per_step(options)),
       sums_(std::move(sums)),
+      pruner_(make_pruner(options, server_)),
       phases_(sums_ ? sums_->around(std::move(phases)) : std::move(phases), members_) {
   if (const double factor = outlier_factor(options); factor > 0 && !sums_) guard_.emplace(factor);
 }
@@ -65,6 +67,7 @@ void LockstepCoordinator::note_presence(const Joined& event) {
   late_.erase(event.client);
   if (event.busy_with > 0) late_[event.client] = event.busy_with;
   up_to_date_.erase(event.client);  // it may have lost what it held
+  if (pruner_) pruner_->forget(event.client);
 }
 
 bool LockstepCoordinator::note_absence(const Left& event) {
@@ -89,7 +92,7 @@ Actions LockstepCoordinator::hear(const Joined& event, Seconds now) {
     --progress_.lost;
     --metrics_.dropped;
   }
-  return {SendModel{progress_.round, {client}, broadcast_.whole, std::nullopt, now, false, terms_}};
+  return addressed({progress_.round, {client}, broadcast_.whole, std::nullopt, now, false, terms_});
 }
 
 Actions LockstepCoordinator::hear(const Begin&, Seconds now) {
@@ -139,7 +142,7 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
   }
   found->second.update = std::move(update);
   found->second.seconds = now - since_;
-  up_to_date_.insert(client);
+  note_answer(client);
   ++progress_.arrived;
   // With backup workers nobody knows yet who will be among the first.
   if (sync_->backups() == 0) add_in_client_order(false);
@@ -250,10 +253,19 @@ Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Sec
     (broadcast_.difference && holders.contains(client) ? differences : models).clients.push_back(client);
   Actions actions;
   for (SendModel* send : {&differences, &models}) {
-    if (!send->clients.empty()) actions.emplace_back(std::move(*send));
+    if (!send->clients.empty()) append(actions, addressed(std::move(*send)));
   }
   if (deadline_s_ > 0) std::get<SendModel>(actions.front()).deadline = now + deadline_s_;
   return actions;
+}
+
+Actions LockstepCoordinator::addressed(SendModel send) const {
+  return pruner_ ? pruner_->address(std::move(send)) : Actions{std::move(send)};
+}
+
+void LockstepCoordinator::note_answer(ClientId client) {
+  up_to_date_.insert(client);
+  if (pruner_) pruner_->note_answer(client);
 }
 
 Actions LockstepCoordinator::commit_if_ready(Seconds now) {
@@ -288,6 +300,7 @@ Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
   } else if (enough && !end.discards_updates) {
     server_.commit(end.denominator);
   }
+  if (pruner_) pruner_->close_round(progress_.round, metrics_);
   participants_.clear();
   broadcast_ = {};
   commit_ = close_round(now);
@@ -325,6 +338,7 @@ bool LockstepCoordinator::can_save() const noexcept {
 
 void LockstepCoordinator::save(CheckpointWriter& writer) {
   ServerCoordinator::save(writer);
+  if (pruner_) pruner_->save(writer);
   sampler_->save(writer);
   for (const auto& chosen : chosen_) chosen->save(writer);
   phases_.save(writer);
@@ -332,6 +346,7 @@ void LockstepCoordinator::save(CheckpointWriter& writer) {
 }
 
 void LockstepCoordinator::restore(const CheckpointReader& reader) {
+  if (pruner_) pruner_->restore(reader);
   ServerCoordinator::restore(reader);
   sampler_->restore(reader);
   for (const auto& chosen : chosen_) chosen->restore(reader, *model());

@@ -11,6 +11,8 @@
 
 namespace gossamer {
 
+class Pruner;
+
 // Rounds in lockstep: a cohort starts together, and its updates become a model when the policy is ready.
 class LockstepCoordinator final : public ServerCoordinator {
  public:
@@ -58,6 +60,9 @@ class LockstepCoordinator final : public ServerCoordinator {
   Actions continue_phases(Seconds now);
   // The round's model to its cohort, as each needs it.
   Actions send_model(const std::vector<ClientId>& cohort, Seconds now);
+  // With the mask of a pruned model, for those who lack it.
+  Actions addressed(SendModel send) const;
+  void note_answer(ClientId client);
   Actions commit_if_ready(Seconds now);
   // With secure sums (lockstep_sums.cpp).
   void follow_members();
@@ -85,6 +90,7 @@ class LockstepCoordinator final : public ServerCoordinator {
   Seconds not_before_ = 0;  // an earlier Deadline is that of a prepare phase
   const std::unique_ptr<SecureSums> sums_;  // null: updates are not masked
   std::optional<double> denominator_;       // of the round's secure sum
+  std::shared_ptr<Pruner> pruner_;          // null: the model stays dense
   PhaseRunner phases_;
   Commit commit_;  // during the review
   ModelStream::Broadcast broadcast_;

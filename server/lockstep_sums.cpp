@@ -35,7 +35,7 @@ void LockstepCoordinator::take_masked(const CompressedUpdate& update, Participan
   if (const auto reason = sums_->take(update)) {
     refuse(update.info, *reason);
   } else {
-    up_to_date_.insert(update.info.client);
+    note_answer(update.info.client);
   }
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "compression/packing.h"
+#include "compression/structured_updates.h"
 #include "core/clip_report.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
@@ -18,7 +20,7 @@ Server::Server(const Options& options, std::shared_ptr<const Parameters> initial
     : uniform_weights_(options.text("server.weighting") == "uniform"),
       cohort_size_(cohort_size(options)),
       model_(std::move(initial)),
-      up_(up_compressors().make(options, *model_->layout)),
+      up_(make_update_compressor(options, *model_->layout)),
       stream_(options, *model_->layout),
       aggregator_(make_aggregator(options)),
       correction_(corrections().make(options)),
@@ -26,6 +28,24 @@ Server::Server(const Options& options, std::shared_ptr<const Parameters> initial
       statistics_(options, *model_->layout) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement == Placement::central) private_sum_.emplace(plan, model_->layout->parameter_count());
+}
+
+Compressed Server::encode(const std::shared_ptr<const Parameters>& version) const {
+  return packing_ ? packing_->with_mask(stream_.whole(packed(version))) : stream_.whole(version);
+}
+
+std::shared_ptr<const Parameters> Server::packed(std::shared_ptr<const Parameters> version) const {
+  if (!packing_) return version;
+  return std::make_shared<Parameters>(Parameters{packing_->layout(), packing_->mask()->pack(version->values)});
+}
+
+void Server::prune(const Options& options, std::shared_ptr<const Packing> packing) {
+  packing_ = std::move(packing);
+  up_ = make_packed_compressor(options, *packing_);
+  stream_ = ModelStream(options, *packing_->layout());
+  auto pruned = std::make_shared<Parameters>(*model_);
+  packing_->mask()->clear_outside(pruned->values);
+  model_ = std::move(pruned);
 }
 
 void Server::begin(Round round) {
@@ -87,7 +107,11 @@ void Server::receive_stale(const UpdateInfo& info, FloatBuffer values, double we
 }
 
 void Server::receive_mean(FloatBuffer mean, std::int64_t updates, double weight) {
-  unmasked_ = std::move(mean);
+  if (packing_) {
+    packing_->mask()->unpack(mean, unmasked_.emplace(model_->values.size()));
+  } else {
+    unmasked_ = std::move(mean);
+  }
   received_ = updates;
   received_weight_ = weight;
 }
@@ -130,7 +154,9 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
 void Server::commit(std::optional<double> denominator) {
   if (received_ == 0 && !private_sum_) return;
   note(denominator ? ShardOrder::Kind::commit_over : ShardOrder::Kind::commit, 0, 0, denominator.value_or(0));
-  model_ = moved_along(take_direction(denominator));
+  auto next = moved_along(take_direction(denominator));
+  if (packing_) packing_->mask()->clear_outside(next->values);  // noise and momentum would revive them
+  model_ = std::move(next);
   clear();
 }
 
@@ -165,7 +191,7 @@ void Server::scale_companions(std::span<float> direction) const {
   }
 }
 
-std::shared_ptr<const Parameters> Server::moved_along(FloatBuffer direction) {
+std::shared_ptr<Parameters> Server::moved_along(FloatBuffer direction) {
   scale_companions(direction);
   const std::size_t trained = model_->layout->parameter_count();
   const std::span<const float> before = model_->values;

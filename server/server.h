@@ -18,6 +18,8 @@
 
 namespace gossamer {
 
+class Packing;
+
 // The server's half of the journey of one update: what happens to the numbers. Who takes part, when work
 // starts and when updates become a model is the Coordinator's business. Does no I/O, holds no clock, starts
 // no thread.
@@ -26,13 +28,16 @@ class Server {
   Server(const Options& options, std::shared_ptr<const Parameters> initial);
 
   // Encodes a version of the model as a whole, once for everybody who gets it.
-  Compressed encode(const std::shared_ptr<const Parameters>& version) const { return stream_.whole(version); }
+  // A pruned model comes with its mask.
+  Compressed encode(const std::shared_ptr<const Parameters>& version) const;
   // The model as it is now, for a cohort that begins a round together. Once a round.
-  ModelStream::Broadcast broadcast(Round round) { return stream_.next(model_, round); }
-  // The same with another version in its place.
+  ModelStream::Broadcast broadcast(Round round) { return broadcast(packed(model_), round); }
+  // The same with another version in its place, as packed() returns it. The mask is not added.
   ModelStream::Broadcast broadcast(const std::shared_ptr<const Parameters>& version, Round round) {
     return stream_.next(version, round);
   }
+  // The values of a version that are not pruned.
+  std::shared_ptr<const Parameters> packed(std::shared_ptr<const Parameters> version) const;
   const ModelStream& stream() const noexcept { return stream_; }
   // Forgets what was received since the last commit(). What comes next belongs to this round.
   void begin(Round round = 0);
@@ -85,6 +90,11 @@ class Server {
   // Updates are encoded otherwise than compression.up says.
   void read_updates_with(std::unique_ptr<Compressor> codec) { up_ = std::move(codec); }
 
+  // Between rounds, or before restore(): from now on the values outside this mask are zero and do not travel.
+  void prune(const Options& options, std::shared_ptr<const Packing> packing);
+  // Null as long as nothing is pruned.
+  const std::shared_ptr<const Packing>& packing() const noexcept { return packing_; }
+
   const std::shared_ptr<const Parameters>& model() const noexcept { return model_; }
   // Between commits: model, states of optimizer, aggregator and correction, what receivers hold.
   void save(CheckpointWriter& writer);
@@ -93,7 +103,7 @@ class Server {
  private:
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
   FloatBuffer take_direction(std::optional<double> denominator);
-  std::shared_ptr<const Parameters> moved_along(FloatBuffer direction);
+  std::shared_ptr<Parameters> moved_along(FloatBuffer direction);
   void scale_companions(std::span<float> direction) const;
   Aggregator& aggregator();
   void clear();
@@ -106,6 +116,7 @@ class Server {
   std::shared_ptr<const Parameters> model_;
   std::unique_ptr<Compressor> up_;
   ModelStream stream_;
+  std::shared_ptr<const Packing> packing_;
   std::unique_ptr<Aggregator> aggregator_;
   std::optional<PrivateSum> private_sum_;   // privacy.placement = central: in place of the aggregator
   std::optional<FloatBuffer> unmasked_;     // secure aggregation: in place of both

@@ -5,6 +5,7 @@
 #include <limits>
 #include <stdexcept>
 
+#include "core/pruning_plan.h"
 #include "core/reported_loss.h"
 #include "core/subtree_report.h"
 #include "server/flow_coordinator.h"
@@ -53,6 +54,7 @@ ServerCoordinator::ServerCoordinator(const Options& options, std::shared_ptr<con
       server_(options, std::move(initial)),
       members_(children, options.integer("data.clients")),
       target_accuracy_(options.real("run.target_accuracy")),
+      first_result_(pruning_plan(options).end_round),
       conceals_(privacy_plan(options).is_private()) {}
 
 Actions ServerCoordinator::handle(Event event, Seconds now) {
@@ -61,7 +63,8 @@ Actions ServerCoordinator::handle(Event event, Seconds now) {
 }
 
 Actions ServerCoordinator::hear(const Committed& event, Seconds now) {
-  if (target_accuracy_ > 0 && event.accuracy && *event.accuracy >= target_accuracy_)
+  if (target_accuracy_ > 0 && event.accuracy && *event.accuracy >= target_accuracy_ &&
+      version_ >= first_result_)
     return finish(true, "target_accuracy");
   return go_on(now);
 }

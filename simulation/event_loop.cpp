@@ -160,7 +160,8 @@ void EventLoop::start(const SendModel& send, RunKeeper& keeper) {
   const Parcel& model =
       encoder_.encode(send.round, send.clients.front(), send.model, send.more, send.terms, send.bases);
   for (const ClientId client : send.clients) {
-    if (!send.again) keeper.count_down(model.wire_bytes());  // a resumed run has counted it
+    // A resumed run has counted it.
+    if (!send.again) keeper.count_down(model.wire_bytes() - send.repeated_bytes);
     give(send, readdress(model, client));
   }
   train_ahead();
@@ -172,6 +173,7 @@ void EventLoop::give(const SendModel& send, Parcel model) {
   if (busy_until_) begin = std::max(begin, (*busy_until_)[client]);
   begin += devices_.waiting_seconds(client, begin);
   const Work work = take_slot(std::move(model));
+  slots_[work].model_bytes = slots_[work].model.wire_bytes() - send.repeated_bytes;
   slots_[work].steps = send.terms.task == WorkTerms::kTrain ? send.terms.steps : 0;
   slots_[work].trains = send.terms.computes_gradients();
   slots_[work].may_drop_out = send.terms.task != WorkTerms::kSum;  // in its work, as without secure sums
@@ -197,11 +199,11 @@ void EventLoop::pull(Work work, Seconds begin) {
   Slot& slot = slots_[work];
   const ClientId client = slot.model.header().client;
   const Round round = slot.model.header().round;
-  const Seconds here = deliver(slot.model, begin);
+  const Seconds here = deliver(slot, begin);
   const Seconds training =
       slot.trains ? devices_.training_seconds(clients_.examples(client), client, round, slot.steps) : 0;
   if (meter_) {
-    meter_->downloads(work, slot.model.wire_bytes(), begin, here);
+    meter_->downloads(work, slot.model_bytes, begin, here);
     meter_->trains(work, devices_.planned_samples(clients_.examples(client), client, round, slot.steps),
                    training);
   }
@@ -343,7 +345,8 @@ Actions EventLoop::handle(const Due& event, Coordinator& coordinator, RunKeeper&
       if (!update) return lose(event.work, client, update.fault().reason, coordinator, keeper);
       slots_[event.work].update = std::move(update).value();
       // Not now_: in a resumed run the update may have left before the checkpoint.
-      push(event.work, timed_bytes(slots_[event.work].update), event.time);
+      push(event.work, timed_bytes(slots_[event.work].update),
+           event.time + clients_.exchange_seconds(event.work));
       return {};
     }
     case EventKind::pushed: {

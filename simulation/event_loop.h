@@ -71,6 +71,7 @@ class EventLoop {
     Seconds last_byte = 0;                // pushed: when the client's own link is done with it
     std::int64_t steps = 0;               // WorkTerms::steps
     std::size_t known_bytes = 0;          // of the update; 0: not known before training
+    std::size_t model_bytes = 0;          // without SendModel::repeated_bytes, which take no time
     EventKind kind = EventKind::arrived;  // of that event
     bool begun = false;
     bool trains = true;  // or evaluates
@@ -104,7 +105,7 @@ class EventLoop {
   Due next_event();
   void begin(Work work);
   void train_ahead();
-  Seconds deliver(const Parcel& model, Seconds begin);
+  Seconds deliver(const Slot& slot, Seconds begin);
   Seconds take_in(const Slot& slot, ClientId client, Seconds begin);
   Result<Parcel> outcome_of(Work work);
   Work take_slot(Parcel model);

@@ -9,11 +9,12 @@ namespace gossamer {
 
 // When the last of a model is with its client. Frames of several shards leave by a line each, and share the
 // client's link: it has them when the last one has left its shard, and when its link has had time for all.
-Seconds EventLoop::deliver(const Parcel& model, Seconds begin) {
+Seconds EventLoop::deliver(const Slot& slot, Seconds begin) {
+  const Parcel& model = slot.model;
   const ClientId client = model.header().client;
   const Round round = model.header().round;
   if (!divided_) {
-    const std::size_t bytes = model.wire_bytes();
+    const std::size_t bytes = slot.model_bytes;
     const SharedLine::Turn turn = lines_.above(client).send(bytes, begin);
     return std::max(turn.begin + devices_.download_seconds(bytes, client, round),
                     turn.end + devices_.latency());

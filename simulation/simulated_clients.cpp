@@ -2,10 +2,13 @@
 
 #include "client/descriptions.h"
 #include "client/journey.h"
+#include "client/received_masks.h"
 #include "client/site_sums.h"
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/clip_report.h"
+#include "core/pruning_plan.h"
+#include "core/split_learning.h"
 #include "core/step_report.h"
 #include "core/tau_report.h"
 #include "privacy/privacy_plan.h"
@@ -24,10 +27,20 @@ void SimulatedClients::share_sums(Journey& journey) const {
   if (sums_) journey.share_sums(sums_);
 }
 
+void SimulatedClients::share_masks(const Options& options, Journey& journey) {
+  if (!pruning_plan(options).prunes()) return;
+  if (!masks_)
+    masks_ = std::make_shared<ReceivedMasks>(options, std::make_shared<ParameterLayout>(journey.layout()));
+  journey.share_masks(masks_);
+}
+
 std::size_t SimulatedClients::answer_bytes(const Parcel& model) const {
   const FrameHeader& header = model.header();
   if (!sums_ || header.notes.get_or_default<WorkTerms>().task != WorkTerms::kTrain) return 0;
-  const auto request = SumRequest::decode(model.first.payload);
+  SharedBytes payload = model.first.payload;
+  if (masks_ && header.elements < shards().floats())
+    payload = MaskedModel::split(payload).value_or({}).model;
+  const auto request = SumRequest::decode(payload);
   if (!request) return 0;
   const auto terms = sums_->terms(header.client, header.round, request.value().invitation.bytes);
   return terms ? kFrameHeaderBytes + sums_->masked_bytes(terms.value()) : 0;
@@ -49,7 +62,8 @@ void SimulatedClients::arrived(Work work) {
 
 EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan) {
   // Answers are of several kinds.
-  if (has_round_phases(options)) return {};
+  if (has_round_phases(options) || pruning_plan(options).method != PruningMethod::none) return {};
+  if (is_split_learning(options)) return {};  // an update leaves after exchanges of unknown length
   EventLoop::Lengths lengths;
   for (const auto& up : one_a_shard(up_compressors(), options, plan)) {
     const auto payload = up->payload_bytes();

@@ -14,6 +14,7 @@
 namespace gossamer {
 
 class Journey;
+class ReceivedMasks;
 class SiteSums;
 
 // Thrown by a wait for work that the host has interrupted. The run ends as after a signal.
@@ -40,6 +41,7 @@ class SimulatedClients : public VirtualClients {
  protected:
   // For each journey that serves these clients, before their first work.
   void share_sums(Journey& journey) const;
+  void share_masks(const Options& options, Journey& journey);
   // For outcome(): the client's state after this work; not set if it is as before.
   void keep(Work work, ClientId client, std::optional<ClientState> state);
   virtual void changed(ClientId /*client*/) {}
@@ -49,6 +51,7 @@ class SimulatedClients : public VirtualClients {
   std::map<Work, std::pair<ClientId, ClientState>> under_way_;
   ClientStates states_;
   std::shared_ptr<SiteSums> sums_;  // null without secure aggregation
+  std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
   bool has_changed_ = false;
 };
 

@@ -15,6 +15,7 @@
 #include "core/error.h"
 #include "core/kept_momentum.h"
 #include "core/logging.h"
+#include "core/mask.h"
 #include "core/straggler.h"
 
 namespace gossamer {
@@ -51,6 +52,7 @@ void LocalWork::begin(const TrainTask& task) {
   // One thread a trainer; the setting belongs to the calling thread.
   if (at::get_num_threads() != 1) at::set_num_threads(1);
   task_ = task;
+  if (task.mask) received_.assign(weights().begin(), weights().end());
   samples_ = 0;
   loss_sum_ = 0;
   epoch_steps_ = 0;
@@ -123,7 +125,7 @@ void LocalWork::step(float mu, std::span<const float> anchor) {
     const Minibatches::Part& part = next_part();
     if (const auto loss = gradients_->descend(part.features, part.labels, *descent)) {
       count(part, *loss);
-      return;
+      return stay_in_mask();
     }
     count(part, gradients_->compute(part.features, part.labels, 1, false));
   } else {
@@ -137,6 +139,18 @@ void LocalWork::step(float mu, std::span<const float> anchor) {
     if (mu != 0) add_proximal(gradient, mu, w, anchor.subspan(offset, w.size()));
     optimizer_->step(w, gradient, offset);
   }
+  stay_in_mask();
+}
+
+// Weight decay, momentum and corrections move values without a gradient too.
+void LocalWork::stay_in_mask() {
+  if (task_.mask) task_.mask->restore_outside(weights(), received_);
+}
+
+// Before the gradient is clipped, and before it reaches an optimizer's moments.
+void LocalWork::mask_gradient() {
+  for (std::size_t i = 0; task_.mask && i < model_->parameters().size(); ++i)
+    task_.mask->clear_outside(gradient_of(i), model_->layout()->tensors()[i].offset);
 }
 
 void LocalWork::learn_from(Predict others, float weight) {
@@ -162,6 +176,7 @@ void LocalWork::gradient_step(const Use& use) {
     if (const float decay = decay_of(tensor); decay != 0) add_scaled(gradient, decay, w);
     use(w, gradient, tensor.offset);
   }
+  stay_in_mask();
 }
 
 std::vector<float> LocalWork::batch_sizes(std::int64_t steps) const {
@@ -274,7 +289,7 @@ float LocalWork::look(std::span<float> gradient) {
 void LocalWork::compute_batch() {
   if (private_) {
     noisy_ = &private_->next();
-    return;
+    return mask_gradient();
   }
   bool last = false;
   while (!last) {
@@ -283,6 +298,7 @@ void LocalWork::compute_batch() {
     count(part, gradients_->compute(part.features, part.labels, share, !part.first));
     last = part.last;
   }
+  mask_gradient();
   if (settings_.clip_norm > 0) clip_gradient();
 }
 

@@ -86,6 +86,8 @@ class LocalWork {
   const Minibatches::Part& next_part();
   void compute_batch();
   void clip_gradient();
+  void mask_gradient();
+  void stay_in_mask();
   // client.weight_decay, as far as it is for this tensor.
   float decay_of(const TensorSpec& tensor) const;
   std::span<float> gradient_of(std::size_t tensor);
@@ -110,6 +112,7 @@ class LocalWork {
   float others_weight_ = 0;
 
   TrainTask task_;
+  FloatBuffer received_;  // with a mask: the weights at begin()
   std::int64_t epoch_steps_ = 0;
   std::int64_t samples_ = 0;
   double loss_sum_ = 0;

@@ -17,6 +17,7 @@
 namespace gossamer {
 
 class GradientExchange;
+class Mask;
 
 // One client's share of one round.
 struct TrainTask {
@@ -33,6 +34,7 @@ struct TrainTask {
   Round model_round = 0;  // WorkTerms::model_round; 0: `round`
   // Keys the client's shuffles, dropout and augmentation; not set: its number.
   std::optional<std::uint64_t> stream{};
+  std::shared_ptr<const Mask> mask{};  // the steps change no value outside it; null: there is none
 
   std::uint64_t stream_key() const noexcept { return stream.value_or(static_cast<std::uint64_t>(client)); }
   Round round_of_schedules() const noexcept { return model_round > 0 ? model_round : round; }

@@ -27,6 +27,7 @@ class Request(NamedTuple):
     last_round: int
     folder: str
     has_model: bool
+    mask: Mapping[str, Array] = {}
 
 
 class Result(NamedTuple):

@@ -1,5 +1,6 @@
 """One client's work in one round."""
 
+import functools
 import opcode
 import os
 import pickle
@@ -86,6 +87,14 @@ class Work:
     def layout(self) -> Layout:
         """The run's tensors: each of layout.specs has a name, type, role and shape."""
         return self._source.layout
+
+    @functools.cached_property
+    def mask(self) -> dict[str, Array]:
+        """With a pruning.method: by tensor, a bool array of the values to train. Changes of the others are dropped.
+
+        Tensors that are trained as a whole are left out.
+        """
+        return {name: kept.copy() for name, kept in self._request.mask.items()}
 
     @property
     def state(self) -> dict[str, Any]:

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "compression/packing.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
 #include "core/line_search.h"
@@ -43,6 +44,7 @@ class SecureSums::Steps final : public RoundPhase {
 
 SecureSums::SecureSums(const Options& options, const ParameterLayout& layout)
     : series_(options, layout),
+      options_(options),
       form_(make_summed_form(options, layout)),
       encoding_(make_round_encoding(options, form_->layout())),
       notes_(options),
@@ -61,6 +63,11 @@ RoundPhases SecureSums::around(RoundPhases phases) {
 }
 
 void SecureSums::open_round(RoundView& view, std::int64_t fewest) {
+  if (view.server.packing() != packing_) {
+    packing_ = view.server.packing();
+    form_ = make_summed_form(options_, *packing_->layout());
+    encoding_ = make_round_encoding(options_, form_->layout());
+  }
   series_.open_round(view.round);
   view.metrics.sums_given_up = 0;
   fewest_ = fewest;
@@ -132,8 +139,8 @@ Result<secure_sum::Context> SecureSums::terms_for(std::vector<ClientId> cohort, 
 }
 
 SecureSums::Requests SecureSums::requests(Server& server, Round round, const WorkTerms& terms) {
-  const std::vector<std::byte> encoding =
-      gradient_ > 0 ? std::vector<std::byte>() : encoding_->settings(bounds_);
+  std::vector<std::byte> encoding = gradient_ > 0 ? std::vector<std::byte>() : encoding_->settings(bounds_);
+  if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
   Requests requests;
   int broadcasts = 0;
   const auto encode = [&](const std::shared_ptr<const Parameters>& model) {
@@ -141,9 +148,9 @@ SecureSums::Requests SecureSums::requests(Server& server, Round round, const Wor
     requests.broadcast = server.broadcast(model, round);
     return series_.digest_of(terms, requests.broadcast.whole, encoding);
   };
+  const auto packed = server.packed(server.model());
   const SharedBytes invitation =
-      exchange_->expect(has_noise_ ? encode(server.model())
-                                   : series_.digests().add_fresh(server.model(), series_.salt(), encode));
+      exchange_->expect(has_noise_ ? encode(packed) : series_.digests().add_fresh(packed, series_.salt(), encode));
   const auto wrap = [&](Compressed& model) {
     model.payload = SumRequest{model.payload, invitation, bounds_}.encode();
   };

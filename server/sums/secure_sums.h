@@ -15,6 +15,8 @@
 
 namespace gossamer {
 
+class Packing;
+
 // privacy.secure_aggregation for one LockstepCoordinator: the sum of each round's updates, with its phases
 // before and after the training. No I/O, no clock.
 class SecureSums {
@@ -67,8 +69,10 @@ class SecureSums {
   Verdict read_gradient(RoundView& view);
 
   SumSeries series_;
-  const std::unique_ptr<SummedForm> form_;
-  const std::unique_ptr<RoundEncoding> encoding_;
+  const Options options_;
+  std::shared_ptr<const Packing> packing_;  // of a pruned model, whose kept values the next two are for
+  std::unique_ptr<SummedForm> form_;
+  std::unique_ptr<RoundEncoding> encoding_;
   const SummedNotes notes_;
   const bool with_names_;
   const bool has_noise_;        // fresh in each sum, so a digest may repeat

@@ -1,2 +1,3 @@
 gossamer_fuzzer(compression_fuzz SOURCES compression_fuzz.cpp LINKS gossamer_compression)
 gossamer_fuzzer(whole_numbers_fuzz SOURCES whole_numbers_fuzz.cpp LINKS gossamer_compression)
+gossamer_fuzzer(mask_fuzz SOURCES mask_fuzz.cpp LINKS gossamer_compression gossamer_comms)

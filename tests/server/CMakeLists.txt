@@ -13,3 +13,7 @@ gossamer_test(phases_tests LABELS unit
 gossamer_test(summed_tests LABELS unit TIMEOUT 600
   SOURCES summed_chaos_test.cpp summed_fleet.cpp summed_phases_test.cpp summed_restart_test.cpp summed_rounds_test.cpp
   LINKS gossamer_engine)
+gossamer_test(pruning_tests LABELS unit SOURCES pruned_rounds_test.cpp pruning_masks_test.cpp LINKS gossamer_engine)
+gossamer_test(copies_tests LABELS unit TIMEOUT 600
+  SOURCES copies_fleet.cpp copies_network.cpp copies_test.cpp
+  LINKS gossamer_engine)

@@ -1,0 +1,34 @@
+// Konecny, McMahan, Yu, Richtarik, Suresh, Bacon: "Federated learning: strategies for improving communication
+// efficiency", 2016. A client trains only the weights inside a mask that it draws anew in each round, and
+// sends their changes with the mask's seed.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "compression/compressor.h"
+#include "core/mask.h"
+
+namespace gossamer {
+
+// Masks that keep the same number of each weight's values, and all other floats. Immutable.
+class RandomMasks {
+ public:
+  // Throws ConfigError like prunable_weights().
+  RandomMasks(const Options& options, const ParameterLayout& layout);
+
+  Mask draw(std::uint64_t seed) const;
+  // The mask that the compressor takes if it is given this stream.
+  Mask of(Rng rng) const { return draw(rng.bits64()); }
+
+ private:
+  std::vector<TensorSpec> weights_;
+  std::size_t floats_;
+  double sparsity_;
+};
+
+// compression.up; with pruning.method = structured_updates for the values inside each message's mask.
+std::unique_ptr<Compressor> make_update_compressor(const Options& options, const ParameterLayout& layout);
+
+}  // namespace gossamer

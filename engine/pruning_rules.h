@@ -1,0 +1,17 @@
+#pragma once
+
+#include "core/layout.h"
+#include "core/metrics.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// Refuses the features that pruning.method does not work with, and settles its schedule. To be called after
+// the sync mode and the privacy keys are settled.
+void check_pruning(Options& options);
+// Throws ConfigError if this model has nothing to prune, and warns if the schedule ends after the run.
+void check_prunable(const Options& options, const ParameterLayout& layout);
+// Warns if the run has ended early, before pruning.sparsity was reached.
+void announce_unpruned(const Options& options, const RunSummary& summary);
+
+}  // namespace gossamer

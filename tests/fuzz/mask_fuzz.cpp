@@ -1,0 +1,30 @@
+// What a server can send of a pruned model: a mask, a model that is followed by one, and the final model.
+#include <algorithm>
+#include <cstdint>
+#include <span>
+
+#include "comms/final_model.h"
+#include "compression/mask_code.h"
+#include "compression/packing.h"
+#include "tests/fuzz/require.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  namespace g = gossamer;
+  static const g::ParameterLayout layout({{"conv.weight", {3, 2, 2}, 0, 0, g::TensorRole::parameter},
+                                          {"conv.bias", {3}, 0, 0, g::TensorRole::parameter},
+                                          {"own.weight", {2, 3}, 0, 0, g::TensorRole::parameter, true},
+                                          {"empty", {0, 4}, 0, 0, g::TensorRole::parameter},
+                                          {"count", {}, 0, 0, g::TensorRole::buffer}});
+  const g::SharedBytes bytes{nullptr, std::as_bytes(std::span(data, size))};
+  if (const auto mask = g::decode_mask(layout, bytes.bytes)) {
+    const g::Packing packing(layout, std::make_shared<const g::Mask>(mask.value()));
+    g::require(packing.layout()->size() == mask.value().kept());
+    g::require(g::decode_mask(layout, packing.bytes()).value().flags() == mask.value().flags());
+  }
+  if (const auto parts = g::MaskedModel::split(bytes))
+    g::require(parts.value().model.size() + parts.value().mask.size() < size);
+  const g::Frame frame{{.type = g::FrameType::state, .elements = layout.size()}, bytes};
+  if (const auto model = g::decode_final_model(frame, layout.size()))
+    g::require(model.value().values.size() == layout.size());
+  return 0;
+}

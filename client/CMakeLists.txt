@@ -13,7 +13,11 @@ gossamer_library(gossamer_descriptions
           optimizers/amsgrad.cpp optimizers/nadam.cpp device_choice.cpp
           trainers/algorithm_rules.cpp trainers/client_options.cpp trainers/descriptions.cpp
           trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/line_search_rules.cpp trainers/presets.cpp
-          trainers/training_checks.cpp trainers/vectors.cpp
+          trainers/training_checks.cpp trainers/vectors.cpp optimizers/selective_decay.cpp
+          models/char_lstm.cpp models/cnn.cpp models/dp_cnn.cpp models/easgd_cnn.cpp models/lenet.cpp
+          models/logistic.cpp models/mlp.cpp models/resnet18.cpp
+          models/network.cpp models/network_builder.cpp models/networks.cpp models/cuts.cpp
+          models/gathered_weights.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms)
 # Loops over floats: roots that need not set errno can be vectorised.
 set_source_files_properties(optimizers/adagrad.cpp optimizers/adam.cpp optimizers/rmsprop.cpp
@@ -25,10 +29,11 @@ gossamer_library(gossamer_session
   SOURCES
     answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
     saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
-    site_sums.cpp sum_folder.cpp summing.cpp
+    site_sums.cpp sum_folder.cpp summing.cpp journey_masks.cpp received_masks.cpp copy_routes.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)
+  add_subdirectory(export)
   gossamer_library(gossamer_client
     SOURCES
       attacks/alie.cpp
@@ -42,13 +47,9 @@ if(GOSSAMER_WITH_TORCH)
       confusion_matrix.cpp
       device.cpp
       evaluator.cpp
-      models/char_lstm.cpp
-      models/cnn.cpp
       models/convolution_kernels.cpp
       models/depthwise_kernels.cpp
       models/described_model.cpp
-      models/dp_cnn.cpp
-      models/easgd_cnn.cpp
       models/attention_kernels.cpp
       models/fused_attention.cpp
       models/group_norm.cpp
@@ -59,22 +60,19 @@ if(GOSSAMER_WITH_TORCH)
       models/tap_kernels.cpp
       models/channels_last.cpp
       models/layers.cpp
-      models/lenet.cpp
-      models/logistic.cpp
       models/losses.cpp
       models/lstm_kernels.cpp
-      models/mlp.cpp
       models/model_description.cpp
       models/model_file.cpp
       models/model_options.cpp
       models/module_checksum.cpp
       models/narrow_kernels.cpp
       models/native_model.cpp
+      models/network_model.cpp
       models/norm_kernels.cpp
       models/pooled_convolution.cpp
       models/pooled_kernels.cpp
       models/registry.cpp
-      models/resnet18.cpp
       models/script_comparison.cpp
       models/script_graph.cpp
       models/script_input_choice.cpp
@@ -103,7 +101,6 @@ if(GOSSAMER_WITH_TORCH)
       models/lstm_layer.cpp
       models/script_lstm.cpp
       models/torch_reason.cpp
-      optimizers/selective_decay.cpp
       out_of_memory.cpp
       participant.cpp
       phase_handlers.cpp
@@ -150,6 +147,9 @@ if(GOSSAMER_WITH_TORCH)
       trainers/stack_kernels.cpp
       trainers/stack_pass.cpp
       trainers/sync_sgd.cpp
+      models/calibration.cpp trainers/objective.cpp trainers/teacher.cpp
+      models/joined_model.cpp models/lazy_module.cpp models/model_stage.cpp
+      models/part_weights.cpp models/script_sequence.cpp models/script_source.cpp models/stage_models.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "client/copy_routes.h"
 #include "client/intervals.h"
+#include "client/received_masks.h"
 #include "client/site_sums.h"
 #include "comms/final_model.h"
 #include "comms/peer_codec.h"
@@ -35,7 +37,8 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       has_greeted_(!settings.heard.empty() || transport.endpoint().empty()),
       handshake_(std::move(settings.clients), settings.patience, Clock::now(), settings.attempt),
       mailbox_(transport, std::move(settings.heard)),
-      models_(host.journey().shards().shards()) {
+      models_(host.journey().shards().shards()),
+      patience_(settings.patience) {
   // Under mpirun no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.expect_returns();
   // A job of mpirun goes back to its checkpoint as a whole, and repeats the sums since then.
@@ -87,7 +90,13 @@ void ClientSession::leave(const std::string& reason) {
 
 // Takes in one message, if one comes.
 std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
-  for (const auto& due : handshake_.due(Clock::now())) send(due.frame(host_.hello_of(due.client)), due.to);
+  for (const auto& due : handshake_.due(Clock::now())) {
+    send(due.frame(host_.hello_of(due.client)), due.to);
+    // Shard 0 would wait for this client's parts for ever. Hellos are a second apart.
+    if (copies_ && copies_->greeted(due.to) > patience_.count())
+      throw RunError(
+          handshake_.silence("shard " + std::to_string(due.to) + " at " + copies_->address_of(due.to)));
+  }
   const Result<Message> received = mailbox_.receive(deadline);
   const Handshake::News news = handshake_.hear(received, Clock::now());
   if (handshake_.is_out_of_patience(Clock::now(), transport_.last_heard()))
@@ -96,8 +105,10 @@ std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
     const Fault& fault = received.fault();
     if (fault.kind == FaultKind::malformed) log_warning("dropped a frame: " + fault.reason);
     if (fault.kind == FaultKind::disconnected) {
-      log_warning("connection to the server lost: " + fault.reason);
+      const std::string whom = fault.peer > 0 ? "shard " + std::to_string(fault.peer) : "the server";
+      log_warning("connection to " + whom + " lost: " + fault.reason);
       models_.clear();
+      if (host_.journey().shards().shards() > 1) handshake_.greet_again(fault.peer);
     }
     return std::nullopt;
   }
@@ -110,7 +121,9 @@ std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   } else if (header.type != FrameType::model) {
     take_notice(message);
   } else if (handshake_.is_welcome(header.client, message.from)) {
-    if (const auto models = models_.add(shard, message.frame)) return take_model(*models);
+    const auto models =
+        copies_ ? copies_->add(message.from, message.frame) : models_.add(shard, message.frame);
+    if (models) return take_model(*models);
   }
   return std::nullopt;
 }
@@ -124,6 +137,10 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
     log_info("taking part as client " + std::to_string(header.client) + " of the server at " +
              transport_.endpoint() + "; waiting for its first model");
   if (!is_first) return;
+  if (copies_ && message.from > 0) {
+    copies_->welcomed(message.from);
+    return send_parts(header.client, message.from);
+  }
   served_.erase(header.client);
   // A server in several shards knows who wants the model once all have heard of it.
   if (host_.on_request() && host_.journey().shards().shards() == 1) request_model(header.client);
@@ -131,12 +148,16 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
 
 void ClientSession::take_roster(const Frame& frame) {
   const std::size_t shards = host_.journey().shards().shards();
-  if (handshake_.ranks() == shards) return;
+  if (handshake_.ranks() == shards && !copies_) return;
   const auto addresses = decode_roster(frame);
   if (!addresses || addresses.value().size() != shards)
     throw RunError("the server's list of its shards is not one of " + std::to_string(shards));
   if (reach_) reach_(frame.header.client, addresses.value());
   handshake_.reach(shards);
+  if (!copies_ && has_copies(frame.header) && shards >= CopyPlan::kLeastShards)
+    copies_ = std::make_shared<CopyRoutes>(shards);
+  if (!copies_) return;
+  for (const Rank shard : copies_->follow(addresses.value())) handshake_.greet_again(shard);
 }
 
 std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
@@ -145,8 +166,8 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
   handshake_.renew_patience(Clock::now());  // a phase's handler may have taken its time
   if (!opened) {
     // After a delta that makes no model here the client comes back, and is given a whole one.
-    give_up(client, opened.fault(),
-            base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed);
+    const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
+    give_up(client, opened.fault(), lacks_base || opened.fault().reason == kMissingMask);
   } else if (auto* const work = std::get_if<Assignment>(&opened.value())) {
     return std::move(*work);
   } else {
@@ -164,7 +185,8 @@ void ClientSession::take_notice(const Message& message) {
   const auto reason = [&] { return decode_text(frame).value_or("no reason"); };
   switch (frame.header.type) {
     case FrameType::roster:
-      return take_roster(frame);
+      if (message.from == 0) take_roster(frame);
+      return;
     case FrameType::state:
       if (message.from == 0 && is_first_layers(frame.header))
         host_.states().begin_with(first_layers_in(frame, host_.journey()));
@@ -182,6 +204,7 @@ void ClientSession::take_notice(const Message& message) {
       if (gossamer::is_out(frame)) remove(client);
       return;
     case FrameType::cancel:
+      if (copies_) copies_->drop(client, round);
       return models_.drop(client, round);
     case FrameType::refuse:
       throw RefusedByServer(reason(), {});
@@ -199,8 +222,22 @@ bool ClientSession::deliver(ClientId client, const Result<Parcel>& answer) {
     give_up(client, answer.fault(), false);
     return false;
   }
-  for (std::size_t s = 0; s < answer.value().frames(); ++s) send(answer.value()[s], static_cast<Rank>(s));
+  for (std::size_t s = 0; s < answer.value().frames(); ++s) {
+    if (copies_ && s > 0) {
+      send_parts(client, static_cast<Rank>(s));
+    } else {
+      send(answer.value()[s], static_cast<Rank>(s));
+    }
+  }
   return true;
+}
+
+// With copies: those of the answer to the last model. A shard that has not said welcome gets them when it
+// does.
+void ClientSession::send_parts(ClientId client, Rank shard) {
+  const Parcel* const answer = host_.answers().update_of(client, copies_->round_of(client));
+  if (answer == nullptr || !handshake_.is_welcome(client, shard)) return;
+  for (const Frame& part : copies_->parts_for(shard, *answer)) send(part, shard);
 }
 
 void ClientSession::give_up(ClientId client, const Fault& fault, bool comes_back) {

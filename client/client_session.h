@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -15,6 +16,8 @@
 #include "core/error.h"
 
 namespace gossamer {
+
+class CopyRoutes;
 
 // The server does not let a client in. A session gives no `settings`: they are in the run's description.
 class RefusedByServer : public ConfigError {
@@ -31,6 +34,7 @@ struct SessionSettings {
   std::vector<ClientId> clients{};   // or one kUnassignedClient, whose id the server gives
   std::chrono::seconds patience{0};  // without a word from the server
   // Told the addresses of a server's shards; afterwards the transport has shard s as rank s. May be empty.
+  // With server.replicas it is told each change; a lost shard has no address.
   std::function<void(ClientId client, const std::vector<std::string>& addresses)> reach{};
   // Whether a folder of checkpoints that the server names is used: only within one job of mpirun.
   bool takes_folders = false;
@@ -87,6 +91,7 @@ class ClientSession {
   std::optional<Assignment> take_model(const Parcel& models);
   void take_notice(const Message& message);
   bool deliver(ClientId client, const Result<Parcel>& answer);
+  void send_parts(ClientId client, Rank shard);
   void give_up(ClientId client, const Fault& fault, bool comes_back);
   void send(const Frame& frame, Rank to = 0);
   void remove(ClientId client);
@@ -101,6 +106,8 @@ class ClientSession {
   Handshake handshake_;
   Mailbox mailbox_;
   ParcelAssembly models_;
+  std::chrono::seconds patience_;
+  std::shared_ptr<CopyRoutes> copies_;  // in place of models_, if the server's ranges have copies
   std::set<ClientId> served_;  // on_request: clients that have been sent a model since their welcome
   std::optional<std::string> end_;
 };

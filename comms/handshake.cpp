@@ -67,6 +67,12 @@ void Handshake::start_anew(ClientId client) {
   next_hello_ = Clock::time_point::min();
 }
 
+void Handshake::greet_again(Rank rank) {
+  if (!is_server(rank)) return;
+  welcomed_[static_cast<std::size_t>(rank)].clear();
+  next_hello_ = Clock::time_point::min();
+}
+
 void Handshake::remove(ClientId client) {
   std::erase(clients_, client);
   for (auto& clients : welcomed_) clients.erase(client);

@@ -63,6 +63,8 @@ class Handshake {
   // The client registers with all ranks again, as a newcomer, who is sent a whole model.
   void start_anew(ClientId client);
   void remove(ClientId client);
+  // All clients register with this rank again, at once.
+  void greet_again(Rank rank);
 
   const std::vector<ClientId>& clients() const noexcept { return clients_; }
   std::size_t ranks() const noexcept { return welcomed_.size(); }

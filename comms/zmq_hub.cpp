@@ -20,6 +20,15 @@ class Hub final : public ZmqHub {
     servers_.push_back(make_zmq_client(settings));
   }
 
+  void replace(Rank rank, std::optional<ZmqClientSettings> settings) override {
+    const auto place = static_cast<std::size_t>(rank);
+    servers_.resize(std::max(servers_.size(), place + 1));
+    servers_[place].reset();
+    if (!settings) return;
+    settings->arrivals = arrivals_;
+    servers_[place] = make_zmq_client(*settings);
+  }
+
   Rank self() const noexcept override { return -1; }  // no frame is to itself
   std::string endpoint() const override {
     if (own_) return own_->endpoint();
@@ -28,7 +37,9 @@ class Hub final : public ZmqHub {
 
   Clock::time_point last_heard() const noexcept override {
     Clock::time_point last{};
-    for (const auto& server : servers_) last = std::max(last, server->last_heard());
+    for (const auto& server : servers_) {
+      if (server) last = std::max(last, server->last_heard());
+    }
     return last;
   }
 
@@ -58,6 +69,7 @@ class Hub final : public ZmqHub {
     Result<std::monostate> all = std::monostate{};
     if (own_) all = own_->flush(deadline);
     for (const auto& server : servers_) {
+      if (!server) continue;
       if (auto one = server->flush(deadline); !one) all = std::move(one);
     }
     return all;
@@ -69,6 +81,7 @@ class Hub final : public ZmqHub {
 
   Result<Message> look_at(std::size_t place) {
     const bool is_server = place < servers_.size();
+    if (is_server && !servers_[place]) return Fault{FaultKind::timeout, "nothing arrived"};
     auto message = (is_server ? servers_[place] : own_)->receive(Clock::time_point::min());
     const auto rank = [&](Rank there) {
       if (is_server) return static_cast<Rank>(place);
@@ -84,7 +97,7 @@ class Hub final : public ZmqHub {
   }
 
   Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
-    if (to >= 0 && static_cast<std::size_t>(to) < servers_.size())
+    if (to >= 0 && static_cast<std::size_t>(to) < servers_.size() && servers_[static_cast<std::size_t>(to)])
       return servers_[static_cast<std::size_t>(to)]->send(0, frame);
     if (own_ && own_rank(to) >= 1) return own_->send(own_rank(to), frame);
     return Fault{FaultKind::disconnected, "rank " + std::to_string(to) + " is not connected", to};

@@ -17,6 +17,9 @@ class ZmqHub : public Transport {
   // Connects to the server that gets the next rank. Where this process listens, all connections are made
   // before the first receive().
   virtual void connect(ZmqClientSettings settings) = 0;
+  // Ends the connection to the server of this rank, if there is one, and with settings makes another. A rank
+  // without a connection is `disconnected` to send(). Only for a hub that does not listen.
+  virtual void replace(Rank rank, std::optional<ZmqClientSettings> settings) = 0;
 };
 
 // `listen`: where others connect to, if at all; endpoint() is that, or else the first server. Throws as

@@ -1,4 +1,5 @@
 #include "client/trainers/presets.h"
+#include "comms/copy_codec.h"
 #include "core/kept_momentum.h"
 #include "engine/configuration_checks.h"
 #include "server/edge_aggregator.h"
@@ -138,6 +139,14 @@ void check_shards(const Options& options, const AlgorithmTraits& algorithm) {
     refuse(
         "server.id = " + options.raw("server.id") +
         ": only used with topology.name = tree, or server.shards above 1; here topology.name = " + topology);
+  }
+  if (options.integer("server.replicas") > 0) {
+    if (shards < CopyPlan::kLeastShards)
+      refuse("server.replicas = 1: the shards beside shard 0 hold each other's copies, and " + chosen +
+             " has too few; use at least 3");
+    if (!options.flag("server.journal") || options.integer("server.checkpoint_every") == 0)
+      refuse("server.replicas = 1: the copy of shard 0 is its journal; use server.journal = true, and "
+             "server.checkpoint_every of at least 1");
   }
   if (shards == 1) return;
   if (topology != "parameter_server")

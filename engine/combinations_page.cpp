@@ -112,7 +112,7 @@ std::string combinations_page(const std::vector<MethodGroup>& groups) {
       "- `mpi_allreduce` runs under mpirun only.\n"
       "- `server.shards` above 1 needs `parameter_server`, and works with every algorithm but `" +
       algorithms_with(&AlgorithmTraits::reports_on_tau) +
-      "`.\n"
+      "`. `server.replicas = 1` needs at least 3 shards and the journal.\n"
       "- The program names further requirements if they are not met, such as whole cohorts, or no "
       "server optimizer without a server.\n\n" +
       table_of_aggregators(groups) + '\n' + table_of_secure_sums(groups) +

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "comms/topologies/topology.h"
+#include "core/logging.h"
 #include "server/phases/registry.h"
 #include "server/sharded_coordinator.h"
 
@@ -11,7 +12,11 @@ namespace gossamer {
 bool are_peers(const Options& options) { return topologies().make(options)->kind() != TopologyKind::server; }
 
 std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts) {
+  if (setup.coordinator) return setup.coordinator();
   const Options& options = setup.options;
+  if (options.integer("server.replicas") > 0)
+    log_warning(
+        "server.replicas = 1: not used, since only the shards of `gossamer server` can be lost singly");
   if (parts.shards) return std::make_unique<ShardedCoordinator>(options, setup.initial, parts.shards);
   RoundPhases phases =
       make_round_phases(options, *setup.initial->layout,

@@ -41,6 +41,7 @@ const std::vector<ValueLimit>& value_limits() {
       {"privacy.setup_noise", {}, "is for noise inside the local steps"},
       {"topology.name", {"parameter_server", "tree"}, "needs peers, which run the local steps"},
       {"topology.min_peers", {}, "needs peers, which run the local steps"},
+      {"server.peers_timeout_s", {}, "needs peers, which run the local steps"},
       {"server.optimizer",
        {"sgd", "momentum", "adam", "yogi", "adagrad"},
        "needs exact gradients and losses"},
@@ -52,6 +53,17 @@ const std::vector<ValueLimit>& value_limits() {
       {"attack.clients", {}, "changes the training of some clients"},
       {"data.standardize", {"false", "true"}, "measures and scales the clients' examples"},
       {"model.personal", {}, "keeps layers between the rounds of a client"},
+      {"quantization.method", {"none"}, "needs the values inside the model"},
+      {"quantization.warmup_rounds", {}, "needs the values inside the model"},
+      {"quantization.examples", {}, "needs the values inside the model"},
+      {"distillation.teacher", {}, "changes the loss of the local steps"},
+      {"distillation.teacher_checksum", {}, "changes the loss of the local steps"},
+      {"distillation.temperature", {}, "changes the loss of the local steps"},
+      {"distillation.weight", {}, "changes the loss of the local steps"},
+      {"distillation.public", {}, "changes the loss of the local steps"},
+      {"pipeline.stages", {}, "cuts the model into stages"},
+      {"pipeline.cuts", {}, "cuts the model into stages"},
+      {"split.cut", {}, "cuts the model between device and edge"},
       {"run.device", {"cpu"}, "chooses the device of the local steps"},
       {"client.processes", {}, "starts processes that train", true},
       {"client.standby", {}, "loads the model and the data late", true},
@@ -78,8 +90,10 @@ KeyUses classify_keys() {
   add(Use::honoured, "client", "id listen state_dir server_timeout_s");
   add(Use::honoured, "server",
       "id tensors_only lr aggregator neighbour_mixing weighting outlier_factor status_listen "
-      "start_clients end_clients shards listen connect checkpoint_every journal client_timeout_s "
+      "start_clients end_clients shards replicas listen connect checkpoint_every journal client_timeout_s "
       "crawl_timeout_s second");
+  add(Use::honoured, "split", "labels frozen compression gradient_compression density exit_weight");
+  add(Use::honoured, "pipeline", "schedule micro_batches compression gradient_compression density");
   add(Use::honoured, "train", "coordinator_trains aggregator_ranks");
   add(Use::honoured, "security", "insecure key_file clients server_key roster signing_key second_server_key");
   add(Use::honoured, "cohort", "sampler fraction size min_size wait_s deadline_s");
@@ -87,6 +101,7 @@ KeyUses classify_keys() {
   add(Use::honoured, "compression",
       "up down down_form skip min_size all_reduce error_feedback momentum_correction momentum "
       "nesterov factor_masking local_clip");
+  add(Use::honoured, "pruning", "method sparsity skip start_round end_round cuts");
   add(Use::honoured, "privacy",
       "mechanism clipping clip_norm noise_multiplier target_epsilon delta accountant weight_cap "
       "total_weight insecure_seed repeats not_covered secure_aggregation colluding least_colluding lost "
@@ -152,6 +167,8 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
     if (simulates && limit.key == "topology.name") continue;  // simulated peers ask the loop too
     if (!at_server || !limit.clients_only) check_value_limit(options, limit);
   }
+  if (at_server && options.text("pruning.method") == "filters")
+    refuse_foreign(options, "pruning.method", "needs to know the layer that reads each filter", {"magnitude"});
   if (simulates) {
     check_simulated_loop(options, loop.evaluates);
   } else if (!loop.evaluates && options.text("server.evaluate") == (at_server ? "server" : "clients")) {

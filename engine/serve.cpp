@@ -9,6 +9,7 @@
 #include "comms/zmq_hub.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/pruning_plan.h"
 #include "engine/adoption.h"
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
@@ -16,9 +17,12 @@
 #include "engine/second_link.h"
 #include "engine/security.h"
 #include "peers/meeting_point.h"
+#include "server/copies/holder_process.h"
+#include "server/copies/replicated_shards.h"
 #include "server/journal.h"
 #include "server/parent_link.h"
 #include "server/shard_process.h"
+#include "server/sharded_coordinator.h"
 #include "server/transport_driver.h"
 
 namespace gossamer {
@@ -48,7 +52,8 @@ ZmqClientSettings upward_settings(const RunSetup& setup) {
 
 std::unique_ptr<Transport> listen_for(const RunSetup& setup, std::int64_t children) {
   allow_connections(children);
-  return describing(at_a_distance(setup.options, make_zmq_server(listener_settings(setup))),
+  auto transport = at_a_distance(setup.options, make_zmq_server(listener_settings(setup)));
+  return describing(setup.listener ? setup.listener(std::move(transport)) : std::move(transport),
                     describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup)));
 }
 
@@ -86,7 +91,8 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
   const auto final_model = [&options = setup.options, &model]() -> std::optional<Frame> {
     if (!wants_final_model_sent(options)) return std::nullopt;
     try {
-      return encode_final_model(options.digest(), model());
+      return pruning_plan(options).prunes() ? encode_pruned_final_model(options.digest(), model())
+                                            : encode_final_model(options.digest(), model());
     } catch (const RunError&) {
       return std::nullopt;  // a shard is lost, which the saving of the model reports
     }
@@ -122,10 +128,15 @@ void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
   const auto transport = at_a_distance(options, std::move(hub));
   log_info("shard " + options.raw("server.id") + ": listening on " + transport->endpoint());
   if (watch.listening) watch.listening(transport->endpoint(), {});
-  ShardProcess process(options, *setup.initial, static_cast<std::size_t>(options.integer("server.id")),
-                       *transport);
-  process.run(transport->endpoint(), patience(options, "client.server_timeout_s"),
-              after_grace(setup.stop_requested, kShardGrace));
+  const auto shard = static_cast<std::size_t>(options.integer("server.id"));
+  std::unique_ptr<ShardRole> process;
+  if (options.integer("server.replicas") > 0) {
+    process = std::make_unique<HolderProcess>(options, *setup.initial, shard, *transport);
+  } else {
+    process = std::make_unique<ShardProcess>(options, *setup.initial, shard, *transport);
+  }
+  process->run(transport->endpoint(), patience(options, "client.server_timeout_s"),
+               after_grace(setup.stop_requested, kShardGrace));
 }
 
 RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolder folder) {
@@ -133,6 +144,7 @@ RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolde
   std::function<FinalModel()> model;
   ModelOutbox outbox = root_outbox(setup, transport, model);
   MeetingPoint meeting_point(setup.options, outbox);
+  meeting_point.look_into(folder);
   PeerCoordinator coordinator(setup.options, setup.initial);
   Driving driving;
   driving.drive = [&](RunKeeper& keeper) {
@@ -144,16 +156,29 @@ RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolde
   return result;
 }
 
+// Null without server.replicas.
+std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Transport& transport) {
+  if (setup.options.integer("server.replicas") == 0) return nullptr;
+  // A shard that has waited for long tries to connect less often.
+  const auto latecomers =
+      patience(setup.options, "server.client_timeout_s") + ZmqClientSettings{}.reconnect_max;
+  return std::make_shared<ReplicatedShards>(setup.options, *setup.initial->layout, transport,
+                                            ReplicatedShards::Waits{latecomers, kFarewell});
+}
+
 RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder, StatusBoard* board) {
   const Options& options = setup.options;
   std::function<FinalModel()> model;
-  ModelOutbox outbox = root_outbox(setup, transport, model);
-  const auto shards = make_remote_shards(options, setup.initial, transport, kFarewell);
+  const auto copies = replicated_shards(setup, transport);
+  ModelOutbox outbox = root_outbox(setup, copies ? *copies : transport, model);
+  const auto shards = copies ? nullptr : make_remote_shards(options, setup.initial, transport, kFarewell);
   TransportDriver driver(
       options, outbox, {},
       {kFarewell + time_to_send_models(setup), "", shards.get(), options.integer("server.start_clients"),
        board, options.flag("server.end_clients")});
-  const auto coordinator = choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
+  const std::unique_ptr<Coordinator> coordinator =
+      copies ? std::make_unique<ShardedCoordinator>(options, setup.initial, copies)
+             : choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
   std::optional<Journal> journal;
   const RunFolder kept = folder;  // locked until the journal is closed
   Driving driving;
@@ -164,8 +189,12 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   driving.drive = [&](RunKeeper& keeper) {
     model = [&] { return current_model(*coordinator, keeper); };
     if (keeps_journal(options))
-      journal.emplace(kept.journal(), options.digest(), coordinator->version(), keeper.ledger_bytes());
-    return driver.run(*coordinator, keeper, setup.stop_requested, journal ? &*journal : nullptr);
+      journal.emplace(kept.journal(), options.digest(), coordinator->version(), keeper.ledger_bytes(),
+                      options.integer("server.shards"));
+    const auto drive = [&] {
+      return driver.run(*coordinator, keeper, setup.stop_requested, journal ? &*journal : nullptr);
+    };
+    return copies ? copies->run(*journal, keeper, setup.stop_requested, drive) : drive();
   };
   if (board != nullptr)
     driving.services.recorded = [board](const RoundMetrics& round) { board->recorded(round); };

@@ -20,7 +20,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::uint64_t kMagic = 0x4C4E524A53534F47;  // "GOSSJRNL"
-constexpr std::uint64_t kFormat = 1;
+constexpr std::uint64_t kFormat = 1, kFormatWithOrders = 2;
 
 struct FileHead {
   std::uint64_t magic = kMagic;
@@ -40,12 +40,13 @@ enum class Kind : std::uint32_t {
   committed,
   joined_with_scale,
   keyed,
-  ledger_origin
+  ledger_origin,
+  orders
 };
 
 struct Head {
   Kind kind = Kind::begin;
-  std::uint32_t text_bytes = 0;     // a reason, metrics, a key, or the header of an update's frame
+  std::uint32_t text_bytes = 0;     // a reason, metrics, a key, orders, or the header of an update's frame
   std::uint64_t payload_bytes = 0;  // of that frame, whose header has its checksum
   double now = 0;
   std::int64_t client = 0;  // committed: the mark of the model; ledger_origin: the origin
@@ -101,18 +102,31 @@ std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
   return signal(Kind::begin, 0);
 }
 
-// Not set if it cannot be what a journal has.
-std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset) {
+// The text of the entry at `offset`, whose head is filled in. Not set if the entry is not whole.
+std::optional<ByteBuffer> read_text(const InputFile& file, std::uint64_t offset, Head& head) {
   const std::uint64_t left = file.size() - offset;
-  Head head;
   if (left < sizeof head) return std::nullopt;
   file.read(offset, std::as_writable_bytes(std::span(&head, 1)));
   if (head.text_bytes > left - sizeof head || head.payload_bytes > left - sizeof head - head.text_bytes)
     return std::nullopt;
   ByteBuffer bytes(head.text_bytes);
   file.read(offset + sizeof head, bytes);
+  if (checksum_of(head, as_text(bytes)) != head.checksum) return std::nullopt;
+  return bytes;
+}
+
+// The next event; not set if it cannot be what a journal has. Records of orders before it go to `records`.
+std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset,
+                                   std::vector<std::string>* records = nullptr) {
+  Head head;
+  auto found = read_text(file, offset, head);
+  for (; found && head.kind == Kind::orders; found = read_text(file, offset, head)) {
+    if (records != nullptr) records->emplace_back(as_text(*found));
+    offset += sizeof head + head.text_bytes + head.payload_bytes;
+  }
+  if (!found) return std::nullopt;
+  const ByteBuffer& bytes = *found;
   const std::string_view text = as_text(bytes);
-  if (checksum_of(head, text) != head.checksum) return std::nullopt;
 
   Journal::Entry entry{Begin{}, head.now, 0, std::nullopt};
   switch (head.kind) {
@@ -163,12 +177,18 @@ std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset)
   return entry;
 }
 
+// The digest does not cover the number of shards, but the length of a first range depends on it.
+FileHead file_head(std::uint64_t run, std::int64_t shards, Round version = 0) {
+  if (shards == 1) return {.run = run, .version = version};
+  return {.format = kFormatWithOrders, .run = run + static_cast<std::uint64_t>(shards), .version = version};
+}
+
 // The round of its checkpoint; not set if the file is no journal of this run.
-std::optional<Round> checkpoint_of(const InputFile& file, std::uint64_t run) {
+std::optional<Round> checkpoint_of(const InputFile& file, const FileHead& wanted) {
   FileHead head;
   if (file.size() < sizeof head) return std::nullopt;
   file.read(0, std::as_writable_bytes(std::span(&head, 1)));
-  if (head.magic != kMagic || head.format != kFormat || head.run != run) return std::nullopt;
+  if (head.magic != kMagic || head.format != wanted.format || head.run != wanted.run) return std::nullopt;
   return head.version;
 }
 
@@ -193,11 +213,11 @@ AppendFile private_file(const std::filesystem::path& path) {
 }  // namespace
 
 Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
-                 std::optional<std::uint64_t> ledger_bytes)
-    : path_(std::move(path)), run_(run), version_(version), ledger_origin_(ledger_bytes) {
+                 std::optional<std::uint64_t> ledger_bytes, std::int64_t shards)
+    : path_(std::move(path)), run_(run), shards_(shards), version_(version), ledger_origin_(ledger_bytes) {
   if (std::filesystem::exists(path_)) {
     old_.emplace(path_);
-    const auto checkpoint = checkpoint_of(*old_, run_);
+    const auto checkpoint = checkpoint_of(*old_, file_head(run_, shards_));
     const auto origin = ledger_origin_of(*old_);
     // An older one is left by a process that died right after a checkpoint.
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
@@ -231,6 +251,28 @@ void Journal::carry_clients_over() {
   begin(version_);
   old_.emplace(path_);
   end_ = first_entry();
+}
+
+Journal::Orders Journal::orders() const {
+  Orders found;
+  std::uint64_t offset = end_;
+  for (bool goes_on = old_.has_value(); goes_on;) {
+    const std::size_t known = found.records.size();
+    goes_on = read(*old_, offset, &found.records).has_value();
+    if (found.records.size() > known) found.covered = found.events;
+    if (goes_on) ++found.events;
+  }
+  return found;
+}
+
+void Journal::discard() {
+  old_.reset();
+  roll_.clear();
+  begin(version_);
+}
+
+void Journal::add_orders(std::string_view record) {
+  end_ += write(*file_, Head{.kind = Kind::orders}, record);
 }
 
 std::optional<Journal::Entry> Journal::next() {
@@ -295,7 +337,7 @@ void Journal::end() {
 void Journal::begin(Round version) {
   const std::filesystem::path temporary = temporary_path(path_);
   AppendFile file = private_file(temporary);
-  const FileHead head{.run = run_, .version = version};
+  const FileHead head = file_head(run_, shards_, version);
   file.append(text_of(head));
   std::uint64_t end = sizeof head;
   if (ledger_origin_)
@@ -329,7 +371,7 @@ bool keeps_journal(const Options& options) {
   const std::string& topology = options.text("topology.name");
   return options.flag("server.journal") && options.integer("server.checkpoint_every") > 0 &&
          (topology == "parameter_server" || (topology == "tree" && can_resume_tree(options))) &&
-         options.integer("server.shards") == 1;
+         (options.integer("server.shards") == 1 || options.integer("server.replicas") > 0);
 }
 
 }  // namespace gossamer

@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <optional>
 #include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/files.h"
@@ -29,8 +31,21 @@ class Journal {
   // Goes on with the file at `path` if it belongs to the configuration `run` and to the checkpoint of
   // `version` (0: there is no checkpoint yet), keeps only its clients if it belongs to an earlier checkpoint,
   // and otherwise begins it anew. `ledger_bytes`: RunKeeper::ledger_bytes().
+  // `shards`: above 1, updates have their first range only, and the journal has records of orders.
   Journal(std::filesystem::path path, std::uint64_t run, Round version,
-          std::optional<std::uint64_t> ledger_bytes = std::nullopt);
+          std::optional<std::uint64_t> ledger_bytes = std::nullopt, std::int64_t shards = 1);
+
+  // The records of an earlier process (order_log.h), which next() skips.
+  struct Orders {
+    std::vector<std::string> records;
+    std::int64_t events = 0;   // that next() will return
+    std::int64_t covered = 0;  // the first ones, which lie before the last record
+  };
+  // Both before next(). After discard() the journal is empty.
+  Orders orders() const;
+  void discard();
+  void add_orders(std::string_view record);
+  bool has_whole_updates() const noexcept { return shards_ == 1; }
 
   // privacy.placement = central: the ledger's length when the run last started without a journal. No round
   // has been released twice since. Otherwise not set.
@@ -62,6 +77,7 @@ class Journal {
 
   std::filesystem::path path_;
   std::uint64_t run_;
+  std::int64_t shards_;
   Round version_;                   // of the checkpoint
   std::optional<InputFile> old_;    // until it has been read
   std::optional<AppendFile> file_;  // from then on
@@ -76,8 +92,8 @@ class Journal {
   std::optional<Keyed> key_;  // the last one
 };
 
-// Whether a server with this configuration has one. It needs whole updates, which shards and the server of
-// peers do not see.
+// Whether a server with this configuration has one. The server of peers sees no updates, and shards without
+// copies end with shard 0.
 bool keeps_journal(const Options& options);
 
 }  // namespace gossamer

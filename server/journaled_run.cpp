@@ -72,7 +72,9 @@ Actions JournaledRun::record(const Commit& commit) {
   const Seconds at = now();  // the next round begins after the evaluation
   if (journal_ != nullptr) {
     renew_key(at);
-    journal_->committed(keeper_->last(), coordinator_.roll_call(), at, mark_of(coordinator_.model()->values));
+    // Shards would have to send their ranges for it, and a replay has none of them.
+    const std::uint64_t mark = journal_->has_whole_updates() ? mark_of(coordinator_.model()->values) : 0;
+    journal_->committed(keeper_->last(), coordinator_.roll_call(), at, mark);
   }
   return coordinator_.committed(accuracy, at);
 }

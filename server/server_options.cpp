@@ -83,6 +83,12 @@ void add_server_options(OptionSchema& schema) {
                  "number of servers that each hold a range of the model (topology.name = parameter_server)")
                  .at_least(1)
                  .at_most(kMostShards));
+  schema.add(integer_option("server.replicas", 0,
+                            "1: each range of server.shards has a copy, so that the run survives the loss of "
+                            "a `gossamer server` process; needs at least 3 shards")
+                 .at_least(0)
+                 .at_most(1)
+                 .newer());
   schema.add(
       text_option("server.listen", "tcp://127.0.0.1:5555", "address on which `gossamer server` listens"));
   schema.add(text_option("server.connect", "tcp://127.0.0.1:5555",

@@ -3,7 +3,9 @@
 #include <string>
 #include <utility>
 
+#include "comms/codec.h"
 #include "core/error.h"
+#include "server/server_coordinator.h"
 #include "server/staleness/value_staleness.h"
 
 namespace gossamer {
@@ -162,6 +164,47 @@ void Shard::restore(ShardSection section) {
   const ByteBuffer bytes = writer.encode();
   server_.restore(CheckpointReader(bytes, "checkpoint"));
   restored_.clear();
+}
+
+void Shard::save(CheckpointWriter& writer) {
+  server_.save(writer);
+  std::map<const Parameters*, std::uint64_t> numbers;
+  std::vector<HeldWork> held;
+  for (const auto& [client, work] : work_) {
+    const auto [base, is_new] = numbers.try_emplace(work.base.get(), numbers.size());
+    held.push_back({client, work.round, base->second});
+    if (!is_new) continue;
+    writer.add_floats(name_of({ShardSection::Kind::base, base->second, {}}), work.base->values);
+    if (value_staleness_)
+      writer.add_floats(name_of({ShardSection::Kind::touches, base->second, {}}),
+                        value_staleness_->touches(*work.base));
+  }
+  writer.add_text("work", {reinterpret_cast<const char*>(held.data()), held.size() * sizeof(HeldWork)});
+}
+
+void Shard::load(const CheckpointReader& reader) {
+  server_.restore(reader);
+  const auto take_section = [&](ShardSection section) {
+    const auto values = reader.floats(name_of(section));
+    section.values.assign(values.begin(), values.end());
+    restore(std::move(section));
+  };
+  for (const HeldWork& work : reader.array<HeldWork>("work")) {
+    if (!bases_.contains(work.base)) {
+      take_section({ShardSection::Kind::base, work.base, {}});
+      if (value_staleness_) take_section({ShardSection::Kind::touches, work.base, {}});
+    }
+    work_[work.client] = {work.round, bases_.at(work.base), 0, std::nullopt};
+  }
+  bases_.clear();
+}
+
+void encode_range(std::uint64_t run_id, std::size_t range, const Shard::Model& model, Frame& last) {
+  const bool same = last.header.type == FrameType::model && last.header.round == model.round &&
+                    last.payload.bytes.data() == model.range.payload.bytes.data();
+  if (!same) last = encode_model(run_id, model.round, model.client, model.base, model.range);
+  last.header.shard = static_cast<std::uint8_t>(range);
+  last.header.client = model.client;
 }
 
 std::string name_of(const ShardSection& section) {

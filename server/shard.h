@@ -41,6 +41,10 @@ class Shard {
   // Of a resumed run, before the first order but `hold`: a section of the checkpoint, the one of kind `end`
   // last.
   void restore(ShardSection section);
+  // For a copy in another process: everything but the parts. Requires that nothing was added since the last
+  // commit or begin. load() is for a new shard, and throws FileError or RunError if the state does not fit.
+  void save(CheckpointWriter& writer);
+  void load(const CheckpointReader& reader);
 
   const std::shared_ptr<const Parameters>& model() const noexcept { return server_.model(); }
 
@@ -69,6 +73,9 @@ class Shard {
   std::vector<ShardSection> restored_;
   std::map<std::uint64_t, std::shared_ptr<const Parameters>> bases_;  // of a checkpoint
 };
+
+// Makes `last` the frame of a range's model. It is hashed once for all who get the same.
+void encode_range(std::uint64_t run_id, std::size_t range, const Shard::Model& model, Frame& last);
 
 // What a section is called in a checkpoint.
 std::string name_of(const ShardSection& section);

@@ -27,6 +27,8 @@ class ShardPort {
   virtual void restore(std::size_t shard, std::vector<ShardSection> sections) = 0;
   // Whether one of them is lost, and its range with it.
   virtual bool is_broken() const noexcept = 0;
+  // All orders that follow from one event have been told.
+  virtual void handled() {}
 };
 
 // The orders that this makes.

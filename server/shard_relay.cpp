@@ -72,7 +72,9 @@ std::vector<Event> ShardRelay::take_notice(std::size_t shard, const Frame& frame
 }
 
 std::vector<Event> ShardRelay::link(ClientId client) {
-  if (shards_ == nullptr) return {Joined{client}};
+  // With copies the transport hides the shards, but their clients do not ask for the first model either.
+  if (shards_ == nullptr)
+    return options_.integer("server.shards") > 1 ? begin(client) : std::vector<Event>{Joined{client}};
   if (shards_->are_complete()) send_roster(client);
   return gate_.link(client, 0) ? begin(client) : std::vector<Event>();
 }

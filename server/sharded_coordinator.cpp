@@ -130,6 +130,7 @@ Actions ShardedCoordinator::handle(Event event, Seconds now) {
   for (Action& action : actions) {
     if (auto* send = std::get_if<SendModel>(&action)) port_->serve(*send);
   }
+  port_->handled();
   return actions;
 }
 

@@ -1,0 +1,105 @@
+#include "server/copies/copy_gate.h"
+
+namespace gossamer {
+
+void CopyGate::follow(const ShardOrder& order, std::uint64_t number) {
+  switch (order.kind) {
+    using Kind = ShardOrder::Kind;
+    case Kind::begin:
+      work_.clear();
+      return look_at_all();
+    case Kind::serve:
+    case Kind::serve_again:
+    case Kind::serve_difference:
+    case Kind::hold:
+      work_[order.client] = {order.round, number};
+      break;
+    case Kind::add:
+    case Kind::add_stale:
+    case Kind::forget:
+      work_.erase(order.client);
+      break;
+    default:
+      return;
+  }
+  changed_.insert(order.client);
+}
+
+std::uint64_t CopyGate::serving_of(ClientId client) const {
+  const auto work = work_.find(client);
+  return work == work_.end() ? 0 : work->second.serving;
+}
+
+bool CopyGate::hold(const Message& message) {
+  const FrameHeader& header = message.frame.header;
+  if (header.type == FrameType::update) {
+    held_[header.client].update = message;
+    changed_.insert(header.client);
+    return true;
+  }
+  const auto held = held_.find(header.client);
+  if (held == held_.end() || header.type != FrameType::ready) return false;
+  held->second.ready = message;
+  return true;
+}
+
+void CopyGate::note(std::size_t shard, const CopyNotice& notice) {
+  const auto work = work_.find(notice.client);
+  const auto ranges = plan_.ranges_of(shard);
+  if (work == work_.end() || work->second.serving != notice.serving) return;
+  if (notice.range != ranges[0] && notice.range != ranges[1]) return;
+  work->second.notices[{notice.range, shard}] = notice;
+  changed_.insert(notice.client);
+}
+
+void CopyGate::forget_shard(std::size_t shard) {
+  for (auto& entry : work_) {
+    for (const std::size_t range : plan_.ranges_of(shard)) entry.second.notices.erase({range, shard});
+  }
+  look_at_all();
+}
+
+void CopyGate::look_at_all() {
+  for (const auto& entry : held_) changed_.insert(entry.first);
+}
+
+std::optional<Message> CopyGate::next(ShardSet holders) {
+  for (; !changed_.empty(); changed_.erase(changed_.begin())) {
+    const auto found = held_.find(*changed_.begin());
+    if (found == held_.end()) continue;
+    Held& held = found->second;
+    if (!held.update) return std::move(held_.extract(found).mapped().ready);
+    const Parts parts = parts_of(held.update->frame.header, holders);
+    if (parts == Parts::missing) continue;
+    std::optional<Message> update = std::exchange(held.update, std::nullopt);
+    if (!held.ready) held_.erase(found);
+    if (parts == Parts::invalid) {
+      update->frame.header.elements = 0;
+      update->frame = make_frame(update->frame.header, {});
+    }
+    return update;
+  }
+  return std::nullopt;
+}
+
+CopyGate::Parts CopyGate::parts_of(const FrameHeader& update, ShardSet holders) const {
+  const auto work = work_.find(update.client);
+  // The coordinator does not add an update that nobody waits for, but it ends a late client's work.
+  if (work == work_.end() || work->second.round != update.round) return Parts::valid;
+  const auto& notices = work->second.notices;
+  bool is_valid = true;
+  for (std::size_t range = 1; range < plan_.shards(); ++range) {
+    std::optional<std::uint64_t> checksum;
+    for (const std::size_t shard : plan_.holders_of(range)) {
+      if ((holders & only_shard(shard)) == 0) continue;
+      const auto found = notices.find({range, shard});
+      if (found == notices.end()) return Parts::missing;
+      const CopyNotice& notice = found->second;
+      is_valid = is_valid && notice.well && checksum.value_or(notice.checksum) == notice.checksum;
+      checksum = notice.checksum;
+    }
+  }
+  return is_valid ? Parts::valid : Parts::invalid;
+}
+
+}  // namespace gossamer

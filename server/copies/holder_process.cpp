@@ -1,0 +1,141 @@
+#include "server/copies/holder_process.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "comms/codec.h"
+#include "core/error.h"
+#include "core/logging.h"
+
+namespace gossamer {
+
+HolderProcess::HolderProcess(const Options& options, const Parameters& initial, std::size_t shard,
+                             Transport& transport)
+    : ShardRole(options, *initial.layout, shard, transport),
+      plan_(static_cast<std::size_t>(options.integer("server.shards"))),
+      // Every connection takes a whole model, and 64 KiB.
+      piece_bytes_(std::max<std::size_t>(initial.values.size() * sizeof(float), 1U << 16U)) {
+  const ShardPlan ranges(*initial.layout, options.integer("server.shards"));
+  const HeldRange::Answers answers{[this](const Frame& model, bool again) { send_model(model, again); },
+                                   [this](const CopyNotice& notice) { notify(notice); }};
+  for (const std::size_t range : plan_.ranges_of(shard))
+    ranges_.emplace_back(options, range, ranges.part(initial, range), answers);
+}
+
+void HolderProcess::registered(const FrameHeader& welcome, Frame address) {
+  if (!has_copies(welcome))
+    throw ConfigError("server.replicas = 1: shard 0 has server.replicas = 0; start both with the same");
+  address.header.sequence = position_;
+  tell(with_copies(std::move(address)));
+}
+
+void HolderProcess::first_shard_lost(const std::string& reason) {
+  log_warning("shard 0 is lost (" + reason + "); waiting for it for up to client.server_timeout_s");
+}
+
+void HolderProcess::obey(const Frame& frame) {
+  const FrameType type = frame.header.type;
+  if (!is_registered()) return;  // of a connection that has been given up
+  if (type == FrameType::order) return carry_out(understood(decode_command(frame)));
+  if (type != FrameType::section && type != FrameType::state) return;
+  if (!is_loading_) throw RunError("shard 0 sends a range that is here already");
+  HeldRange& range = range_at(static_cast<std::size_t>(frame.header.client));
+  if (type == FrameType::state) return range.append(frame.payload.bytes);
+  range.restore(understood(decode_section(frame)));
+}
+
+void HolderProcess::carry_out(const CopyCommand& command) {
+  using Kind = CopyCommand::Kind;
+  if (command.kind == Kind::reset) {
+    for (HeldRange& range : ranges_) range.reset();
+    position_ = holders_ = 0;
+    is_loading_ = true;
+    return;
+  }
+  if (command.kind == Kind::start && std::exchange(is_loading_, false)) {
+    for (HeldRange& range : ranges_) range.start();
+    position_ = command.position;
+  }
+  if (position_ == 0 || position_ != command.position)
+    throw RunError("shard 0 has gone on with orders that this shard has not had");
+  follow(command.holders);
+  if (command.kind == Kind::carry_out) {
+    for (const ShardOrder& order : command.orders) {
+      for (HeldRange& range : ranges_) range.carry_out(order, position_);
+      ++position_;
+    }
+    return;
+  }
+  if (command.kind == Kind::show) show(command.orders);
+  if (command.kind == Kind::snapshot) send_snapshot(range_at(command.range));
+  tell(encode_signal(FrameType::ready, run_id_, 0));
+}
+
+// The other holder may not have sent all models before it was lost.
+void HolderProcess::follow(ShardSet holders) {
+  const ShardSet before = std::exchange(holders_, holders);
+  for (HeldRange& range : ranges_) {
+    if (serves(range.number()) && plan_.server_of(range.number(), before) != number_) range.serve_all_again();
+  }
+}
+
+void HolderProcess::show(const std::vector<ShardOrder>& orders) {
+  for (HeldRange& range : ranges_) {
+    if (!serves(range.number())) continue;
+    const auto answer = [&](ShardSection section) {
+      tell(for_range(encode_section(run_id_, std::move(section)), range.number()));
+    };
+    for (const ShardOrder& order : orders) range.show(order, answer);
+  }
+}
+
+void HolderProcess::send_snapshot(HeldRange& range) {
+  const SharedBytes all = SharedBytes::of(range.snapshot());
+  for (std::size_t at = 0; at < all.size(); at += piece_bytes_) {
+    const SharedBytes piece{all.owner, all.bytes.subspan(at, std::min(piece_bytes_, all.size() - at))};
+    tell(for_range(make_frame({.type = FrameType::state, .run_id = run_id_}, piece), range.number()));
+  }
+}
+
+// It may have missed a model, and sends its last parts again.
+void HolderProcess::link(ClientId client) {
+  for (HeldRange& range : ranges_) {
+    connections_.ask(client, 1);
+    if (serves(range.number())) range.serve_again(client);
+  }
+}
+
+void HolderProcess::take_part(const Frame& frame) {
+  HeldRange* const range = find(range_of_part(frame.header));
+  if (range == nullptr) return connections_.drop("dropped a part of a range that this shard does not hold");
+  (serves(range->number()) ? traffic_.up : traffic_.copies) += frame.wire_bytes();
+  range->take(frame);
+}
+
+void HolderProcess::send_model(const Frame& model, bool is_repeated) {
+  const ClientId client = model.header.client;
+  if (!is_repeated) connections_.ask(client, 1);
+  if (!serves(model.header.shard)) return;
+  if (!is_repeated) traffic_.down += model.wire_bytes();
+  connections_.send(client, model);
+}
+
+// After a new registration shard 0 has the clients served again, or copies the ranges anew.
+void HolderProcess::notify(CopyNotice notice) {
+  if (!is_registered()) return;
+  notice.traffic = std::exchange(traffic_, {});
+  tell(encode_notice(run_id_, notice));
+}
+
+HeldRange* HolderProcess::find(std::size_t range) {
+  const auto found = std::ranges::find(ranges_, range, &HeldRange::number);
+  return found == ranges_.end() ? nullptr : &*found;
+}
+
+HeldRange& HolderProcess::range_at(std::size_t range) {
+  HeldRange* const found = find(range);
+  if (found == nullptr) throw RunError("shard 0 names a range that this shard does not hold");
+  return *found;
+}
+
+}  // namespace gossamer

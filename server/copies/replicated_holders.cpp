@@ -1,0 +1,159 @@
+// ReplicatedShards: the start, and shards that are lost or come again.
+#include <utility>
+
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text.h"
+#include "server/copies/replicated_shards.h"
+#include "server/intervals.h"
+
+namespace gossamer {
+namespace {
+
+std::vector<std::size_t> members_of(ShardSet shards) {
+  std::vector<std::size_t> members;
+  for (std::size_t shard = 0; shards != 0; ++shard, shards >>= 1U) {
+    if ((shards & 1U) != 0) members.push_back(shard);
+  }
+  return members;
+}
+
+std::string name_of_shard(std::size_t shard) { return "shard " + std::to_string(shard); }
+
+std::string names_of_shards(ShardSet shards) {
+  std::vector<std::string> names;
+  for (const std::size_t shard : members_of(shards)) names.push_back(name_of_shard(shard));
+  return joined(names);
+}
+
+}  // namespace
+
+std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
+                                  const std::function<bool()>& stop_requested,
+                                  const std::function<std::string()>& drive) {
+  keeper_ = &keeper;
+  try {
+    std::string reason = gather(journal, stop_requested) ? drive() : "signal";
+    end_ = Finish{true, reason};
+    if (reason == "signal" && !ends_at_signal_) end_.reset();
+    return reason;
+  } catch (const Error& error) {
+    end_ = Finish{false, error.what()};
+    throw;
+  }
+}
+
+// Returns false at a stop.
+bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& stop_requested) {
+  const std::optional<OrderLog::Past> past = log_.open(journal);
+  const ShardSet wanted = past ? past->holders & plan_.all() : plan_.all();
+  const auto usable = [&] { return past ? up_to_date(*past) : seats_.present(); };
+  const auto latecomers = std::chrono::ceil<Clock::duration>(waits_.latecomers);
+  auto remind_at = Clock::now() + latecomers, go_on_at = Clock::time_point::max();
+  while ((wanted & ~seats_.present()) != 0 || plan_.lost_range(seats_.present())) {
+    if (stop_requested()) return false;
+    const auto now = Clock::now();
+    const bool suffices = resumes_ && !plan_.lost_range(usable());
+    go_on_at = suffices ? std::min(go_on_at, now + latecomers) : Clock::time_point::max();
+    if (now >= go_on_at) break;
+    if (now >= remind_at) {
+      log_info("waiting for " + names_of_shards(plan_.all() & ~seats_.present()));
+      remind_at = Clock::time_point::max();
+    }
+    listen(now + kDriverPoll);
+    // Nobody is admitted yet, and clients repeat their hellos.
+    constexpr std::size_t kMostEarlyHellos = 4096;
+    if (set_aside_.size() > kMostEarlyHellos) set_aside_.clear();
+  }
+  if (past && !plan_.lost_range(usable())) {
+    go_on(*past);
+  } else {
+    if (past) log_info("the shards have not kept their ranges; going back to the last checkpoint");
+    begin_at_checkpoint();
+  }
+  checkpoint_.clear();
+  if (const ShardSet absent = plan_.all() & ~seats_.present(); absent != 0)
+    log_warning("going on without " + names_of_shards(absent) + ", whose ranges have no copy meanwhile");
+  return true;
+}
+
+// A shard that had been given up may lack parts, whatever its position.
+ShardSet ReplicatedShards::up_to_date(const OrderLog::Past& past) const {
+  ShardSet shards = 0;
+  for (const std::size_t shard : members_of(past.holders & seats_.present())) {
+    const std::uint64_t position = seats_.position_of(shard);
+    if (position != 0 && position >= past.first && position <= past.end()) shards |= only_shard(shard);
+  }
+  return shards;
+}
+
+void ReplicatedShards::go_on(const OrderLog::Past& past) {
+  holders_ = up_to_date(past);
+  log_.go_on(past);
+  position_ = past.end();
+  for (const std::size_t shard : members_of(holders_)) {
+    const std::uint64_t position = seats_.position_of(shard);
+    send_from(only_shard(shard), position, std::span(past.orders).subspan(position - past.first));
+  }
+}
+
+void ReplicatedShards::begin_at_checkpoint() {
+  holders_ = seats_.present();
+  position_ = log_.begin_anew();
+  send_to(holders_, {CopyCommand::Kind::reset});
+  for (const std::size_t shard : members_of(holders_)) {
+    for (const std::size_t range : plan_.ranges_of(shard)) {
+      for (const Frame& section : checkpoint_[range]) seats_.send(shard, section);
+    }
+  }
+  ask(holders_, {CopyCommand::Kind::start, position_, holders_});
+}
+
+void ReplicatedShards::lose(const ShardSeats::Lost& lost) {
+  const ShardSet rest = holders_ & ~only_shard(lost.shard);
+  awaited_ &= ~only_shard(lost.shard);
+  gate_.forget_shard(lost.shard);
+  if (rest == holders_ || is_broken_) return;
+  losses_[lost.shard] = lost.reason;
+  if (const auto range = plan_.lost_range(rest)) {
+    is_broken_ = true;
+    std::vector<std::string> names;
+    for (const std::size_t shard : plan_.holders_of(*range))
+      names.push_back(name_of_shard(shard) + " (" + (losses_.contains(shard) ? losses_[shard] : "absent") +
+                      ")");
+    throw RunError("both copies of range " + std::to_string(*range) + " of the model are lost: " +
+                   joined(names) + "; start all processes again, shard 0 with run.resume");
+  }
+  log_warning(name_of_shard(lost.shard) + " is lost (" + lost.reason +
+              "); the run goes on with the copies of its ranges, until it is started again");
+  holders_ = rest;
+  announced_ = 0;  // also if it is back at once, since its address may be another
+}
+
+void ReplicatedShards::take_in_newcomers() {
+  for (const std::size_t shard : members_of(newcomers())) {
+    if ((newcomers() & only_shard(shard)) != 0) copy_to(shard);
+  }
+}
+
+// The run stands still meanwhile. The pieces pass through this process, since shards have no other links.
+void ReplicatedShards::copy_to(std::size_t shard) {
+  const Rank rank = seats_.rank_of(shard);
+  const auto is_here = [&] { return seats_.rank_of(shard) == rank; };
+  const auto pass_on = [&](const Frame& piece) {
+    if (piece.header.type == FrameType::state && is_here()) seats_.send(shard, piece);
+  };
+  send_to(only_shard(shard), {CopyCommand::Kind::reset});
+  for (const std::size_t range : plan_.ranges_of(shard)) {
+    const std::size_t source = *plan_.server_of(range, holders_);
+    ask(only_shard(source), {CopyCommand::Kind::snapshot, position_, holders_, range}, pass_on);
+  }
+  if (!is_here()) return;
+  ask(only_shard(shard), {CopyCommand::Kind::start, position_, holders_ | only_shard(shard)});
+  if (!is_here()) return;
+  holders_ |= only_shard(shard);
+  log_.write(holders_);
+  log_info(name_of_shard(shard) + " has taken up its ranges");
+}
+
+}  // namespace gossamer

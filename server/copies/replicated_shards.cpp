@@ -1,0 +1,212 @@
+// The way of orders, updates and answers. Shards that come and go are in replicated_holders.cpp.
+#include "server/copies/replicated_shards.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "comms/codec.h"
+#include "comms/peer_codec.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/overloaded.h"
+#include "server/intervals.h"
+
+namespace gossamer {
+namespace {
+
+// Each sending waits for the disk, so orders that no client waits for are collected.
+constexpr std::size_t kOrdersPerSync = 16;
+constexpr std::size_t kSectionsOfState = 16;  // at most, in the answer to show_state
+
+}  // namespace
+
+ReplicatedShards::ReplicatedShards(const Options& options, const ParameterLayout& layout,
+                                   Transport& transport, Waits waits)
+    : ForwardingTransport(transport),
+      run_id_(options.digest()),
+      is_lockstep_(sync_policies().make(options)->lockstep()),
+      resumes_(options.flag("run.resume")),
+      ends_at_signal_(options.flag("server.end_clients")),
+      waits_(waits),
+      plan_(static_cast<std::size_t>(options.integer("server.shards"))),
+      seats_(options, layout, transport),
+      gate_(plan_) {}
+
+ReplicatedShards::~ReplicatedShards() {
+  try {
+    if (end_) seats_.say_goodbye(*end_, waits_.farewell);
+  } catch (const std::exception& error) {
+    log_warning(std::string("the shards may not know that the run is over: ") + error.what());
+  }
+}
+
+void ReplicatedShards::tell(const std::vector<ShardOrder>& orders) {
+  using Kind = ShardOrder::Kind;
+  for (const ShardOrder& order : orders) {
+    gate_.follow(order, log_.add(order));
+    const bool adds = order.kind == Kind::add || order.kind == Kind::add_stale;
+    const bool commits = order.kind == Kind::commit || order.kind == Kind::commit_over;
+    is_urgent_ = is_urgent_ || !adds;
+    // A snapshot has no sum, and in lockstep no round's broadcast.
+    can_copy_ = is_lockstep_ ? order.kind == Kind::begin : commits || (can_copy_ && !adds);
+  }
+}
+
+void ReplicatedShards::restore(std::size_t range, std::vector<ShardSection> sections) {
+  sections.emplace_back();
+  for (ShardSection& section : sections)
+    checkpoint_[range].push_back(for_range(encode_section(run_id_, std::move(section)), range));
+}
+
+// All holders answer, so none is behind a checkpoint.
+std::vector<std::vector<ShardSection>> ReplicatedShards::show(std::vector<ShardOrder> orders) {
+  send_orders();
+  for (;;) {
+    std::vector<std::vector<ShardSection>> shown(plan_.shards() - 1);
+    const auto keep = [&](const Frame& frame) {
+      auto section = decode_section(frame);
+      const auto index = static_cast<std::size_t>(frame.header.client) - 1;
+      if (!section || index >= shown.size() || shown[index].size() > 2 * orders.size() + kSectionsOfState) {
+        is_broken_ = true;
+        throw RunError("a shard shows something that it was not asked for");
+      }
+      shown[index].push_back(std::move(section).value());
+    };
+    const ShardSet asked = holders_;
+    for (std::size_t at = 0; at < orders.size(); at += kOrdersPerFrame) {
+      const auto some = std::span(orders).subspan(at, std::min(kOrdersPerFrame, orders.size() - at));
+      ask(holders_, {CopyCommand::Kind::show, position_, holders_, 0, {some.begin(), some.end()}}, keep);
+    }
+    if (holders_ == asked) return shown;
+  }
+}
+
+Result<Message> ReplicatedShards::receive(Clock::time_point deadline) {
+  for (;;) {
+    const bool is_due = is_urgent_ || log_.unsent().size() >= kOrdersPerSync || announced_ != holders_ ||
+                        (can_copy_ && newcomers() != 0);
+    if (is_due && !is_broken()) {
+      send_orders();
+    } else if (auto message = is_broken() ? std::nullopt : gate_.next(holders_)) {
+      return std::move(*message);
+    } else if (!set_aside_.empty()) {
+      Result<Message> first = std::move(set_aside_.front());
+      set_aside_.pop_front();
+      if (!is_held_back(first)) return first;
+    } else if (!listen(deadline)) {
+      return Fault{FaultKind::timeout, "nothing arrived"};
+    }
+  }
+}
+
+// The driver drops a frame in another's name.
+bool ReplicatedShards::is_held_back(const Result<Message>& received) {
+  if (!received) {
+    if (received.fault().kind != FaultKind::disconnected) return false;
+    std::erase_if(clients_, [&](const auto& client) {
+      if (client.second == received.fault().peer) gate_.forget_client(client.first);
+      return client.second == received.fault().peer;
+    });
+    return false;
+  }
+  const Message& message = received.value();
+  const auto client = clients_.find(message.frame.header.client);
+  if (client == clients_.end() || client->second != message.from) return false;
+  if (message.frame.header.type == FrameType::leave) gate_.forget_client(client->first);
+  return gate_.hold(message);
+}
+
+// Takes in one message. Returns false at the deadline.
+bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answer) {
+  auto received = ForwardingTransport::receive(deadline);
+  if (!received && received.fault().kind == FaultKind::timeout) return false;
+  std::visit(Overloaded{
+                 [](std::monostate) {},
+                 [&](ShardSeats::Other) { set_aside_.push_back(std::move(received)); },
+                 [&](const ShardSeats::Heard& heard) { hear(heard.shard, heard.frame, on_answer); },
+                 [&](const ShardSeats::Lost& lost) { lose(lost); },
+             },
+             seats_.take(received));
+  return true;
+}
+
+void ReplicatedShards::hear(std::size_t shard, const Frame& frame, const OnFrame& on_answer) {
+  keeper_->count_control(frame.wire_bytes());
+  if (const auto notice = decode_notice(frame)) {
+    const ShardTraffic& traffic = notice.value().traffic;
+    keeper_->count_down(traffic.down);
+    keeper_->count_up(traffic.up);
+    keeper_->count_control(traffic.copies);
+    gate_.note(shard, notice.value());
+  } else if (frame.header.type == FrameType::ready) {
+    awaited_ &= ~only_shard(shard);
+  } else if (on_answer && (awaited_ & only_shard(shard)) != 0) {
+    on_answer(frame);
+  }
+}
+
+// Between events only. In lockstep a newcomer gets its ranges right after the `begin` of a round.
+void ReplicatedShards::send_orders() {
+  const std::vector<ShardOrder> orders = log_.take_unsent(holders_);
+  is_urgent_ = false;
+  std::span<const ShardOrder> rest = orders;
+  const auto begin = std::ranges::find(rest, ShardOrder::Kind::begin, &ShardOrder::kind);
+  if (begin != rest.end() && newcomers() != 0) {
+    position_ = send_from(holders_, position_, {rest.begin(), begin + 1});
+    rest = {begin + 1, rest.end()};
+    take_in_newcomers();
+  }
+  position_ = send_from(holders_, position_, rest);
+  if (can_copy_) take_in_newcomers();
+  if (std::exchange(announced_, holders_) == holders_) return;
+  log_.write(holders_);  // before an update passes that a lost shard does not have
+  send_to(holders_, {CopyCommand::Kind::carry_out, position_, holders_});
+  for (const auto& [client, rank] : clients_) send_roster(client, rank);
+}
+
+// Returns the position after these orders.
+std::uint64_t ReplicatedShards::send_from(ShardSet shards, std::uint64_t position,
+                                          std::span<const ShardOrder> orders) {
+  while (!orders.empty()) {
+    const auto some = orders.first(std::min(orders.size(), kOrdersPerFrame));
+    send_to(shards, {CopyCommand::Kind::carry_out, position, holders_, 0, {some.begin(), some.end()}});
+    position += some.size();
+    orders = orders.subspan(some.size());
+  }
+  return position;
+}
+
+void ReplicatedShards::send_to(ShardSet shards, const CopyCommand& command) {
+  const Frame frame = encode_command(run_id_, command);
+  for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
+    if ((shards & only_shard(shard)) != 0) seats_.send(shard, frame);
+  }
+}
+
+// Waits until each of them is ready, or lost.
+void ReplicatedShards::ask(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer) {
+  send_to(shards, command);
+  for (awaited_ = shards; awaited_ != 0;) listen(Clock::now() + kDriverPoll, on_answer);
+}
+
+Result<std::monostate> ReplicatedShards::send_frame(Rank to, const Frame& frame) {
+  const ClientId client = frame.header.client;
+  if (frame.header.type == FrameType::model)
+    return forward(to, with_serving(frame, gate_.serving_of(client)));
+  auto sent = forward(to, frame);
+  if (frame.header.type == FrameType::welcome) {
+    if (std::exchange(clients_[client], to) != to) gate_.forget_client(client);
+    send_roster(client, to);
+  }
+  return sent;
+}
+
+void ReplicatedShards::send_roster(ClientId client, Rank rank) {
+  std::vector<std::string> addresses(plan_.shards());
+  for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
+    if ((holders_ & only_shard(shard)) != 0) addresses[shard] = seats_.address_of(shard);
+  }
+  static_cast<void>(forward(rank, with_copies(encode_roster(run_id_, client, addresses))));
+}
+
+}  // namespace gossamer

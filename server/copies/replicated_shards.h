@@ -1,0 +1,105 @@
+#pragma once
+
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "comms/final_model.h"
+#include "server/copies/copy_gate.h"
+#include "server/copies/order_log.h"
+#include "server/copies/shard_seats.h"
+#include "server/run_keeper.h"
+#include "server/shard_port.h"
+
+namespace gossamer {
+
+// The further shards with server.replicas = 1, as shard 0 sees them (docs/internals/copies.md). To the
+// coordinator it is a port to shards that are never lost. To the driver it is the transport of a single
+// server: it keeps the shards' frames to itself, and passes an update on once all holders have its parts.
+// receive() and show() throw RunError if both holders of a range are lost. One thread.
+class ReplicatedShards final : public ShardPort, public ForwardingTransport {
+ public:
+  struct Waits {
+    // After a restart, for further shards once each range has a holder.
+    std::chrono::duration<double> latecomers;
+    std::chrono::duration<double> farewell;
+  };
+
+  // All references outlive it.
+  ReplicatedShards(const Options& options, const ParameterLayout& layout, Transport& transport, Waits waits);
+  // Tells the shards how the run has ended. After a signal with server.end_clients = false they wait instead.
+  ~ReplicatedShards() override;
+  ReplicatedShards(const ReplicatedShards&) = delete;
+  ReplicatedShards& operator=(const ReplicatedShards&) = delete;
+
+  // After the coordinator's restore(). Waits for the shards; if they have not kept their ranges, gives them
+  // those of the checkpoint and empties the journal. Then calls `drive`, which replays the journal, and
+  // returns its result. Journal and keeper outlive the last show().
+  std::string run(Journal& journal, RunKeeper& keeper, const std::function<bool()>& stop_requested,
+                  const std::function<std::string()>& drive);
+
+  void tell(const std::vector<ShardOrder>& orders) override;
+  void serve(SendModel& send) override { tell(orders_of(send)); }
+  bool take(const CompressedUpdate&) override { return true; }
+  std::vector<std::vector<ShardSection>> show(std::vector<ShardOrder> orders) override;
+  void restore(std::size_t range, std::vector<ShardSection> sections) override;
+  // Also during the replay, whose earlier models the shards do not have any more.
+  bool is_broken() const noexcept override { return is_broken_ || holders_ == 0 || log_.is_replaying(); }
+  void handled() override { log_.handled(holders_); }
+
+  Result<Message> receive(Clock::time_point deadline) override;
+
+ private:
+  using OnFrame = std::function<void(const Frame&)>;
+
+  Result<std::monostate> send_frame(Rank to, const Frame& frame) override;
+
+  // replicated_shards.cpp
+  bool listen(Clock::time_point deadline, const OnFrame& on_answer = {});
+  void hear(std::size_t shard, const Frame& frame, const OnFrame& on_answer);
+  bool is_held_back(const Result<Message>& received);
+  void send_orders();
+  std::uint64_t send_from(ShardSet shards, std::uint64_t position, std::span<const ShardOrder> orders);
+  void send_to(ShardSet shards, const CopyCommand& command);
+  void ask(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer = {});
+  void send_roster(ClientId client, Rank rank);
+
+  // replicated_holders.cpp
+  bool gather(Journal& journal, const std::function<bool()>& stop_requested);
+  ShardSet up_to_date(const OrderLog::Past& past) const;
+  void go_on(const OrderLog::Past& past);
+  void begin_at_checkpoint();
+  void lose(const ShardSeats::Lost& lost);
+  void take_in_newcomers();
+  void copy_to(std::size_t shard);
+  ShardSet newcomers() const noexcept { return is_broken() ? 0 : seats_.present() & ~holders_; }
+
+  const std::uint64_t run_id_;
+  const bool is_lockstep_, resumes_, ends_at_signal_;
+  const Waits waits_;
+  const CopyPlan plan_;
+  ShardSeats seats_;
+  CopyGate gate_;
+  OrderLog log_;
+  RunKeeper* keeper_ = nullptr;
+
+  ShardSet holders_ = 0;        // their ranges are up to date
+  ShardSet announced_ = 0;      // the holders that shards and clients know of
+  ShardSet awaited_ = 0;        // have not answered a command yet
+  std::uint64_t position_ = 0;  // the number of the next order to be sent
+  bool is_urgent_ = false;      // a client waits for an unsent order
+  bool can_copy_ = true;        // after the last order, Shard::save() has all of a range
+  bool is_broken_ = false;
+  std::map<std::size_t, std::string> losses_;             // the last reason of each shard
+  std::map<std::size_t, std::vector<Frame>> checkpoint_;  // sections by range, until gather()
+  std::map<ClientId, Rank> clients_;                      // that have been welcomed
+  std::deque<Result<Message>> set_aside_;                 // for the driver
+  std::optional<Finish> end_ = Finish{false, "shard 0 has failed"};
+};
+
+}  // namespace gossamer

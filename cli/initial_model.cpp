@@ -37,22 +37,6 @@ void take_described_keys(const ModelDescription& description, std::string_view s
   }
 }
 
-// The file's scales as one, with `entries` means and then as many deviations; 0 for a constant feature.
-std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries) {
-  std::vector<float> combined(2 * entries);
-  for (std::size_t i = 0; i < entries; ++i) {
-    double mean = 0, factor = 1;
-    for (const FeatureScale& scale : preparation.scales) {
-      const std::size_t own = i / (entries / scale.mean.size());
-      if (factor != 0) mean += scale.mean[own] / factor;
-      factor *= scale.inverse_deviation[own];
-    }
-    combined[i] = static_cast<float>(mean);
-    combined[entries + i] = factor != 0 ? static_cast<float>(1 / factor) : 0;
-  }
-  return combined;
-}
-
 // The weights fit only examples that are scaled as in the file's run.
 void take_described_scale(const ModelDescription& description, Options& options) {
   if (gives_any_of(options, {"data.standardize", "data.standardize_target", "data.mean", "data.deviation"}))

@@ -52,15 +52,6 @@ bool measures_own_scale(const Options& options) {
          (options.raw("data.standardize") != "false" || options.flag("data.standardize_target"));
 }
 
-bool is_key_of_model_file(const OptionSpec& spec) {
-  for (const char* key : {"model.name", "model.loss", "data.dataset", "data.target", "data.emnist.split",
-                          "data.shakespeare.window", "data.pictures.size", "model.arrays", "data.inputs",
-                          "data.ignore_index"}) {
-    if (spec.key == key) return true;
-  }
-  return std::ranges::find(spec.choosers, "model.name") != spec.choosers.end();
-}
-
 ModelDescription describe_model(const Federation& federation, std::optional<ClientId> client) {
   const Options& options = federation.options;
   ModelDescription description;
@@ -96,6 +87,7 @@ ModelDescription for_release(const Federation& federation, ModelDescription desc
                              SpentEpsilons spent) {
   const Options& options = federation.options;
   const PrivacyPlan plan = privacy_plan(options);
+  description.privacy = federation.inherited;
   if (!plan.is_private()) return description;
   if (measures_own_scale(options)) leave_out_scale(description);
   if (description.data.missing == MissingRule::mean && !federation.is_fill_given &&

@@ -7,16 +7,13 @@
 #include <vector>
 
 #include "cli/federation.h"
-#include "client/models/model_description.h"
+#include "client/models/described_model.h"
 
 // The model files that a run leaves (docs/model_file.md).
 namespace gossamer {
 
 // Whether each process scales by its own examples, and not as it is given or agreed.
 bool measures_own_scale(const Options& options);
-
-// Whether a model file carries this key of the configuration, and so may set it. None of these names a file.
-bool is_key_of_model_file(const OptionSpec& spec);
 
 // Describes the model of the run, or that of one of its clients, but not its weights.
 ModelDescription describe_model(const Federation& federation, std::optional<ClientId> client = std::nullopt);

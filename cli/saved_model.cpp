@@ -28,26 +28,8 @@ std::string module_of(const Options& given, const SavedModel& saved) {
 }
 
 std::unique_ptr<Model> build_described(const Options& given, const SavedModel& saved) {
-  Options options = given;
-  for (const OptionSpec& spec : given.schema().specs()) {
-    if (spec.key.starts_with("model.") && spec.key != "model.fast_layers")
-      options.set(spec.key, spec.default_value);
-  }
-  std::unique_ptr<Model> model;
-  try {
-    for (const auto& [key, value] : saved.description.keys) {
-      const OptionSpec* const spec = given.schema().find(key);
-      if (spec == nullptr || !is_key_of_model_file(*spec))
-        throw ConfigError(key + " is no key of a model file for this program");
-      options.set(key, value);
-    }
-    if (saved.description.is_torchscript) options.set("model.file", module_of(given, saved));
-    model = make_model(options, saved.description.data.shape);
-  } catch (const ConfigError& error) {
-    throw FileError(saved.file + ": " + error.what());
-  }
-  load_weights(*model, saved.file);
-  return model;
+  return make_described_model(given, saved.description, saved.file,
+                              saved.description.is_torchscript ? module_of(given, saved) : "");
 }
 
 // A state_dict has no description, but the run has written one beside it.
@@ -188,6 +170,21 @@ SavedModel open_saved_model(const CommandLine& line, const std::string& file) {
     describe_by_configuration(line, saved);
   }
   return saved;
+}
+
+SavedModel describe_saved_model(const CommandLine& line, const std::string& file, bool for_examples) {
+  at::set_num_threads(1);
+  ModelFileFacts facts = inspect_model_file(file);
+  if (!facts.description)
+    throw FileError(file + ": has no description of its model; give the model.safetensors of a run");
+  SavedModel saved{file, std::move(*facts.description), nullptr, true, facts.is_safetensors};
+  if (for_examples) complete_description(line, saved);
+  return saved;
+}
+
+Options options_of_saved_model(const Options& given, const SavedModel& saved) {
+  return options_of_described_model(given, saved.description, saved.file,
+                                    saved.description.is_torchscript ? module_of(given, saved) : "");
 }
 
 std::string lack_of_personal_layers(const SavedModel& saved) {

@@ -35,6 +35,16 @@ Result<CompressedUpdate> agree_on_scale(const SharedScale* scale, const Assignme
   return answer;
 }
 
+// quantization.method
+CompressedUpdate report_ranges(Replica& replica, const Assignment& work, std::int64_t most_examples) {
+  const std::vector<ValueRange> ranges = replica.calibrate(work, most_examples);
+  ByteBuffer bytes(ranges.size() * sizeof(ValueRange));
+  std::memcpy(bytes.data(), ranges.data(), bytes.size());
+  CompressedUpdate answer;
+  answer.content.payload = SharedBytes::of(std::move(bytes));
+  return answer;
+}
+
 // lbfgs and conjugate_gradient. A step that is too long may overflow, which is no fault of the client.
 Result<CompressedUpdate> answer_trial(Replica& replica, Assignment trial) {
   trial.terms.steps = 0;  // the number of the poll
@@ -60,6 +70,13 @@ void add_phase_handlers(Journey& journey, const Options& options, Replica& repli
                           .answer = [&replica](const Assignment& question) {
                             return agree_on_scale(replica.data().shared_scale(), question);
                           }});
+  }
+  if (!range_tensors(*replica.model().layout()).empty()) {
+    journey.handle(WorkTerms::kCalibrate,
+                   {.subject = "ranges for 8 bits",
+                    .reads_state = true,
+                    .answer = [&replica, most = options.integer("quantization.examples")](
+                                  const Assignment& work) { return report_ranges(replica, work, most); }});
   }
   if (!has_line_search(options)) return;
   journey.handle(WorkTerms::kTrial,

@@ -1,9 +1,12 @@
 #include "client/replica.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "client/attacks/attack.h"
 #include "client/evaluator.h"
+#include "client/models/calibration.h"
+#include "client/trainers/objective.h"
 
 namespace gossamer {
 namespace {
@@ -17,6 +20,7 @@ TrainTask task_of(const Assignment& work, std::function<bool()> called_off) {
   task.called_off = std::move(called_off);
   task.steps = work.terms.steps;
   task.model_round = work.terms.model_round;
+  task.mask = work.mask;
   return task;
 }
 
@@ -54,7 +58,18 @@ SiteReport Replica::evaluate(const Assignment& work) {
   return {data_.name_of(work.client), in_units(evaluator.evaluate(), data_, work.client)};
 }
 
+std::vector<ValueRange> Replica::calibrate(const Assignment& work, std::int64_t most_examples) {
+  std::ranges::copy(work.model.values, model_.values().begin());
+  personal_.put(work.state == nullptr ? nullptr : &work.state->training, work.client, model_.values());
+  auto measured = measure_ranges(model_, *data_.client(work.client), most_examples);
+  std::vector<ValueRange> ranges;
+  for (const TensorSpec& tensor : range_tensors(*model_.layout()))
+    ranges.push_back(measured[tensor.name.substr(kRangePrefix.size())]);
+  return ranges;
+}
+
 void Replica::load_examples(TrainTask& task) {
+  if (Objective* const objective = model_.objective()) objective->begin(data_, task.client);
   task.examples = data_.client(task.client);
   model_.set_class_weights(class_weights_.of(task.client, *task.examples));
 }

@@ -3,12 +3,14 @@
 #include <functional>
 #include <memory>
 #include <span>
+#include <vector>
 
 #include "client/journey.h"
 #include "client/trainers/class_weights.h"
 #include "client/trainers/client_training.h"
 #include "client/trainers/personal_layers.h"
 #include "core/site_report.h"
+#include "core/value_range.h"
 
 namespace gossamer {
 
@@ -27,6 +29,8 @@ class Replica {
   void go_on(const Assignment& work, std::function<bool()> called_off);
   // The assignment's model, with the client's personal layers, on the client's test examples.
   SiteReport evaluate(const Assignment& work);
+  // The ranges of that model's values on the client's training examples, in the order of range_tensors().
+  std::vector<ValueRange> calibrate(const Assignment& work, std::int64_t most_examples);
 
   // The key of the client's random streams.
   std::uint64_t stream_of(ClientId client) const { return training_.stream_of(client, data_); }

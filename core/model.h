@@ -14,6 +14,8 @@
 
 namespace gossamer {
 
+class Objective;
+
 using NamedTensors = std::vector<std::pair<std::string, at::Tensor>>;
 
 // A layer of a network that is a plain stack: a dense layer (weight [out, in]) or a convolution of stride 1
@@ -98,6 +100,11 @@ class Model {
   // is still over the number of labels. Empty: no weights.
   void set_class_weights(const std::vector<float>& weights) { class_weights_ = weights; }
   std::span<const float> class_weights() const noexcept { return class_weights_; }
+  // Training minimises this in place of loss() of forward(); null: nothing else.
+  void set_objective(std::shared_ptr<Objective> objective) noexcept { objective_ = std::move(objective); }
+  Objective* objective() const noexcept { return objective_.get(); }
+  // Parameters, frozen tensors and float buffers, as views in the order of layout().
+  const std::vector<at::Tensor>& tensors() const noexcept { return tensors_; }
   // Whether forward_traced() works.
   virtual bool traces_layers() const { return false; }
   // forward() that takes the parameters for constants and adds to `traces`, for every use of one, its layer
@@ -150,6 +157,7 @@ class Model {
   std::vector<at::Tensor> parameters_;
   Rng randomness_{0, Purpose::augmentation};
   std::vector<float> class_weights_;
+  std::shared_ptr<Objective> objective_;
 };
 
 }  // namespace gossamer

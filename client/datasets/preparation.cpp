@@ -111,6 +111,21 @@ std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> exa
   return std::make_shared<ScaledTargets>(std::move(examples), preparation.target);
 }
 
+std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries) {
+  std::vector<float> combined(2 * entries);
+  for (std::size_t i = 0; i < entries; ++i) {
+    double mean = 0, factor = 1;
+    for (const FeatureScale& scale : preparation.scales) {
+      const std::size_t own = i / (entries / scale.mean.size());
+      if (factor != 0) mean += scale.mean[own] / factor;
+      factor *= scale.inverse_deviation[own];
+    }
+    combined[i] = static_cast<float>(mean);
+    combined[entries + i] = factor != 0 ? static_cast<float>(1 / factor) : 0;
+  }
+  return combined;
+}
+
 Preparation measure_preparation(const Options& options, const std::string& dataset,
                                 std::shared_ptr<const ExampleSet> training) {
   Preparation steps;

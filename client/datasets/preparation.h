@@ -44,6 +44,9 @@ struct DataSource {
 std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> examples,
                                            const Preparation& preparation);
 
+// Its scales as one, with `entries` means and then as many deviations; 0 for a constant feature.
+std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries);
+
 // Scales the labels of examples with numbers, as gather() writes them.
 void scale_targets(const TargetScale& scale, std::size_t examples, std::int64_t* labels);
 

@@ -9,9 +9,11 @@
 
 #include "client/datasets/zip_file.h"
 #include "client/models/model_file.h"
+#include "client/models/models.h"
 #include "client/models/script_file.h"
 #include "client/models/weight_files.h"
 #include "core/error.h"
+#include "core/file_mapping.h"
 #include "core/safetensors.h"
 #include "core/text.h"
 
@@ -19,7 +21,6 @@ namespace gossamer {
 namespace {
 
 constexpr const char* kDescriptionKey = "gossamer";
-constexpr const char* kDescriptionFile = "gossamer.json";
 constexpr std::uint64_t kLongestDescription = 100'000'000;
 
 std::optional<ModelDescription> description_in(const std::string& path, const Safetensors& content) {
@@ -72,6 +73,15 @@ void check_enough_weights(const std::string& path, const ModelDescription& descr
 
 }  // namespace
 
+bool is_key_of_model_file(const OptionSpec& spec) {
+  for (const char* key : {"model.name", "model.loss", "data.dataset", "data.target", "data.emnist.split",
+                          "data.shakespeare.window", "data.pictures.size", "model.arrays", "data.inputs",
+                          "data.ignore_index"}) {
+    if (spec.key == key) return true;
+  }
+  return std::ranges::find(spec.choosers, "model.name") != spec.choosers.end();
+}
+
 std::string weights_sha256(const ParameterLayout& layout, std::span<const float> values) {
   const auto companion = std::ranges::find(layout.tensors(), TensorRole::companion, &TensorSpec::role);
   return sha256(companion == layout.tensors().end() ? values : values.first(companion->offset));
@@ -88,6 +98,7 @@ void describe_weights(const ParameterLayout& layout, std::span<const float> valu
     if (tensor.personal) description.personal.push_back(tensor.name);
   }
   description.weights_sha256 = weights_sha256(layout, values);
+  description.ranges = ranges_by_name(layout, values);
 }
 
 void write_described_weights(const std::filesystem::path& path, const ParameterLayout& layout,
@@ -117,8 +128,8 @@ ModelFileFacts inspect_model_file(const std::string& path) {
     if (!std::filesystem::is_regular_file(path, ignored)) static_cast<void>(read_file(path));  // says why
     return {false, description_in_archive(path)};
   }
-  const std::string bytes = read_weights_file(path);
-  const Safetensors content = parse_safetensors(path, bytes);
+  const FileMapping file(path);
+  const Safetensors content = parse_safetensors(path, file.text());
   ModelFileFacts facts{true, description_in(path, content)};
   double floats = 0;
   for (const StoredTensor& tensor : content.tensors)
@@ -136,9 +147,47 @@ void load_weights(Model& model, const std::string& path) {
   model.load(path);
   if (description->weights_sha256 == weights_sha256(*model.layout(), model.values())) return;
   std::ranges::copy(before, model.values().begin());
+  refuse_damaged_weights(path);
+}
+
+void refuse_damaged_weights(const std::string& path) {
   throw FileError(path +
                   ": the weights are damaged, or were changed: they do not have the weights_sha256 of the "
                   "description; an empty one is not checked");
+}
+
+Options options_of_described_model(const Options& given, const ModelDescription& description,
+                                   const std::string& file, const std::string& module_file) {
+  Options options = given;
+  for (const OptionSpec& spec : given.schema().specs()) {
+    if (spec.key.starts_with("model.") && spec.key != "model.fast_layers")
+      options.set(spec.key, spec.default_value);
+  }
+  try {
+    for (const auto& [key, value] : description.keys) {
+      const OptionSpec* const spec = given.schema().find(key);
+      if (spec == nullptr || !is_key_of_model_file(*spec))
+        throw ConfigError(key + " is no key of a model file for this program");
+      options.set(key, value);
+    }
+  } catch (const ConfigError& error) {
+    throw FileError(file + ": " + error.what());
+  }
+  options.set("model.file", module_file);
+  return options;
+}
+
+std::unique_ptr<Model> make_described_model(const Options& given, const ModelDescription& description,
+                                            const std::string& file, const std::string& module_file) {
+  const Options options = options_of_described_model(given, description, file, module_file);
+  std::unique_ptr<Model> model;
+  try {
+    model = make_model(options, description.data.shape);
+  } catch (const ConfigError& error) {
+    throw FileError(file + ": " + error.what());
+  }
+  load_weights(*model, file);
+  return model;
 }
 
 }  // namespace gossamer

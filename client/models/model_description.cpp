@@ -174,6 +174,17 @@ class DescribedField {
     for (const DescribedField& field : list()) values.push_back(field.text());
     return values;
   }
+  std::map<std::string, ValueRange> ranges_by_name() const {
+    expect(value_->is_object(), "ranges by their names");
+    std::map<std::string, ValueRange> ranges;
+    for (auto entry = value_->begin(); entry != value_->end(); ++entry) {
+      const DescribedField field = (*this)[entry.key()];
+      const std::vector<float> bounds = field.singles();
+      field.expect(bounds.size() == 2 && ValueRange{bounds[0], bounds[1]}.is_sane(), "two numbers around 0");
+      ranges[entry.key()] = {bounds[0], bounds[1]};
+    }
+    return ranges;
+  }
   std::map<std::string, std::string> texts_by_name() const {
     expect(value_->is_object(), "texts by their names");
     std::map<std::string, std::string> values;
@@ -257,6 +268,7 @@ ModelDescription described_model_of(const DescribedField& root) {
   if (!root["site"].is_null()) description.site = root["site"].text();
   if (!root["privacy"].is_null()) description.privacy = described_privacy(root["privacy"]);
   description.weights_sha256 = root["weights_sha256"].text();
+  if (root.has("ranges")) description.ranges = root["ranges"].ranges_by_name();
   return description;
 }
 
@@ -292,6 +304,7 @@ std::string to_json(const ModelDescription& description) {
   root["site"] = description.site ? text_json(*description.site) : DescriptionJson();
   root["privacy"] = description.privacy ? privacy_json(*description.privacy) : DescriptionJson();
   root["weights_sha256"] = description.weights_sha256;
+  for (const auto& [name, range] : description.ranges) root["ranges"][name] = {range.low, range.high};
   return root.dump(-1, ' ', /*ensure_ascii=*/false, DescriptionJson::error_handler_t::replace);
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/datasets/data_description.h"
+#include "core/value_range.h"
 
 namespace gossamer {
 
@@ -35,6 +36,8 @@ struct ModelDescription {
   std::optional<std::string> site;           // whose model this is
   std::optional<PrivacyGuarantee> privacy;
   std::string weights_sha256;  // empty: not checked
+  // For 8 bits, by the names of the network's values; empty without a calibration.
+  std::map<std::string, ValueRange> ranges{};
 };
 
 std::string to_json(const ModelDescription& description);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/trainers/gradients.h"
+#include "client/trainers/objective.h"
 
 namespace gossamer {
 namespace {
@@ -18,8 +19,10 @@ class AutogradGradients final : public Gradients {
     if (!add) {
       for (at::Tensor& parameter : model_.parameters()) parameter.mutable_grad().reset();
     }
-    const at::Tensor logits = model_.forward(features);
-    const at::Tensor loss = model_.loss(logits, labels);
+    Objective* const own = model_.objective();
+    const at::Tensor logits = own != nullptr ? own->forward(model_, features) : model_.forward(features);
+    const at::Tensor loss =
+        own != nullptr ? own->loss(model_, features, logits, labels) : model_.loss(logits, labels);
     at::Tensor whole = loss;
     if (probabilities_.defined())
       whole = loss - (probabilities_ * at::log_softmax(logits, 1)).sum() *

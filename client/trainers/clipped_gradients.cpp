@@ -227,6 +227,11 @@ void ClippedGradients::add_to(ClippedLot& lot, const at::Tensor& features, const
 
 std::unique_ptr<ClippedGradients> make_clipped_gradients(Model& model) {
   refuse_batch_norm(model);
+  if (model.objective() != nullptr) {
+    auto taught = make_one_by_one_gradients(model);
+    taught->obstacle_ = "it has a teacher";
+    return taught;
+  }
   if (auto tracer = make_stack_tracer(model))
     return std::make_unique<TracedGradients>(model, std::move(tracer), kept_floats(model));
   if (model.traces_layers())

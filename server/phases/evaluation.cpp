@@ -43,10 +43,8 @@ class EvaluationPhase final : public RoundPhase {
   Moment moment() const override { return Moment::review; }
   Poll ask(RoundView& view) override {
     if (view.round % every_ != 0 && !view.last) return {};
-    const auto& model = view.server.model();
-    Rng rng(seed_, Purpose::compression);
     return {.task = WorkTerms::kEvaluate,
-            .questions = {Question{down_->compress({model, model->values}, {}, {}, rng)}},
+            .questions = {question_with_model(view.server, *down_, seed_)},
             .patience_s = patience_s_,
             .width = classes_};
   }
@@ -82,6 +80,12 @@ class EvaluationPhase final : public RoundPhase {
 std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout,
                                                   std::int64_t classes) {
   return std::make_unique<EvaluationPhase>(options, layout, classes);
+}
+
+Question question_with_model(const Server& server, const Compressor& down, std::uint64_t seed) {
+  const auto& model = server.model();
+  Rng rng(seed, Purpose::compression);
+  return {server.packing() ? server.encode(model) : down.compress({model, model->values}, {}, {}, rng)};
 }
 
 void check_evaluation(const Options& options) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "compression/compressor.h"
 #include "core/options.h"
 #include "server/phases/round_phase.h"
 
@@ -18,5 +19,8 @@ void check_evaluation(const Options& options);
 // Writes the evaluations of so many clients into `metrics`. Adds a Refuse per invalid answer to `actions`.
 void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics,
                         Actions& actions);
+
+// For everybody: the server's model, as `down` encodes it.
+Question question_with_model(const Server& server, const Compressor& down, std::uint64_t seed);
 
 }  // namespace gossamer

@@ -8,8 +8,10 @@
 #include "core/line_search.h"
 #include "core/site_report.h"
 #include "core/text.h"
+#include "core/value_range.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/answer_bundle.h"
+#include "server/phases/calibration.h"
 #include "server/phases/evaluation.h"
 #include "server/phases/line_search.h"
 #include "server/phases/scaling.h"
@@ -29,13 +31,15 @@ RoundPhases make_round_phases(const Options& options, const ParameterLayout& lay
   if (inputs.features > 0 && has_scaling_phase(options))
     phases.push_back(make_scaling_phase(inputs.features, std::move(inputs.scale)));
   if (has_line_search(options)) phases.push_back(make_line_search_phase(options, layout));
+  if (has_calibration(options) && !range_tensors(layout).empty())
+    phases.push_back(make_calibration_phase(options, layout));
   if (has_evaluation_phase(options)) phases.push_back(make_evaluation_phase(options, layout, inputs.classes));
   return phases;
 }
 
 bool has_round_phases(const Options& options) {
   return has_scaling_phase(options) || has_line_search(options) || has_evaluation_phase(options) ||
-         secure_sum::is_chosen(options);
+         has_calibration(options) || secure_sum::is_chosen(options);
 }
 
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes) {
@@ -43,6 +47,7 @@ std::uint64_t most_answer_bytes(const Options& options, std::size_t features, st
   std::uint64_t most = 256;  // a few numbers
   if (has_scaling_phase(options)) most = std::max<std::uint64_t>(most, FeatureSums::most_bytes(features));
   if (has_evaluation_phase(options)) most = std::max<std::uint64_t>(most, SiteReport::most_bytes(classes));
+  if (has_calibration(options)) most = std::max<std::uint64_t>(most, kMostRanges * sizeof(ValueRange));
   if (options.text("topology.name") != "tree") return most;
   return most_bundle_bytes(options.integer("data.clients"), most);
 }

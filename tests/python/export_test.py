@@ -1,0 +1,78 @@
+"""`gossamer export` against `gossamer predict`."""
+
+import json
+import unittest
+
+import numpy as np
+import onnx
+
+import onnx_graphs
+from exports import TABLE, Exports, read_model, write_model
+
+
+class Pictures(Exports):
+    def test_pruned_filters_give_a_smaller_net(self):
+        keys, pixels, labels = self.pictures((1, 28, 28), classes=10)
+        model = self.train("run", f"{keys} --model.name lenet --data.standardize true")
+        description, tensors = read_model(model)
+        tensors["conv1.weight"][[0, 3, 4]] = tensors["conv1.bias"][[0, 3, 4]] = 0
+        tensors["fc1.weight"].reshape(120, 16, 16)[:, 1::2] = 0
+        # Its bias still counts.
+        tensors["conv2.weight"][0], tensors["conv2.bias"][0] = 0, 0.3
+        figures = self.check_picture_model(write_model(model, description, tensors), pixels, labels)
+        self.assertEqual(figures["parameters"], (44426, 27180))
+        self.assertEqual(figures["multiplications"], (281640, 107880))
+
+    def test_ranges_of_the_run_need_no_data(self):
+        keys, pixels, _ = self.pictures((1, 8, 8))
+        model = self.train("run", f"{keys} --model.name cnn --quantization.method calibrate")
+        exported, figures = self.export(model, "--int8")
+        self.assertNotIn("test_accuracy", figures)
+        description, tensors = read_model(model)
+        self.assertAlmostEqual(exported.constants["conv1.scale"] * 255, description["ranges"]["conv1.pool"][1], 5)
+        self.assertEqual(abs(exported.constants["conv2.weight"]).max(axis=(1, 2, 3)).tolist(), [64] * 64)
+        if onnx_graphs.onnxruntime:
+            onnx_graphs.session(exported.path, self.top / "optimized.onnx")
+            operators = {node.op_type for node in onnx.load(self.top / "optimized.onnx").graph.node}
+            self.assertLessEqual({"QLinearConv", "QGemm"}, operators)
+            self.assertFalse({"Conv", "Gemm", "FusedConv", "FusedGemm", "DequantizeLinear"} & operators)
+        description["ranges"]["input"] = [-1, 3]
+        exported, _ = self.export(write_model(model, description, tensors), "--int8")
+        self.assertEqual((exported.constants["input.scale"], exported.constants["input.zero_point"]),
+                         (np.float32(4 / 255), 64))
+        del description["ranges"]["fc1.relu"]
+        self.refused("no valid range for fc1.relu", write_model(model, description, tensors), "--int8", code=4)
+
+
+class Tables(Exports):
+    def test_raw_columns(self):
+        self.table("train.csv", self.classes, has_gaps=True)
+        model = self.train("run", f"{TABLE} --data.missing mean --data.standardize true --data.classes well,ill "
+                                  "--model.loss binary_cross_entropy")
+        columns = self.table("new.csv", self.classes, has_gaps=True, more_wards=["unknown", " north"])
+        exported, figures = self.export(model, "--input", "new.csv")
+        self.assertEqual(json.loads(exported.metadata["classes"]), ["well", "ill"])
+        self.assertEqual(figures["test_loss"][0], figures["test_loss"][1])
+        floats = self.assert_same_classes(exported, columns, model, "new.csv")["probabilities"]
+        exported, _ = self.export(model, "run/config.ini", "--input", "new.csv", "--int8")
+        np.testing.assert_allclose(exported.run(**columns)["probabilities"], floats, atol=0.03)
+
+
+class Sequences(Exports):
+    def test_text(self):
+        lines = "abcdefg\n" * 4 + "gabbage\n"
+        (self.top / "play.txt").write_text(f"FIRST:\n{lines}\nSECOND:\n{lines}")
+        model = self.train("run", "--data.dataset shakespeare --data.path play.txt --data.shakespeare.window 7 "
+                                  "--data.partition iid --model.name char_lstm --client.lr 1")
+        ranks = np.array(["\nabcdefg".index(letter) for letter in "gabbage\n"])
+        for flags in ([], ["--int8"]):
+            exported, figures = self.export(model, "run/config.ini", *flags)
+            probabilities = exported.run(tokens=ranks[None, :-1])["probabilities"]
+            self.assertAlmostEqual(figures["test_loss"][1], -np.log(probabilities[0, range(7), ranks[1:]]).mean(),
+                                   delta=2e-5)
+            self.assertAlmostEqual(*figures["test_loss"], delta=0.01 if flags else 0)
+        self.assertLess(figures["bytes"][1], 0.27 * figures["bytes"][0])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <unistd.h>
+
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -33,6 +35,13 @@ Pointee* not_null(Pointee* pointer, const char* name) {
 template <class Element>
 std::span<const Element> array_of(const Element* first, std::size_t count, const char* name) {
   return {count > 0 ? not_null(first, name) : first, count};
+}
+
+// A child of fork() has a handle's memory, but none of the threads that use it.
+inline void require_process(pid_t owner) {
+  if (owner != getpid())
+    throw wrong_call("the handle belongs to process " + std::to_string(owner) +
+                     ", and cannot be used after fork(); open a new one");
 }
 
 // The code of the exception that is being handled. Its line becomes gossamer_last_error().

@@ -7,7 +7,6 @@
 
 struct gossamer_handle : gossamer::LoopHandle {  // NOLINT(readability-identifier-naming)
   using LoopHandle::LoopHandle;
-  // A child of fork() has this memory, but none of the threads that use it.
   pid_t process = getpid();
 };
 
@@ -15,9 +14,7 @@ namespace gossamer {
 namespace {
 
 LoopHandle& own_handle(gossamer_handle* handle) {
-  if (not_null(handle, "handle")->process != getpid())
-    throw wrong_call("the handle belongs to process " + std::to_string(handle->process) +
-                     ", and cannot be used after fork(); open a new one");
+  require_process(not_null(handle, "handle")->process);
   return *handle;
 }
 

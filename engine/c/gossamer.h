@@ -12,7 +12,7 @@
 // A later minor version only adds: functions, constants, and fields at the end of gossamer_request and
 // gossamer_result. The major version is the number in the library's name, libgossamer.so.1.
 #define GOSSAMER_INTERFACE_MAJOR 1
-#define GOSSAMER_INTERFACE_MINOR 1
+#define GOSSAMER_INTERFACE_MINOR 2
 
 #ifdef __cplusplus
 extern "C" {
@@ -99,6 +99,11 @@ typedef struct gossamer_request {
   size_t state_size;
   int64_t last_round;  // run.rounds; 0 until the run is known
   const char* folder;  // never null; of a server or simulation the run folder, once it exists
+  // Since 1.2:
+  // In GOSSAMER_TRAIN with a pruning.method: one byte per value of `tensors`, in their order. The steps
+  // should leave the values with a 0 as they are, since changes of these are dropped. Null: all values are
+  // trained.
+  const uint8_t* mask;
 } gossamer_request;
 
 // The server records the weighted mean of each name per round, for training and evaluation apart. A value
@@ -244,6 +249,153 @@ gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char*
 // `gossamer list --json`: "keys" and "registries", and Gossamer's "version". Each key also has its "use" with
 // a loop of your own: "honoured", "advice", "limited" or "built_in".
 gossamer_status gossamer_list(const char** json);
+
+// All that follows is since 1.2.
+
+// One of data.clients processes that train copies of one model, and may die and join (docs/data_parallel.md).
+// The rules for handles hold for it too.
+typedef struct gossamer_peer gossamer_peer;
+
+typedef int32_t gossamer_event;
+enum {
+  GOSSAMER_PEER_WAITS = 0,    // nothing has happened by the time-out
+  GOSSAMER_PEER_JOINED = 1,   // it is a member, and its own model is the group's
+  GOSSAMER_PEER_ASKED = 2,    // a newcomer needs the state: call gossamer_peer_give(), and wait on
+  GOSSAMER_PEER_ADOPTED = 3,  // it is a member: load, and take `state`. A sum that was started is dropped
+  GOSSAMER_PEER_SUMMED = 4,   // the sum counts for all members: load
+  GOSSAMER_PEER_LEFT = 5,     // after gossamer_peer_leave(): nobody needs this process any more
+};
+
+// Belongs to the peer, and is valid until its next gossamer_peer_wait(), _start() or _close().
+typedef struct gossamer_news {
+  gossamer_event event;
+  const void* state;  // _ADOPTED: the bytes that a member's loop has given
+  size_t state_size;
+  int64_t members;              // _SUMMED: the peers in the sum
+  const uint8_t* has_gradient;  // _SUMMED: per declared tensor, 1 if any of them had a gradient
+} gossamer_news;
+
+// `model` and `gradients` have a pointer for each declared tensor, in that order and of its type and shape.
+// "Terms" are lines of "NAME = VALUE", or null. A peer whose terms differ from the others' is refused by
+// NAME.
+typedef struct gossamer_step {
+  size_t size;             // sizeof(gossamer_step)
+  void* const* model;      // null for frozen tensors
+  void* const* gradients;  // null for a tensor without one; not read with local steps
+  double weight;           // in the mean, such as the number of examples; 0: the peer only receives
+  double loss;             // only esgd needs it; otherwise it may be NaN
+  const char* terms;       // for this step, such as the learning rate; not compared with local steps
+} gossamer_step;
+
+// Peer client.id, whose meeting point is at server.connect. It hosts that whenever it can bind the address.
+// Takes settings as gossamer_join() does, and tensors as GOSSAMER_DECLARE does. Returns at once; the first
+// gossamer_peer_wait() begins to join.
+gossamer_status gossamer_peer_open(const char* const* settings, size_t count, const gossamer_tensor* tensors,
+                                   size_t tensor_count, const char* terms, gossamer_peer** peer);
+// Without a limit if timeout_ms is negative. Any error but GOSSAMER_ERROR_CALL is final.
+gossamer_status gossamer_peer_wait(gossamer_peer* peer, int32_t timeout_ms, const gossamer_news** news);
+// Begins a sum: of gradients and of the buffers' changes, or with local steps of the model's changes. After
+// GOSSAMER_ERROR_VALUE nothing is sent, and those changes are undone.
+gossamer_status gossamer_peer_start(gossamer_peer* peer, const gossamer_step* step);
+// The library adds the model to the loop's own state, such as its optimizer's.
+gossamer_status gossamer_peer_give(gossamer_peer* peer, void* const* model, const void* state, size_t size);
+// Once after _ADOPTED or _SUMMED. Writes the group's values into the model, and the mean into each gradient
+// that has_gradient names. `gradients` may be null if there is none.
+gossamer_status gossamer_peer_load(gossamer_peer* peer, void* const* model, void* const* gradients);
+// The state of server.optimizer for a checkpoint; empty before its first step. Valid until the next call.
+gossamer_status gossamer_peer_save(gossamer_peer* peer, const float** state, size_t* count);
+// Takes that state, before the first gossamer_peer_wait().
+gossamer_status gossamer_peer_restore(gossamer_peer* peer, const float* state, size_t count);
+// The value of a key. The text is valid until gossamer_peer_close().
+gossamer_status gossamer_peer_setting(gossamer_peer* peer, const char* key, const char** value);
+// The others go on without it. Wait for GOSSAMER_PEER_LEFT, since they may need its meeting point.
+gossamer_status gossamer_peer_leave(gossamer_peer* peer);
+// Leaves at once, and frees the peer, which may be null.
+void gossamer_peer_close(gossamer_peer* peer);
+
+// A meeting point at server.listen that is not a peer's. It runs on a thread of the library, stores nothing,
+// and serves one group after the other.
+typedef struct gossamer_meeting gossamer_meeting;
+gossamer_status gossamer_meeting_open(const char* const* settings, size_t count, gossamer_meeting** meeting);
+// The meeting point may be null.
+void gossamer_meeting_close(gossamer_meeting* meeting);
+
+// A model as a list of stages (docs/pipelines.md). The library has the schedule, the links and the optimizer,
+// and calls the caller's function for the rest.
+typedef struct gossamer_stage {
+  // Of GOSSAMER_F32 and in the order of their roles, with names that no other stage has. `data` is not read.
+  const gossamer_tensor* tensors;
+  size_t tensor_count;
+  int64_t outputs;  // floats per example
+} gossamer_stage;
+
+// Each task names the fields that it reads, and behind the arrow those that the function fills.
+typedef int32_t gossamer_stage_task;
+enum {
+  // Makes a stage, with first weights that depend on the seed alone: seed -> values, gradient.
+  GOSSAMER_STAGE_OPEN = 0,
+  GOSSAMER_STAGE_GATHER = 1,   // examples, indices -> *output (their features), *labels
+  GOSSAMER_STAGE_FORWARD = 2,  // in training: micro_batch, examples, input, seed -> *output
+  GOSSAMER_STAGE_LOSS = 3,     // last stage: micro_batch, examples, labels, share -> loss, the mean
+  // Adds to `gradient`: micro_batch, input -> *output. `input` is the gradient of the stage's output, and
+  // null
+  // after _LOSS: then `share` times the loss is differentiated. `output` is null at the first stage.
+  GOSSAMER_STAGE_BACKWARD = 4,
+  GOSSAMER_STAGE_PREDICT = 5,   // in evaluation: examples, input -> *output
+  GOSSAMER_STAGE_SCORE = 6,     // examples, input (the last stage's output), labels -> loss, accuracy or NaN
+  GOSSAMER_STAGE_POLL = 7,      // often: -> stop, which ends the run with a checkpoint
+  GOSSAMER_STAGE_RECORDED = 8,  // text (a line of metrics.jsonl), last_round
+};
+
+typedef struct gossamer_stage_call {
+  gossamer_stage_task task;
+  int64_t pipeline;  // -1: the test examples, and a parameter server's own stages
+  int64_t stage;
+  uint64_t micro_batch;
+  uint64_t seed;
+  int64_t examples;
+  const int64_t* indices;
+  const void* input;  // floats; at the first stage int64_t if the model reads tokens
+  void* output;
+  int64_t* labels;  // any 8 bytes each
+  double share;
+  double loss;
+  double accuracy;
+  // The stage's tensors one after another, and room for the gradients of its parameters. They are the
+  // caller's, and last until gossamer_pipeline() returns. The library changes both between calls.
+  float* values;
+  float* gradient;
+  int32_t stop;
+  int64_t last_round;  // run.rounds
+  const char* text;    // after a failure the function may set the reason here
+} gossamer_stage_call;
+
+typedef struct gossamer_stages {
+  size_t size;  // sizeof(gossamer_stages)
+  const gossamer_stage* stages;
+  size_t stage_count;
+  int64_t inputs;  // per example
+  int32_t reads_tokens;
+  int64_t labels;  // per example
+  // The training examples of each pipeline. A process of a run over the network has one number, its own.
+  const int64_t* examples;
+  size_t pipelines;
+  int64_t test_examples;
+  // Returns 0, or fails the run. It is called on the thread of gossamer_pipeline(), and ignores unknown
+  // tasks.
+  int32_t (*function)(void* context, gossamer_stage_call* call);
+  void* context;
+} gossamer_stages;
+
+enum {
+  GOSSAMER_PIPELINE_SIMULATE = 0,  // all stages, in virtual time
+  GOSSAMER_PIPELINE_SERVE = 1,     // leads the run at server.listen, tests, and writes the results
+  GOSSAMER_PIPELINE_JOIN = 2,      // stage client.id, of the run at server.connect
+};
+// Takes settings as gossamer_join() does, and returns at the end of the run. *folder has its results, and is
+// empty for a process without them.
+gossamer_status gossamer_pipeline(const char* const* settings, size_t count, int32_t part,
+                                  const gossamer_stages* model, const char** folder);
 
 // NOLINTEND(readability-identifier-naming)
 #ifdef __cplusplus

@@ -16,7 +16,7 @@ from .simulation import ClientError, WorkerError, simulate
 from .work import Work
 
 if TYPE_CHECKING:
-    from . import flower  # noqa: F401
+    from . import flower, torch  # noqa: F401
 
     __version__: str
 
@@ -28,8 +28,8 @@ __all__ = [
 
 if not TYPE_CHECKING:  # a type checker would accept every name
     def __getattr__(name: str) -> Any:
-        if name == "flower":
-            return importlib.import_module(".flower", __name__)
+        if name in ("flower", "torch"):
+            return importlib.import_module(f".{name}", __name__)
         if name == "__version__":
             return _catalogue()["version"]
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

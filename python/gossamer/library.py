@@ -11,7 +11,7 @@ from typing import Any
 from . import errors
 from .layout import ROLES, TYPES, Array, Spec
 
-MAJOR, MINOR = 1, 1
+MAJOR, MINOR = 1, 2
 
 
 class CTensor(ctypes.Structure):
@@ -23,7 +23,7 @@ class CRequest(ctypes.Structure):
     _fields_ = [("id", c_uint64), ("task", c_int32), ("client", c_int64), ("round", c_int64),
                 ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("text", c_char_p),
                 ("learning_rate", c_double), ("steps", c_int64), ("seed", c_uint64), ("state", c_void_p),
-                ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p)]
+                ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p), ("mask", c_void_p)]
 
 
 class CMetric(ctypes.Structure):
@@ -34,6 +34,16 @@ class CResult(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("examples", c_int64),
                 ("samples", c_int64), ("loss", c_double), ("accuracy", c_double), ("metrics", POINTER(CMetric)),
                 ("metric_count", c_size_t), ("state", c_char_p), ("state_size", c_size_t), ("missing", c_uint32)]
+
+
+class CNews(ctypes.Structure):
+    _fields_ = [("event", c_int32), ("state", c_void_p), ("state_size", c_size_t), ("members", c_int64),
+                ("has_gradient", c_void_p)]
+
+
+class CStep(ctypes.Structure):
+    _fields_ = [("size", c_size_t), ("model", POINTER(c_void_p)), ("gradients", POINTER(c_void_p)),
+                ("weight", c_double), ("loss", c_double), ("terms", c_char_p)]
 
 
 _P = c_void_p
@@ -57,6 +67,17 @@ _CHECKED: dict[str, list[Any]] = {
     "account": [_P, c_size_t, _P],
     "keygen": [c_char_p, c_int64, _P],
     "list": [_P],
+    "peer_open": [_P, c_size_t, _P, c_size_t, c_char_p, _P],
+    "peer_wait": [_P, c_int32, _P],
+    "peer_start": [_P, _P],
+    "peer_give": [_P, _P, c_char_p, c_size_t],
+    "peer_load": [_P, _P, _P],
+    "peer_save": [_P, _P, _P],
+    "peer_restore": [_P, _P, c_size_t],
+    "peer_setting": [_P, c_char_p, _P],
+    "peer_leave": [_P],
+    "pipeline": [_P, c_size_t, c_int32, _P, _P],
+    "meeting_open": [_P, c_size_t, _P],
 }
 _OTHERS: dict[str, tuple[Any, list[Any]]] = {
     "last_error": (c_char_p, []),
@@ -64,6 +85,8 @@ _OTHERS: dict[str, tuple[Any, list[Any]]] = {
     "keep_log": (None, [c_int32]),
     "next_log": (c_char_p, [_P]),
     "compressor_close": (None, [_P]),
+    "peer_close": (None, [_P]),
+    "meeting_close": (None, [_P]),
 }
 _ERRORS: dict[int, type[Exception]] = {
     1: errors.UsageError, 2: errors.ConfigError, 3: errors.RunError, 4: errors.FileError, 5: errors.TensorError,

@@ -99,6 +99,20 @@ def _matched(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) 
     return matches
 
 
+def named(model: object) -> Mapping[str, Any]:
+    """Returns the model's own tensors by name."""
+    return _flattened(model)[1]
+
+
+def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
+    """Returns the tensor of each entry of layout.sent, which has exactly its type and shape."""
+    matches = _matched(tensors, layout, layout.sent)
+    for spec, (_, _, is_wide) in zip(layout.sent, matches):
+        if is_wide:
+            raise TensorError(f"tensor {spec.name}: type float32 here, bfloat16 in the run")
+    return [tensor for tensor, _, _ in matches]
+
+
 def _is_dense(array: Array) -> bool:
     flags = array.flags
     return flags.c_contiguous and flags.aligned

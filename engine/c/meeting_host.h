@@ -1,0 +1,36 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "comms/zmq_transport.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// Between a peer and its meeting point.
+ZmqLimits meeting_limits(const Options& options);
+
+// A LoopMeeting on a thread of its own.
+class MeetingHost {
+ public:
+  // Throws TransportError if the address cannot be bound.
+  MeetingHost(const Options& options, const std::string& address, std::optional<ZmqServerKeys> keys);
+
+  // Whether a peer is there that has begun to train. Any thread.
+  bool is_needed() const noexcept { return is_needed_; }
+  // After a fault of this process, which it has logged. The address is free again.
+  bool has_failed() const noexcept { return has_failed_; }
+
+ private:
+  void serve(const std::stop_token& stop, std::chrono::duration<double> patience);
+
+  std::unique_ptr<Transport> transport_;
+  std::atomic<bool> is_needed_ = false, has_failed_ = false;
+  std::jthread thread_;
+};
+
+}  // namespace gossamer

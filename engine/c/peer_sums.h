@@ -1,0 +1,72 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "comms/handshake.h"
+#include "engine/c/meeting_host.h"
+#include "peers/loop_meeting.h"
+#include "peers/surviving_sums.h"
+
+namespace gossamer {
+
+// SurvivingSums over ZeroMQ, with the connection to a LoopMeeting. While nobody answers there, the peer tries
+// to host it. One thread at a time.
+class PeerSums {
+ public:
+  using Clock = Transport::Clock;
+
+  struct Input {
+    std::span<const float> values;  // they stay until an outcome
+    std::optional<float> weight;    // set for a compressed mean
+    double loss = 0;
+    std::string terms;
+  };
+  struct Caller {
+    std::function<FloatBuffer()> read_state;
+    std::function<bool()> keeps_waiting;
+  };
+
+  // Both references outlive it. Throws ConfigError and FileError.
+  PeerSums(const Options& options, const ParameterLayout& layout, const std::string& terms, Caller caller);
+
+  // Both throw if the peer is refused or sent away, or if nobody answers for client.server_timeout_s.
+  // Takes the frames that have come. It keeps the last outcome valid.
+  void listen() { listen(Clock::now()); }
+  // Waits for milliseconds at most, unless it makes a link.
+  SurvivingSums::Outcome advance();
+
+  void start(Input input);
+  bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
+  void leave(const std::string& reason);
+  // Whether others train with the meeting point that this peer hosts.
+  bool hosts_others() const noexcept { return host_ && host_->is_needed(); }
+
+ private:
+  void listen(Clock::time_point deadline);
+  void greet();
+  void try_to_host();
+  void hear(const Frame& frame);
+  void tell(const Frame& frame);
+
+  const Options& options_;
+  const ClientId self_;
+  const Caller caller_;
+  const Hello hello_;
+  LoopIntroduction introduction_;
+  const std::optional<ZmqServerKeys> host_keys_;
+  std::optional<MeetingHost> host_;
+  Clock::time_point next_try_{};
+  const std::unique_ptr<Transport> transport_;
+  Handshake handshake_;
+  const std::unique_ptr<Topology> topology_;
+  const std::unique_ptr<LinkSource> links_;
+  RepeatableMean mean_;
+  SurvivingSums sums_;
+  std::string step_terms_;
+  std::int64_t seniority_ = 0;
+};
+
+}  // namespace gossamer

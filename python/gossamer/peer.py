@@ -1,0 +1,136 @@
+"""A gossamer_peer: one process of data-parallel training, for any framework."""
+
+import atexit
+import ctypes
+import os
+import sys
+from collections.abc import Sequence
+from typing import Any, ClassVar, NamedTuple
+
+import numpy as np
+
+from . import log
+from .config import Config, settings_of
+from .errors import RunError
+from .handle import WAIT_MS
+from .layout import Array, Layout
+from .library import CNews, CStep, TensorTable, copied, encoded, library, texts
+from .resources import Resource
+
+WAITS, JOINED, ASKED, ADOPTED, SUMMED, LEFT = range(6)
+
+# The innermost launcher comes first: srun may start mpirun or torchrun.
+_LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
+              ("SLURM_PROCID", "SLURM_STEP_NUM_TASKS"))
+
+Addresses = Sequence[int | None]  # of dense host memory, one per entry of Layout.sent
+
+
+class News(NamedTuple):
+    event: int
+    state: bytes
+    members: int
+    has_gradient: bytes  # per entry of Layout.sent
+
+
+def launcher_keys() -> dict[str, str]:
+    """Returns client.id and data.clients as torchrun, mpirun or srun has set them."""
+    for rank, size in _LAUNCHERS:
+        if rank in os.environ and size in os.environ:
+            return {"client.id": os.environ[rank], "data.clients": os.environ[size]}
+    return {}
+
+
+class Peer:
+    """It stays in its group until leave(), close() or the interpreter's exit."""
+
+    _open: ClassVar[set["Peer"]] = set()
+
+    def __init__(self, config: Config, layout: Layout, arrays: Sequence[Array], terms: str) -> None:
+        """`arrays` has one host array per entry of layout.specs."""
+        self._c = library()
+        log.keep()
+        self._sent, self._declared = len(layout.sent), len(layout.specs)
+        # Frozen tensors come last, so that their pointers are the null ones at the end of _all().
+        specs, hosts = zip(*sorted(zip(layout.specs, arrays), key=lambda pair: pair[0].role == "frozen"))
+        settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
+        self._c.gossamer_peer_open(settings, len(settings), TensorTable(specs).at(hosts), len(specs), encoded(terms),
+                                   ctypes.byref(pointer))
+        self._resource = Resource(self, pointer, self._c.gossamer_peer_close)
+        self._last_moments: Array = np.empty(0, np.float32)
+        self._open.add(self)
+
+    @property
+    def is_usable(self) -> bool:
+        return self._resource.is_usable
+
+    def wait(self) -> News:
+        """Returns the next event other than WAITS. Python handles signals meanwhile."""
+        pointer = ctypes.POINTER(CNews)()
+        while True:
+            with self._resource.locked():
+                try:
+                    self._resource.call(self._c.gossamer_peer_wait, WAIT_MS, ctypes.byref(pointer))
+                    c = pointer.contents
+                    if c.event != WAITS:
+                        return News(c.event, copied(c.state, c.state_size), c.members,
+                                    copied(c.has_gradient, self._sent))
+                finally:
+                    log.pull()
+
+    def start(self, model: Addresses, gradients: Addresses, weight: float, loss: float, terms: str) -> None:
+        step = CStep(ctypes.sizeof(CStep), self._all(model), self._all(gradients), weight, loss, encoded(terms))
+        self._resource.call(self._c.gossamer_peer_start, ctypes.byref(step))
+
+    def give(self, model: Addresses, state: bytes) -> None:
+        self._resource.call(self._c.gossamer_peer_give, self._all(model), state, len(state))
+
+    def load(self, model: Addresses, gradients: Addresses) -> None:
+        self._resource.call(self._c.gossamer_peer_load, self._all(model), self._all(gradients))
+
+    def _all(self, addresses: Addresses) -> Any:
+        return (ctypes.c_void_p * self._declared)(*addresses)
+
+    def save(self) -> Array:
+        """Returns the moments of server.optimizer, also after close()."""
+        if not self.is_usable:
+            return self._last_moments.copy()
+        floats, count = ctypes.c_void_p(), ctypes.c_size_t()
+        with self._resource.locked():
+            self._resource.call(self._c.gossamer_peer_save, ctypes.byref(floats), ctypes.byref(count))
+            return np.frombuffer(copied(floats.value, 4 * count.value), np.float32).copy()
+
+    def restore(self, moments: Array) -> None:
+        floats = np.ascontiguousarray(moments, np.float32)
+        self._resource.call(self._c.gossamer_peer_restore, floats.ctypes.data, floats.size)
+
+    def setting(self, key: str) -> str:
+        text = ctypes.c_char_p()
+        with self._resource.locked():
+            self._resource.call(self._c.gossamer_peer_setting, encoded(key), ctypes.byref(text))
+            return os.fsdecode(text.value or b"")
+
+    def leave(self) -> None:
+        """Closes it, but not before the others have finished if it hosts their meeting point."""
+        try:
+            if self.is_usable:
+                self._resource.call(self._c.gossamer_peer_leave)
+                self.wait()
+        except RunError:  # it is out already
+            pass
+        finally:
+            self.close()
+
+    def close(self) -> None:
+        self._last_moments = self.save()
+        self._resource.close()
+        self._open.discard(self)
+
+    @classmethod
+    def leave_all(cls) -> None:
+        if not hasattr(sys, "last_value"):  # which an unhandled exception sets
+            for peer in list(cls._open):
+                peer.leave()
+
+
+atexit.register(Peer.leave_all)

@@ -1,0 +1,265 @@
+"""An optimizer whose steps all peers make together."""
+
+import math
+import numbers
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import torch
+
+from .. import adapters
+from ..config import Config
+from ..errors import ConfigError, NumberError, UsageError
+from ..log import logger
+from ..peer import ADOPTED, ASKED, News, Peer, launcher_keys
+from . import states
+from .tensors import Hosts, gradients_of, tensors_of, terms_of
+
+_KEY = "data_parallel"  # in state_dict()
+
+
+def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None, *, rank: int | None = None,
+                  world_size: int | None = None, roles: Mapping[str, str] | None = None,
+                  state: Mapping[str, Any] | None = None) -> "DataParallelOptimizer":
+    """Joins the peers that meet at `address`, and returns the optimizer to use in place of `optimizer`.
+
+    It waits until `net` and the optimizer hold the group's state. `rank` and `world_size` come from torchrun, mpirun
+    or srun by default. `state` is a state_dict() of the result, to resume from.
+    """
+    if not isinstance(net, torch.nn.Module) or not isinstance(optimizer, torch.optim.Optimizer):
+        raise UsageError(f"data_parallel() got {type(net).__name__} and {type(optimizer).__name__}; expected a "
+                         "torch.nn.Module and a torch.optim.Optimizer")
+    if any(isinstance(part, torch.nn.parallel.DistributedDataParallel) for part in net.modules()):
+        raise UsageError("DistributedDataParallel sums the gradients too; pass the module without it")
+    if isinstance(optimizer, (torch.optim.LBFGS, DataParallelOptimizer)):
+        raise UsageError(f"the optimizer is {type(optimizer).__name__}; expected one that takes one sum per step")
+    given = {"server.connect": address, "client.id": rank, "data.clients": world_size}
+    keys = [launcher_keys(), config, {key: value for key, value in given.items() if value is not None}]
+    try:
+        return DataParallelOptimizer(net, optimizer, keys, roles, state)
+    except ConfigError as error:
+        if not str(error).startswith(("data.clients: not set", "client.id = -1")):
+            raise
+        raise ConfigError("the rank or the number of peers is not set; pass rank and world_size, set RANK and "
+                          "WORLD_SIZE, or start with torchrun or mpirun") from None
+
+
+def _number(name: str, value: Any) -> float:
+    if not isinstance(value, (numbers.Real, torch.Tensor)):
+        raise UsageError(f"{name} = {value!r}; expected a number")
+    return float(value.detach() if isinstance(value, torch.Tensor) else value)
+
+
+class DataParallelOptimizer(torch.optim.Optimizer):
+    """The result of data_parallel(). It shares `param_groups` and `state` with the optimizer that it wraps."""
+
+    rank: int
+    world_size: int
+    steps: int  # of the group, so a newcomer's loop begins here
+    peers: int  # in the last sum; 0 before the first
+
+    def __init__(self, net: Any, inner: Any, config: Config, roles: Mapping[str, str] | None,
+                 state: Mapping[str, Any] | None) -> None:
+        # Without Optimizer.__init__(), which would make groups and a state of its own.
+        self._net, self._inner = net, inner
+        self._layout = adapters.describe(net, roles)
+        self._sizes = [len(group["params"]) for group in inner.param_groups]
+        self._shared: list[Any] = []
+        self._adopted: Any = {"shared": []}  # for share(), until the first step
+        self._is_averaged = False
+        self._unsummed_steps, self._unsummed_weight = 0, 0.0
+        self.steps = self.peers = 0
+        arrays = adapters.read(net, self._layout, with_frozen=True)
+        self._peer = Peer(config, self._layout, arrays, terms_of(net, inner))
+        try:
+            self.rank, self.world_size = int(self._peer.setting("client.id")), int(self._peer.setting("data.clients"))
+            is_local = self._peer.setting("algorithm.name") != "sync_sgd"
+            self._local_steps = int(self._peer.setting("client.local_steps")) if is_local else 0
+            if state is not None:
+                self._resume(state)
+            self._wait(tensors_of(net, self._layout))
+        except BaseException:
+            self._peer.close()
+            raise
+
+    def step(self, closure: Callable[[], Any] | None = None, *, weight: float = 1, loss: Any = None) -> Any:
+        """Steps with the mean of all peers' gradients; with local steps, with this peer's, and sums when it is due.
+
+        `weight` is this gradient's share in the mean, such as its number of examples. Only esgd needs the `loss`.
+        """
+        result = None
+        if closure is not None:
+            with torch.enable_grad():
+                result = closure()
+            self._is_averaged = False
+        loss = result if loss is None else loss
+        if self._local_steps:
+            self._step_locally(_number("weight", weight), loss)
+        else:
+            if not self._is_averaged:
+                self.synchronize(weight=weight, loss=loss)
+            self._is_averaged = False
+            self._inner.step()
+        self.steps += 1
+        self._adopted = None
+        return result
+
+    def synchronize(self, *, weight: float = 1, loss: Any = None) -> None:
+        """Replaces the gradients by their mean now, for clipping, and the next step() does not sum again.
+
+        With local steps it sums the models' changes before that is due, for an evaluation or a checkpoint.
+        """
+        if not self._local_steps:
+            self._sum(_number("weight", weight), loss)
+            self._is_averaged = True
+        elif self._unsummed_steps:
+            try:
+                self._sum(self._unsummed_weight, loss)
+            except NumberError:  # the model is that of the last sum again
+                self._unsummed_weight = 0.0
+                raise
+            self._unsummed_steps, self._unsummed_weight = 0, 0.0
+
+    def share(self, *objects: Any) -> None:
+        """Adds objects with state_dict() and load_state_dict(), such as a scheduler, to a newcomer's state.
+
+        All peers share the same objects in the same order, before their first step.
+        """
+        if self._adopted is None:
+            raise UsageError("share() comes after a step; call it before the loop")
+        for one in objects:
+            if not hasattr(one, "state_dict") or not hasattr(one, "load_state_dict"):
+                raise UsageError(f"share() got {type(one).__name__}; expected state_dict() and load_state_dict()")
+        self._shared += objects
+        if self._adopted["shared"]:
+            self._adopt(self._adopted)  # the optimizer too, since a new scheduler changes its rate
+
+    def close(self) -> None:
+        """Leaves the group. If this process hosts the meeting point, it waits until the others have left."""
+        self._peer.leave()
+
+    def __enter__(self) -> "DataParallelOptimizer":
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if kind is None:
+            self.close()
+        else:
+            self._peer.close()
+
+    def zero_grad(self, *arguments: Any, **named: Any) -> None:
+        self._is_averaged = False
+        self._inner.zero_grad(*arguments, **named)
+
+    def state_dict(self) -> dict[str, Any]:
+        """The wrapped optimizer's, with one more entry. It also works after close() and after an error."""
+        return {**self._inner.state_dict(), _KEY: {"steps": self.steps, "moments": torch.from_numpy(self._peer.save())}}
+
+    def load_state_dict(self, state_dict: Mapping[str, Any]) -> None:
+        raise UsageError("load_state_dict() would part this peer from its group; load the model before "
+                         "data_parallel(), and pass the optimizer's state to it as `state`")
+
+    def add_param_group(self, param_group: Any) -> None:
+        raise UsageError("the optimizer's parameters are fixed; add the group before data_parallel()")
+
+    def __getstate__(self) -> Any:
+        raise UsageError("a data-parallel optimizer cannot be copied or pickled; save its state_dict()")
+
+    def __getattr__(self, name: str) -> Any:
+        # The hooks are the wrapped optimizer's. Other private names stay hidden: by one of them GradScaler would
+        # leave the unscaling to step().
+        if name.startswith("_") and not name.startswith("_optimizer_"):
+            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+        return getattr(self._inner, name)
+
+    def _resume(self, state: Mapping[str, Any]) -> None:
+        self._inner.load_state_dict({key: value for key, value in state.items() if key != _KEY})
+        if _KEY in state:
+            self.steps = state[_KEY]["steps"]
+            self._peer.restore(state[_KEY]["moments"].cpu().numpy())
+
+    def _tensors(self) -> list[Any]:
+        if not self._peer.is_usable:
+            self._peer.setting("client.id")  # raises the error of a closed peer, or of a fork
+        if self._sizes != [len(group["params"]) for group in self._inner.param_groups]:
+            self.add_param_group(None)
+        return tensors_of(self._net, self._layout)
+
+    def _step_locally(self, weight: float, loss: Any) -> None:
+        if not 0 <= weight < math.inf:
+            raise UsageError(f"weight = {weight}; expected a finite number from 0 on")
+        for spec, tensor in zip(self._layout.sent, self._tensors()):
+            # Before the optimizer's state takes it in. A finite sum is the cheaper test.
+            if tensor.grad is not None and not tensor.grad.sum().isfinite():
+                if not tensor.grad.to_dense().isfinite().all():
+                    raise NumberError(f"the gradient of {spec.name} has NaN or an infinity; expected finite numbers")
+        self._inner.step()
+        self._unsummed_steps += 1
+        self._unsummed_weight += weight
+        if self._unsummed_steps >= self._local_steps:
+            self.synchronize(loss=loss)
+
+    def _sum(self, weight: float, loss: Any) -> None:
+        tensors = self._tensors()
+        self._start(tensors, weight, math.nan if loss is None else _number("loss", loss))
+        try:
+            while (news := self._wait(tensors)).event == ADOPTED:
+                logger.warning("peer %d has missed a sum; it takes the state of step %d", self.rank, self.steps)
+                self._start(tensors, 0, math.nan)
+            self._load(tensors, news)
+        except BaseException:  # the sum cannot be called back
+            self._peer.close()
+            raise
+        if news.members < (self.peers or self.world_size):
+            logger.warning("step %d has %d of %d peers", self.steps + 1, news.members, self.world_size)
+        self.peers = news.members
+
+    def _start(self, tensors: list[Any], weight: float, loss: float) -> None:
+        model, gradients = Hosts(tensors), Hosts([] if self._local_steps else gradients_of(tensors, self._layout))
+        try:
+            self._peer.start(model.addresses, gradients.addresses, weight, loss, self._terms_of_step())
+        except NumberError:
+            model.write_back()
+            raise
+
+    def _terms_of_step(self) -> str:
+        lines = [f"optimizer.steps = {self.steps}"]
+        for index, group in enumerate(self._inner.param_groups):
+            for key, value in sorted(group.items()):
+                values = value if isinstance(value, tuple) else [value.tolist() if torch.is_tensor(value) else value]
+                if key != "initial_lr" and all(isinstance(one, numbers.Real) for one in values):
+                    lines.append(f"param_groups[{index}][{key!r}] = {', '.join(str(float(one)) for one in values)}")
+        return "\n".join(lines)
+
+    def _wait(self, tensors: list[Any]) -> News:
+        """Serves newcomers meanwhile, and takes the group's state if it comes."""
+        while (news := self._peer.wait()).event == ASKED:
+            model = Hosts(tensors)
+            # This step is not counted yet, so with local steps a newcomer makes the last one of the round.
+            self._peer.give(model.addresses, states.dumps({
+                "steps": self.steps, "unsummed": max(0, self._unsummed_steps - 1),
+                "optimizer": self._inner.state_dict(), "shared": [one.state_dict() for one in self._shared]}))
+        if news.event == ADOPTED:
+            state = states.loads(news.state)
+            self._load(tensors, news)
+            self._adopt(state)
+            if self._adopted is not None:
+                self._adopted = state
+        return news
+
+    def _adopt(self, state: Any) -> None:
+        self.steps, self._unsummed_steps = state["steps"], state["unsummed"]
+        for one, theirs in zip([self._inner, *self._shared], [state["optimizer"], *state["shared"]]):
+            one.load_state_dict(states.completed(theirs, one.state_dict()))
+
+    def _load(self, tensors: list[Any], news: News) -> None:
+        means = []
+        if not self._local_steps:
+            for spec, tensor, is_used in zip(self._layout.sent, tensors, news.has_gradient):
+                if spec.role == "parameter" and (tensor.grad is None) == bool(is_used):
+                    tensor.grad = torch.empty_like(tensor) if is_used else None
+                means.append(tensor.grad if is_used else None)
+        model, gradients = Hosts(tensors), Hosts(means)
+        self._peer.load(model.addresses, gradients.addresses)
+        model.write_back()
+        gradients.write_back()

@@ -1,0 +1,89 @@
+// The meeting point of data-parallel peers that say anything, and a newcomer that is sent any state.
+#include <array>
+#include <cstring>
+
+#include "core/error.h"
+#include "core/logging.h"
+#include "engine/c/peer_replica.h"
+#include "engine/configuration.h"
+#include "peers/loop_meeting.h"
+#include "tests/comms/scripted_transport.h"
+#include "tests/fuzz/require.h"
+
+namespace {
+
+using namespace gossamer;
+
+const Options& plain() {
+  static const Options options = (set_up_logging(-2), Options(full_schema()));
+  return options;
+}
+
+// An item: kind, peer, three small numbers, and the length of the terms; the terms.
+void meet(std::span<const std::uint8_t> rest) {
+  constexpr std::size_t kItemBytes = 6;
+  static const Hello hello = loop_hello(plain());
+  ScriptedTransport transport;
+  transport.on_send = [](const Frame& frame) {
+    if (membership::is_order(frame.header.type)) require(membership::decode_order(frame).ok());
+  };
+  LoopMeeting meeting(plain(), transport, std::chrono::seconds(200));
+  LoopMeeting::Clock::time_point now{};
+  while (rest.size() >= kItemBytes) {
+    const auto item = rest.first(kItemBytes);
+    const auto text = rest.subspan(kItemBytes, std::min<std::size_t>(item[5] % 16, rest.size() - kItemBytes));
+    rest = rest.subspan(kItemBytes + text.size());
+    const std::string terms(text.begin(), text.end());
+    const ClientId peer = item[1] % 3;
+    const auto rank = static_cast<Rank>(item[1] % 6 + 1);
+    const std::uint8_t a = item[2] % 4, b = item[3] % 4, c = item[4] % 4;
+    const auto say = [&](const Frame& frame) { meeting.take(Message{rank, frame}, now); };
+    switch (item[0] % 6) {
+      case 0:
+        say(encode_hello(0, peer, hello, item[4] / 128U));
+        say(LoopIntroduction{a, b, c, item[2] > 127, terms}.frame(peer));
+        break;
+      case 1:
+        say(membership::encode(0, membership::Ready{peer, "there", membership::Mark{a, item[3] / 128U}, c}));
+        break;
+      case 2:
+        say(with_terms(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U}), c, terms));
+        break;
+      case 3:
+        say(encode_text(static_cast<FrameType>(item[2] % 28 + 1), 0, peer, terms));
+        break;
+      default:
+        now += std::chrono::seconds(item[2]);
+        meeting.take(Fault{static_cast<FaultKind>(b), "a fault", rank}, now);
+    }
+  }
+}
+
+void adopt(std::span<const std::uint8_t> bytes, bool is_local) {
+  Options options = plain();
+  options.set("algorithm.name", is_local ? "diloco" : "sync_sgd");
+  options.set("server.optimizer", "momentum");
+  float weight = 1;
+  std::int8_t count = 0;
+  const std::array<gossamer_tensor, 2> tensors{{{"w", GOSSAMER_F32, GOSSAMER_PARAMETER, 0, nullptr, &weight},
+                                                {"n", GOSSAMER_I8, GOSSAMER_BUFFER, 0, nullptr, &count}}};
+  const std::array<void*, 2> model{&weight, &count};
+  LoopReplica replica(options, tensors);
+  FloatBuffer state(bytes.size() / sizeof(float));
+  if (!state.empty()) std::memcpy(state.data(), bytes.data(), state.size() * sizeof(float));
+  try {
+    const auto of_loop = replica.loop_bytes_in(state);
+    replica.adopt(state, model.data());
+    require(replica.pack(model.data(), of_loop).size() == state.size());
+  } catch (const RunError&) {
+  }
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  if (size == 0) return 0;
+  const std::span rest(data + 1, size - 1);
+  data[0] < 192 ? meet(rest) : adopt(rest, data[0] % 2 == 1);
+  return 0;
+}

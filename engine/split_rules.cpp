@@ -34,7 +34,9 @@ constexpr auto kSplitKeys = std::to_array<std::string_view>(
      "client.id", "client.processes", "client.server_timeout_s", "server.status_listen",
      "server.start_clients", "server.end_clients", "server.listen", "server.connect",
      "server.client_timeout_s", "server.crawl_timeout_s", "train.coordinator_trains", "network.up_mbps",
-     "network.down_mbps", "network.latency_ms", "network.emulated_latency_ms", "network.loss"});
+     "network.down_mbps", "network.latency_ms", "network.emulated_latency_ms", "network.loss",
+     // Without an effect, as in any run whose updates are not compressed
+     "compression.min_size"});
 
 struct SplitLimit {
   std::string key;

@@ -20,7 +20,13 @@ add_test(NAME oracles.optimizers
   COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/optimizers.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.arrays
   COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
-set_tests_properties(oracles.arrays oracles.optimizers PROPERTIES LABELS integration TIMEOUT 300)
+add_test(NAME oracles.small_models
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/small_models.py $<TARGET_FILE:gossamer>)
+set_tests_properties(oracles.arrays oracles.optimizers oracles.small_models PROPERTIES LABELS integration TIMEOUT 300)
+
+add_test(NAME oracles.split_learning
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/split_learning.py $<TARGET_FILE:gossamer>)
+set_tests_properties(oracles.split_learning PROPERTIES LABELS "integration;zmq" TIMEOUT 900)
 
 set(private_steps /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/private_steps.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.private_steps COMMAND ${private_steps})

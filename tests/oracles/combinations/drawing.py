@@ -5,6 +5,7 @@ from pathlib import Path
 
 # Keys that the oracle sets itself, or that name devices, addresses and secrets.
 NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
+                       r"distillation\.teacher|"
                        r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients)$|data\.(path|own)$|"
                        r"model\.(file_checksum|frozen_checksum|out)$|privacy\.(insecure_seed|not_covered|signed)$|"
                        r"topology\.min_peers$|.*(listen|connect|second|timeout_s)$")
@@ -24,7 +25,9 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "data.classes": ["10", "3"], "data.columns": ["c,a,b"], "data.label": ["label", "kind"],
          "client.class_weights": ["balanced", "1,2,0.5", "1,2,3,4,5,4,3,2,1,0.5"],
          "data.merge_classes": ["x=0+2,y=1", "2,1,0"], "data.test_path": ["{inputs}/csv/test.csv"],
-         "data.checksum": ["new"],
+         "pipeline.cuts": ["fc1", "fc2", "fc1,fc2"],
+         "data.checksum": ["new"], "pruning.skip": ["fc1", "fc2"],
+         "split.cut": ["fc1"],
          "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
 ANY_TEXT = ["1", "2", "0.5", "a"]
 ROW_SETS = ("csv", "npy", "leaf")
@@ -73,7 +76,7 @@ class Draw:
         self.schema, self.seed, self.inputs = schema, seed, inputs
         # A third of the weight each: features that meet many others, the registries, and all other keys.
         named = [self.table, self.module, self.partial_cohort, self.tree, self.peers, self.shards, self.client_state,
-                 self.private, self.secure]
+                 self.taught, self.eight_bits, self.pruned, self.pipelined, self.split, self.private, self.secure]
         plain = [key for key in schema.keys if not NOT_DRAWN.match(key) and key not in schema.choosers
                  and key != "model.file"]
         features = [(self.rng(feature.__name__).expovariate(1 / len(named)), feature.__name__) for feature in named]
@@ -91,8 +94,10 @@ class Draw:
         for name in features:
             self.vary(name) if name in self.schema.keys else getattr(self, name)()
             self.feature_of = {**dict.fromkeys(self.keys, name), **self.feature_of}
+        kind = "rows" if self.keys.get("data.dataset") in ROW_SETS else "images"
+        if "distillation.teacher" in self.keys:
+            self.keys["distillation.teacher"] = f"{self.inputs}/{kind}_norm.pt"
         if "module" in features:
-            kind = "rows" if self.keys.get("data.dataset") in ROW_SETS else "images"
             self.keys["model.file"] = f"{self.inputs}/{kind}_{self.pick('module', ['plain', 'norm'])}.pt"
             self.feature_of["model.file"] = "module"
             del self.small["model.name"]
@@ -129,6 +134,14 @@ class Draw:
             self.private()
         elif key.startswith("compression.") and not self.keys.keys() & {"compression.up", "compression.down"}:
             self.vary("compression.up")
+        elif key.startswith("pruning.") and key != "pruning.method":
+            self.pruned()
+        elif key.startswith("pipeline."):
+            self.pipelined()
+        elif key.startswith("distillation."):
+            self.taught()
+        elif key.startswith("split.") and "split.cut" not in self.keys:
+            self.split()
         elif key.startswith("attack.") and "attack.name" not in self.keys:
             self.vary("attack.name")
         elif key.startswith("data.") and key not in self.schema.choosers and key != "data.clients":
@@ -152,6 +165,32 @@ class Draw:
     def module(self):
         """Its file depends on the data set, and so is chosen last."""
 
+    def taught(self):
+        self.set("distillation.teacher", "chosen last")
+
+    def eight_bits(self):
+        self.vary("quantization.method")
+
+    def pruned(self):
+        self.vary("pruning.method")
+
+    def pipelined(self):
+        if not self.keys.keys() & {"pipeline.stages", "pipeline.cuts"}:
+            self.set(*self.pick("cut", [("pipeline.stages", 2), ("pipeline.stages", 3), ("pipeline.cuts", "fc1")]))
+        for key in ("pipeline.schedule", "pipeline.micro_batches", "pipeline.compression"):
+            if self.rng("with " + key).random() < 0.3:
+                self.set(key, self.pick(key, self.schema.values(key)))
+        self.small.update({"model.mlp.hidden": "6,5", "data.clients": self.pick("pipelines", [1, 2])})
+        if self.rng("ring of pipelines").random() < 0.4:
+            self.small["topology.name"] = "ring"
+
+    def split(self):
+        self.set("split.cut", "norm" if "module" in self.candidates[:self.count] else "fc1")
+        self.small["model.mlp.hidden"] = "6,5"  # a layer for the edge between those of a device with its labels
+        for key in ("split.labels", "split.compression", "split.exit_weight"):
+            if self.rng("own " + key).random() < 0.3:
+                self.vary(key)
+
     def partial_cohort(self):
         self.set("data.clients", self.pick("clients", [4, 5, 6]))
         self.set("cohort.fraction", self.pick("cohort", [0.25, 0.5, 0.7]))
@@ -166,7 +205,10 @@ class Draw:
         self.set("topology.name", self.pick("peers", names))
 
     def shards(self):
-        self.set("server.shards", self.pick("shards", [2, 3]))
+        has_copies = self.rng("copies").random() < 0.4
+        self.set("server.shards", self.pick("shards", [3, 4] if has_copies else [2, 3]))
+        if has_copies:
+            self.set("server.replicas", 1)
 
     def client_state(self):
         states = [{"algorithm.name": "scaffold"}, {"algorithm.name": "feddyn"}, {"algorithm.name": "easgd"},

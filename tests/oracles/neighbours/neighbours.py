@@ -20,7 +20,7 @@ sys.path.append(str(HERE.with_name("combinations")))
 
 import pairs  # noqa: E402
 from drawing import Schema, as_words  # noqa: E402
-from probes import CommonPass, Control, Drowned, Refused, Sensitivity, Tapped  # noqa: E402
+from probes import CommonPass, Control, Cut, Drowned, Refused, Sensitivity, Tapped  # noqa: E402
 from processes import Finding, load, settle_environment  # noqa: E402
 
 PROBES = (Sensitivity, Drowned) * 4 + (Tapped,)  # by seed
@@ -80,6 +80,8 @@ def try_all(arguments, root):
     schema, become = read_schema(arguments), load(arguments.program)
     passed = try_probe(Control(become, schema, 0, module), root / "control", arguments) == "seen"
     passed &= try_probe(CommonPass(become, schema, 0, module), root / "common", arguments) == "tight"
+    if "split.cut" in schema.keys:
+        passed &= try_probe(Cut(become, schema, 0, module), root / "cut", arguments) == "same"
     counts, ran = collections.Counter(), 0
     for seed in range(arguments.seed, arguments.seed + MOST_SEEDS_PER_PAIR * arguments.pairs):
         kind = PROBES[seed % len(PROBES)]

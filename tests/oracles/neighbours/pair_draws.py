@@ -42,6 +42,14 @@ class PairDraw:
         elif rng.random() < 0.4:
             del self.keys["model.mlp.hidden"]
             self.keys["model.name"] = "logistic"
+        # This teacher would carry one example of a batch into the others.
+        if not self.files.has_category and not self.finds_classes and random.Random(f"{seed} taught").random() < 0.2:
+            self.keys.update({"distillation.teacher": module + ".mixing", "distillation.public": "teacher"})
+        # A mask that follows from the initial model leaves the step linear.
+        if (pruned := random.Random(f"{seed} pruned")).random() < 0.2:
+            self.keys["pruning.method"] = pruned.choice(schema.values("pruning.method"))
+            if self.keys["pruning.method"] != "structured_updates":
+                self.keys["pruning.end_round"] = 0
         if form in ("images", "pictures") and rng.random() < 0.5:
             self.keys.update(rng.choice([{"client.random_crop": 1}, {"client.random_flip": "true"}]))
 

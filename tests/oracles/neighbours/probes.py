@@ -1,4 +1,5 @@
 """Three ways to compare the runs on two neighbouring files. Each works in the current directory."""
+import dataclasses
 import math
 import re
 import struct
@@ -179,6 +180,8 @@ class Drowned(Probe):
             fixed["devices.speed"] = 1e200  # so times do not follow the numbers of examples
         if draw.placement == "example" and draw.rng.random() < 0.9:
             fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
+        if "pruning.end_round" in draw.keys:
+            draw.keys["pruning.end_round"] = 2  # so the mask follows from trained models
         draw.add_features("", fixed)
         draw.draw_rows(may_add_client=False, rare=True)
         return draw
@@ -188,7 +191,7 @@ class Drowned(Probe):
 
     def is_named_whole(self, named):
         """Returns whether a named limit lets everything differ for this pair."""
-        return (named & {"split", "row_count"} or ("classes" in named and self.draw.finds_classes)
+        return (named & {"split", "row_count", "labels"} or ("classes" in named and self.draw.finds_classes)
                 or ("categories" in named and self.draw.finds_categories)
                 or ("timing" in named and self.keys.get("devices.speed") != 1e200))
 
@@ -244,6 +247,8 @@ class Tapped(Drowned):
             fixed.update({"privacy.secure_aggregation": "bonawitz", "privacy.least_cohort": 2})
         if draw.rng.random() < 0.5:
             draw.add_state()
+        if "pruning.end_round" in draw.keys:
+            draw.keys["pruning.end_round"] = 2
         draw.add_features(r"(?!topology|devices|network|train)", fixed)
         draw.draw_rows(may_add_client=False, rare=False)
         return draw
@@ -293,11 +298,33 @@ class Tapped(Drowned):
         return [Path(f"{side}-{noise}") for side in SIDES]
 
     def is_named_whole(self, named):
-        return "timing" in named
+        return named & {"timing", "labels"}
 
     def excuses(self, named):
         # Real times, heartbeats, and the order in which frames arrive. The journal is searched, and not compared.
         return [r".* (time_s|bytes_control)$", r"journal\.bin"]
+
+
+class Cut(Tapped):
+    """The same for split learning. Labels and the number of rows are not covered, so neighbours share them."""
+
+    def make_draw(self, schema, seed, module):
+        draw = PairDraw(schema, seed, module, placements=("example",), forms=("npy",))
+        draw.files = pairs.Files("npy", has_test=True, has_owners=False)
+        draw.keys = {**self.FIXED, "data.dataset": "npy", "data.classes": pairs.CLASSES, "data.own": "true",
+                     "data.clients": 2, "cohort.fraction": 1, "model.name": "mlp", "model.mlp.hidden": 5,
+                     "privacy.mechanism": "gaussian", "privacy.placement": "example", "split.cut": "fc1"}
+        draw.first, draw.test = pairs.ordinary_rows(draw.rng, 45), pairs.ordinary_rows(draw.rng, 30)
+        draw.second = [dataclasses.replace(draw.first[0], values=pairs.PLANTED), *draw.first[1:]]
+        return draw
+
+    def is_named_whole(self, named):
+        if "labels" not in named:
+            raise Finding("the run does not name its labels as not covered")
+        return False
+
+    def leaks_in(self, streams, out):
+        return [leak for leak in super().leaks_in(streams, out) if "number of rows" not in leak]
 
 
 class Control(Tapped):

@@ -144,6 +144,11 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   const auto network = make_zmq_peers(server, std::move(inbox), neighbours,
                                       {introduction->client, agreed_digest(options), limits, keys});
   place.network = network.get();
+  place.register_again = [&](ClientId self, std::optional<Round> completed) {
+    return register_peer(transport, options, *federation.initial->layout, self, address, timeout,
+                         federation.stop_requested, completed)
+        .has_value();
+  };
   place.clients = {introduction->client};
   place.stop_requested = federation.stop_requested;
   process.run(std::move(place));

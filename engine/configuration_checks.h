@@ -29,7 +29,7 @@ std::string key_of_client_state(const Options& options);
 void check_tree(const Options& options, const TreePlan& plan);
 void check_peers(Options& options, const Topology& topology, const AlgorithmTraits& algorithm);
 // topology.min_peers. To be called after check_privacy().
-void check_min_peers(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);
+void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn place);
 // server.shards and server.id.
 void check_shards(const Options& options, const AlgorithmTraits& algorithm);
 

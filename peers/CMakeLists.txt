@@ -2,13 +2,13 @@ gossamer_library(gossamer_peers
   SOURCES compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
           peer_protocol.cpp peer_recorder.cpp public_copies.cpp shared_scaler_mean.cpp
           meeting_members.cpp membership.cpp membership_keeper.cpp membership_member.cpp surviving_sums.cpp
-          repeatable_mean.cpp
+          repeatable_mean.cpp earlier_rounds.cpp loop_meeting.cpp peer_registration.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_server)
 # Loops over floats: see client/CMakeLists.txt.
 set_source_files_properties(peer_model.cpp PROPERTIES COMPILE_OPTIONS -fno-math-errno)
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_peer_process
-    SOURCES peer_process.cpp peer_registration.cpp
+    SOURCES peer_process.cpp peer_process_members.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
           gossamer_client gossamer_server gossamer_peers)
 endif()

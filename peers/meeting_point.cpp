@@ -23,28 +23,30 @@ bool is_address(const std::string& text) {
 }  // namespace
 
 MeetingPoint::MeetingPoint(const Options& options, Transport& transport)
-    : options_(options), transport_(transport), run_id_(options.digest()) {}
+    : options_(options),
+      transport_(transport),
+      run_id_(options.digest()),
+      min_peers_(membership::min_peers(options)) {}
 
 std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
                               const std::function<bool()>& stop_requested) {
   coordinator_ = &coordinator;
   run_keeper_ = &keeper;
   std::vector<FrameType> answers{FrameType::state};
-  if (membership::min_peers(options_) > 0) answers.push_back(FrameType::ready);  // votes
+  if (min_peers_ > 0) answers.push_back(FrameType::ready);  // votes
   // A peer reports each round once. It shows its model at most once per round and per request.
   connections_.emplace(options_, *coordinator.model()->layout, transport_,
                        Connections::Rules{.population = coordinator.population(),
                                           .answers = std::move(answers),
                                           .once_per_round = FrameType::report});
-  const Clock::time_point start = Clock::now();
-  const Seconds offset = keeper.time_offset();
+  start_clock();
   recorder_.emplace(
       options_, coordinator, keeper,
       [this](ClientId client, const Frame& frame) {
         connections_->ask(client, 1);
         connections_->send(client, frame);
       },
-      [start, offset] { return offset + std::chrono::duration<double>(Clock::now() - start).count(); });
+      [this] { return clock_offset_ + std::chrono::duration<double>(Clock::now() - clock_start_).count(); });
   bool stopped = false;
   while (!recorder_->end()) {
     if (!stopped && stop_requested()) {
@@ -53,17 +55,26 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
       continue;
     }
     take(transport_.receive(Clock::now() + kDriverPoll));
-    if (memberships_) follow_recorder();
+    if (!introduced_ && may_resume_with_fewer()) introduce();
+    if (memberships_) {
+      follow_recorder();
+      wait_for_enough(stopped);
+    }
     ping();
     if (!introduced_) {
       keeper.work_begins();  // not before now
       connections_->wait_in_lobby(0, [&](ClientId client) { return connections_->has(client); });
     }
   }
-  if (memberships_) see_newcomers_off();
+  if (min_peers_ > 0) see_newcomers_off();
   static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
+}
+
+void MeetingPoint::start_clock() {
+  clock_start_ = Clock::now();
+  clock_offset_ = run_keeper_->time_offset();
 }
 
 void MeetingPoint::take(Result<Message> received) {
@@ -100,21 +111,27 @@ void MeetingPoint::note_address(const Frame& frame) {
   if (newcomers_.erase(frame.header.client) > 0) return introduce_newcomer(frame.header.client);
   if (introduced_ || !is_address(address)) return;
   addresses_[frame.header.client] = address;
-  if (std::ssize(addresses_) < coordinator_->population()) return;
+  completed_.erase(frame.header.client);
+  if (frame.header.round > 0) completed_[frame.header.client] = frame.header.round - 1;
+  if (std::ssize(addresses_) == coordinator_->population()) introduce();
+}
+
+void MeetingPoint::introduce() {
+  introduced_ = true;
+  if (min_peers_ > 0) return begin_memberships();
   std::vector<std::string> roster;
   roster.reserve(addresses_.size());
   for (const auto& entry : addresses_) roster.push_back(entry.second);
-  introduced_ = true;
   const std::vector<ClientId> peers = connections_->clients();
   for (const ClientId client : peers) connections_->send(client, encode_roster(run_id_, client, roster));
   for (const ClientId client : peers) recorder_->join(client);
-  if (membership::min_peers(options_) > 0) begin_memberships(peers);
 }
 
 void MeetingPoint::lose(const Connections::Lost& lost) {
   for (const ClientId client : lost.clients) {
     connections_->remove(client);
     addresses_.erase(client);
+    completed_.erase(client);
     if (memberships_) {
       dismiss(client, lost.reason);
     } else if (introduced_) {

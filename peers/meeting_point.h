@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "comms/transport.h"
+#include "peers/earlier_rounds.h"
 #include "peers/membership_keeper.h"
 #include "peers/peer_recorder.h"
 #include "server/connections.h"
@@ -21,6 +22,10 @@ class MeetingPoint {
   // All references outlive it. A peer that is silent for `client_timeout` is lost (transport.h).
   MeetingPoint(const Options& options, Transport& transport);
 
+  // With topology.min_peers, before the run's keeper resumes: lets peers go on that outlive this process, or
+  // have outlived an earlier one.
+  void look_into(const RunFolder& folder);
+
   // Runs to the end and tells the peers; returns what ended the run. Throws RunError where it failed.
   std::string run(PeerCoordinator& coordinator, RunKeeper& keeper,
                   const std::function<bool()>& stop_requested);
@@ -31,17 +36,25 @@ class MeetingPoint {
   void take(Result<Message> received);
   void admit(const Connections::Applicant& applicant);
   void note_address(const Frame& frame);
+  void introduce();
+  void start_clock();
   void lose(const Connections::Lost& lost);
   void ping();
 
   // meeting_members.cpp
-  void begin_memberships(const std::vector<ClientId>& peers);
+  bool peers_can_go_on() const;
+  bool may_resume_with_fewer();
+  void begin_memberships();
+  void end_registration(ClientId client);
   void admit_newcomer(const Connections::Applicant& applicant);
   void introduce_newcomer(ClientId client);
   void take_from_member(const Frame& frame);
   void dismiss(ClientId client, const std::string& reason);
   void follow_recorder();
+  void wait_for_enough(bool is_stopped);
   void perform(const membership::Keeper::Actions& actions);
+  void enter(const std::vector<ClientId>& members, Round completed);
+  void tell(ClientId client, const Frame& frame);
   void see_newcomers_off();
 
   const Options& options_;
@@ -54,9 +67,19 @@ class MeetingPoint {
   bool introduced_ = false;
   Clock::time_point last_ping_{};
   RunKeeper* run_keeper_ = nullptr;
-  std::optional<membership::Keeper> memberships_;  // with topology.min_peers, once the run has begun
-  std::set<ClientId> entered_;                     // peers that have been given to the coordinator
+  Clock::time_point clock_start_{};
+  Seconds clock_offset_ = 0;
+
+  const std::int64_t min_peers_;
+  std::optional<EarlierRounds> earlier_;
+  std::map<ClientId, Round> completed_;            // the last rounds of peers that came with a model
+  std::optional<membership::Keeper> memberships_;  // once the peers are introduced
   std::set<ClientId> newcomers_;                   // welcomed; their addresses are awaited
+  std::set<ClientId> known_;                       // to the keeper of memberships
+  std::set<ClientId> entered_;                     // of these: given to the coordinator
+  bool model_is_lost_ = false;
+  std::string last_loss_ = "a peer is lost";
+  std::optional<Clock::time_point> enough_since_, too_few_since_;
 };
 
 }  // namespace gossamer

@@ -22,7 +22,9 @@ struct Mark {
 
   bool operator==(const Mark&) const = default;
   // After a sum with this checksum.
-  Mark next(std::uint64_t checksum) const noexcept { return {step + 1, hash * 0x9E3779B97F4A7C15 + checksum}; }
+  Mark next(std::uint64_t checksum) const noexcept {
+    return {step + 1, hash * 0x9E3779B97F4A7C15 + checksum};
+  }
 };
 
 // The peer has no link, and listens at a new address.

@@ -104,14 +104,14 @@ void Keeper::form() {
   if (!members_.empty() || !awaited_.empty()) return;
   if (failures_ >= kAttempts) expel_worst();
   if (ready_.size() < min_members_) return;
-  const std::optional<Mark> state = number_ > 0 ? state_ : newest_state();
+  const std::optional<Mark> state = has_state_ ? state_ : newest_state();
   const auto has_it = [&](const auto& entry) { return state && holds(entry.second, *state); };
   const auto first = std::ranges::find_if(ready_, has_it);
   if (first == ready_.end()) {
     actions_.emplace_back(StateIsLost{});
     return;
   }
-  state_ = *state;
+  begin_with(*state);
   Membership formed{
       {0, {first->first}, {first->second.address}}, state_, !std::ranges::all_of(ready_, has_it)};
   for (const auto& [client, ready] : ready_) {

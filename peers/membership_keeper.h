@@ -36,6 +36,12 @@ class Keeper {
   // hold the state. No membership has fewer than `min_members`; until then the keeper waits.
   Keeper(std::size_t min_members, std::set<ClientId> awaited);
 
+  // Before the first membership, if the driver hands out the first state: no peer's own can replace it.
+  void begin_with(const Mark& state) noexcept {
+    state_ = state;
+    has_state_ = true;
+  }
+
   // A peer has a new connection. lost() comes between two such calls.
   Actions came(ClientId client);
   Actions lost(ClientId client);
@@ -61,7 +67,8 @@ class Keeper {
   std::set<ClientId> awaited_;  // before the next membership
   std::map<ClientId, Ready> ready_;
   std::set<ClientId> members_;  // empty between memberships
-  std::uint64_t number_ = 0;    // above 0: state_ is the only valid one
+  std::uint64_t number_ = 0;
+  bool has_state_ = false;  // from then on state_ is the only valid one
   Mark state_;
   Mark before_;                   // the last verdict
   std::uint64_t counted_in_ = 0;  // that verdict's membership

@@ -48,7 +48,17 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
 PeerActions PeerCoordinator::joined(ClientId client, Seconds) {
   if (finished_ || running_) return {};
   members_.join(client);
-  if (!members_.complete()) return {};
+  return members_.complete() ? start() : PeerActions{};
+}
+
+PeerActions PeerCoordinator::begin(const std::vector<ClientId>& peers, Round version) {
+  if (finished_ || running_) return {};
+  for (const ClientId client : peers) members_.join(client);
+  version_ = version;
+  return start();
+}
+
+PeerActions PeerCoordinator::start() {
   running_ = true;
   if (version_ >= rounds_) return finish(true, "rounds");
   granted_ = version_;
@@ -61,21 +71,19 @@ PeerActions PeerCoordinator::rejoined(ClientId client, Round first) {
   return {Grant{granted_, {client}, {}}};
 }
 
-PeerActions PeerCoordinator::go_on_without(ClientId client, const std::string& reason, Seconds now) {
-  if (members_.present() < min_peers_) {
-    return finish(false, "client " + std::to_string(client) + " is lost (" + reason + "); " +
-                             std::to_string(members_.present()) + " of " + std::to_string(population()) +
-                             " peers are left, topology.min_peers = " + std::to_string(min_peers_));
-  }
-  if (taking_part(version_ + 1).empty()) return fail(kModelIsLost);
-  if (asked_ == client) asked_.reset();
-  return close_if_ready(now);
+bool PeerCoordinator::take_over(Round round) {
+  if (finished_ || round <= version_ || !taking_part(round).empty()) return false;
+  for (const ClientId client : members_.here()) first_rounds_[client] = round;
+  return true;
 }
 
 PeerActions PeerCoordinator::left(ClientId client, const std::string& reason, Seconds now) {
   if (finished_ || !members_.leave(client, reason) || !running_) return {};
   ++dropped_;
-  if (min_peers_ > 0) return go_on_without(client, reason, now);
+  if (min_peers_ > 0) {  // the driver waits if too few are left
+    asked_.erase(client);
+    return close_if_ready(now);
+  }
   if (needs_everybody_) {
     return finish(false, "client " + std::to_string(client) + " is lost (" + reason +
                              "); topology.name = " + topology_ + " cannot go on without it");
@@ -88,14 +96,15 @@ PeerActions PeerCoordinator::reported(const PeerReport& report, Seconds now) {
   if (finished_ || !running_) return {};
   if (auto reason = refusal_of_claims(report.info)) return {Expel{report.info.client, std::move(*reason)}};
   const Round round = report.info.round;
+  const int is_fault = min_peers_ == 0 ? 1 : 0;  // a peer that connects anew may report late, or twice
   if (lockstep_ && (round <= version_ || round > granted_)) {
-    ++rejected_;
+    rejected_ += is_fault;
     return {};
   }
   if (!lockstep_) {
     reports_.push_back(report);
   } else if (!open_[round].reports.try_emplace(report.info.client, report).second) {
-    ++rejected_;
+    rejected_ += is_fault;
   }
   return close_if_ready(now);
 }
@@ -177,16 +186,13 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
     const auto here = taking_part(version_ + 1);
     const bool all_reported =
         std::ranges::all_of(here, [&](ClientId client) { return open.reports.contains(client); });
-    if (!all_reported) return {};
+    if (here.empty() || !all_reported) return {};
     if (due(version_ + 1) && !std::ranges::all_of(showing(version_ + 1), [&](ClientId client) {
           return open.states.contains(client);
         })) {
-      // Any survivor can show it, since the next sum does not count before this round is closed.
-      if (min_peers_ == 0 || asked_) return {};
-      asked_ = here.front();
-      return {Show{version_ + 1, {*asked_}}};
+      return min_peers_ > 0 ? ask_for_states(open) : PeerActions{};
     }
-    asked_.reset();
+    asked_.clear();
     closing_ = std::move(found->second);
     open_.erase(found);
     return close(now);
@@ -207,6 +213,16 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
   return close(now);
 }
 
+// Any survivor can show the model, since the next sum does not count before this round is closed.
+PeerActions PeerCoordinator::ask_for_states(const Open& open) {
+  std::vector<ClientId> missing;
+  for (const ClientId client : showing(version_ + 1)) {
+    if (!open.states.contains(client) && asked_.insert(client).second) missing.push_back(client);
+  }
+  if (missing.empty()) return {};
+  return {Show{version_ + 1, std::move(missing)}};
+}
+
 PeerActions PeerCoordinator::close(Seconds now) {
   const Open open = std::move(*closing_);
   closing_.reset();
@@ -220,6 +236,7 @@ PeerActions PeerCoordinator::close(Seconds now) {
   metrics.rejected = std::exchange(rejected_, 0);
   double loss_sum = 0;
   for (const auto& [place, report] : open.reports) {
+    if (min_peers_ > 0 && report.info.samples == 0 && report.bytes_sent == 0) continue;
     ++metrics.clients;
     metrics.samples += report.info.samples;
     loss_sum += loss_of(report.info) * static_cast<double>(report.info.samples);
@@ -233,6 +250,7 @@ PeerActions PeerCoordinator::close(Seconds now) {
     states_.clear();
     for (const ClientId client : showing(version_)) states_[client] = open.states.at(client);
     states_round_ = version_;
+    has_all_states_ = states_.size() == taking_part(version_).size();
     metrics.consensus_distance = take_model();
   }
   return {Commit{metrics}};
@@ -306,6 +324,10 @@ SharedFloats PeerCoordinator::start_of(ClientId client) const {
   return {model_, model_->values};
 }
 
+ClientId PeerCoordinator::stand_in_for(ClientId client) const {
+  return min_peers_ == 0 || states_.empty() || states_.contains(client) ? client : states_.begin()->first;
+}
+
 void PeerCoordinator::save(CheckpointWriter& writer) {
   writer.add_pod("version", version_);
   writer.add_floats("model", model_->values);
@@ -332,6 +354,7 @@ void PeerCoordinator::restore(const CheckpointReader& reader) {
     if (reader.has(state_name(client)))
       states_[client] = std::make_shared<FloatBuffer>(floats(state_name(client)));
   }
+  has_all_states_ = std::ssize(states_) == population();
 }
 
 }  // namespace gossamer

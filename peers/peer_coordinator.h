@@ -20,6 +20,8 @@ namespace gossamer {
 
 // As much as a peer may show, in vectors as long as the model: the model, and what its compression keeps.
 inline constexpr std::size_t kMostPeerVectors = 4;
+// As the base of a peer's first model: the state behind it is not that peer's own.
+inline constexpr std::uint64_t kStateOfAnotherPeer = 1;
 // Whether they show more than the model: what their compression has left out so far, or, where they gossip of
 // differences, what the others know of it.
 bool peers_show_more(const Options& options);
@@ -57,8 +59,14 @@ class PeerCoordinator final : public VersionedModel {
 
   // Events. Work starts when all data.clients peers have joined; others come by rejoined().
   PeerActions joined(ClientId client, Seconds now);
-  // With topology.min_peers: a peer that is not present takes part from this round on.
+  // With topology.min_peers, instead: work starts with these, after this version. If that is not the
+  // checkpoint's, model() is outdated until a peer shows its own.
+  PeerActions begin(const std::vector<ClientId>& peers, Round version);
+  // Likewise: a peer that is not present takes part from this round on.
   PeerActions rejoined(ClientId client, Round first);
+  // Likewise. If the round is open and none of its peers is present, those who are take their place, and it
+  // returns true: they are to report it. A report without examples and bytes counts for no client.
+  bool take_over(Round round);
   PeerActions left(ClientId client, const std::string& reason, Seconds now);
   PeerActions reported(const PeerReport& report, Seconds now);
   // A peer's model, and what else it keeps: `state` as encode_state() made it.
@@ -76,12 +84,13 @@ class PeerCoordinator final : public VersionedModel {
   bool is_present(ClientId client) const { return members_.is_present(client); }
   // What a peer begins with: what it has shown before the checkpoint, or the initial model.
   SharedFloats start_of(ClientId client) const;
+  // The peer itself. With topology.min_peers another one, if the checkpoint was written in its absence.
+  ClientId stand_in_for(ClientId client) const;
 
   Round version() const noexcept override { return version_; }
   const std::shared_ptr<const Parameters>& model() const noexcept override { return model_; }
   bool can_save() const noexcept override {
-    return states_round_ == version_ &&
-           (!shows_more_ || !needs_everybody_ || std::ssize(states_) == population());
+    return states_round_ == version_ && (!shows_more_ || !needs_everybody_ || has_all_states_);
   }
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;
@@ -96,7 +105,8 @@ class PeerCoordinator final : public VersionedModel {
   bool saves(Round round) const;
   std::vector<ClientId> showing(Round round) const;
   std::vector<ClientId> taking_part(Round round) const;
-  PeerActions go_on_without(ClientId client, const std::string& reason, Seconds now);
+  PeerActions start();
+  PeerActions ask_for_states(const Open& open);
   PeerActions grant_up_to(Round round);
   PeerActions go_on(Seconds now);
   PeerActions close_if_ready(Seconds now);
@@ -131,9 +141,10 @@ class PeerCoordinator final : public VersionedModel {
   std::shared_ptr<const Parameters> model_;
   std::map<ClientId, std::shared_ptr<FloatBuffer>> states_;  // at the end of states_round_
   Round states_round_ = 0;
+  bool has_all_states_ = false;             // of the peers of that round
   const std::int64_t min_peers_;            // above 0: sums go on without a lost peer
   std::map<ClientId, Round> first_rounds_;  // of peers that have joined again
-  std::optional<ClientId> asked_;           // with min_peers_: for the model of the next round to close
+  std::set<ClientId> asked_;                // with min_peers_: for the states of the next round to close
 };
 
 }  // namespace gossamer

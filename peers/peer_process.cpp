@@ -44,10 +44,11 @@ std::string PeerProcess::run(PeerPlace place) {
   place_ = std::move(place);
   last_heard_ = Clock::now();
   protocol_.emplace(options_, *client_.model().layout(), place_.clients, exchanges_gradients_);
-  if (exchanges_gradients_)
-    exchange_.emplace(*place_.all_reduce, *topology_, exchange_settings(options_, client_.model()),
-                      [this](int turns) { wait_for_step(turns); });
-  if (place_.links) begin_surviving();
+  if (place_.links) {
+    begin_surviving();
+  } else if (exchanges_gradients_) {
+    begin_exchange(*place_.all_reduce);
+  }
   while (!is_over()) {
     pump_all();
     if (is_over()) break;
@@ -55,8 +56,8 @@ std::string PeerProcess::run(PeerPlace place) {
     if (work_.empty() || protocol_->is_done()) {
       pump(Clock::now() + kExchangePoll);
     } else {
-      const PeerProtocol::Train work = std::move(work_.front());
-      work_.pop_front();
+      const PeerProtocol::Train work = work_.front();
+      if (!sums_ || !exchanges_gradients_) work_.pop_front();  // otherwise when it counts
       train(work);
     }
   }
@@ -73,6 +74,11 @@ void PeerProcess::perform(const PeerProtocol::Send& message) {
   place_.network->send(message.share.to, encode_share(run_id_, message.type, message.share));
 }
 
+void PeerProcess::perform(const PeerProtocol::Tell& told) {
+  if (sums_ && told.frame.header.type == FrameType::report) last_report_ = told.frame;
+  place_.network->tell(told.frame);
+}
+
 // A peer that cannot go on says so to the others before its process ends.
 void PeerProcess::perform(const PeerProtocol::Leave& farewell) {
   const Frame frame = encode_text(FrameType::leave, run_id_, farewell.client, farewell.reason);
@@ -84,16 +90,21 @@ void PeerProcess::perform(const PeerProtocol::Leave& farewell) {
 
 void PeerProcess::perform(const PeerProtocol::Warn& warning) { log_warning(warning.text); }
 
+void PeerProcess::begin_exchange(AllReduce& all_reduce) {
+  exchange_.emplace(all_reduce, *topology_, exchange_settings(options_, client_.model()),
+                    [this](int turns) { wait_for_step(turns); });
+}
+
 void PeerProcess::train(const PeerProtocol::Train& work) {
   const auto called_off = [this] {
     if (Clock::now() - last_look_ < kExchangeLook) return false;
     pump_all();
     last_look_ = Clock::now();
-    return is_called_off() || protocol_->is_done();
+    return is_called_off() || protocol_->is_done() || is_trial_void();
   };
-  const TrainTask task{
-      work.client,  work.round, {}, work.state, called_off, 0, exchange_ ? &*exchange_ : nullptr,
-      work.teachers};
+  TrainingState* const state = sums_ ? begin_trial(work) : work.state;
+  const TrainTask task{work.client,  work.round, {}, state, called_off, 0, exchange_ ? &*exchange_ : nullptr,
+                       work.teachers};
   std::optional<Result<PrivateUpdate>> update;
   training_ = true;
   try {
@@ -103,11 +114,12 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
     return;
   } catch (const ExchangeBroken& broken) {
     training_ = false;
-    return give_up(broken.fault());
+    return sums_ ? sums_->broke(broken.fault().peer) : give_up(broken.fault());
   }
   training_ = false;
   last_heard_ = Clock::now();  // the recorder was not asked to speak meanwhile
   if (!*update) return perform(protocol_->failed(work.client, update->fault().reason));
+  if (sums_ && exchanges_gradients_) return vote_for(std::move(*update).value());
   const ExchangeBytes exchanged = exchange_ ? exchange_->take_bytes() : ExchangeBytes{};
   const bool line_is_free = lockstep_ || place_.network->flush(Clock::now());
   perform(protocol_->trained(work.client, std::move(*update).value(), exchanged, line_is_free));
@@ -117,13 +129,14 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
 void PeerProcess::wait_for_step(int turns) {
   if (turns % kTurnsBetweenLooks != kTurnsBetweenLooks - 1) return;
   pump(Clock::now() + (turns < kBusyStepTurns ? std::chrono::microseconds{0} : kIdleCollective));
-  if (is_called_off()) throw WorkCalledOff();
+  if (is_called_off() || is_trial_void()) throw WorkCalledOff();
 }
 
 void PeerProcess::perform(const PeerProtocol::Sum& sum) {
   if (sums_) {
     summed_ = sum.vector;
-    return sums_->start(summed_);
+    if (protocol_->repeatable_mean(sum.client) == nullptr) return sums_->start(summed_);
+    return sums_->start_mean(summed_.first(summed_.size() - 1), sum.weight, sum.context);
   }
   bool has_begun = false;
   for (int idle = 0;;) {
@@ -163,53 +176,6 @@ ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
   static_cast<void>(place_.all_reduce->finish(Clock::now()));
   return all_reduce_bytes(*topology_, place_.all_reduce->self(), place_.all_reduce->world_size(),
                           sum.vector.size());
-}
-
-void PeerProcess::begin_surviving() {
-  const ClientId self = place_.clients.front();
-  const auto read_model = [this, self] {
-    const auto values = protocol_->model_of(self).values();
-    return FloatBuffer(values.begin(), values.end());
-  };
-  const auto keeps_waiting = [this] {
-    pump_all();
-    return !is_called_off();
-  };
-  sums_.emplace(*topology_, *place_.links,
-                SurvivingSums::Surroundings{self, run_id_, client_.model().layout()->size(), read_model,
-                                            [this](const Frame& frame) { place_.network->tell(frame); },
-                                            keeps_waiting});
-}
-
-// Returns false if the peer is free to train. So it answers a call between two rounds of work, and nobody
-// waits on a link for a peer that trains.
-bool PeerProcess::tend_sums() {
-  if (sums_->is_at_rest()) return false;
-  const ClientId self = place_.clients.front();
-  SurvivingSums::Outcome outcome = sums_->progress();
-  if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
-    std::ranges::copy(counted->sum, summed_.begin());
-    perform(protocol_->summed(self, counted->bytes));
-  } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
-    if (!protocol_->model_of(self).values().empty())
-      throw RunError("client " + std::to_string(self) + " has missed a sum; start it again");
-    const Compressed model = as_they_are(SharedFloats::of(std::move(adopted->state)));
-    perform(protocol_->heard(encode_model(run_id_, adopted->step, self, 0, model)));
-  } else if (sums_->waits_for_keeper()) {
-    idle_turns_ = 0;
-    pump(Clock::now() + kExchangePoll);
-  } else if (++idle_turns_ >= kBusyTurns) {
-    pump(Clock::now() + kIdleCollective);
-  }
-  return true;
-}
-
-// Returns whether the frame was for the sums alone. All first peers get one model from the recorder.
-bool PeerProcess::take_order(const Frame& frame) {
-  if (frame.header.type == FrameType::model) sums_->hold({frame.header.round, 0});
-  if (!membership::is_order(frame.header.type)) return false;
-  if (const auto heard = sums_->heard(frame); !heard) log_warning("dropped a frame: " + heard.fault().reason);
-  return true;
 }
 
 void PeerProcess::give_up(const Fault& fault) {
@@ -278,6 +244,7 @@ void PeerProcess::handle(const Frame& frame) {
     case FrameType::report:
     case FrameType::state:
     case FrameType::leave:
+      if (sums_ && frame.header.type == FrameType::report) owed_report_ = frame.header.round;
       if (!place_.record) return;
       if (training_) {
         set_aside_.push_back(frame);  // who records may evaluate, on this process's replica
@@ -304,6 +271,7 @@ void PeerProcess::handle(const Frame& frame) {
 void PeerProcess::lose(const Fault& fault) {
   if (fault.peer < 0) {
     if (end_) return;
+    if (sums_ && place_.register_again) return register_again(fault);
     throw RunError("the server is lost: " + fault.reason);
   }
   // After the last round a neighbour may hear of the end first.

@@ -34,6 +34,8 @@ struct PeerPlace {
   std::chrono::milliseconds word_of_a_loss{5'000};
   // With topology.min_peers, instead of all_reduce: the links of one peer's memberships.
   std::unique_ptr<LinkSource> links{};
+  // With these, after the loss of the server: as register_peer(); false if the peer is to end.
+  std::function<bool(ClientId, std::optional<Round> completed)> register_again{};
 };
 
 // Sets all_reduce or messages, over this link.
@@ -66,10 +68,11 @@ class PeerProcess {
   void perform(PeerProtocol::Train& work) { work_.push_back(std::move(work)); }
   void perform(const PeerProtocol::Send& message);
   void perform(const PeerProtocol::Sum& sum);
-  void perform(const PeerProtocol::Tell& told) { place_.network->tell(told.frame); }
+  void perform(const PeerProtocol::Tell& told);
   [[noreturn]] void perform(const PeerProtocol::Leave& farewell);
   static void perform(const PeerProtocol::Warn& warning);
 
+  void begin_exchange(AllReduce& all_reduce);
   void train(const PeerProtocol::Train& work);
   void begin(const PeerProtocol::Sum& sum);
   Result<bool> advance(const PeerProtocol::Sum& sum);
@@ -78,10 +81,18 @@ class PeerProcess {
   void give_up(const Fault& fault);
   void wait_for_step(int turns);
 
-  // With topology.min_peers.
+  // peer_process_members.cpp
+  ClientId self() const { return place_.clients.front(); }
   void begin_surviving();
   bool tend_sums();
+  TrainingState* begin_trial(const PeerProtocol::Train& work);
+  bool is_trial_void() const;
+  void vote_for(PrivateUpdate update);
+  void apply(const SurvivingSums::Counted& counted);
+  void begin_anew(const Frame& model);
   bool take_order(const Frame& frame);
+  void repeat_report();
+  void register_again(const Fault& loss);
 
   bool pump(Clock::time_point deadline);
   void pump_all();
@@ -100,7 +111,12 @@ class PeerProcess {
   PeerPlace place_;
   std::optional<SurvivingSums> sums_;  // over place_.links
   std::span<float> summed_;            // its input, and the place of the sum
-  int idle_turns_ = 0;
+  TrainingState trial_state_;
+  std::optional<PrivateUpdate> common_update_;  // of a round of common steps, until its verdict
+  std::uint64_t exchange_link_ = 0;             // which of sums_' links exchange_ is for
+  bool is_work_outdated_ = false;               // the model was replaced during it
+  std::optional<Frame> last_report_;
+  std::optional<Round> owed_report_;
   std::deque<PeerProtocol::Train> work_;
   std::optional<std::string> end_;
   bool failed_ = false;

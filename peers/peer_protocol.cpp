@@ -8,6 +8,7 @@
 #include "core/error.h"
 #include "core/first_lesson.h"
 #include "core/kept_momentum.h"
+#include "peers/membership.h"
 
 namespace gossamer {
 namespace {
@@ -43,6 +44,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       exchanges_gradients_(exchanges_gradients),
       keeps_state_(keeps_momentum(options) ||
                    (exchanges_gradients && compresses(options) && keeps_state(options))),
+      survives_(membership::min_peers(options) > 0),
       topology_(topologies().make(options)),
       plan_(topology_->gossip_plan(static_cast<int>(population_))),
       overlaps_(plan_ && lockstep_ && plan_->settings().overlap),
@@ -59,9 +61,14 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
   for (const ClientId client : clients) {
     Peer& peer = peers_[client];
     if (peers_are_centres(options)) peer.centre.emplace(options, layout, client);
-    if (compresses_sums)
-      peer.mean = make_compressed_mean(options, layout, *topology_, static_cast<Rank>(client),
-                                       static_cast<int>(population_));
+    if (!compresses_sums) continue;
+    const auto self = static_cast<Rank>(client);
+    const auto all = static_cast<int>(population_);
+    if (survives_) {
+      peer.repeatable_mean = std::make_unique<RepeatableMean>(options, layout, *topology_, self, all);
+    } else {
+      peer.mean = make_compressed_mean(options, layout, *topology_, self, all);
+    }
   }
 }
 
@@ -73,7 +80,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
   Peer& peer = found->second;
   switch (header.type) {
     case FrameType::model:
-      if (!peer.is_here) begin(header.client, frame);
+      if (!peer.is_here || survives_) begin(header.client, frame);
       break;
     case FrameType::grant:
       // Without common rounds the first one is for all that follow.
@@ -161,11 +168,14 @@ void PeerProtocol::begin_sum(ClientId client, std::span<const float> update) {
   Peer& peer = peers_.at(client);
   const double weight = uniform_weights_ ? 1 : peer.info.weight;
   peer.sums.resize(floats_ + 1);
-  PeerModel::fill(update, peer.mean ? 1 : weight, peer.sums);
-  if (peer.mean)
-    peer.mean->begin(std::span(peer.sums).first(floats_), static_cast<float>(weight),
-                     {peer.info.round, peer.info.train_loss});
-  actions_.emplace_back(Sum{client, peer.sums, peer.mean.get()});
+  PeerModel::fill(update, peer.mean || peer.repeatable_mean ? 1 : weight, peer.sums);
+  const Sum sum{client,
+                peer.sums,
+                peer.mean.get(),
+                static_cast<float>(weight),
+                {peer.info.round, peer.info.train_loss}};
+  if (peer.mean) peer.mean->begin(sum.vector.first(floats_), sum.weight, sum.context);
+  actions_.emplace_back(sum);
 }
 
 PeerProtocol::Actions PeerProtocol::summed(ClientId client, ExchangeBytes exchanged) {
@@ -220,6 +230,7 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
     return leave(client, restored.fault().reason);
   peer.model = PeerModel(std::move(values), 1.0 / static_cast<double>(population_));
   peer.is_here = true;
+  peer.is_at_work = false;
   if (copies_) hold_copies(client, peer.completed);
   for (auto& [type, share] : std::exchange(early_, {})) take(type, std::move(share));
   if (lockstep_ && peers_.contains(client)) go_on(client);
@@ -227,11 +238,12 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
 
 Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model, FloatBuffer& values) {
   Peer& peer = peers_.at(client);
-  const bool keeps_more = peer.mean || peer.centre || copies_ || keeps_state_;
+  const bool keeps_more = peer.mean || peer.repeatable_mean || peer.centre || copies_ || keeps_state_;
   values.resize(keeps_more ? std::max(floats_, model.payload.size() / sizeof(float)) : floats_);
   const std::span<const float> kept = std::span(values).subspan(floats_);
   auto restored = read_floats(model, values);
   if (restored && peer.mean) restored = peer.mean->restore(kept);
+  if (restored && peer.repeatable_mean) restored = peer.repeatable_mean->restore(kept);
   if (restored && peer.centre) restored = peer.centre->begin(model.header.round, kept);
   if (restored && copies_)
     restored = copies_->begin(client, std::span(values).first(floats_), kept, model.header.round);
@@ -244,6 +256,7 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
 std::vector<std::span<const float>> PeerProtocol::kept_by(ClientId client) const {
   const Peer& peer = peers_.at(client);
   if (peer.mean) return {peer.mean->left_out()};
+  if (peer.repeatable_mean) return {peer.repeatable_mean->residual()};
   if (peer.centre && lockstep_) return {peer.centre->residual()};
   if (copies_) return copies_->kept(client);
   return {peer.state.begin(), peer.state.end()};

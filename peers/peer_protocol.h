@@ -19,6 +19,7 @@
 #include "peers/gaia_centre.h"
 #include "peers/peer_model.h"
 #include "peers/public_copies.h"
+#include "peers/repeatable_mean.h"
 
 namespace gossamer {
 
@@ -46,6 +47,9 @@ class PeerProtocol {
     ClientId client;
     std::span<float> vector;
     CompressedMean* mean;  // exchanges the messages of compressed updates; null if floats are summed
+    // With repeatable_mean(), instead: the vector is the update and 1, and summed() expects the mean there.
+    float weight = 0;
+    MessageContext context{};
   };
   struct Tell {
     Frame frame;  // for the recorder
@@ -83,11 +87,17 @@ class PeerProtocol {
   bool is_lost(ClientId client) const { return lost_.contains(client); }
   const PeerModel& model_of(ClientId client) const { return peers_.at(client).model; }
 
+  // For topology.min_peers, with which a model from the recorder also replaces a peer's own, and the options
+  // and the layout must outlive this object. The trainer's state, and the mean if updates are compressed.
+  std::vector<FloatBuffer>& state_of(ClientId client) { return peers_.at(client).state; }
+  RepeatableMean* repeatable_mean(ClientId client) const { return peers_.at(client).repeatable_mean.get(); }
+
  private:
   struct Peer {
     PeerModel model;
-    std::vector<FloatBuffer> state;        // of its trainer
-    std::unique_ptr<CompressedMean> mean;  // if compressed updates are summed
+    std::vector<FloatBuffer> state;                   // of its trainer
+    std::unique_ptr<CompressedMean> mean;             // if compressed updates are summed
+    std::unique_ptr<RepeatableMean> repeatable_mean;  // instead, if the peers change
     std::optional<GaiaCentre> centre;
     FloatBuffer sums;
     Round completed = 0;
@@ -143,7 +153,7 @@ class PeerProtocol {
   const std::size_t floats_, trained_floats_;
   const std::int64_t population_;
   const Round rounds_;
-  const bool lockstep_, uniform_weights_, exchanges_gradients_, keeps_state_;
+  const bool lockstep_, uniform_weights_, exchanges_gradients_, keeps_state_, survives_;
   std::unique_ptr<Topology> topology_;
   std::unique_ptr<GossipPlan> plan_;    // null: peers sum
   const bool overlaps_;                 // gossip, with training

@@ -21,12 +21,21 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
 void PeerRecorder::join(ClientId client) {
   PeerActions actions = coordinator_.joined(client, now_());
   if (coordinator_.is_running() && !std::exchange(began_, true)) {
-    for (ClientId peer = 0; peer < coordinator_.population(); ++peer) {
-      tell(peer,
-           encode_model(run_id_, coordinator_.version(), peer, 0, as_they_are(coordinator_.start_of(peer))));
-    }
+    for (ClientId peer = 0; peer < coordinator_.population(); ++peer) send_model(peer);
   }
   perform(std::move(actions));
+}
+
+void PeerRecorder::begin(const std::vector<ClientId>& peers, Round version) {
+  began_ = true;
+  for (const ClientId peer : peers) send_model(peer);
+  perform(coordinator_.begin(peers, version));
+}
+
+void PeerRecorder::send_model(ClientId peer) {
+  const ClientId owner = coordinator_.stand_in_for(peer);
+  tell(peer, encode_model(run_id_, coordinator_.version(), peer, owner == peer ? 0 : kStateOfAnotherPeer,
+                          as_they_are(coordinator_.start_of(owner))));
 }
 
 void PeerRecorder::leave(ClientId client, const std::string& reason) {

@@ -20,7 +20,9 @@ class PeerRecorder {
 
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
-  // With topology.min_peers: a peer takes part again from this round on; one is put out; the run fails.
+  // With topology.min_peers, instead of join(): these peers get the model of this version.
+  void begin(const std::vector<ClientId>& peers, Round version);
+  // Likewise: a peer takes part again from this round on; one is put out; the run fails.
   void rejoin(ClientId client, Round first) { perform(coordinator_.rejoined(client, first)); }
   void expel(ClientId client, const std::string& reason) { perform(Expel{client, reason}); }
   void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
@@ -34,6 +36,7 @@ class PeerRecorder {
   const std::optional<Finish>& end() const noexcept { return end_; }
 
  private:
+  void send_model(ClientId peer);
   void perform(PeerActions actions);
   void perform(const Grant& grant);
   void perform(const Expel& expel);

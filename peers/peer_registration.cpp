@@ -13,6 +13,14 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
                                           const ParameterLayout& layout, ClientId client,
                                           const std::string& address, std::chrono::duration<double> patience,
                                           const std::function<bool()>& stop_requested) {
+  return register_peer(transport, options, layout, client, address, patience, stop_requested, std::nullopt);
+}
+
+std::optional<Introduction> register_peer(Transport& transport, const Options& options,
+                                          const ParameterLayout& layout, ClientId client,
+                                          const std::string& address, std::chrono::duration<double> patience,
+                                          const std::function<bool()>& stop_requested,
+                                          std::optional<Round> completed) {
   using Clock = Transport::Clock;
   const Hello hello{agreed_digest(options), layout.fingerprint()};
   Handshake handshake({client}, patience, Clock::now());
@@ -31,11 +39,13 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
     }
     const Frame& frame = message.value().frame;
     switch (frame.header.type) {
-      case FrameType::welcome:
+      case FrameType::welcome: {
         client = frame.header.client;
-        static_cast<void>(
-            transport.send(0, encode_text(FrameType::address, frame.header.run_id, client, address)));
+        Frame answer = encode_text(FrameType::address, frame.header.run_id, client, address);
+        answer.header.round = completed ? *completed + 1 : 0;
+        static_cast<void>(transport.send(0, answer));
         break;
+      }
       case FrameType::roster: {
         auto roster = decode_roster(frame);
         if (!roster) throw RunError("the server's list of peers: " + roster.fault().reason);
@@ -44,6 +54,7 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
       case FrameType::refuse:
         throw ConfigError("refused by the server: " + decode_text(frame).value_or("no reason"));
       case FrameType::finish:
+        if (completed && !is_failure(frame)) return std::nullopt;
         throw RunError("the run is over before it began: " + decode_text(frame).value_or("no reason"));
       default:
         break;

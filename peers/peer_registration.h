@@ -26,5 +26,11 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
                                           const ParameterLayout& layout, ClientId client,
                                           const std::string& address, std::chrono::duration<double> patience,
                                           const std::function<bool()>& stop_requested);
+// The same for a peer that has lost its connection. `completed`: its last round, if it has a model.
+std::optional<Introduction> register_peer(Transport& transport, const Options& options,
+                                          const ParameterLayout& layout, ClientId client,
+                                          const std::string& address, std::chrono::duration<double> patience,
+                                          const std::function<bool()>& stop_requested,
+                                          std::optional<Round> completed);
 
 }  // namespace gossamer

@@ -9,28 +9,52 @@
 namespace gossamer {
 namespace {
 
-// Lets two collectives take turns on one link. Their pauses may last until `until`.
+Rank rotated(Rank rank, Rank by, int world_size) { return rank < 0 ? rank : (rank + by) % world_size; }
+
+Rank rank_in(const LinkGroup& group, ClientId client) {
+  return static_cast<Rank>(std::ranges::find(group.members, client) - group.members.begin());
+}
+
+// So the same peers add in the same order, whoever has sent the state.
+LinkGroup in_order_of_ids(const LinkGroup& group) {
+  LinkGroup ordered{group.number, group.members, {}};
+  std::ranges::sort(ordered.members);
+  for (const ClientId member : ordered.members)
+    ordered.addresses.push_back(group.addresses[static_cast<std::size_t>(rank_in(group, member))]);
+  return ordered;
+}
+
+// Lets collectives take turns on one link. Their pauses may last until `until`. Rank `first` is their rank 0,
+// which the connections of a ring allow.
 class BorrowedLink final : public Link {
  public:
-  BorrowedLink(Link& link, const Clock::time_point& until) : link_(link), until_(until) {}
+  BorrowedLink(Link& link, const Clock::time_point& until, Rank first = 0)
+      : link_(link), until_(until), first_(first), settled_before_(link.settled()) {}
 
-  Rank self() const noexcept override { return link_.self(); }
+  Rank self() const noexcept override { return ours(link_.self()); }
   int world_size() const noexcept override { return link_.world_size(); }
   const LinkSettings& settings() const noexcept override { return link_.settings(); }
   bool send(Rank to, std::span<const std::byte> segment, bool stays) override {
-    return link_.send(to, segment, stays);
+    return link_.send(theirs(to), segment, stays);
   }
-  std::span<const std::byte> front(Rank from) override { return link_.front(from); }
-  void pop(Rank from) override { link_.pop(from); }
-  std::uint64_t settled() override { return link_.settled(); }
+  std::span<const std::byte> front(Rank from) override { return link_.front(theirs(from)); }
+  void pop(Rank from) override { link_.pop(theirs(from)); }
+  std::uint64_t settled() override { return link_.settled() - settled_before_; }
   bool owes() override { return link_.owes(); }
   Result<std::monostate> pause(Rank awaited, int idle_turns, Clock::time_point deadline) override {
-    return link_.pause(awaited, idle_turns, std::max(deadline, until_));
+    const auto going = link_.pause(theirs(awaited), idle_turns, std::max(deadline, until_));
+    if (going) return std::monostate{};
+    return Fault{going.fault().kind, going.fault().reason, ours(going.fault().peer)};
   }
 
  private:
+  Rank theirs(Rank rank) const noexcept { return rotated(rank, first_, world_size()); }
+  Rank ours(Rank rank) const noexcept { return rotated(rank, world_size() - first_, world_size()); }
+
   Link& link_;
   const Clock::time_point& until_;
+  Rank first_;
+  std::uint64_t settled_before_;
 };
 
 }  // namespace
@@ -86,25 +110,37 @@ void SurvivingSums::listen() {
 }
 
 void SurvivingSums::connect() {
-  const LinkGroup members = group();
-  const auto self = std::ranges::find(members.members, surroundings_.self) - members.members.begin();
-  auto link = links_.connect(topology_, members, static_cast<Rank>(self), [&] {
+  ranked_ = in_order_of_ids(group());
+  first_rank_ = 0;
+  auto link = links_.connect(topology_, ranked_, rank_in(ranked_, surroundings_.self), [&] {
     return surroundings_.keeps_waiting() && member_.duty() == Duty::connect;
   });
   if (member_.duty() != Duty::connect) return;
-  if (!link) return member_.broke(link.fault().peer);
+  if (!link) return broke(link.fault().peer);
   link_ = std::move(link).value();
   ++links_made_;
-  all_reduce_ = make_all_reduce(topology_, std::make_unique<BorrowedLink>(*link_, until_));
-  if (surroundings_.mean != nullptr) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
   member_.connected();
+  count_ranks_from(member_.duty() == Duty::copy ? rank_in(ranked_, group().members.front()) : 0);
+  if (surroundings_.mean != nullptr) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
+}
+
+void SurvivingSums::count_ranks_from(Rank first) {
+  first_rank_ = first;
+  all_reduce_ = make_all_reduce(topology_, std::make_unique<BorrowedLink>(*link_, until_, first));
+}
+
+void SurvivingSums::broke(Rank rank) {
+  const auto size = static_cast<int>(ranked_.members.size());
+  if (rank < 0 || rank >= size) return member_.broke(-1);
+  member_.broke(
+      rank_in(group(), ranked_.members[static_cast<std::size_t>(rotated(rank, first_rank_, size))]));
 }
 
 // Two gathers in which the first member's share is everything: the state's length, and the state.
 SurvivingSums::Outcome SurvivingSums::copy() {
   std::uint64_t floats = 0;
   if (under_way_ == UnderWay::nothing) {
-    state_ = link_->self() == 0 ? surroundings_.read_state() : FloatBuffer{};
+    state_ = all_reduce_->self() == 0 ? surroundings_.read_state() : FloatBuffer{};
     floats = state_.size();
     length_.resize(sizeof floats / sizeof(float));
     std::memcpy(length_.data(), &floats, sizeof floats);
@@ -115,7 +151,7 @@ SurvivingSums::Outcome SurvivingSums::copy() {
   if (under_way_ == UnderWay::length) {
     std::memcpy(&floats, length_.data(), sizeof floats);
     if (floats > surroundings_.most_state_floats) {
-      member_.broke(0);
+      broke(0);
       return {};
     }
     state_.resize(floats);
@@ -124,6 +160,7 @@ SurvivingSums::Outcome SurvivingSums::copy() {
     return {};
   }
   under_way_ = UnderWay::nothing;
+  count_ranks_from(0);
   Adopted adopted{member_.membership().state.step, std::exchange(state_, {})};
   const bool adopts = member_.lacks_state();
   member_.copied();
@@ -151,9 +188,9 @@ void SurvivingSums::average() {
     messages_->start(mean_->routes(), *mean_);
   }
   const auto complete = messages_->progress();
-  if (!complete) return member_.broke(complete.fault().peer);
+  if (!complete) return broke(complete.fault().peer);
   if (!complete.value()) return;
-  if (const auto finished = mean_->finish(); !finished) return member_.broke(finished.fault().peer);
+  if (const auto finished = mean_->finish(); !finished) return broke(finished.fault().peer);
   vote(checksum_of(std::as_bytes(std::span(values_))), messages_->bytes());
 }
 
@@ -172,7 +209,7 @@ SurvivingSums::Counted SurvivingSums::apply() {
 
 bool SurvivingSums::is_complete() {
   const auto complete = all_reduce_->progress();
-  if (!complete) member_.broke(complete.fault().peer);
+  if (!complete) broke(complete.fault().peer);
   if (!complete || complete.value() == 0) return false;
   static_cast<void>(all_reduce_->finish({}));
   return true;

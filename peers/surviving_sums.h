@@ -21,9 +21,9 @@ class SurvivingSums {
   struct Surroundings {
     ClientId self = 0;
     std::uint64_t run_id = 0;
-    std::size_t most_state_floats = 0;         // a longer state is its sender's fault
-    std::function<FloatBuffer()> read_state;   // for a newcomer: the state after the last sum that counted
-    std::function<void(const Frame&)> tell;    // queues a frame for the keeper
+    std::size_t most_state_floats = 0;        // a longer state is its sender's fault
+    std::function<FloatBuffer()> read_state;  // for a newcomer: the state after the last sum that counted
+    std::function<void(const Frame&)> tell;   // queues a frame for the keeper
     // Called while a link is being made. It passes the keeper's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
     RepeatableMean* mean = nullptr;  // for start_mean(); outlives the sums
@@ -42,7 +42,7 @@ class SurvivingSums {
   };
   using Outcome = std::variant<std::monostate, Counted, Adopted>;
 
-  // Both references outlive it.
+  // Both references outlive it. The topology is a ring, or all to all.
   SurvivingSums(const Topology& topology, LinkSource& links, Surroundings surroundings);
 
   // As membership::Member's. heard() only takes note, so it may be called at any time.
@@ -50,7 +50,7 @@ class SurvivingSums {
   void reconnected() noexcept { member_.reconnected(); }
   Result<std::monostate> heard(const Frame& order);
   const std::optional<membership::Mark>& state() const noexcept { return member_.state(); }
-  // The newest membership.
+  // The newest membership. Its first member holds the state; ranks are in the order of the ids.
   const LinkGroup& group() const noexcept { return member_.membership().group; }
 
   // The input of the next step. It is only read, once per attempt, and stays until an outcome. All members
@@ -70,10 +70,12 @@ class SurvivingSums {
   AllReduce& collective() noexcept { return *all_reduce_; }
   std::uint64_t links_made() const noexcept { return links_made_; }
   void vote(std::uint64_t checksum, ExchangeBytes bytes);
-  void broke(Rank rank) { member_.broke(rank); }
+  void broke(Rank rank);
 
   // Whether progress() has nothing to do until start(): the time to compute the next input.
   bool is_at_rest() const noexcept { return member_.duty() == Duty::sum && !input_; }
+  // Whether the caller has the state with which the newest membership began.
+  bool is_up_to_date() const noexcept { return !member_.lacks_state() && member_.duty() != Duty::apply; }
   // Whether the caller may sleep until heard(), but only for milliseconds: progress() sends segments again
   // that have arrived damaged.
   bool waits_for_keeper() const noexcept { return member_.duty() == Duty::wait; }
@@ -89,6 +91,7 @@ class SurvivingSums {
 
   void listen();
   void connect();
+  void count_ranks_from(Rank first);
   Outcome copy();
   void sum();
   void average();
@@ -103,8 +106,10 @@ class SurvivingSums {
   Counted voted_for_;
   UnderWay under_way_ = UnderWay::nothing;
   std::uint64_t links_made_ = 0;
+  LinkGroup ranked_;                                                // the link's ranks
+  Rank first_rank_ = 0;                                             // among them, all_reduce_'s rank 0
   Link::Clock::time_point until_ = Link::Clock::time_point::min();  // of the last progress()
-  CompressedMean* mean_ = nullptr;      // of the attempt
+  CompressedMean* mean_ = nullptr;                                  // of the attempt
   FloatBuffer values_, length_, state_;  // before the link, which may read them until it is destroyed
   std::unique_ptr<Link> link_;
   std::unique_ptr<AllReduce> all_reduce_;  // both borrow the link

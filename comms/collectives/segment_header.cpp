@@ -56,7 +56,7 @@ Result<SegmentHeader> decode_segment_header(std::span<const std::byte> bytes, in
   if (wire.magic != kMagic) return malformed("not a segment of this program (magic)");
   if (wire.version != kVersion) return malformed("segment of version " + std::to_string(wire.version));
   if (wire.kind < static_cast<std::uint8_t>(SegmentKind::hello) ||
-      wire.kind > static_cast<std::uint8_t>(SegmentKind::bye)) {
+      wire.kind > static_cast<std::uint8_t>(SegmentKind::again)) {
     return malformed("segment of unknown kind " + std::to_string(wire.kind));
   }
   if (wire.from >= world_size) return malformed("segment from unknown rank " + std::to_string(wire.from));

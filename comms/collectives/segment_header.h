@@ -15,6 +15,8 @@ enum class SegmentKind : std::uint8_t {
   credit = 3,  // `consumed`; `sequence`, if not 0: so many segments, with the next message, have been sent
   failed = 4,  // the sender gives up; `sequence` is the rank that it has lost
   bye = 5,     // the sender is done with all its sums
+  damaged = 6,  // asks for segment `sequence` again
+  again = 7,    // the answer; the payload follows
 };
 
 // What goes before every segment over ZeroMQ (docs/internals/wire_format.md).

@@ -12,14 +12,10 @@
 #include <vector>
 #include <zmq.hpp>
 
-#include "comms/bell.h"
 #include "comms/collectives/segment_header.h"
+#include "comms/collectives/zmq_link_parts.h"
 #include "comms/curve_keys.h"
-#include "comms/tcp_watch.h"
-#include "comms/zap_handler.h"
-#include "comms/zmq_socket.h"
 #include "core/checksum.h"
-#include "core/error.h"
 
 namespace gossamer {
 namespace {
@@ -32,80 +28,11 @@ constexpr std::chrono::milliseconds kLastWords{200};
 // The longest heartbeat of libzmq, encrypted.
 constexpr std::uint64_t kPingBytes = 48;
 
-bool is_tcp(const ZmqAddress& address) { return address.text.starts_with("tcp://"); }
+// A line that damages more segments in a row is given up. Twice the segments that may be on their way.
+constexpr int kMostDamages = 32;
 
 // To send a segment from where it lies takes a call back from libzmq; to copy a small one is less work.
 constexpr std::size_t kWorthNotCopying = std::size_t{16} << 10U;
-
-// How many segments libzmq's I/O thread has let go; it rings for a caller that waits for that.
-struct LetGo {
-  std::atomic<std::uint64_t> count{0};
-  std::atomic<bool>* awaited = nullptr;
-  Bell* bell = nullptr;
-
-  static void one(void*, void* self) {
-    auto* const let_go = static_cast<LetGo*>(self);
-    let_go->count.fetch_add(1);
-    if (let_go->awaited->exchange(false)) let_go->bell->ring();
-  }
-};
-
-}  // namespace
-
-struct ZmqEndpoint::Socket {
-  explicit Socket(const ZmqLinkSettings& given)
-      : settings(given),
-        zap(given.keys ? std::make_unique<ZapHandler>(context, *given.keys) : nullptr),
-        in(context, zmq::socket_type::pull),
-        monitor(context, in, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED),
-        watch(given.heartbeat_timeout) {
-    const ZmqAddress parsed = parse_zmq_address("listen", settings.listen);
-    if (!parsed.loopback && !zap && !settings.insecure) {
-      throw ConfigError("listen = " + settings.listen +
-                        ": listening beyond loopback needs security.key_file and security.clients (gossamer "
-                        "keygen makes them) or security.insecure = true");
-    }
-    in.set(zmq::sockopt::rcvhwm, 0);  // credits bound what a peer may send
-    in.set(zmq::sockopt::maxmsgsize, message_limit(settings.link.segment_bytes, zap != nullptr));
-    if (settings.keys) use_keys(in, *settings.keys);
-    in.set(zmq::sockopt::ipv6, parsed.ipv6);
-    configure(in, parsed);
-    counts_bytes = is_tcp(parsed);
-    watch.allow_any_length();
-    try {
-      in.bind(parsed.text);
-    } catch (const zmq::error_t& error) {
-      throw TransportError("listen = " + settings.listen + ": " + error.what());
-    }
-    address = in.get(zmq::sockopt::last_endpoint);
-  }
-
-  // libzmq's own time-out sees whole messages only, and a segment may take longer on a slow line. So over TCP
-  // its heartbeats just keep bytes coming while the caller trains, and `watch` counts the bytes.
-  void configure(zmq::socket_t& socket, const ZmqAddress& at) const {
-    socket.set(zmq::sockopt::linger, zmq_milliseconds(settings.linger));
-    if (&socket == &in && is_tcp(at)) return;
-    socket.set(zmq::sockopt::heartbeat_ivl, zmq_milliseconds(settings.heartbeat_interval));
-    socket.set(zmq::sockopt::heartbeat_timeout,
-               is_tcp(at) ? 0 : zmq_milliseconds(settings.heartbeat_timeout));
-  }
-
-  ClientId client_at(Rank rank) const {
-    return clients.empty() ? rank : clients[static_cast<std::size_t>(rank)];
-  }
-
-  ZmqLinkSettings settings;
-  std::vector<ClientId> clients;  // by rank; empty: the ranks themselves
-  zmq::context_t context;
-  std::unique_ptr<ZapHandler> zap;  // null without keys; outlives the socket
-  zmq::socket_t in;
-  ZmqMonitor monitor;
-  TcpWatch watch;
-  bool counts_bytes = false;
-  std::string address;
-};
-
-namespace {
 
 // One socket in, shared by all peers; one out to each. A sender has at most settings.segments unconsumed
 // segments with a receiver, which says in what it sends itself how many it has consumed.
@@ -171,10 +98,12 @@ class ZmqLink final : public Link {
     zmq::message_t header = header_for(peer, SegmentKind::data, peer.sent, checksum(segment));
     if (!peer.out.send(header, zmq::send_flags::sndmore | zmq::send_flags::dontwait)) return false;
     // Room was found with the first part. libzmq takes a mutable pointer and does not write through it.
-    const bool copies = !stays || segment.size() < kWorthNotCopying;
+    const bool resends = socket_->settings.resends && !socket_->zap;  // CURVE ends the connection instead
+    const bool copies = resends || !stays || segment.size() < kWorthNotCopying;
     zmq::message_t payload = copies ? zmq::message_t(segment.data(), segment.size())
                                     : zmq::message_t(const_cast<std::byte*>(segment.data()), segment.size(),
                                                      LetGo::one, &peer.let_go);
+    if (resends) peer.kept.emplace_back().copy(payload);
     (void)peer.out.send(payload, zmq::send_flags::dontwait);
     ++peer.sent;
     if (stays) staying_.push_back(copies ? -1 : to);
@@ -183,8 +112,8 @@ class ZmqLink final : public Link {
 
   std::span<const std::byte> front(Rank from) override {
     Peer& peer = *peers_[static_cast<std::size_t>(from)];
-    if (peer.arrived.empty()) read();
-    if (peer.arrived.empty()) return {};
+    if (!peer.has_next()) read();
+    if (!peer.has_next()) return {};
     return {peer.arrived.front().template data<std::byte>(), peer.arrived.front().size()};
   }
 
@@ -214,7 +143,7 @@ class ZmqLink final : public Link {
     read();
     note_losses();
     check_progress();
-    if (awaited >= 0 && !fault_ && peer(awaited)->left && peer(awaited)->arrived.empty()) {
+    if (awaited >= 0 && !fault_ && peer(awaited)->left && !peer(awaited)->has_next()) {
       fault_ = Fault{FaultKind::disconnected, "rank " + std::to_string(awaited) + " has left", awaited};
     }
     if (fault_) return *fault_;
@@ -230,22 +159,7 @@ class ZmqLink final : public Link {
   }
 
  private:
-  struct Peer {
-    explicit Peer(zmq::context_t& context) : out(context, zmq::socket_type::push) {}
-    zmq::socket_t out;
-    std::deque<zmq::message_t> arrived;
-    std::uint64_t sent = 0;       // segments, of which ...
-    std::uint64_t consumed = 0;   // ... it says it is done with so many
-    std::uint64_t received = 0;   // segments, of which ...
-    std::uint64_t read = 0;       // ... we are done with so many, ...
-    std::uint64_t announced = 0;  // ... and have said of so many
-    std::uint64_t settled = 0;    // of let_go, counted so far
-    LetGo let_go;
-    // Since when an announced segment is awaited, and how many bytes its connection had brought by then.
-    std::optional<std::pair<Clock::time_point, std::uint64_t>> expected;
-    bool is_over_tcp = false;
-    bool greeted = false, greets = false, left = false, lost = false;
-  };
+  using Peer = ZmqLinkPeer;
 
   Result<std::monostate> wait_to_meet(Rank rank, Clock::time_point deadline) {
     if (socket_->settings.while_meeting) socket_->settings.while_meeting();
@@ -358,7 +272,9 @@ class ZmqLink final : public Link {
       return refuse(rank, "has consumed what it was not sent");
     }
     from.consumed = header.consumed;
-    const std::size_t expected_parts = header.kind == SegmentKind::data ? 2 : 1;
+    while (from.kept.size() > from.sent - from.consumed) from.kept.pop_front();
+    const bool has_payload = header.kind == SegmentKind::data || header.kind == SegmentKind::again;
+    const std::size_t expected_parts = has_payload ? 2 : 1;
     if (parts != expected_parts) return refuse(rank, "message of " + std::to_string(parts) + " parts");
     switch (header.kind) {
       case SegmentKind::hello:
@@ -379,14 +295,43 @@ class ZmqLink final : public Link {
         if (header.sequence != from.received) return refuse(rank, "a segment is missing");
         if (from.received - from.announced >= settings().segments)
           return refuse(rank, "sends more than it may");
-        if (payload.size() == 0) return refuse(rank, "empty segment");
-        if (header.checksum != checksum({payload.data<std::byte>(), payload.size()}))
-          return refuse(rank, "payload checksum is wrong");
-        from.expected.reset();
         ++from.received;
-        from.arrived.push_back(std::move(payload));
-        break;
+        return take_payload(header, std::move(payload), from.arrived.emplace_back());
+      case SegmentKind::damaged:
+        return send_again(rank, header.sequence);
+      case SegmentKind::again:
+        if (const auto place = header.sequence - from.read;
+            place < from.arrived.size() && from.arrived[place].empty())
+          return take_payload(header, std::move(payload), from.arrived[place]);
+        return refuse(rank, "sends a segment again that was not asked for");
     }
+  }
+
+  void take_payload(const SegmentHeader& header, zmq::message_t payload, zmq::message_t& place) {
+    Peer& from = *peer(header.from);
+    if (payload.empty()) return refuse(header.from, "empty segment");
+    if (header.checksum == checksum({payload.data<std::byte>(), payload.size()})) {
+      place = std::move(payload);
+      if (from.damages > 0 && std::ranges::none_of(from.arrived, &zmq::message_t::empty)) from.damages = 0;
+    } else if (socket_->settings.resends && ++from.damages <= kMostDamages) {
+      (void)from.out.send(header_for(from, SegmentKind::damaged, header.sequence), zmq::send_flags::dontwait);
+    } else {
+      return refuse(header.from, "payload checksum is wrong");
+    }
+    from.expected.reset();
+    if (from.damages > 0) from.expected.emplace(Clock::now(), 0);
+  }
+
+  void send_again(Rank to, std::uint64_t sequence) {
+    Peer& entry = *peer(to);
+    const std::uint64_t place = sequence - entry.consumed;
+    if (place >= entry.kept.size()) return refuse(to, "asks again for a segment that is not on its way");
+    zmq::message_t payload;
+    payload.copy(entry.kept[place]);
+    zmq::message_t header = header_for(entry, SegmentKind::again, sequence,
+                                       checksum({payload.data<std::byte>(), payload.size()}));
+    if (entry.out.send(header, zmq::send_flags::sndmore | zmq::send_flags::dontwait))
+      (void)entry.out.send(payload, zmq::send_flags::dontwait);
   }
 
   void note_events() {

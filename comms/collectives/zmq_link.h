@@ -26,6 +26,9 @@ struct ZmqLinkSettings {
   std::chrono::milliseconds heartbeat_timeout{60'000};  // a peer that is silent for so long is gone
   std::chrono::milliseconds linger{1'000};              // how long the destructor waits for messages to leave
   std::function<void()> while_meeting{};  // called at least once per second while connect() waits; may throw
+  // Segments are copied and kept, so that one with a damaged payload is sent again. The sender must go on
+  // calling the link until its peers have their sums. All ranks agree on it.
+  bool resends = false;
 };
 
 // A rank's place among peers that exchange segments over ZeroMQ: first it listens, then, when everybody knows

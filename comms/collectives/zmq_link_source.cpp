@@ -12,6 +12,8 @@ class ZmqLinkSource final : public LinkSource {
 
   ZmqLinkSource(ZmqLinkSettings settings, Wrap wrap)
       : settings_(std::move(settings)), wrap_(std::move(wrap)) {
+    settings_.resends = true;
+    settings_.linger = {};  // a link is dropped when its membership is over
     settings_.while_meeting = [this] {
       if (!is_wanted_()) throw Unwanted{};
     };

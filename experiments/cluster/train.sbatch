@@ -4,6 +4,7 @@
 # Submit from the root of a checkout that all nodes see under the same path; DIR must be seen by all of them, too. A job
 # that was ended (its time was up, a node failed) goes on from the newest checkpoint in DIR when it is submitted or
 # queued again. NETWORK=10.0.0.0/16 (or names of interfaces) in the environment chooses the network.
+# If a rank dies, the job resumes by itself, at most RESTARTS (10) times.
 # With a GPU for each rank:
 #   sbatch --ntasks-per-node 4 --gpus-per-node 4 experiments/cluster/train.sbatch CONFIG --run.out DIR --run.device cuda
 #SBATCH --job-name=gossamer
@@ -22,4 +23,16 @@ if [[ -n ${NETWORK:-} ]]; then
   keys+=(--mca btl_tcp_if_include "$NETWORK" --mca oob_tcp_if_include "$NETWORK")
 fi
 # srun, by which mpirun starts the other nodes, would take that for itself up to Slurm 21.08: one core for all ranks.
-exec env -u SLURM_CPUS_PER_TASK mpirun "${keys[@]}" "${GOSSAMER:-build/release/gossamer}" train "$@" --run.resume
+unset SLURM_CPUS_PER_TASK
+
+job=
+trap '[[ -z $job ]] || kill -TERM $job 2>/dev/null || true; wait; exit 143' TERM INT
+for ((restarts = ${RESTARTS:-10}; ; --restarts)); do
+  mpirun "${keys[@]}" "${GOSSAMER:-build/release/gossamer}" train "$@" --run.resume &
+  job=$!
+  status=0
+  wait $job || status=$?
+  # The program's own refusals and failures would only be repeated.
+  if [[ $status == [0234] ]] || ((restarts <= 0)); then exit $status; fi
+  echo "train.sbatch: mpirun has ended with $status; resuming (restarts left: $((restarts - 1)))" >&2
+done

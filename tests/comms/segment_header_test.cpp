@@ -64,7 +64,7 @@ TEST(SegmentHeader, WhatIsNotOneIsRefused) {
   EXPECT_THAT(refused(0, 0), HasSubstr("magic"));
   EXPECT_THAT(refused(4, 1), HasSubstr("version 1"));
   EXPECT_THAT(refused(5, 0), HasSubstr("kind 0"));
-  EXPECT_THAT(refused(5, 6), HasSubstr("kind 6"));
+  EXPECT_THAT(refused(5, 8), HasSubstr("kind 8"));
   EXPECT_THAT(refused(7, 2), HasSubstr("rank 514"));
   const SegmentHeaderBytes bytes = encode_segment_header(kHeader);
   EXPECT_THAT(decode_segment_header(std::span(bytes).first(31), kWorldSize).fault().reason,

@@ -44,10 +44,84 @@ TEST(SurvivingPeers, AKilledPeerIsLeftOutAndJoinsAgainWithTheModel) {
   fleet.expect_others_end(0);
 }
 
+// Stops the run, and expects the files of a simulation of as many rounds.
+void expect_undisturbed(Fleet& fleet, const Words& keys, const TemporaryFolder& folder) {
+  ASSERT_TRUE(fleet.wait_for_rounds(fleet.rounds() + 3)) << fleet.root().output();
+  fleet.root().signal(SIGTERM);
+  const auto summary = fleet.finish();
+  fleet.expect_others_end(0);
+  const auto simulated = run_to_end(
+      {kProgram, "simulate"}, keys + Words{"--run.rounds", summary.at("rounds").dump()}, folder / "simulate");
+  for (const char* field : {"model_sha256", "best_round", "best_test_accuracy"})
+    EXPECT_EQ(summary.at(field), simulated.at(field)) << field;
+  EXPECT_EQ(fleet.rounds(), summary.at("rounds"));
+}
+
+const Words kAllNeeded{"--run.rounds", "100000", "--topology.min_peers", "3"};
+
+TEST(SurvivingPeers, PeersOutliveTheirServerWithTheirResiduals) {
+  const TemporaryFolder folder;
+  const Words keys = kThreePeers + Words{"--topology.name",           "ring", "--compression.up", "top_k",
+                                         "--server.checkpoint_every", "1000"};
+  Fleet fleet(keys + kAllNeeded, folder, kThree);
+  ASSERT_TRUE(fleet.wait_for_rounds(20)) << fleet.root().output();
+  fleet.root().signal(SIGKILL);
+  Fleet::expect_end(fleet.root(), 128 + SIGKILL);
+  const std::string metrics = read_file(fleet.out() / "metrics.jsonl");
+  const std::int64_t before = fleet.rounds();
+  fleet.restart_root({"--run.resume"});
+  ASSERT_TRUE(fleet.wait_for_rounds(before + 1)) << fleet.root().output();
+  expect_undisturbed(fleet, keys, folder);
+  // These rounds were not made again: their lines have the same times.
+  const std::size_t kept = metrics.size() / 2;
+  EXPECT_EQ(read_file(fleet.out() / "metrics.jsonl").substr(0, kept), metrics.substr(0, kept));
+}
+
+// The others wait for it, so every round has all three.
+TEST(SurvivingPeers, APeerOfCommonStepsComesBackWithTheOptimizersState) {
+  const TemporaryFolder folder;
+  const Words keys = kThreePeers + Words{"--topology.name",
+                                         "ring",
+                                         "--algorithm.name",
+                                         "sync_sgd",
+                                         "--client.optimizer",
+                                         "adam",
+                                         "--client.local_steps",
+                                         "3",
+                                         "--algorithm.sync_sgd.factors",
+                                         "never"};
+  Fleet fleet(keys + kAllNeeded, folder, kThree);
+  ASSERT_TRUE(fleet.wait_for_rounds(5)) << fleet.root().output();
+  fleet.client(0).signal(SIGKILL);
+  Fleet::expect_end(fleet.client(0), 128 + SIGKILL);
+  fleet.restart_client(0);
+  expect_undisturbed(fleet, keys, folder);
+}
+
+// The second checkpoint lacks the momentum of client 2.
+TEST(SurvivingPeers, ARunIsResumedWithFewerPeersAndThenWithAll) {
+  const TemporaryFolder folder;
+  Fleet fleet(kEndless + Words{"--topology.name", "ring", "--algorithm.name", "sync_sgd", "--client.momentum",
+                               "0.9", "--client.local_steps", "3", "--compression.up", "one_bit"},
+              folder, kThree);
+  for (const int peers : {3, 2, 3}) {
+    if (fleet.rounds() > 0) {
+      fleet.restart_root({"--run.resume", "--server.peers_timeout_s", peers == 2 ? "0" : "1000"});
+      for (int k = 0; k < peers; ++k) fleet.restart_client(k);
+    }
+    ASSERT_TRUE(fleet.wait_for_rounds(fleet.rounds() + 3)) << fleet.root().output();
+    fleet.root().signal(SIGTERM);
+    EXPECT_EQ(fleet.finish().at("stopped_by"), "signal");
+    fleet.expect_others_end(0);
+    EXPECT_EQ(fleet.last_round().at("clients"), peers);
+  }
+}
+
 TEST(SurvivingPeers, AHangingPeerIsLeftOutAndTooFewEndTheRun) {
   const TemporaryFolder folder;
-  Fleet fleet(kEndless + Words{"--topology.name", "all_to_all", "--server.client_timeout_s", "5"}, folder,
-              kThree);
+  Fleet fleet(kEndless + Words{"--topology.name", "all_to_all", "--server.client_timeout_s", "5",
+                               "--server.peers_timeout_s", "0"},
+              folder, kThree);
   ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
   fleet.client(1).signal(SIGSTOP);
   ASSERT_TRUE(fleet.wait_for_clients(2)) << fleet.root().output();
@@ -64,10 +138,9 @@ TEST(SurvivingPeers, OtherFeaturesAreRefusedByName) {
       {{"simulate", "--topology.name", "ring"}, "gossamer client"},
       {{"server"}, "topology.name = parameter_server"},
       {{"server", "--topology.name", "ring", "--data.clients", "1"}, "at most data.clients"},
-      {{"server", "--topology.name", "ring", "--algorithm.name", "sync_sgd"}, "algorithm.name = sync_sgd"},
-      {{"server", "--topology.name", "ring", "--compression.up", "top_k"}, "compression.up = top_k"},
-      {{"server", "--topology.name", "ring", "--client.momentum", "0.9", "--client.optimizer_state", "keep"},
-       "client.optimizer_state = keep"},
+      {{"server", "--topology.name", "ring", "--algorithm.name", "sync_sgd", "--algorithm.sync_sgd.factors",
+        "shorter"},
+       "algorithm.sync_sgd.factors = shorter"},
       {{"server", "--topology.name", "ring", "--privacy.mechanism", "gaussian", "--privacy.placement",
         "client", "--privacy.noise_multiplier", "1", "--privacy.clip_norm", "1"},
        "privacy.placement = client"},
@@ -76,7 +149,7 @@ TEST(SurvivingPeers, OtherFeaturesAreRefusedByName) {
     Process process(Words{kProgram} + words + Words{"--topology.min_peers", "2", "--dry-run"},
                     folder / "log");
     EXPECT_EQ(process.wait(kLimit), 2) << process.output();
-    EXPECT_THAT(process.output(), HasSubstr("topology.min_peers = 2: "));
+    EXPECT_THAT(process.output(), HasSubstr("topology.min_peers = 2"));
     EXPECT_THAT(process.output(), HasSubstr(says));
     EXPECT_EQ(std::ranges::count(process.output(), '\n'), 1) << process.output();
   }

@@ -1,6 +1,6 @@
 # Several hosts on one machine; skipped where the kernel does not permit that, or without Slurm.
 if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
-  foreach(script hosts kills slow_line slurm)
+  foreach(script hosts kills slow_line slurm dead_rank)
     add_test(NAME network.${script} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}_test.sh)
     set_tests_properties(network.${script} PROPERTIES LABELS "integration;slow" TIMEOUT 1200 SKIP_RETURN_CODE 77
                          RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
@@ -11,6 +11,9 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
                          RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
   endforeach()
   set_tests_properties(network.idle PROPERTIES LABELS "integration;slow")
+  add_test(NAME network.mortal_ring COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mortal_ring_test.py)
+  set_tests_properties(network.mortal_ring PROPERTIES LABELS "integration;slow" TIMEOUT 1200 SKIP_RETURN_CODE 77
+                       RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
   add_test(NAME network.status_page COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/status_page_test.py)
   set_tests_properties(network.status_page PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77
                        ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)

@@ -3,7 +3,12 @@ gossamer_test(peer_tests LABELS unit
           public_copies_test.cpp shared_scaler_mean_test.cpp meeting_point_test.cpp gaia_centre_test.cpp
   LINKS gossamer_peers)
 gossamer_test(membership_tests LABELS unit SOURCES membership_test.cpp mortal_peers.cpp meeting_members_test.cpp
+  repeatable_mean_test.cpp
   LINKS gossamer_peers)
+gossamer_test(loop_meeting_tests LABELS unit SOURCES loop_meeting_test.cpp LINKS gossamer_peers)
+if(GOSSAMER_HAVE_ZMQ)
+  gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES damaged_sums_test.cpp LINKS gossamer_peers)
+endif()
 if(GOSSAMER_WITH_TORCH)
   gossamer_test(peer_process_tests TORCH LABELS unit SOURCES peer_process_test.cpp LINKS gossamer_engine gossamer_peer_process)
 endif()

@@ -26,6 +26,7 @@ class MeetingMembers : public ::testing::Test {
   Options make_options() const {
     auto schema = std::make_shared<OptionSchema>(server_options({}).schema());
     schema->add(integer_option("topology.min_peers", 0, ""));
+    schema->add(real_option("server.peers_timeout_s", 1e6, "").local());
     Options options(schema);
     for (const auto& [key, value] :
          std::map<std::string, std::string>{{"topology.name", "ring"},
@@ -127,13 +128,31 @@ TEST_F(MeetingMembers, ANewcomerIsNotWaitedForInTheRoundBeforeItsFirst) {
   EXPECT_THAT(asked_of(4), ::testing::ElementsAre("verdict 2", "show 2"));
 }
 
+TEST_F(MeetingMembers, PeersThatWereAllCutOffReportTheirRoundAgain) {
+  vote({0, 1, 2}, 1, 1);
+  for (const ClientId client : {0, 1, 2}) die(client);
+  for (const ClientId client : {1, 2}) {
+    arrive(client, static_cast<Rank>(client) + 4);
+    be_ready(client, Mark{1, 0});
+  }
+  report({1, 2}, 1);
+  show(1, 1);
+  vote({1, 2}, 2, 2);
+  report({1, 2}, 2);
+  show(1, 2);
+  EXPECT_EQ(run(), "rounds");
+  EXPECT_EQ(transport_.count(FrameType::report, 6), 1);
+  EXPECT_THAT(asked_of(5), ::testing::ElementsAre("show 1", "verdict 2", "show 2"));
+}
+
 TEST_F(MeetingMembers, TooFewPeersEndTheRunAlsoForANewcomerThatWaits) {
+  options_.set("server.peers_timeout_s", "0");
   die(0);
-  arrive(0, 4);
+  say(encode_hello(0, 0, {options_.digest(), coordinator_.model()->layout->fingerprint()}));
   die(1);
   EXPECT_THAT([&] { run(); },
               ::testing::ThrowsMessage<RunError>(::testing::HasSubstr("1 of 3 peers are left")));
-  EXPECT_EQ(transport_.count(FrameType::finish, 4), 1);
+  EXPECT_EQ(transport_.count(FrameType::finish, 1), 1);
 }
 
 }  // namespace

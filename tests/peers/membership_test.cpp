@@ -52,9 +52,9 @@ TEST(Memberships, SurvivorsHoldTheMeanOfOneSetWheneverAPeerDies) {
   std::map<std::string, int> seen;
   for (std::uint64_t seed = 0; seed < seeds; ++seed)
     ASSERT_EQ(testing::tell_story_of_sums(seed, seen), "") << "seed " << seed;
-  for (const char* event :
-       {"call", "ready", "membership", "state segment", "segment", "vote", "verdict", "death", "hang",
-        "damage", "restart", "newcomer", "missed verdict", "smaller sum"}) {
+  for (const char* event : {"call", "ready", "membership", "state segment", "segment", "vote", "verdict",
+                            "death", "hang", "damage", "restart", "newcomer", "missed verdict", "smaller sum",
+                            "left behind", "gather", "reduce_scatter"}) {
     EXPECT_GT(seen[event], 0) << event;
     RecordProperty(event, seen[event]);
   }
@@ -98,6 +98,36 @@ TEST(Memberships, AnOldStateNeverReplacesALostOne) {
   const auto actions = keeper.lost(2);
   ASSERT_EQ(actions.size(), 1U);
   EXPECT_TRUE(std::holds_alternative<Keeper::StateIsLost>(actions[0]));
+}
+
+TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
+  Keeper keeper(1, {0});
+  keeper.begin_with(kFirstMark);
+  for (const ClientId id : {0, 1}) keeper.came(id);
+  keeper.heard(Ready{1, "late", Mark{9, 9}, 4});
+  const Membership formed = orders_in<Membership>(keeper.heard(ready_of(0))).at(0);
+  EXPECT_EQ(formed.state, kFirstMark);
+  EXPECT_TRUE(formed.copies);
+}
+
+TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
+  Keeper keeper = keeper_of_three(1);
+  all_vote(keeper);
+  for (const ClientId id : {0, 1, 2}) keeper.lost(id);
+  Member member(0);
+  member.hold(kFirstMark);
+  member.heard(Call{});
+  member.listening("here");
+  member.heard(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstMark});
+  member.connected();
+  member.summed(5);
+  member.reconnected();
+  member.heard(orders_in<Call>(keeper.came(0)).at(0));
+  const Membership formed = orders_in<Membership>(keeper.heard(member.listening("there"))).at(0);
+  EXPECT_FALSE(formed.copies);
+  member.heard(formed);
+  EXPECT_EQ(member.duty(), Member::Duty::apply);
+  EXPECT_EQ(member.state(), kFirstMark.next(5));
 }
 
 TEST(Memberships, ThePeerThatAllBrokenLinksHaveInCommonIsExpelled) {

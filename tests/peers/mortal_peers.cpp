@@ -2,16 +2,17 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <deque>
 #include <set>
 #include <stdexcept>
 #include <vector>
 
 #include "comms/codec.h"
-#include "comms/topologies/methods.h"
 #include "core/rng.h"
 #include "peers/membership_keeper.h"
 #include "peers/surviving_sums.h"
+#include "tests/peers/mean_ring.h"
 
 namespace gossamer::testing {
 namespace {
@@ -19,6 +20,7 @@ namespace {
 using membership::Keeper;
 
 constexpr Round kStorySteps = 6;
+constexpr int kMostMortals = 6;
 constexpr std::array kKindsOfFrame{"call",    "ready", "membership", "state segment",
                                    "segment", "vote",  "verdict"};
 
@@ -101,11 +103,14 @@ struct Life final : LinkSource {
   Wires& wires;
   std::string address;
   std::function<bool()> passes;
+  std::optional<RepeatableMean> mean;
   std::optional<SurvivingSums> sums;
   std::deque<Frame> up, down;
   bool is_alive = true, is_connected = false, is_missed = false, is_copying = false;
+  bool is_cut_off = false, has_verdict = false;
   Round step = -1;
   FloatBuffer state, input;
+  FloatBuffer residual, next_residual;  // as they have to be
   std::map<Round, FloatBuffer> history;
 };
 
@@ -114,14 +119,18 @@ class Story {
   Story(std::uint64_t seed, std::map<std::string, int>& seen)
       : rng_(seed, Purpose::test),
         seen_(seen),
-        count_(2 + draw(5)),
+        count_(2 + draw(kMostMortals - 1)),
         least_(1 + draw(count_)),
         immortal_(draw(count_)),
-        floats_(draw(3) == 0 ? 1100 : 12),  // a ring sums short vectors in one exchange
+        floats_(draw(3) == 0 ? 1100 : 18),  // a ring sums short vectors in one exchange
         damages_(draw(Keeper::kAttempts)),
-        restarts_(draw(3)) {
-    const Options none(std::make_shared<OptionSchema>());
-    topology_ = draw(2) == 0 ? make_ring(none) : make_all_to_all(none);
+        restarts_(draw(3)),
+        cuts_(draw(3)),
+        options_(draw_options()),
+        compresses_(options_.text("compression.up") != "none"),
+        layout_({{"values", {static_cast<std::int64_t>(floats_) - kMostMortals}, 0, 0, TensorRole::parameter},
+                 {"who", {kMostMortals}, 0, 0, TensorRole::buffer}}),
+        topology_(topologies().make(options_)) {
     for (int kill = draw(4); kill >= 0; --kill)
       kills_.emplace(kKindsOfFrame.at(static_cast<std::size_t>(draw(kKindsOfFrame.size()))),
                      draw(2 * count_));
@@ -146,7 +155,11 @@ class Story {
         start_keeper();
       } else if (!at(id).is_alive) {
         mourn(id);
+      } else if (cuts_ > 0 && id != immortal_ && at(id).is_connected && draw(100 * count_) == 0) {
+        cut_off(id);
       } else if (!at(id).is_connected) {
+        if (at(id).is_cut_off && draw(40) > 0) continue;
+        at(id).is_cut_off = false;
         at(id).is_connected = true;
         at(id).sums->reconnected();
         perform(keeper_->came(id));
@@ -162,6 +175,27 @@ class Story {
   int draw(int bound) { return static_cast<int>(rng_.below(static_cast<std::uint64_t>(bound))); }
   Life& at(ClientId id) { return *lives_.at(static_cast<std::size_t>(id)); }
 
+  Options draw_options() {
+    const bool is_ring = draw(2) == 0;
+    mean_ring::Keys keys{{"topology.name", is_ring ? "ring" : "all_to_all"}};
+    if (draw(2) == 0) {
+      const bool can_scatter = is_ring && count_ > 2;
+      keys["compression.up"] = "one_bit";
+      keys["compression.all_reduce"] = can_scatter && draw(2) == 0 ? "reduce_scatter" : "gather";
+    }
+    return mean_ring::options_of(keys);
+  }
+
+  // A living peer loses its connection to the keeper.
+  void cut_off(int id) {
+    --cuts_;
+    at(id).is_cut_off = true;
+    at(id).is_connected = false;
+    at(id).up.clear();
+    at(id).down.clear();
+    perform(keeper_->lost(id));
+  }
+
   Life& begin_life(int id) {
     lives_[static_cast<std::size_t>(id)] = std::make_unique<Life>(wires_);
     Life& life = at(id);
@@ -172,11 +206,11 @@ class Story {
       ++seen_["damage"];
       return false;
     };
-    life.sums.emplace(
-        *topology_, life,
-        SurvivingSums::Surroundings{
-            id, 0, floats_, [&life] { return life.state; },
-            [&life](const Frame& frame) { life.up.push_back(frame); }, [] { return true; }});
+    if (compresses_) life.mean.emplace(options_, layout_, *topology_, id, count_);
+    life.sums.emplace(*topology_, life,
+                      SurvivingSums::Surroundings{id, 0, 2 * floats_ + 1000, [&life] { return life.state; },
+                                                  [&life](const Frame& frame) { life.up.push_back(frame); },
+                                                  [] { return true; }, life.mean ? &*life.mean : nullptr});
     return life;
   }
 
@@ -224,6 +258,7 @@ class Story {
     if (upwards) return perform(keeper_->heard(membership::decode_answer(frame).value()));
     promise(life.sums->heard(frame).ok(), "an order is refused");
     if (frame.header.type == FrameType::roster) life.is_copying = frame.header.weight > 0;
+    if (frame.header.type == FrameType::order) life.has_verdict = true;
   }
 
   void perform(const Keeper::Actions& actions) {
@@ -234,26 +269,40 @@ class Story {
     }
   }
 
-  // Whole numbers, so that sums are exact. The first elements show who is in a sum.
+  // Whole numbers, so that sums are exact. The last elements show who is in a sum.
+  std::size_t place_of(int id) const { return layout_.parameter_count() + static_cast<std::size_t>(id); }
   float input_of(int id, Round step, std::size_t i) const {
-    if (std::cmp_less(i, count_)) return std::cmp_equal(i, id) ? 1.0F : 0.0F;
+    if (i >= place_of(0)) return i == place_of(id) ? 1.0F : 0.0F;
     return static_cast<float>((id + 1) * (step + static_cast<Round>(i % 17)));
+  }
+
+  // However often the step is repeated, a gathered input is compressed as if it were once.
+  void start_step(int id) {
+    Life& life = at(id);
+    life.is_copying = false;
+    life.input.resize(floats_);
+    for (std::size_t i = 0; i < floats_; ++i) life.input[i] = input_of(id, life.step + 1, i);
+    FloatBuffer& arriving = arriving_[{id, life.step + 1}] = life.input;
+    if (!compresses_) return life.sums->start(life.input);
+    life.sums->start_mean(life.input, 1, {life.step + 1});
+    const auto compressor = up_compressors().make(options_, layout_);
+    life.residual.resize(compressor->state_floats(), 0.0F);
+    life.next_residual = life.residual;
+    const Compressed message = compressor->compress({nullptr, life.input}, life.next_residual, {}, rng_);
+    promise(compressor->decompress(message, arriving).ok(), "an invalid message");
   }
 
   void work(int id) {
     Life& life = at(id);
-    if (life.sums->is_at_rest()) {
-      life.is_copying = false;
-      life.input.resize(floats_);
-      for (std::size_t i = 0; i < floats_; ++i) life.input[i] = input_of(id, life.step + 1, i);
-      life.sums->start(life.input);
-    }
+    if (life.sums->is_at_rest()) start_step(id);
     SurvivingSums::Outcome outcome = life.sums->progress();
     if (!life.is_alive) return;
     if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
-      apply(id, counted->sum);
+      if (!std::exchange(life.has_verdict, false)) ++seen_["missed verdict"];
+      apply(id, *counted);
     } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
-      ++seen_[life.step < 0 ? "newcomer" : "missed verdict"];
+      ++seen_[life.step < 0 ? "newcomer" : "left behind"];
+      life.residual.clear();
       promise(adopted->step > life.step, "a survivor loses a step");
       life.step = adopted->step;
       life.state = std::move(adopted->state);
@@ -268,30 +317,47 @@ class Story {
     }
   }
 
-  void apply(int id, std::span<const float> sum) {
+  void apply(int id, const SurvivingSums::Counted& counted) {
+    const std::span<const float> sum = counted.sum;
     Life& life = at(id);
     ++life.step;
+    life.residual = life.next_residual;
     std::vector<int> set;
     for (int other = 0; other < count_; ++other) {
-      if (sum[static_cast<std::size_t>(other)] != 0) set.push_back(other);
+      if (sum[place_of(other)] != 0) set.push_back(other);
     }
     promise(std::ssize(set) >= least_ && std::ranges::count(set, id) == 1, "a sum of the wrong peers");
+    promise(std::ssize(set) == counted.members, "a wrong number of members");
     if (std::ssize(set) < count_) ++seen_["smaller sum"];
-    for (std::size_t i = 0; i < floats_; ++i) {
-      float expected = 0;
-      for (const int other : set) expected += input_of(other, life.step, i);
-      if (sum[i] != expected) promise(false, "not the sum of one set");
-      life.state[i] += sum[i] / static_cast<float>(set.size());
+    const std::string& form = options_.text("compression.all_reduce");
+    if (compresses_) ++seen_[form];
+    FloatBuffer expected(floats_, 0.0F);
+    for (const int other : set) {
+      const FloatBuffer& arriving = arriving_.at({other, life.step});
+      for (std::size_t i = 0; i < floats_; ++i) expected[i] += arriving[i];
     }
+    const auto members = static_cast<float>(set.size());
+    for (std::size_t i = 0; i < floats_; ++i) {
+      const bool is_known = form != "reduce_scatter" || i >= place_of(0);
+      const bool fits =
+          compresses_ ? std::abs(sum[i] * members - expected[i]) < 1e-3F : sum[i] == expected[i];
+      if (is_known && !fits) promise(false, "not the sum of one set");
+      life.state[i] += sum[i];
+    }
+    life.state.push_back(members);  // a state of any length
   }
 
   Rng rng_;
   std::map<std::string, int>& seen_;
   const int count_, least_, immortal_;
   const std::size_t floats_;
-  int damages_, restarts_;
+  int damages_, restarts_, cuts_;
+  const Options options_;
+  const bool compresses_;
+  const ParameterLayout layout_;
+  const std::unique_ptr<Topology> topology_;
+  std::map<std::pair<int, Round>, FloatBuffer> arriving_;  // each peer's input, as the others get it
   std::multimap<std::string, int> kills_;  // the kind of frame, and how many of them pass before
-  std::unique_ptr<Topology> topology_;
   Wires wires_;
   std::vector<std::unique_ptr<Life>> lives_;
   std::optional<Keeper> keeper_;

@@ -31,6 +31,7 @@ ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
 OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
 SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all")
+SURVIVING_SUMS = ("ring", "all_to_all")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
@@ -139,6 +140,7 @@ class Trial:
 
     def words_for(self, run):
         has_folder = not isinstance(run, Simulation) and not self.plan.peers and self.draw.has_state_dir
+        has_folder = has_folder and not self.plan.stages
         return ["--client.state_dir", f"{run.out}-states"] * has_folder
 
     def straight(self, way):
@@ -162,8 +164,10 @@ class Trial:
 
     def elsewhere(self, way, expected):
         summary = self.straight(way)
+        measures_cuts = self.plan.stages and not self.plan.keys["pipeline.cuts"]
         if summary and not goes_by_the_clock(self.plan) and not has_virtual_absences(self.plan):
-            differ(summary, expected, RESULT + ("epsilon",) + (() if expected["faults"] else TRAFFIC))
+            traffic = () if expected["faults"] or measures_cuts else TRAFFIC
+            differ(summary, expected, RESULT + ("epsilon",) + traffic)
             self.note(f"{way.name} compared")
         return summary
 
@@ -186,8 +190,11 @@ class Trial:
     def interrupted(self, way, killed, expected):
         rng = self.draw.rng(f"{way.name} {killed}")
         round_ = rng.randint(1, expected["rounds"] - 2)
-        one_server = not self.plan.peers and self.plan.number("server.shards") == 1
-        clients_stay = way is Fleet and one_server and rng.random() < 0.4
+        one_server = not self.plan.peers and not self.plan.stages and self.plan.number("server.shards") == 1
+        has_journal = one_server or self.plan.number("server.replicas") > 0
+        clients_stay = way is Fleet and has_journal and rng.random() < 0.4
+        if "--topology.min_peers" in self.words:
+            clients_stay = killed and rng.random() < 0.7
         with self.open(way, "killed" if killed else "stopped") as run:
             end = self.interrupt_and_resume(run, killed, clients_stay, round_)
         may_lose_states = way is Fleet and not clients_stay and not self.words_for(run)
@@ -226,14 +233,23 @@ class Trial:
         self.verdict.keys["model.initial"] = "simulate-first/model.pt"
         self.words = as_words(self.verdict.keys)
 
-    def variant(self, way, key, value):
-        """A key that only this way knows. Its run has no simulation to equal, but has to resume to its own model."""
+    def variant(self, way, key, value, expected=None):
+        """A key that only this way knows. Its run has to resume to its own model, and to equal `expected`."""
         words, self.words = self.words, with_key(self.words, key, value)
         self.prefix = f"{key}-"
         if summary := self.check(f"{way.name} with {key} = {value}", self.straight, way):
             self.verdict.variants[key] = value
+            if expected:
+                self.check(f"{way.name} with {key} = {value}", differ, summary, expected, RESULT + TRAFFIC)
             self.resumed(way, summary)
         self.words, self.prefix = words, ""
+
+    def with_surviving_sums(self, expected):
+        """Without a loss topology.min_peers changes nothing, but that gradients never travel as factors."""
+        is_same = not (goes_by_the_clock(self.plan) or has_virtual_absences(self.plan)
+                       or self.plan.keys.get("algorithm.sync_sgd.factors", "never") != "never")
+        least = self.draw.pick("min_peers", [1, int(self.plan.number("data.clients"))])
+        self.variant(Fleet, "topology.min_peers", least, expected if is_same else None)
 
     def run(self, ways):
         self.plan = self.check("--dry-run", self.make_plan)
@@ -253,10 +269,14 @@ class Trial:
                 self.resumed(way, summary)
         if {"mpirun compared", "ZeroMQ compared"} <= set(self.verdict.counts):
             self.note("one model in all three ways")
+        if self.plan.stages:
+            return self.note("ran as pipelines")
         if ways and self.plan.keys["data.dataset"] == "csv" and self.draw.rng("data.own").random() < OWN_DATA_SHARE:
             self.variant(Fleet, "data.own", "true")
         if ways and self.plan.keys["topology.name"] in SUMS:
             self.variant(Cluster, "topology.name", "mpi_allreduce")
+        if ways and self.plan.keys["topology.name"] in SURVIVING_SUMS:
+            self.with_surviving_sums(expected)
 
 
 def with_key(words, key, value):

@@ -1,0 +1,99 @@
+#include "peers/earlier_rounds.h"
+
+#include <stdexcept>
+#include <system_error>
+#include <utility>
+
+#include "core/error.h"
+#include "core/files.h"
+#include "core/logging.h"
+
+namespace gossamer {
+namespace {
+
+// RunKeeper asks for the model of a recorded round only if that round is the best so far.
+class BestModel final : public VersionedModel {
+ public:
+  explicit BestModel(std::shared_ptr<const Parameters> model) : model_(std::move(model)) {}
+
+  Round version() const noexcept override { return 0; }
+  const std::shared_ptr<const Parameters>& model() const override { return model_; }
+  void save(CheckpointWriter&) override { throw std::logic_error("BestModel: not for checkpoints"); }
+  void restore(const CheckpointReader&) override { throw std::logic_error("BestModel: not for checkpoints"); }
+
+ private:
+  std::shared_ptr<const Parameters> model_;
+};
+
+void remove_if_there(const std::filesystem::path& file) {
+  std::error_code ignored;
+  std::filesystem::remove(file, ignored);
+}
+
+}  // namespace
+
+EarlierRounds::EarlierRounds(const RunFolder& folder, bool resumes)
+    : metrics_file_(folder.checkpoint_dir() / "earlier_metrics.jsonl"),
+      best_file_(folder.checkpoint_dir() / "best.ckpt") {
+  if (!resumes) end();
+  if (!std::filesystem::exists(best_file_)) return;
+  try {
+    const CheckpointReader reader(best_file_);
+    best_round_ = reader.pod<Round>("round");
+    const auto model = reader.floats("model");
+    best_.assign(model.begin(), model.end());
+    // A copy that exists is from a process that died before its peers had come.
+    if (!std::filesystem::exists(metrics_file_)) write_atomically(metrics_file_, read_text(folder.metrics()));
+    rounds_ = read_metrics(metrics_file_);
+    has_best_file_ = true;
+  } catch (const FileError& error) {
+    log_warning(std::string(error.what()) + "; the run goes on from its checkpoint");
+  }
+}
+
+bool EarlierRounds::lead_to(Round round, Round checkpoint) const {
+  const Round last = rounds_.empty() ? 0 : rounds_.back().round;
+  return has_best_file_ && last >= checkpoint && (round == last || round == last + 1);
+}
+
+Round EarlierRounds::record_again(Round round, const VersionedModel& checkpoint, RunKeeper& keeper) {
+  auto model = std::make_shared<Parameters>(*checkpoint.model());
+  if (best_.size() == model->values.size()) model->values = std::exchange(best_, {});
+  const BestModel best(std::move(model));
+  Round version = checkpoint.version();
+  for (const RoundMetrics& metrics : std::exchange(rounds_, {})) {
+    if (metrics.round <= version || metrics.round >= round) continue;
+    keeper.commit_again(metrics, best);
+    version = metrics.round;
+  }
+  remove_if_there(metrics_file_);
+  return version;
+}
+
+void EarlierRounds::drop() {
+  rounds_.clear();
+  best_ = {};
+  write_best(0, {});
+  remove_if_there(metrics_file_);
+}
+
+void EarlierRounds::follow(const RunKeeper& keeper, const VersionedModel& subject) {
+  // A round of an earlier process is in the file or in the checkpoint.
+  if (keeper.best_round() > best_round_ && keeper.best_round() == subject.version())
+    write_best(subject.version(), subject.model()->values);
+}
+
+void EarlierRounds::end() const {
+  remove_if_there(best_file_);
+  remove_if_there(metrics_file_);
+}
+
+void EarlierRounds::write_best(Round round, std::span<const float> model) {
+  CheckpointWriter writer;
+  writer.add_pod("round", round);
+  writer.add_floats("model", model);
+  writer.commit(best_file_);
+  best_round_ = round;
+}
+
+}  // namespace gossamer

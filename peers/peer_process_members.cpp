@@ -1,0 +1,141 @@
+// The part of PeerProcess that topology.min_peers adds: it drives SurvivingSums.
+#include <algorithm>
+#include <utility>
+
+#include "client/trainers/gradient_compression.h"
+#include "comms/codec.h"
+#include "core/checksum.h"
+#include "core/logging.h"
+#include "peers/peer_coordinator.h"
+#include "peers/peer_process.h"
+
+namespace gossamer {
+namespace {
+
+// The longest wait on one connection while the other may bring something.
+constexpr std::chrono::milliseconds kTurnOfSums{5};
+
+}  // namespace
+
+void PeerProcess::begin_surviving() {
+  const auto read_state = [this] {
+    const auto model = protocol_->model_of(self()).values();
+    FloatBuffer all(model.begin(), model.end());
+    for (const FloatBuffer& part : protocol_->state_of(self()))
+      all.insert(all.end(), part.begin(), part.end());
+    return all;
+  };
+  const auto keeps_waiting = [this] {
+    pump_all();
+    return !is_called_off();
+  };
+  // The model, and a trainer's moments, residuals and count of steps.
+  const std::size_t most_floats = (kMostPeerVectors + 1) * client_.model().layout()->size() + 1;
+  sums_.emplace(*topology_, *place_.links,
+                SurvivingSums::Surroundings{self(), run_id_, most_floats, read_state,
+                                            [this](const Frame& frame) { place_.network->tell(frame); },
+                                            keeps_waiting, protocol_->repeatable_mean(self())});
+}
+
+// Returns false if the peer is free to train. So it answers a call between two rounds of work, and nobody
+// waits on a link for a peer that trains.
+bool PeerProcess::tend_sums() {
+  repeat_report();
+  if (sums_->is_at_rest()) return false;
+  SurvivingSums::Outcome outcome;
+  try {
+    outcome = sums_->progress(Clock::now() + kTurnOfSums);
+  } catch (const RunError& error) {
+    perform(protocol_->failed(self(), error.what()));
+    throw;
+  }
+  if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
+    apply(*counted);
+  } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
+    const Compressed state = as_they_are(SharedFloats::of(std::move(adopted->state)));
+    begin_anew(encode_model(run_id_, adopted->step, self(), kStateOfAnotherPeer, state));
+  } else if (sums_->waits_for_keeper()) {
+    pump(Clock::now() + kTurnOfSums);
+  }
+  return true;
+}
+
+// A round changes the trainer's state only when it counts. Until then newcomers and checkpoints get that of
+// the round before, and a round of common steps can begin again.
+TrainingState* PeerProcess::begin_trial(const PeerProtocol::Train& work) {
+  is_work_outdated_ = false;
+  if (exchanges_gradients_ && std::exchange(exchange_link_, sums_->links_made()) != sums_->links_made())
+    begin_exchange(sums_->collective());
+  if (work.state == nullptr) return nullptr;
+  trial_state_ = *work.state;
+  return &trial_state_;
+}
+
+bool PeerProcess::is_trial_void() const {
+  return sums_ && (is_work_outdated_ || (exchanges_gradients_ && !sums_->is_at_rest()));
+}
+
+void PeerProcess::vote_for(PrivateUpdate update) {
+  update.bring_to_host();
+  const std::uint64_t checksum = checksum_of(std::as_bytes(std::span(update.values)));
+  common_update_ = std::move(update);
+  sums_->vote(checksum, exchange_->take_bytes());
+}
+
+void PeerProcess::apply(const SurvivingSums::Counted& counted) {
+  protocol_->state_of(self()) = std::exchange(trial_state_, {});
+  if (exchanges_gradients_) {
+    work_.pop_front();
+    return perform(protocol_->trained(self(), *std::exchange(common_update_, std::nullopt), counted.bytes));
+  }
+  std::ranges::copy(counted.sum, summed_.begin());
+  perform(protocol_->summed(self(), counted.bytes));
+}
+
+// Another peer's optimizer state serves this one too, but its residual would be sent twice.
+void PeerProcess::begin_anew(const Frame& model) {
+  work_.clear();
+  is_work_outdated_ = true;
+  last_report_.reset();
+  perform(protocol_->heard(model));
+  if (model.header.sequence != kStateOfAnotherPeer) return;
+  if (RepeatableMean* const mean = protocol_->repeatable_mean(self())) static_cast<void>(mean->restore({}));
+  TrainingState& state = protocol_->state_of(self());
+  if (!compresses_gradients(options_)) return;
+  TrainingState zeros;
+  exchange_settings(options_, client_.model()).compression->end_round(zeros);
+  if (state.size() >= zeros.size()) std::ranges::move(zeros, state.begin());
+}
+
+// Returns whether the frame needs nothing more.
+bool PeerProcess::take_order(const Frame& frame) {
+  if (frame.header.type == FrameType::model) {
+    sums_->hold({frame.header.round, 0});
+    begin_anew(frame);
+    return true;
+  }
+  if (!membership::is_order(frame.header.type)) return false;
+  if (const auto heard = sums_->heard(frame); !heard) log_warning("dropped a frame: " + heard.fault().reason);
+  return true;
+}
+
+// The recorder asks a peer that has reported for its model, so that must be the members' by now.
+void PeerProcess::repeat_report() {
+  if (!owed_report_ || !sums_->is_up_to_date()) return;
+  const Round round = *std::exchange(owed_report_, std::nullopt);
+  const bool took_part = last_report_ && last_report_->header.round == round;
+  place_.network->tell(took_part ? *last_report_
+                                 : encode_report(run_id_, {{.client = self(), .round = round}}));
+}
+
+void PeerProcess::register_again(const Fault& loss) {
+  log_warning("the server is lost: " + loss.reason +
+              "; waiting for client.server_timeout_s = " + options_.raw("client.server_timeout_s"));
+  sums_->reconnected();
+  owed_report_.reset();
+  const auto& state = sums_->state();
+  if (!place_.register_again(self(), state ? std::optional(state->step) : std::nullopt)) end_ = "signal";
+  last_heard_ = Clock::now();
+}
+
+}  // namespace gossamer

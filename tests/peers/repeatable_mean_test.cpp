@@ -1,0 +1,68 @@
+#include "peers/repeatable_mean.h"
+
+#include <gmock/gmock.h>
+
+#include <numeric>
+
+#include "tests/peers/mean_ring.h"
+
+namespace gossamer {
+namespace {
+
+using ::testing::Each;
+using ::testing::ElementsAreArray;
+
+// Peer 1 of 3, after a mean that has counted.
+class RepeatableMeans : public ::testing::TestWithParam<const char*> {
+ protected:
+  RepeatableMeans() {
+    compress(mean_.attempt(1, 3));
+    mean_.commit();
+    counted_.assign(mean_.residual().begin(), mean_.residual().end());
+  }
+
+  static void compress(CompressedMean& attempt) {
+    FloatBuffer values(mean_ring::kUpdateFloats);
+    std::iota(values.begin(), values.end(), 1.0F);
+    attempt.begin(values, 1, {1});
+    attempt.outgoing(0, attempt.routes().stages[0].sends[0]);
+  }
+
+  const Options options_ =
+      mean_ring::options_of({{"compression.up", "top_k"}, {"compression.all_reduce", GetParam()}});
+  const ParameterLayout layout_ = mean_ring::layout();
+  const std::unique_ptr<Topology> ring_ = topologies().make(options_);
+  RepeatableMean mean_{options_, layout_, *ring_, 1, 3};
+  FloatBuffer counted_;
+};
+
+TEST_P(RepeatableMeans, ARepetitionBeginsWithTheResidualThatCounted) {
+  ASSERT_GT(std::ranges::max(counted_), 0);
+  compress(mean_.attempt(1, 3));
+  EXPECT_THAT(mean_.residual(), ElementsAreArray(counted_));
+  EXPECT_THAT(mean_.attempt(1, 3).left_out(), ElementsAreArray(counted_));
+}
+
+TEST_P(RepeatableMeans, OnlyTheResidualOfAGatherMovesToAnotherPlace) {
+  const bool gathers = GetParam() == std::string("gather");
+  const auto moved = mean_.attempt(0, 2).left_out();
+  if (gathers) {
+    EXPECT_THAT(moved, ElementsAreArray(counted_));
+  } else {
+    EXPECT_THAT(moved, Each(0));
+  }
+  mean_.commit();
+  EXPECT_EQ(mean_.residual().empty(), !gathers);
+  EXPECT_EQ(mean_.attempt(0, 1).routes().stages.size(), 0U);
+}
+
+TEST_P(RepeatableMeans, ARestoredResidualHasTheRightLengthOrNone) {
+  EXPECT_FALSE(mean_.restore(FloatBuffer(3, 1.0F)).ok());
+  EXPECT_TRUE(mean_.restore({}).ok());
+  EXPECT_THAT(mean_.attempt(1, 3).left_out(), Each(0));
+}
+
+INSTANTIATE_TEST_SUITE_P(Forms, RepeatableMeans, ::testing::Values("gather", "reduce_scatter"));
+
+}  // namespace
+}  // namespace gossamer

@@ -40,6 +40,7 @@ class InputFile {
 
   // Its length when it was opened.
   std::uint64_t size() const noexcept { return size_; }
+  int descriptor() const noexcept { return file_.get(); }
   // Fills `bytes` with what begins at `offset`.
   void read(std::uint64_t offset, std::span<std::byte> bytes) const;
 
@@ -87,6 +88,7 @@ class ScratchFile {
   void write(std::uint64_t offset, std::span<const std::byte> bytes);
   // Of what has been written.
   void read(std::uint64_t offset, std::span<std::byte> bytes) const;
+  int descriptor() const noexcept { return file_.get(); }
 
  private:
   std::filesystem::path path_;

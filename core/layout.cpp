@@ -50,10 +50,15 @@ ParameterLayout::ParameterLayout(std::vector<TensorSpec> tensors, FloatBuffer fr
   fingerprint_ = checksum_of(description);
 }
 
-std::string sha256(std::span<const float> values) {
-  const auto bytes = std::as_bytes(values);
+std::string sha256(std::span<const float> values) { return sha256_of_parts({&values, 1}); }
+
+std::string sha256_of_parts(std::span<const std::span<const float>> parts) {
+  crypto_hash_sha256_state state;
+  crypto_hash_sha256_init(&state);
+  for (const std::span<const float> part : parts)
+    crypto_hash_sha256_update(&state, reinterpret_cast<const unsigned char*>(part.data()), part.size_bytes());
   std::array<unsigned char, crypto_hash_sha256_BYTES> digest{};
-  crypto_hash_sha256(digest.data(), reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
+  crypto_hash_sha256_final(&state, digest.data());
   std::array<char, crypto_hash_sha256_BYTES * 2 + 1> text{};
   sodium_bin2hex(text.data(), text.size(), digest.data(), digest.size());
   return text.data();

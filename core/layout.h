@@ -62,5 +62,7 @@ struct Parameters {
 
 // Lower-case hexadecimal SHA-256 of the floats' bytes: the `model_sha256` of a run's summary.
 std::string sha256(std::span<const float> values);
+// The same for floats that lie in several places.
+std::string sha256_of_parts(std::span<const std::span<const float>> parts);
 
 }  // namespace gossamer

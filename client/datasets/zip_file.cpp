@@ -164,14 +164,45 @@ std::vector<ZipMember> list_zip(std::string_view file, std::istream& in) {
   return members;
 }
 
-std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& in, const ZipMember& member,
-                                          std::uint64_t most_bytes) {
+namespace {
+
+std::uint64_t begin_of_member(const Archive& archive, const ZipMember& member) {
   constexpr std::uint64_t kHeader = 30;
-  constexpr std::uint64_t kBestRatio = 1032;  // of deflate
-  const Archive archive(file, in);
   const std::string header = archive.read(member.offset, kHeader);
   if (!header.starts_with("PK\3\4"))
     archive.refuse(member.offset, "a damaged header of " + shown(member.name));
+  return member.offset + kHeader + number(header, 26, 2) + number(header, 28, 2);
+}
+
+void check_crc(const Archive& archive, const ZipMember& member, uLong crc) {
+  if (crc != member.crc)
+    archive.refuse(member.offset, shown(member.name) + " is damaged: its checksum differs");
+}
+
+}  // namespace
+
+void check_zip_member(std::string_view file, std::istream& in, const ZipMember& member) {
+  constexpr std::uint64_t kPiece = std::uint64_t{1} << 20U;
+  if (member.is_deflated || member.size != member.packed) {
+    read_zip_member(file, in, member, std::numeric_limits<std::uint64_t>::max());
+    return;
+  }
+  const Archive archive(file, in);
+  const std::uint64_t begin = begin_of_member(archive, member);
+  uLong crc = 0;
+  for (std::uint64_t done = 0; done < member.size; done += kPiece) {
+    const auto piece =
+        archive.read<std::vector<std::uint8_t>>(begin + done, std::min(kPiece, member.size - done));
+    crc = crc32_z(crc, piece.data(), piece.size());
+  }
+  check_crc(archive, member, crc);
+}
+
+std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& in, const ZipMember& member,
+                                          std::uint64_t most_bytes) {
+  constexpr std::uint64_t kBestRatio = 1032;  // of deflate
+  const Archive archive(file, in);
+  const std::uint64_t begin = begin_of_member(archive, member);
   const bool possible =
       member.is_deflated ? member.size / kBestRatio <= member.packed : member.size == member.packed;
   if (member.size > most_bytes || !possible)
@@ -180,11 +211,9 @@ std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& i
                                       ", and as many as are packed");
   require_memory(std::string(file) + "/" + member.name,
                  member.size + (member.is_deflated ? std::min(member.packed, archive.size()) : 0));
-  const std::uint64_t begin = member.offset + kHeader + number(header, 26, 2) + number(header, 28, 2);
   auto bytes = member.is_deflated ? inflate_all(archive, member, archive.read(begin, member.packed))
                                   : archive.read<std::vector<std::uint8_t>>(begin, member.packed);
-  if (crc32_z(0, bytes.data(), bytes.size()) != member.crc)
-    archive.refuse(member.offset, shown(member.name) + " is damaged: its checksum differs");
+  check_crc(archive, member, crc32_z(0, bytes.data(), bytes.size()));
   return bytes;
 }
 

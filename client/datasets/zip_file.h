@@ -23,5 +23,7 @@ struct ZipMember {
 std::vector<ZipMember> list_zip(std::string_view file, std::istream& in);
 std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& in, const ZipMember& member,
                                           std::uint64_t most_bytes);
+// Throws as read_zip_member() does, but holds only a piece at a time of a member that is not deflated.
+void check_zip_member(std::string_view file, std::istream& in, const ZipMember& member);
 
 }  // namespace gossamer

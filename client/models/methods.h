@@ -4,8 +4,7 @@
 
 namespace gossamer {
 
-// Factories of the models, one file each; the table is in registry.cpp. Each throws ConfigError for examples
-// that the model cannot read.
+// Factories of the networks of networks.h. Each throws ConfigError for examples that the model cannot read.
 std::unique_ptr<Model> make_logistic(const Options& options, const ExampleShape& shape);
 std::unique_ptr<Model> make_mlp(const Options& options, const ExampleShape& shape);
 std::unique_ptr<Model> make_cnn(const Options& options, const ExampleShape& shape);

@@ -1,11 +1,8 @@
 // The 2NN of McMahan et al.: "Communication-efficient learning of deep networks from decentralized data",
 // AISTATS 2017: two hidden layers of 200 units with ReLU, or those of model.mlp.hidden.
-#include <torch/torch.h>
-
 #include <charconv>
 
-#include "client/models/methods.h"
-#include "client/models/native_model.h"
+#include "client/models/networks.h"
 #include "core/error.h"
 #include "core/text.h"
 
@@ -25,44 +22,19 @@ std::vector<std::int64_t> hidden_units(const Options& options) {
   return units;
 }
 
-class Mlp final : public NativeModel {
- public:
-  Mlp(const Options& options, const ExampleShape& shape)
-      : NativeModel(options), inputs_(shape.feature_count()) {
-    require_one_label("mlp", shape);
-    std::int64_t in = inputs_;
-    for (const std::int64_t units : hidden_units(options)) {
-      hidden_.push_back(dense_layer("fc" + std::to_string(hidden_.size() + 1), in, units));
-      in = units;
-    }
-    last_ = dense_layer("fc" + std::to_string(hidden_.size() + 1), in, shape.classes);
-    seal();
-  }
-
-  at::Tensor forward(const at::Tensor& features) override {
-    at::Tensor x = features.view({-1, inputs_});
-    for (const Layer& layer : hidden_) x = apply_dense_relu(x, layer);
-    return apply_dense(x, last_);
-  }
-
-  std::vector<StackLayer> layers() const override {
-    std::vector<StackLayer> stack;
-    for (const Layer& layer : hidden_)
-      stack.push_back({.weight = layer.weight, .bias = layer.bias, .relu = true});
-    stack.push_back({.weight = last_.weight, .bias = last_.bias});
-    return stack;
-  }
-
- private:
-  std::int64_t inputs_;
-  std::vector<Layer> hidden_;
-  Layer last_;
-};
-
 }  // namespace
 
-std::unique_ptr<Model> make_mlp(const Options& options, const ExampleShape& shape) {
-  return std::make_unique<Mlp>(options, shape);
+Network describe_mlp(const Options& options, const ExampleShape& shape) {
+  require_one_label("mlp", shape);
+  std::vector<std::int64_t> units = hidden_units(options);
+  units.push_back(shape.classes);
+  NetworkBuilder net(shape.features);
+  for (std::size_t i = 0; i < units.size(); ++i) {
+    const std::string name = "fc" + std::to_string(i + 1);
+    net.block(name).flatten().dense(name, units[i]);
+    if (i + 1 < units.size()) net.relu();
+  }
+  return net.finish();
 }
 
 }  // namespace gossamer

@@ -10,7 +10,6 @@
 #include <cstring>
 #include <exception>
 #include <filesystem>
-#include <limits>
 #include <stdexcept>
 
 #include "client/datasets/zip_file.h"
@@ -109,7 +108,7 @@ void check_records(const std::string& path, std::istream& archive) {
   }
   for (const ZipMember& record : records) {
     // After torch.serialization.set_crc32_options(False) the checksums are 0.
-    if (record.crc != 0) read_zip_member(path, archive, record, std::numeric_limits<std::uint64_t>::max());
+    if (record.crc != 0) check_zip_member(path, archive, record);
   }
   archive.clear();
   archive.seekg(0);

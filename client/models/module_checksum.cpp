@@ -8,7 +8,7 @@
 #include <set>
 #include <sstream>
 
-#include "client/models/script_file.h"
+#include "client/models/lazy_module.h"
 #include "client/models/script_graph.h"
 #include "client/models/script_state.h"
 #include "core/checksum.h"
@@ -71,7 +71,8 @@ void describe_attributes(const torch::jit::Module& module, std::ostream& out) {
 std::string module_checksum(const std::string& path, bool with_loss) {
   std::ostringstream described;
   try {
-    const torch::jit::Module module = load_module(path);
+    const LazyModule lazy{ModuleFile(path)};
+    const torch::jit::Module& module = lazy.module();
     for (torch::jit::Function* hook : module.type()->getForwardPreHooks()) describe_code(*hook, described);
     describe_code(module.get_method("forward").function(), described);
     for (torch::jit::Function* hook : module.type()->getForwardHooks()) describe_code(*hook, described);

@@ -23,10 +23,11 @@ NativeModel::NativeModel(const Options& options)
       loss_(options),
       cross_entropy_(options.text("model.loss") == "cross_entropy") {}
 
-Rng NativeModel::next_stream() { return {seed_, Purpose::model_init, parameters_.size()}; }
+Rng NativeModel::next_stream() { return {seed_, Purpose::model_init, next_stream_}; }
 
 at::Tensor NativeModel::declare(const std::string& name, at::Tensor tensor) {
   tensor.set_requires_grad(true);
+  ++next_stream_;
   parameters_.emplace_back(name, tensor);
   state_.emplace_back(name, tensor);
   return tensor;
@@ -67,12 +68,16 @@ at::Tensor NativeModel::counter(const std::string& name) {
   return tensor;
 }
 
-NativeModel::Layer NativeModel::dense_layer(const std::string& name, std::int64_t in, std::int64_t out) {
+void NativeModel::require_room(const std::string& name, std::int64_t in, std::int64_t out) {
   constexpr std::uint64_t kCopies = 3;  // weights, gradients and update
   if (const auto shortage = memory_shortage(kCopies * sizeof(float) * static_cast<std::uint64_t>(in * out)))
     throw ConfigError("model.name: its layer " + name + " of " + std::to_string(in) + " x " +
                       std::to_string(out) + " weights " + *shortage +
                       "; take a smaller model, or fewer features (of pictures: data.pictures.size)");
+}
+
+NativeModel::Layer NativeModel::dense_layer(const std::string& name, std::int64_t in, std::int64_t out) {
+  require_room(name, in, out);
   const double bound = default_bound(in);
   at::Tensor weight = uniform(name + ".weight", {out, in}, bound);
   return {weight, uniform(name + ".bias", {out}, bound)};
@@ -153,24 +158,5 @@ void NativeModel::seal() { adopt(parameters_, buffers_); }
 void NativeModel::save(const std::string& path) const { save_state_dict(path, state_); }
 
 void NativeModel::load(const std::string& path) { load_state_dict(path, state_); }
-
-ImageExtents image_extents(const std::string& model, const ExampleShape& shape, std::int64_t smallest) {
-  const std::vector<std::int64_t>& extents = shape.features;
-  ImageExtents image{0, 0, 0};
-  if (shape.kind != FeatureKind::tokens && extents.size() == 2) image = {1, extents[0], extents[1]};
-  if (shape.kind != FeatureKind::tokens && extents.size() == 3) image = {extents[0], extents[1], extents[2]};
-  if (image.height < smallest || image.width < smallest) {
-    throw ConfigError("model.name = " + model + " reads images of at least " + std::to_string(smallest) +
-                      "x" + std::to_string(smallest) + " pixels, which the examples of data.dataset are not");
-  }
-  return image;
-}
-
-void require_one_label(const std::string& model, const ExampleShape& shape) {
-  if (shape.kind == FeatureKind::tokens || shape.labels != 1) {
-    throw ConfigError("model.name = " + model +
-                      " reads numbers with one label an example; text takes char_lstm");
-  }
-}
 
 }  // namespace gossamer

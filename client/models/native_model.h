@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "client/datasets/dataset.h"
+#include "client/models/example_checks.h"
 #include "client/models/losses.h"
 #include "core/model.h"
 #include "core/options.h"
@@ -23,7 +24,7 @@ class NativeModel : public Model {
   }
   double label_smoothing() const override { return loss_.smoothing(); }
   std::vector<StackLayer> stack() const final {
-    return cross_entropy_ ? layers() : std::vector<StackLayer>{};
+    return cross_entropy_ && objective() == nullptr ? layers() : std::vector<StackLayer>{};
   }
   bool traces_layers() const override { return true; }
   at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) override;
@@ -43,6 +44,10 @@ class NativeModel : public Model {
   // A float buffer, and an integer counter that stays out of the flat vector.
   at::Tensor buffer(const std::string& name, std::vector<std::int64_t> shape, float value);
   at::Tensor counter(const std::string& name);
+  // The next parameter takes this position's stream: a part of a model then begins as it does in the whole.
+  void set_next_stream(std::uint64_t position) noexcept { next_stream_ = position; }
+  // Throws ConfigError if a dense layer of this size cannot be trained in the free memory.
+  static void require_room(const std::string& name, std::int64_t in, std::int64_t out);
 
   // A dense layer [out, in] or a convolution [out, in, kernel, kernel], as <name>.weight and <name>.bias,
   // both from U(-1/sqrt(fan_in), 1/sqrt(fan_in)): PyTorch's default.
@@ -86,15 +91,7 @@ class NativeModel : public Model {
   NamedTensors parameters_;
   NamedTensors buffers_;
   NamedTensors state_;  // everything, in the order of declaration: the state_dict
+  std::uint64_t next_stream_ = 0;
 };
-
-// The extents of an image, {channels, height, width}. Throws ConfigError, naming the model, where examples
-// are not images of at least `smallest` x `smallest` pixels; {height, width} counts as one channel.
-struct ImageExtents {
-  std::int64_t channels, height, width;
-};
-ImageExtents image_extents(const std::string& model, const ExampleShape& shape, std::int64_t smallest);
-// Throws ConfigError, naming the model, for examples of tokens or with several labels.
-void require_one_label(const std::string& model, const ExampleShape& shape);
 
 }  // namespace gossamer

@@ -1,45 +1,66 @@
 #include <utility>
 
 #include "client/descriptions.h"
-#include "client/models/losses.h"
 #include "client/models/methods.h"
+#include "client/models/network_model.h"
+#include "client/models/networks.h"
 #include "core/described_registry.h"
-#include "core/error.h"
 
 namespace gossamer {
+namespace {
+
+std::unique_ptr<Model> make_named(const std::string& name, const Options& options,
+                                  const ExampleShape& shape) {
+  Network network = describe_named(name, options, shape);
+  const BlockRange whole = network.whole();
+  return std::make_unique<NetworkModel>(options, std::move(network), whole);
+}
+
+}  // namespace
 
 const Registry<Model, const ExampleShape&>& models() {
-  static const auto table =
-      with_factories<Model, const ExampleShape&>(model_descriptions(), {
-                                                                           {"logistic", make_logistic},
-                                                                           {"mlp", make_mlp},
-                                                                           {"cnn", make_cnn},
-                                                                           {"lenet", make_lenet},
-                                                                           {"dp_cnn", make_dp_cnn},
-                                                                           {"easgd_cnn", make_easgd_cnn},
-                                                                           {"char_lstm", make_char_lstm},
-                                                                           {"resnet18", make_resnet18},
-                                                                       });
+  static const auto table = [] {
+    const MethodGroup group = model_descriptions();
+    std::map<std::string, Registry<Model, const ExampleShape&>::Factory> factories;
+    for (const MethodInfo& method : group.methods) {
+      factories[method.name] = [name = method.name](const Options& options, const ExampleShape& shape) {
+        return make_named(name, options, shape);
+      };
+    }
+    return with_factories<Model, const ExampleShape&>(group, factories);
+  }();
   return table;
 }
 
 std::unique_ptr<Model> make_model(const Options& options, const ExampleShape& shape) {
-  const std::string& file = options.text("model.file");
-  const bool one_logit = has_one_logit(options);
-  if (one_logit && (shape.classes != 2 || shape.kind == FeatureKind::tokens))
-    throw ConfigError("model.loss = binary_cross_entropy: is for two classes, and the data has " +
-                      (shape.kind == FeatureKind::tokens ? "text" : std::to_string(shape.classes)) +
-                      "; use cross_entropy, or data.merge_classes");
-  if (!file.empty()) return make_script_model(options, shape);
-  if (has_own_loss(options))
-    throw ConfigError("model.loss = module: is the method loss() of model.file, which is not set");
-  if (shape.may_ignore_labels() && !shape.is_multi_label)
-    throw ConfigError(
-        "data.target = classes: no built-in model gives a class per pixel or token; give model.file");
-  ExampleShape outputs = shape;
-  if (one_logit) outputs.classes = 1;
-  if (shape.has_label_array()) outputs.classes = std::exchange(outputs.labels, 1);
-  return models().make(options, outputs);
+  if (options.text("model.file").empty()) return models().make(options, built_in_outputs(options, shape));
+  check_one_logit(options, shape);
+  return make_script_model(options, shape);
+}
+
+std::unique_ptr<Model> make_logistic(const Options& options, const ExampleShape& shape) {
+  return make_named("logistic", options, shape);
+}
+std::unique_ptr<Model> make_mlp(const Options& options, const ExampleShape& shape) {
+  return make_named("mlp", options, shape);
+}
+std::unique_ptr<Model> make_cnn(const Options& options, const ExampleShape& shape) {
+  return make_named("cnn", options, shape);
+}
+std::unique_ptr<Model> make_lenet(const Options& options, const ExampleShape& shape) {
+  return make_named("lenet", options, shape);
+}
+std::unique_ptr<Model> make_dp_cnn(const Options& options, const ExampleShape& shape) {
+  return make_named("dp_cnn", options, shape);
+}
+std::unique_ptr<Model> make_easgd_cnn(const Options& options, const ExampleShape& shape) {
+  return make_named("easgd_cnn", options, shape);
+}
+std::unique_ptr<Model> make_char_lstm(const Options& options, const ExampleShape& shape) {
+  return make_named("char_lstm", options, shape);
+}
+std::unique_ptr<Model> make_resnet18(const Options& options, const ExampleShape& shape) {
+  return make_named("resnet18", options, shape);
 }
 
 }  // namespace gossamer

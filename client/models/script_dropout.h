@@ -23,6 +23,7 @@ class ScriptDraws {
 
   // It draws, too, so only its first answer counts.
   bool were_used() const;
+  std::int64_t keys_given() const noexcept { return keys_given_; }
 
   // Returns the key of the next DropoutMask; null on a thread without ScriptDraws.
   static std::optional<std::uint64_t> next_key();
@@ -30,7 +31,7 @@ class ScriptDraws {
  private:
   std::uint64_t seed_;
   Rng keys_;
-  bool has_given_key_ = false;
+  std::int64_t keys_given_ = 0;
   ScriptDraws* outer_ = nullptr;
   std::unique_lock<std::mutex> turn_;
   at::Tensor generator_before_;

@@ -65,9 +65,13 @@ std::string why_module_fails(const std::string& path, const std::exception& erro
 }  // namespace
 
 torch::jit::Module load_module(const std::string& path) {
-  supply_newer_operators();
   std::istringstream bytes(read_file(path));
   check_records(path, bytes);
+  return load_module(path, bytes);
+}
+
+torch::jit::Module load_module(const std::string& path, std::istream& bytes) {
+  supply_newer_operators();
   for (std::set<std::string> stubs;; bytes.clear(), bytes.seekg(0)) {
     try {
       return torch::jit::load(bytes, at::Device(at::kCPU));

@@ -22,6 +22,7 @@
 #include "client/models/script_loss.h"
 #include "client/models/script_modes.h"
 #include "client/models/script_outputs.h"
+#include "client/models/script_part.h"
 #include "client/models/script_rewrite.h"
 #include "client/models/script_state.h"
 #include "client/models/script_weights.h"
@@ -33,9 +34,10 @@ namespace {
 
 class ScriptModel final : public Model {
  public:
-  ScriptModel(const Options& options, const ExampleShape& shape)
+  // `part` is null for a whole module.
+  ScriptModel(const Options& options, const ExampleShape& shape, const ScriptPart* part)
       : path_(options.text("model.file")),
-        module_(load_module(path_)),
+        module_(part != nullptr ? part->module : load_module(path_)),
         modes_(module_),
         effects_(effects_of(module_)),
         state_(module_, effects_, path_),
@@ -43,15 +45,21 @@ class ScriptModel final : public Model {
         outputs_(options, shape),
         warnings_(modes_.warnings()) {
     const ScriptState::Tensors& tensors = state_.tensors();
-    if (tensors.parameters.empty()) throw FileError(path_ + ": has no parameters to train");
+    if (tensors.parameters.empty() && part == nullptr)
+      throw FileError(path_ + ": has no parameters to train");
     adopt(tensors.parameters, tensors.buffers, tensors.frozen);
     safe_ = rewritten(with_safe_gradients);
     plain_ = safe_ ? safe_.get() : &module_.get_method("forward").function();
     choose_loss(options);
-    choose_inputs(options);
+    if (part != nullptr) {
+      take_place_of(*part);
+    } else {
+      choose_inputs(options);
+    }
+    try_evaluation();
     check_changes();
     wants_fast_layers_ = options.flag("model.fast_layers");
-    if (wants_fast_layers_) use_fast_layers();
+    if (wants_fast_layers_ && !tensors.parameters.empty()) use_fast_layers();
     set_training(true);
   }
 
@@ -158,7 +166,7 @@ class ScriptModel final : public Model {
 
   at::Tensor run(torch::jit::Function& function, const at::Tensor& features) {
     c10::IValue result = call(function, features);
-    at::Tensor rows = outputs_.rows(prediction_in(result));
+    at::Tensor rows = hands_on_ ? result.toTensor() : outputs_.rows(prediction_in(result));
     if (own_loss_) {
       latest_result_ = std::move(result);
       latest_rows_ = rows;
@@ -167,8 +175,10 @@ class ScriptModel final : public Model {
   }
 
   at::Tensor run_seeded(torch::jit::Function& function, const at::Tensor& features) {
-    const ScriptDraws draws(is_training_ && effects_.may_draw ? randomness().bits64() : kFixedSeed,
-                            effects_.needs_generator && (is_training_ || draws_in_evaluation_));
+    const ScriptDraws draws(
+        is_training_ && effects_.may_draw ? randomness().bits64() + earlier_.seed_offset : kFixedSeed,
+        effects_.needs_generator && (is_training_ || draws_in_evaluation_));
+    for (std::int64_t key = 0; key < earlier_.keys; ++key) ScriptDraws::next_key();
     return run(function, features);
   }
 
@@ -217,7 +227,18 @@ class ScriptModel final : public Model {
     if (!choice.objection.empty()) warnings_.push_back(choice.objection);
     if (loss_ && !options.given("model.loss") && module_.find_method("loss"))
       warnings_.emplace_back("has a method loss(), which only model.loss = module uses");
+  }
 
+  void take_place_of(const ScriptPart& part) {
+    inputs_ = part.inputs;
+    hands_on_ = !part.outputs;
+    if (part.outputs) outputs_ = *part.outputs;
+    earlier_ = part.earlier;
+    if (!part.warning.empty()) warnings_.push_back(part.warning);
+  }
+
+  void try_evaluation() {
+    const at::NoGradGuard no_grad;
     const Trial trial(*this, false);
     const at::Tensor rows = run(*plain_, zeros(2));
     try {
@@ -336,6 +357,8 @@ class ScriptModel final : public Model {
   c10::IValue latest_result_;  // of forward(), for own_loss_
   at::Tensor latest_rows_;
   std::vector<std::string> warnings_;
+  ScriptPart::EarlierDraws earlier_;
+  bool hands_on_ = false;  // its output is the input of another part
   bool is_training_ = true;
   bool wants_fast_layers_ = false;
   bool draws_in_evaluation_ = false;
@@ -345,7 +368,12 @@ class ScriptModel final : public Model {
 }  // namespace
 
 std::unique_ptr<Model> make_script_model(const Options& options, const ExampleShape& shape) {
-  return std::make_unique<ScriptModel>(options, shape);
+  return std::make_unique<ScriptModel>(options, shape, nullptr);
+}
+
+std::unique_ptr<Model> make_script_part(const Options& options, const ExampleShape& shape,
+                                        const ScriptPart& part) {
+  return std::make_unique<ScriptModel>(options, shape, &part);
 }
 
 }  // namespace gossamer

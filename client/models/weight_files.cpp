@@ -7,6 +7,8 @@
 #include <array>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
+#include <functional>
 #include <map>
 #include <memory>
 #include <sstream>
@@ -16,6 +18,7 @@
 #include "client/models/state_dict.h"
 #include "client/models/weight_names.h"
 #include "core/error.h"
+#include "core/file_mapping.h"
 #include "core/files.h"
 #include "core/input_memory.h"
 #include "core/safetensors.h"
@@ -66,8 +69,21 @@ at::Tensor read_storage(caffe2::serialize::PyTorchStreamReader& archive, const P
   return at::from_blob(data.get(), {elements}, type).clone();
 }
 
-NamedTensors read_pickled_weights(const std::string& path) {
-  std::istringstream bytes(read_file(path));
+// A copy if the elements are not aligned.
+at::Tensor tensor_in(const std::shared_ptr<const FileMapping>& file, std::span<const std::byte> bytes,
+                     at::IntArrayRef sizes, at::ScalarType type) {
+  if (reinterpret_cast<std::uintptr_t>(bytes.data()) % at::elementSize(type) == 0)
+    return at::from_blob(
+        const_cast<std::byte*>(bytes.data()), sizes, [file](void*) {}, type);
+  at::Tensor tensor = at::empty(sizes, type);
+  std::ranges::copy(bytes.first(tensor.nbytes()), static_cast<std::byte*>(tensor.data_ptr()));
+  return tensor;
+}
+
+using StorageReader =
+    std::function<at::Tensor(caffe2::serialize::PyTorchStreamReader&, const PickledTensor&, at::ScalarType)>;
+
+NamedTensors read_pickled_weights(const std::string& path, std::istream& bytes, const StorageReader& reader) {
   check_records(path, bytes);
   std::unique_ptr<caffe2::serialize::PyTorchStreamReader> archive;
   std::vector<PickledTensor> table;
@@ -86,7 +102,7 @@ NamedTensors read_pickled_weights(const std::string& path) {
     const at::ScalarType type = stored_type(path, entry.name, entry.storage_type);
     at::Tensor& storage = storages[{entry.record, type}];
     try {
-      if (!storage.defined()) storage = read_storage(*archive, entry, type);
+      if (!storage.defined()) storage = reader(*archive, entry, type);
       TORCH_CHECK(storage.numel() == entry.storage_elements);
       found.emplace_back(entry.name, storage.as_strided(entry.sizes, entry.strides, entry.offset));
     } catch (const std::exception&) {
@@ -132,8 +148,43 @@ std::string read_weights_file(const std::string& path) {
   return read_file(path);
 }
 
+std::map<std::string, ZipMember> records_of(const std::string& path, std::istream& archive) {
+  std::map<std::string, ZipMember> records;
+  for (const ZipMember& record : list_zip(path, archive))
+    records[record.name.substr(record.name.find('/') + 1)] = record;
+  return records;
+}
+
 NamedTensors read_weights(const std::string& path) {
-  return is_safetensors_file(path) ? read_safetensors_weights(path) : read_pickled_weights(path);
+  if (is_safetensors_file(path)) return read_safetensors_weights(path);
+  std::istringstream bytes(read_file(path));
+  return read_pickled_weights(path, bytes, read_storage);
+}
+
+NamedTensors map_weights(const std::string& path) {
+  const auto file = std::make_shared<const FileMapping>(path);
+  if (is_safetensors_file(path)) {
+    NamedTensors found;
+    for (const StoredTensor& stored : parse_safetensors(path, file->text()).tensors) {
+      found.emplace_back(stored.name, tensor_in(file, stored.bytes, stored.shape,
+                                                stored_type(path, stored.name, stored.type)));
+    }
+    return found;
+  }
+  std::ifstream bytes(path, std::ios::binary);
+  std::map<std::string, ZipMember> records;
+  const auto map_storage = [&](caffe2::serialize::PyTorchStreamReader& archive, const PickledTensor& entry,
+                               at::ScalarType type) {
+    if (records.empty()) records = records_of(path, bytes);
+    const std::string name = "data/" + entry.record;
+    const ZipMember& record = records.at(name);
+    if (record.is_deflated) return read_storage(archive, entry, type);
+    const std::size_t offset = archive.getRecordOffset(name);
+    TORCH_CHECK(offset <= file->bytes().size() && record.size <= file->bytes().size() - offset);
+    return tensor_in(file, file->bytes().subspan(offset, record.size),
+                     {static_cast<std::int64_t>(record.size / at::elementSize(type))}, type);
+  };
+  return read_pickled_weights(path, bytes, map_storage);
 }
 
 bool has_stored_values(const at::Tensor& tensor, const at::Tensor& stored) {

@@ -5,3 +5,5 @@ gossamer_test(model_tests LABELS unit TORCH TIMEOUT 300
           script_rewrite_test.cpp state_dict_test.cpp script_lstm_test.cpp ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
   LINKS gossamer_client gossamer_datasets
   ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
+gossamer_test(stage_tests LABELS unit TORCH SOURCES stages_test.cpp LINKS gossamer_client gossamer_datasets
+  ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")

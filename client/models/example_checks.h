@@ -1,0 +1,19 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "client/datasets/dataset.h"
+
+namespace gossamer {
+
+// The extents of an image, {channels, height, width}. Throws ConfigError, naming the model, where examples
+// are not images of at least `smallest` x `smallest` pixels; {height, width} counts as one channel.
+struct ImageExtents {
+  std::int64_t channels, height, width;
+};
+ImageExtents image_extents(const std::string& model, const ExampleShape& shape, std::int64_t smallest);
+// Throws ConfigError, naming the model, for examples of tokens or with several labels.
+void require_one_label(const std::string& model, const ExampleShape& shape);
+
+}  // namespace gossamer

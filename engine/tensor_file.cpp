@@ -139,13 +139,18 @@ TensorFile read_tensor_file(const std::string& path) {
 
 void write_tensor_file(const std::filesystem::path& path, const Parameters& model,
                        const TensorFileForm& form) {
+  write_tensor_file(path, *model.layout, model.values, form);
+}
+
+void write_tensor_file(const std::filesystem::path& path, const ParameterLayout& layout,
+                       std::span<const float> floats, const TensorFileForm& form) {
   Safetensors content{{}, form.metadata};
   nlohmann::json roles = nlohmann::json::object();
   std::vector<std::vector<std::byte>> converted;
-  for (const TensorSpec& tensor : model.layout->tensors()) {
+  for (const TensorSpec& tensor : layout.tensors()) {
     if (tensor.role == TensorRole::companion) continue;
     roles[tensor.name] = std::string(kStoredRoles.at(static_cast<std::size_t>(tensor.role)));
-    const std::span<const float> values = std::span(model.values).subspan(tensor.offset, tensor.size);
+    const std::span<const float> values = floats.subspan(tensor.offset, tensor.size);
     std::span<const std::byte> elements = std::as_bytes(values);
     if (tensor.type != TensorType::f32) {
       from_floats(tensor.type, values, converted.emplace_back(tensor.size * element_bytes(tensor.type)));

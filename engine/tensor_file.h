@@ -30,5 +30,7 @@ TensorFile read_tensor_file(const std::string& path);
 // Writes each tensor in its own type, and the roles into the metadata. Throws RunError.
 void write_tensor_file(const std::filesystem::path& path, const Parameters& model,
                        const TensorFileForm& form = {});
+void write_tensor_file(const std::filesystem::path& path, const ParameterLayout& layout,
+                       std::span<const float> floats, const TensorFileForm& form = {});
 
 }  // namespace gossamer

@@ -189,6 +189,8 @@ std::vector<gossamer_tensor> views_of(RunTensors run) {
   return views;
 }
 
+TensorSpec declared_tensor(const gossamer_tensor& tensor) { return spec_of(tensor); }
+
 Parameters declared_model(LoopTensors loop) {
   auto layout = std::make_shared<const ParameterLayout>(travelling_tensors(loop));
   FloatBuffer values = values_of(*layout, loop);

@@ -18,6 +18,8 @@ using RunTensors = std::span<const TensorSpec>;
 // Without data. Names and shapes point into `run`.
 std::vector<gossamer_tensor> views_of(RunTensors run);
 
+// Checks all fields but `data`.
+TensorSpec declared_tensor(const gossamer_tensor& tensor);
 // A server's model: the loop's tensors in the order of their roles, without the frozen ones.
 Parameters declared_model(LoopTensors loop);
 // The same tensors, within a role in the order of their names. Their data is not read.

@@ -1,0 +1,115 @@
+// gossamer_pipeline(): a run of pipelines over the caller's stages.
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "core/error.h"
+#include "core/metrics.h"
+#include "core/run_folder.h"
+#include "core/text.h"
+#include "engine/c/called_stages.h"
+#include "engine/c/calls.h"
+#include "engine/check_pipeline.h"
+#include "engine/configuration.h"
+#include "engine/foreign_loop.h"
+#include "engine/tensor_file.h"
+#include "pipeline/plan.h"
+
+namespace gossamer {
+namespace {
+
+void check_keys_of_called_stages(const Options& options) {
+  const std::vector<std::string> unsupported{"model.initial",      "client.class_weights",
+                                             "client.random_crop", "client.random_flip",
+                                             "client.processes",   "run.seeds"};
+  for (const OptionSpec& spec : options.schema().specs()) {
+    if (options.changed(spec.key) && (foreign_use(options.schema(), spec) == ForeignUse::built_in ||
+                                      std::ranges::find(unsupported, spec.key) != unsupported.end()))
+      throw ConfigError(
+          spec.key + " = " + options.raw(spec.key) +
+          ": only used with the program's models and data, not with a list of stages; leave it out");
+  }
+}
+
+void fix_key(Options& options, const std::string& key, const std::string& value) {
+  if (options.given(key) && options.raw(key) != value)
+    throw ConfigError(key + " = " + options.raw(key) + ": the stages and their data make it " + value +
+                      "; leave it out");
+  options.set(key, value);
+}
+
+void resolve_for_stages(Options& options, const gossamer_stages& model, const ModelOutline& outline,
+                        std::int32_t part) {
+  const bool simulates = part == GOSSAMER_PIPELINE_SIMULATE;
+  check_keys_of_called_stages(options);
+  fix_key(options, "pipeline.stages", std::to_string(model.stage_count));
+  fix_key(options, "pipeline.cuts", joined(outline.possible_cuts(), ","));
+  if (simulates) fix_key(options, "data.clients", std::to_string(model.pipelines));
+  if (!simulates && model.pipelines != 1)
+    throw wrong_call("a process of a run over the network has the data of one pipeline");
+  if (part != GOSSAMER_PIPELINE_JOIN && model.test_examples == 0)
+    fix_key(options, "server.evaluate", "never");
+  set_pipeline_defaults(options);
+  resolve(options, simulates ? RunsIn::simulation : RunsIn::zmq);
+  if (options.integer("client.batch_size") == 1 && smallest_micro_batch(outline) > 1)
+    throw ConfigError(
+        "client.batch_size = 1: the model has buffers, as batch norm does; expected 0, or 2 or more");
+}
+
+// Returns the run folder, if this process has one.
+std::string run_called_stages(Options given, std::int32_t part, const gossamer_stages& model) {
+  RunSetup setup{.options = std::move(given)};
+  CalledStages stages(model, setup.options);
+  const ModelOutline& outline = stages.outline();
+  resolve_for_stages(setup.options, model, outline, part);
+  setup.stop_requested = [&] {
+    gossamer_stage_call poll{};
+    poll.task = GOSSAMER_STAGE_POLL;
+    return stages.call(poll).stop != 0;
+  };
+  if (part == GOSSAMER_PIPELINE_JOIN) {
+    join_pipelines(setup, stages);
+    return "";
+  }
+  setup.recorded = [&](const RoundMetrics& metrics) {
+    const std::string line = to_json(metrics);
+    gossamer_stage_call recorded{};
+    recorded.task = GOSSAMER_STAGE_RECORDED;
+    recorded.text = line.c_str();
+    recorded.last_round = setup.options.integer("run.rounds");
+    stages.call(recorded);
+  };
+  if (PipelinePlan(setup.options).has_server) {
+    setup.initial = stages.first_values();
+    setup.evaluate = std::bind_front(&CalledStages::evaluate_whole, &stages);
+    setup.save_model = [](const Parameters& whole, const std::filesystem::path& path, SpentEpsilons) {
+      write_tensor_file(RunFolder::described(path), whole);
+    };
+  } else {
+    setup.initial = std::make_shared<const Parameters>(
+        Parameters{std::make_shared<const ParameterLayout>(outline.tensors(outline.whole())), {}});
+  }
+  if (part == GOSSAMER_PIPELINE_SIMULATE) return simulate_pipelines(setup, stages).folder.string();
+  const std::optional<RunResult> result = serve_pipelines(setup, stages);
+  return result ? result->folder.string() : "";
+}
+
+}  // namespace
+}  // namespace gossamer
+
+gossamer_status gossamer_pipeline(const char* const* settings, size_t count, int32_t part,
+                                  const gossamer_stages* model, const char** folder) {
+  return gossamer::status_of([&] {
+    thread_local std::string text;
+    *gossamer::not_null(folder, "folder") = "";
+    if (gossamer::not_null(model, "model")->size < sizeof *model)
+      throw gossamer::wrong_call("size = " + std::to_string(model->size) +
+                                 "; expected sizeof(gossamer_stages)");
+    if (part < GOSSAMER_PIPELINE_SIMULATE || part > GOSSAMER_PIPELINE_JOIN)
+      throw gossamer::wrong_call("part = " + std::to_string(part) +
+                                 "; expected a GOSSAMER_PIPELINE constant");
+    gossamer::take_over_log();
+    text = gossamer::run_called_stages(gossamer::options_of(settings, count), part, *model);
+    *folder = text.c_str();
+  });
+}

@@ -1,0 +1,84 @@
+"""pipeline(): trains a model that is a list of stages."""
+
+import ctypes
+import json
+import math
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import torch
+
+from .. import log
+from ..adapters.pytorch import tensors_of
+from ..config import Config, settings_of
+from ..errors import Error, UsageError
+from ..interruption import Interruption
+from ..library import decoded, library, texts
+from ..run import Run
+from .stage_calls import Examples, Loss, StageCalls
+from .stage_modules import Maker
+
+_SIMULATE, _SERVE, _JOIN = range(3)
+
+
+def _load(model: Any, file: Path) -> None:
+    """Copies the floats of a safetensors file that the library has just written."""
+    with file.open("rb") as stream:
+        header = json.loads(stream.read(int.from_bytes(stream.read(8), "little")))
+        begin = stream.tell()
+    for name, tensor in tensors_of(model).items():
+        if name in header:
+            entry = header[name]
+            values = np.fromfile(file, np.float32, math.prod(entry["shape"]), offset=begin + entry["data_offsets"][0])
+            tensor.detach().copy_(torch.from_numpy(values).view(tensor.shape))
+
+
+def pipeline(stages: Sequence[Maker], data: Any, *, test: Any = None, loss: Loss = torch.nn.functional.cross_entropy,
+             config: Config = None, listen: str | None = None, connect: str | None = None,
+             stage: int | None = None, progress: bool | None = None) -> Run | None:
+    """Trains torch.nn.Sequential(*stages) as a pipeline, with the keys pipeline.* and client.* of `config`.
+
+    A stage is a module, or a function that makes one. `data` and `test` are (features, targets) or a Dataset; a list
+    of these gives one pipeline each. `loss(output, target)` is the mean over the examples.
+
+    By default all stages run here, in virtual time; if all are modules, these hold the final weights afterwards.
+    With `listen` this process leads a run, whose stages are processes with `connect` and their number as `stage`.
+    These return None. Ctrl-C writes a checkpoint and raises KeyboardInterrupt.
+    """
+    makers = list(stages)
+    if len(makers) < 2:
+        raise UsageError(f"stages has {len(makers)} entries; expected at least 2")
+    if (listen is not None and connect is not None) or (connect is None) != (stage is None):
+        raise UsageError("expected either listen, or connect and stage, or none of them")
+    part = _SERVE if listen is not None else _JOIN if connect is not None else _SIMULATE
+    modules = [maker for maker in makers if isinstance(maker, torch.nn.Module)]
+    if part != _SIMULATE and any(tensors_of(module) for module in modules):
+        raise UsageError("with listen or connect, a stage with weights has to be a function that makes its module")
+    keys = {"server.listen": listen, "server.connect": connect, "client.id": stage}
+    settings = settings_of([config, {key: value for key, value in keys.items() if value is not None}])
+    folder = ctypes.c_char_p()
+    log.keep()
+    with Interruption() as interruption, torch.random.fork_rng(devices=[]):
+        calls = StageCalls(makers, [Examples(own) for own in (data if isinstance(data, list) else [data])],
+                           None if test is None else Examples(test), loss, interruption, progress)
+        try:
+            library().gossamer_pipeline(texts(settings), len(settings), part, ctypes.byref(calls.model),
+                                        ctypes.byref(folder))
+        except Error:
+            if calls.failure is None:
+                raise
+        finally:
+            calls.close()
+            log.pull()
+    if calls.failure is not None:
+        raise calls.failure
+    path = decoded(folder.value or b"")
+    interruption.raise_if_requested(path)
+    if not path:
+        return None
+    model = torch.nn.Sequential(*modules) if len(modules) == len(makers) else None
+    if model is not None:
+        _load(model, Path(path) / "model.safetensors")
+    return Run(path, model)

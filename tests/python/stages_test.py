@@ -1,0 +1,127 @@
+"""gossamer.torch.pipeline(): a model as a list of stages."""
+
+import copy
+import os
+import signal
+import subprocess
+import sys
+import unittest
+
+import gossamer
+from federations import LIMIT_S, PATIENT, Federations
+from groups import free_address
+
+try:
+    import torch
+    from gossamer.torch import pipeline
+    from torch import nn
+except ImportError:
+    torch = None
+
+KEYS = {"run.rounds": 3, "client.lr": 0.1, "client.batch_size": 8}
+
+
+def makers():
+    return [lambda: nn.Sequential(nn.Linear(5, 9), nn.BatchNorm1d(9)),
+            lambda: nn.Sequential(nn.ReLU(inplace=True), nn.Dropout(0.2)), lambda: nn.Linear(9, 3)]
+
+
+def examples(count=21, seed=0):
+    x = torch.randn(count, 5, generator=torch.Generator().manual_seed(seed))
+    return x, x[:, :3].argmax(1)
+
+
+@unittest.skipIf(torch is None, "needs PyTorch")
+class Stages(Federations):
+    def run_of(self, name, stages, data, keys=None, **named):
+        return pipeline(stages, data, config=[KEYS, {"run.out": self.top / name}, keys], **named)
+
+    def test_equals_pytorch_with_tokens_frozen_weights_and_numbers_as_targets(self):
+        torch.manual_seed(1)
+        x, y = torch.randint(7, (10, 4)), torch.randn(10, 2)
+        stages = [nn.Embedding(7, 3), nn.Sequential(nn.Linear(3, 3).requires_grad_(False), nn.Tanh()),
+                  nn.Sequential(nn.Flatten(), nn.Linear(12, 2))]
+        whole = copy.deepcopy(nn.Sequential(*stages))
+        optimizer = torch.optim.SGD(whole.parameters(), 0.1)
+        for _ in range(3):
+            optimizer.zero_grad()
+            nn.functional.mse_loss(whole(x), y).backward()
+            optimizer.step()
+        run = self.run_of("run", stages, torch.utils.data.TensorDataset(x, y), {"client.batch_size": 0}, test=(x, y),
+                          loss=nn.functional.mse_loss)
+        torch.testing.assert_close(run.model.state_dict(), whole.state_dict(), atol=1e-6, rtol=0)
+        self.assertAlmostEqual(run.records[-1]["test_loss"], nn.functional.mse_loss(whole(x), y).item(), 5)
+        self.assertIsNone(run.records[-1].get("test_accuracy"))
+
+    def test_pipedream_gives_the_table_of_three_scalars(self):
+        stages = [nn.Linear(1, 1, bias=False) for _ in range(3)]
+        for stage, weight in zip(stages, (1, 0.5, 2)):
+            nn.init.constant_(stage.weight, weight)
+        self.run_of("run", stages, (torch.ones(3, 1), torch.zeros(3, 1)),
+                    {"run.rounds": 1, "client.batch_size": 1, "pipeline.schedule": "pipedream"},
+                    loss=lambda output, _: output.square().mean() / 2)
+        for stage, weight in zip(stages, (0.772405, 0.001432, 1.884139)):
+            self.assertAlmostEqual(stage.weight.item(), weight, 5)
+
+    def test_a_ring_equals_a_server(self):
+        data, keys = [examples(), examples(12, 1)], {"run.rounds": 2}
+        models = []
+        for name in ("ring", "parameter_server"):
+            torch.manual_seed(0)
+            run = self.run_of(name, [make() for make in makers()], data, [keys, {"topology.name": name}], test=data[0])
+            models.append((run.model.state_dict(), run.records[-1]["test_loss"]))
+        torch.testing.assert_close(*models, atol=1e-5, rtol=0)
+
+    def test_processes_and_a_resumed_run_equal_the_simulation(self):
+        expected = self.run_of("simulated", makers(), examples(), test=examples())
+        self.assertGreater(expected.records[-1]["test_accuracy"], 0.5)
+
+        def interrupting(output, target):
+            if not calls:
+                os.kill(os.getpid(), signal.SIGINT)
+            calls.append(1)
+            return nn.functional.cross_entropy(output, target)
+        calls = []
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        with self.assertRaisesRegex(KeyboardInterrupt, "resume it"):
+            self.run_of("stopped", makers(), examples(), test=examples(), loss=interrupting)
+        self.assertEqual(gossamer.Run(self.top / "stopped").summary["rounds"], 1)
+        resumed = self.run_of("stopped", makers(), examples(), {"run.resume": True}, test=examples())
+        self.assertEqual(resumed.model_sha256, expected.model_sha256)
+
+        address = free_address()
+        code = f"import sys, stages_test; sys.exit(stages_test.run_stages({address!r}))"
+        others = subprocess.Popen([sys.executable, "-c", code], cwd=os.path.dirname(os.path.abspath(__file__)),
+                                  start_new_session=True)
+        self.addCleanup(lambda: others.poll() is None and os.killpg(others.pid, signal.SIGKILL))
+        served = self.run_of("served", makers(), examples(), test=examples(), listen=address)
+        self.assertEqual(others.wait(LIMIT_S), 0)
+        self.assertEqual(served.model_sha256, expected.model_sha256)
+        self.assertEqual(served.records[-1]["test_loss"], expected.records[-1]["test_loss"])
+
+    def test_faults_are_named(self):
+        shared = nn.Linear(5, 5)
+        with self.assertRaisesRegex(gossamer.TensorError, "0.weight and 1.weight are tied across a cut"):
+            self.run_of("tied", [shared, lambda: shared], examples())
+        with self.assertRaisesRegex(gossamer.UsageError, "stage 0 has to return one float32 tensor"):
+            self.run_of("pair", [nn.LSTM(5, 5), shared], examples())
+        for key, value in (("model.name", "cnn"), ("pipeline.stages", 2), ("privacy.clip_norm", 3)):
+            with self.assertRaisesRegex(gossamer.ConfigError, key):
+                self.run_of("keys", makers(), examples(), {key: value})
+        with self.assertRaises(ZeroDivisionError):
+            self.run_of("raised", makers(), examples(), loss=lambda *_: 1 / 0)
+
+
+def run_stages(address):
+    """Forks one process per stage, which is faster than to import PyTorch in each."""
+    children = []
+    for stage in range(3):
+        children.append(os.fork())
+        if children[-1] == 0:
+            pipeline(makers(), examples(), config=[KEYS, PATIENT], connect=address, stage=stage)
+            os._exit(0)
+    return any([os.waitpid(child, 0)[1] for child in children])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -6,6 +6,7 @@
 
 import array
 import json
+import re
 import signal
 import struct
 import unittest
@@ -144,7 +145,7 @@ class Slow(Stages):
             launcher = ("mpirun", "--allow-run-as-root", "--oversubscribe", "-n", str(ranks))
             job = self.start("train", f"{FOUR_BLOCKS} --pipeline.stages 2 {keys} --run.out {self.new_path()}", launcher)
             self.assertEqual(job.process.wait(LIMIT_S), code, job.said())
-            ours = [said for said in job.said().splitlines() if said.startswith("gossamer:")]
+            ours = re.findall(r"^gossamer: (?!warning).*", job.said(), re.M)
             self.assertEqual(len(ours), 1, job.said())
             self.assertIn(line, ours[0])
 

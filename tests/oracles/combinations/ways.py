@@ -49,6 +49,12 @@ class Plan:
     def number(self, key):
         return float(self.keys.get(key, 0))
 
+    @property
+    def stages(self):
+        """The stages of all pipelines; 0 if the model is whole."""
+        stages = int(self.number("pipeline.stages"))
+        return stages * int(self.number("data.clients")) if stages > 1 else 0
+
 
 @dataclass
 class End:
@@ -184,6 +190,8 @@ class Cluster(Run):
         self.ranks = serving + min(training_ranks, int(plan.number("data.clients")))
         if plan.peers and plan.keys["topology.name"] != "gossip":
             self.ranks = int(plan.number("data.clients"))
+        if plan.stages:
+            self.ranks = plan.stages + (plan.keys["topology.name"] == "parameter_server")
         self.mpirun = None
         self.stand_ins = {}
         self.listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -288,7 +296,7 @@ class Fleet(Run):
             self.others.append(self.spawn(f"server{server}", [
                 "server", *words, "--server.id", str(server), "--server.connect", self.address(parent),
                 "--server.listen", self.address(server)]))
-        for client in range(int(self.plan.number("data.clients"))):
+        for client in range(self.plan.stages or int(self.plan.number("data.clients"))):
             self.others.append(self.spawn(f"client{client}", [
                 "client", *words, "--client.id", str(client),
                 "--server.connect", self.address(self.plan.above_client.get(client))]))

@@ -51,9 +51,7 @@ void add_measures(Model& model, const TestSets& tests, ExportFigures& figures) {
 
 std::unique_ptr<Model> model_as_exported(const Options& given, const SavedModel& saved,
                                          const TrainedNetwork& trained, const IntegerNetwork& integers) {
-  Options options = given;
-  options.set("model.label_smoothing", "0");
-  for (const auto& [key, value] : saved.description.keys) options.set(key, value);
+  const Options options = options_of_saved_model(given, saved);
   Network network = trained.network;
   for (Block& block : network.blocks) {
     for (NetworkTensor& tensor : block.tensors) tensor.start = NetworkTensor::Start::constant;

@@ -199,9 +199,15 @@ ModelDescription exported_description(const SavedModel& saved, const std::option
   return description;
 }
 
-// A server without data cannot tell that its sites' pictures are bytes.
-DataDescription exported_data(const ModelDescription& description) {
+DataDescription exported_data(const ModelDescription& description,
+                              const std::optional<Projection>& projection) {
   DataDescription data = description.data;
+  if (projection) {
+    const TargetScale& first = projection->source.preparation.target;
+    TargetScale& target = data.preparation.target;
+    target = {static_cast<float>(first.in_units(target.mean)), first.deviation * target.deviation};
+  }
+  // A server without data cannot tell that its sites' pictures are bytes.
   const auto dataset = description.keys.find("data.dataset");
   if (dataset != description.keys.end() && dataset->second == "pictures")
     data.shape.kind = FeatureKind::pixels;
@@ -232,7 +238,8 @@ int export_command(const CommandLine& line) {
   const IntegerNetwork integers =
       line.extra.contains("int8") ? in_integers(line, saved, tests, trained) : IntegerNetwork{};
 
-  const OnnxGraph graph = onnx_model(exported_data(saved.description), trained, integers, form);
+  const OnnxGraph graph =
+      onnx_model(exported_data(saved.description, form.projection), trained, integers, form);
   const auto name = saved.description.keys.find("model.name");
   const std::string bytes = onnx_bytes(graph, name != saved.description.keys.end() ? name->second : "model",
                                        onnx_metadata(to_json(exported_description(saved, form.projection))));

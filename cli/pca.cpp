@@ -1,4 +1,6 @@
 // gossamer pca: a data set of the examples along their principal directions, found with or without noise.
+#include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cstdio>
 #include <filesystem>
@@ -33,7 +35,12 @@ void write_examples(const std::filesystem::path& folder, const std::string& part
                     const at::Tensor& directions, const ExampleSet& examples) {
   write_atomically(folder / ("x_" + part + ".npy"),
                    npy_text(along(directions, examples), {examples.size(), directions.size(0)}));
-  write_atomically(folder / ("y_" + part + ".npy"), npy_text(labels_of(examples)));
+  const std::vector<std::int32_t> labels = labels_of(examples);
+  std::vector<float> numbers(labels.size());  // labels hold their bits
+  std::ranges::transform(labels, numbers.begin(),
+                         [](std::int32_t bits) { return std::bit_cast<float>(bits); });
+  write_atomically(folder / ("y_" + part + ".npy"),
+                   examples.shape().has_numbers() ? npy_text(numbers, {examples.size()}) : npy_text(labels));
 }
 
 }  // namespace
@@ -73,13 +80,15 @@ int pca_command(const CommandLine& line) {
   write_examples(folder, "test", directions, *data->test());
   const at::Tensor floats = directions.to(at::kFloat).contiguous();
   const DataDescription described = describe_data(options, *data);
-  const bool has_measured = options.raw("data.standardize") != "false" ||
-                            (described.missing == MissingRule::mean && line.options.text("data.fill").empty());
+  const bool has_measured =
+      options.raw("data.standardize") != "false" || options.flag("data.standardize_target") ||
+      (described.missing == MissingRule::mean && line.options.text("data.fill").empty());
   write_directions(folder, {described,
                             {floats.data_ptr<float>(), floats.data_ptr<float>() + floats.numel()},
                             noise == 0 || seed >= 0 || has_measured});
   std::string ini =
       "[data]\ndataset = npy\npath = " + std::filesystem::absolute(folder).string() + "\nclients = 1\n";
+  if (shape.has_numbers()) ini += "target = number\n";
   if (noise > 0) {
     if (!shape.has_numbers()) ini += "classes = " + std::to_string(shape.classes) + "\n";
     ini += "[privacy]\nsetup_noise = " + shortest(noise) + "\n";

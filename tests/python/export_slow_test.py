@@ -102,6 +102,18 @@ class TablesAndArrays(Exports):
         columns["age"][2] = np.nan
         self.assertEqual(np.flatnonzero(exported.run(**columns)["predicted_class"] == -1).tolist(), [2])
 
+    def test_principal_directions_keep_the_unit_of_a_number(self):
+        self.table("train.csv", lambda score: 5 + 2 * score)
+        columns = self.table("new.csv", lambda score: 5 + 2 * score)
+        self.gossamer("pca", *TABLE.split(), "--data.test_path", "new.csv", "--data.standardize", "true",
+                      "--data.target", "number", "--data.standardize_target", "true", "--dimensions", 9, "--noise", 0,
+                      "--out", "few")
+        model = self.train("run", "few/data.ini --model.name logistic --data.standardize_target true --run.rounds 40")
+        expected = np.loadtxt(self.top / "new.csv", delimiter=",", quotechar='"', skiprows=1, usecols=4,
+                              encoding="utf-8")
+        exported, _ = self.export(model, "--pca", "few")
+        np.testing.assert_allclose(exported.run(**columns)["predicted_number"], expected, atol=0.1)
+
     def test_private_model(self):
         self.table("train.csv", self.classes)
         model = self.train("run", f"{TABLE} --data.standardize true")

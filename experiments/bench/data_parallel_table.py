@@ -19,7 +19,6 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -47,26 +46,27 @@ class Subject:
                 state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=4, start_powerSGD_iter=2)
                 self.module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
         elif name.startswith("torchft"):
-            self.module, self.optimizer = with_torchft(self.net, self.optimizer, address, rank)
+            self.optimizer = with_torchft(self.net, self.optimizer, address, rank)
         else:
             config = {"compression.up": name, "security.insecure": True}
             self.optimizer = gossamer.torch.data_parallel(self.net, self.optimizer, address, config, rank=rank,
                                                           world_size=world_size)
 
-    def step(self, text: Any, after_forward: Callable[[], object] = lambda: None) -> None:
+    def step(self, text: Any, dies: bool = False) -> None:
         from data_parallel import batch_of
         batch = batch_of(text, len(self.seconds) * self.world_size + self.rank)
         start = time.perf_counter()
         self.optimizer.zero_grad()
         loss = self.module(batch)
-        after_forward()
+        if dies:
+            os.kill(os.getpid(), signal.SIGKILL)
         loss.backward()
         self.optimizer.step()
         self.schedule.step()
         self.seconds.append(time.perf_counter() - start)
 
 
-def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> tuple[Any, Any]:
+def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
     import torch
     import torchft
 
@@ -79,7 +79,17 @@ def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> tuple[
         torchft.ProcessGroupGloo(), load, lambda: {"net": net.state_dict(), "optimizer": optimizer.state_dict()},
         min_replica_size=2, rank=0, world_size=1, store_addr="127.0.0.1", store_port=net.store.port,
         lighthouse_addr=lighthouse, replica_id=f"replica{rank}", init_sync=False)
-    return torchft.DistributedDataParallel(manager, net), torchft.Optimizer(manager, optimizer)
+
+    # The DistributedDataParallel of torchft 0.2.0 fails an assertion if a sum breaks, so its manager sums directly.
+    class Averaging(torchft.Optimizer):
+        def step(self) -> None:
+            gradients = [parameter.grad for parameter in net.parameters()]
+            flat = torch.nn.utils.parameters_to_vector(gradients)
+            manager.allreduce(flat).wait()
+            torch.nn.utils.vector_to_parameters(flat, gradients)
+            super().step()
+
+    return Averaging(manager, optimizer)
 
 
 def race(args: argparse.Namespace) -> None:
@@ -89,7 +99,7 @@ def race(args: argparse.Namespace) -> None:
     part, rank = args.parts[0], args.rank
     host = "host0" if part == "wire" else "127.0.0.1"
     os.environ["GLOO_SOCKET_IFNAME"] = "eth0" if part == "wire" else "lo"
-    torch.distributed.init_process_group("gloo", f"tcp://{host}:5000", rank=rank, world_size=2)
+    torch.distributed.init_process_group("gloo", f"file:///run/{part}.store", rank=rank, world_size=2)
     text = read(args.folder)
     text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 32).chunk(2)[rank]
     subjects = {name: Subject(name, f"tcp://{host}:{5001 + k}", rank) for k, name in enumerate(SUBJECTS[part])}
@@ -122,7 +132,7 @@ def mortal(args: argparse.Namespace, name: str, address: str, rank: int, start: 
     counted = 0
     while counted < KILLED_AT + AFTER_KILL:
         dies = rank == 2 and counted >= KILLED_AT
-        subject.step(text, lambda: dies and os.kill(os.getpid(), signal.SIGKILL))  # type: ignore[func-returns-value]
+        subject.step(text, dies)
         if (steps := manager.current_step() if manager else subject.optimizer.steps) > counted:
             counted = steps
             ends.append(time.perf_counter())
@@ -143,6 +153,7 @@ def kills(args: argparse.Namespace) -> None:
     os.environ["GLOO_SOCKET_IFNAME"] = "lo"
     cases: list[tuple[str, int | None]] = [("none", None)]
     if importlib.util.find_spec("torchft"):
+        importlib.import_module("torchft")  # an error shows at once
         cases += [("torchft", None), ("torchft, heartbeat time-out 0.5 s", 500)]
     else:
         print("torchft is not installed", file=sys.stderr)
@@ -157,7 +168,7 @@ def kills(args: argparse.Namespace) -> None:
         for process in processes:
             process.start()
         try:
-            lost[name] = max(pauses.get(timeout=120) for _ in range(2))
+            lost[name] = max(pauses.get(timeout=60) for _ in range(2))
         finally:
             for process in processes:
                 process.kill()

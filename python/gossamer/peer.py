@@ -1,6 +1,7 @@
 """A gossamer_peer: one process of data-parallel training, for any framework."""
 
 import atexit
+import contextlib
 import ctypes
 import os
 import sys
@@ -11,7 +12,7 @@ import numpy as np
 
 from . import log
 from .config import Config, settings_of
-from .errors import RunError
+from .errors import RunError, UsageError
 from .handle import WAIT_MS
 from .layout import Array, Layout
 from .library import CNews, CStep, TensorTable, copied, encoded, library, texts
@@ -110,16 +111,19 @@ class Peer:
             self._resource.call(self._c.gossamer_peer_setting, encoded(key), ctypes.byref(text))
             return os.fsdecode(text.value or b"")
 
-    def leave(self) -> None:
-        """Closes it, but not before the others have finished if it hosts their meeting point."""
+    @staticmethod
+    def leave(*peers: "Peer") -> None:
+        """Closes them, but not before the others have finished whose meeting point one of them hosts."""
         try:
-            if self.is_usable:
-                self._resource.call(self._c.gossamer_peer_leave)
-                self.wait()
-        except RunError:  # it is out already
-            pass
+            usable = [peer for peer in peers if peer.is_usable]
+            for peer in usable:  # all at once: two processes may each host one of two groups
+                peer._resource.call(peer._c.gossamer_peer_leave)
+            for peer in usable:
+                with contextlib.suppress(RunError, UsageError):  # it is out already
+                    peer.wait()
         finally:
-            self.close()
+            for peer in peers:
+                peer.close()
 
     def close(self) -> None:
         self._last_moments = self.save()
@@ -129,8 +133,7 @@ class Peer:
     @classmethod
     def leave_all(cls) -> None:
         if not hasattr(sys, "last_value"):  # which an unhandled exception sets
-            for peer in list(cls._open):
-                peer.leave()
+            cls.leave(*cls._open)
 
 
 atexit.register(Peer.leave_all)

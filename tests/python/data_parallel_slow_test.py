@@ -1,4 +1,4 @@
-"""The example of data-parallel training under its launchers, all compressors, and peers that are killed at any moment."""
+"""Data-parallel training: the example under its launchers, all compressors, and kills at any moment."""
 
 import collections
 import hashlib

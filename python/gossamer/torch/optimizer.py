@@ -136,7 +136,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
 
     def close(self) -> None:
         """Leaves the group. If this process hosts the meeting point, it waits until the others have left."""
-        self._peer.leave()
+        Peer.leave(self._peer)
 
     def __enter__(self) -> "DataParallelOptimizer":
         return self

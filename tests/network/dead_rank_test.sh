@@ -24,7 +24,7 @@ fi
 
 keys=(--data.clients 2 --topology.name ring --model.name logistic --run.eval_every 100 --server.checkpoint_every 50 -q)
 submit() { # NAME KEYS...
-  experiments/cluster/train.sbatch "${keys[@]}" --run.out "$work/$1" "${@:2}" >"$work/log" 2>&1 &
+  bash experiments/cluster/train.sbatch "${keys[@]}" --run.out "$work/$1" "${@:2}" >"$work/log" 2>&1 &
   job=$!
 }
 expect_end() { # CODE RESTARTS

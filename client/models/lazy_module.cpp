@@ -87,7 +87,7 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
     absent_[memory_of(tensor)] = {tensor.storage(), file.large_[index]};
     detach(tensor);
   }
-  // Checks and checksums read all tensors but the weights.
+  // Checks read all tensors but the weights.
   std::set<const void*> weights;
   for (const at::Tensor& parameter : module_.parameters()) {
     if (parameter.scalar_type() == at::kFloat) weights.insert(memory_of(parameter));
@@ -95,8 +95,12 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
   std::set<std::string> names;
   for (const auto& parameter : module_.named_parameters()) names.insert(parameter.name);
   for (const auto& attribute : module_.named_attributes()) {
-    if (attribute.value.isTensor() && !names.contains(attribute.name))
-      weights.erase(memory_of(attribute.value.toTensor()));
+    if (attribute.value.isModule() || names.contains(attribute.name)) continue;
+    for (const at::Tensor& tensor : tensors_in(attribute.value)) {
+      // Recurrent layers have their parameters in a list too.
+      if (!attribute.value.isList() || !tensor.has_storage() || tensor.nbytes() != tensor.storage().nbytes())
+        weights.erase(memory_of(tensor));
+    }
   }
   for (auto entry = absent_.begin(); entry != absent_.end();) {
     const bool stays_absent = weights.contains(entry->first);

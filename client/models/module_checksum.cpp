@@ -45,7 +45,8 @@ void describe_code(torch::jit::Function& function, std::ostream& out) {
   }
 }
 
-void describe_attributes(const torch::jit::Module& module, std::ostream& out) {
+void describe_attributes(const LazyModule& lazy, std::ostream& out) {
+  const torch::jit::Module& module = lazy.module();
   std::set<std::string> travelling;
   for (const auto& parameter : module.named_parameters()) {
     if (fits_among_values(parameter.value, /*is_buffer=*/false)) travelling.insert(parameter.name);
@@ -57,6 +58,8 @@ void describe_attributes(const torch::jit::Module& module, std::ostream& out) {
   for (const auto& attribute : module.named_attributes()) {
     if (attribute.value.isObject() || attribute.value.isNone() || travelling.contains(attribute.name))
       continue;
+    for (const at::Tensor& tensor : tensors_in(attribute.value))
+      lazy.attach(tensor, FileMapping::Access::read);
     out << attribute.name << '=';
     if (attribute.value.isTensor()) {
       out << checksum_of_tensor(attribute.value.toTensor()) << '\n';
@@ -77,7 +80,7 @@ std::string module_checksum(const std::string& path, bool with_loss) {
     describe_code(module.get_method("forward").function(), described);
     for (torch::jit::Function* hook : module.type()->getForwardHooks()) describe_code(*hook, described);
     if (with_loss) describe_code(module.get_method("loss").function(), described);
-    describe_attributes(module, described);
+    describe_attributes(lazy, described);
   } catch (const std::exception&) {
     return {};  // the model's own loader names the reason
   }

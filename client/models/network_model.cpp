@@ -40,6 +40,29 @@ void skip_draws(const Network& network, const Operation& operation, std::int64_t
     rng.below(static_cast<std::uint64_t>(image[i % 2 == 0 ? 1 : 2] - operation.kernel + 1));
 }
 
+// A dense layer of a stage: it adds to its weight's gradient in place, if there is one. Autograd would first
+// make a second tensor of that size, for every micro-batch.
+struct AddingDense : torch::autograd::Function<AddingDense> {
+  static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
+                            const at::Tensor& weight, const at::Tensor& bias, bool relu) {
+    at::Tensor y = relu ? dense_relu(x, weight, bias) : dense(x, weight, bias);
+    context->save_for_backward({x, weight, relu ? y : at::Tensor()});
+    return y;
+  }
+
+  static torch::autograd::variable_list backward(torch::autograd::AutogradContext* context,
+                                                 const torch::autograd::variable_list& gradients) {
+    const torch::autograd::variable_list saved = context->get_saved_variables();
+    const at::Tensor &x = saved[0], &weight = saved[1];
+    const at::Tensor g =
+        saved[2].defined() ? at::threshold_backward(gradients[0], saved[2], 0) : gradients[0];
+    const bool adds = weight.grad().defined();
+    if (adds) weight.grad().addmm_(g.t(), x);
+    return {x.requires_grad() ? at::mm(g, weight) : at::Tensor(), adds ? at::Tensor() : at::mm(g.t(), x),
+            g.sum(0), at::Tensor()};
+  }
+};
+
 at::Tensor as_batch_of(const at::Tensor& x, const std::vector<std::int64_t>& shape) {
   if (x.dim() > 0 && x.sizes().slice(1) == at::IntArrayRef(shape)) return x;
   at::DimVector sizes{-1};
@@ -227,6 +250,8 @@ at::Tensor NetworkModel::run(Step& step, const at::Tensor& x, const at::Tensor& 
     case Operation::Kind::dense: {
       const at::Tensor rows = x.dim() > 2 ? x.reshape({-1, x.size(-1)}) : x;
       const Layer layer = layer_of(step);
+      if (blocks_ != network_.whole() && !has_hooks() && !tracing() && at::GradMode::is_enabled())
+        return as_batch_of(AddingDense::apply(rows, layer.weight, layer.bias, step.relu), operation.shape);
       return as_batch_of(step.relu ? apply_dense_relu(rows, layer) : apply_dense(rows, layer),
                          operation.shape);
     }

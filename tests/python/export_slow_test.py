@@ -5,7 +5,6 @@ import unittest
 
 import numpy as np
 
-import onnx_graphs
 from exports import DRAW, TABLE, Exports, read_model, write_model
 
 
@@ -35,17 +34,6 @@ class Pictures(Exports):
             self.assertGreater(figures["bytes"][1], (each - 1) * weight.size)
             np.testing.assert_allclose(exported.run(features=pixels / np.float32(255))["probabilities"],
                                        packed["probabilities"], atol=1e-6)
-
-    @unittest.skipUnless(onnx_graphs.onnxruntime, "needs onnxruntime")
-    def test_integers_do_not_saturate_in_onnx_runtime(self):
-        keys, pixels, _ = self.pictures((1, 28, 28))
-        model = self.train("run", f"{keys} --model.name logistic")
-        description, tensors = read_model(model)
-        tensors["fc.weight"][:] = np.array([[0.003], [0.002], [-0.001]])
-        exported, _ = self.export(write_model(model, description, tensors), model.with_name("config.ini"), "--int8")
-        white = {"pixels": np.full_like(pixels, 255)}
-        np.testing.assert_allclose(exported.run(**white)["probabilities"],
-                                   onnx_graphs.run_in_numpy(exported.model, white)["probabilities"], atol=1e-5)
 
     def test_cnn(self):
         keys, pixels, labels = self.pictures((1, 28, 28))

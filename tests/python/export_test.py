@@ -43,6 +43,17 @@ class Pictures(Exports):
         del description["ranges"]["fc1.relu"]
         self.refused("no valid range for fc1.relu", write_model(model, description, tensors), "--int8", code=4)
 
+    @unittest.skipUnless(onnx_graphs.onnxruntime, "needs onnxruntime; without it the other tests run the files in NumPy")
+    def test_integers_do_not_saturate_in_onnx_runtime(self):
+        keys, pixels, _ = self.pictures((1, 28, 28))
+        model = self.train("run", f"{keys} --model.name logistic")
+        description, tensors = read_model(model)
+        tensors["fc.weight"][:] = np.array([[0.003], [0.002], [-0.001]])
+        exported, _ = self.export(write_model(model, description, tensors), model.with_name("config.ini"), "--int8")
+        white = {"pixels": np.full_like(pixels, 255)}
+        np.testing.assert_allclose(exported.run(**white)["probabilities"],
+                                   onnx_graphs.run_in_numpy(exported.model, white)["probabilities"], atol=1e-5)
+
 
 class Tables(Exports):
     def test_raw_columns(self):

@@ -237,8 +237,9 @@ TEST(Stages, AreCutFromTorchScriptSequences) {
                 ElementsAre("first", "relu", "lstm", "outer"));
     const ModelOutline tied = outline_model(options_of("tied"), shape);
     EXPECT_THAT(tied.possible_cuts(), ElementsAre("0", "1", "4", "6"));
+    // A trace knows a tied tensor by one name only.
     EXPECT_THAT([&] { cut_at(tied, "cuts", "3"); },
-                ThrowsMessage<ConfigError>(HasSubstr("2.weight and 4.weight are tied")));
+                ThrowsMessage<ConfigError>(HasSubstr("no cut is possible behind 3, since 2.weight ")));
     EXPECT_THAT([&] { cut_at(tied, "cuts", "5"); },
                 ThrowsMessage<ConfigError>(HasSubstr("on the first axis")));
     EXPECT_EQ(measure_blocks(options_of("tied"), shape, 4).size(), tied.blocks.size());

@@ -4,6 +4,8 @@
 #include <iostream>
 
 #include "cli/peers.h"
+#include "cli/pipelines.h"
+#include "cli/split_run.h"
 #include "compression/model_codec.h"
 #include "engine/compression_notices.h"
 #include "engine/method_notices.h"
@@ -14,7 +16,12 @@ namespace gossamer {
 int print_plan(const Federation& federation, std::uint64_t state_budget) {
   const Options& options = federation.options;
   announce_choices(options);
+  if (is_pipelined(options)) return print_pipeline_plan(federation);
   const DeviceModel devices(options);
+  if (is_split_learning(options)) {
+    std::cout << options.to_ini() << plan_of_split(federation);
+    return 0;
+  }
   const ParameterLayout& layout = *federation.initial->layout;
   announce_uncompressed(options, layout);
   const std::int64_t clients = options.integer("data.clients");

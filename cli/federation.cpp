@@ -6,7 +6,10 @@
 
 #include "cli/initial_model.h"
 #include "cli/model_files.h"
+#include "cli/pipelines.h"
 #include "cli/privacy_notices.h"
+#include "cli/split_run.h"
+#include "cli/teacher_setup.h"
 #include "client/datasets/absent_data.h"
 #include "client/datasets/shared_scale.h"
 #include "client/evaluator.h"
@@ -15,8 +18,10 @@
 #include "client/models/module_checksum.h"
 #include "client/trainers/federated_model.h"
 #include "core/logging.h"
+#include "engine/check_pipeline.h"
 #include "engine/configuration.h"
 #include "engine/method_notices.h"
+#include "engine/pruning_rules.h"
 
 namespace gossamer {
 namespace {
@@ -48,26 +53,26 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (line.command == "client") options.set("model.initial", "");  // clients are sent the server's
   take_keys_of_initial_model(options, user);
   is_fill_given = !options.text("data.fill").empty();
+  set_pipeline_defaults(options);
   data = make_dataset(options, user);
   has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());
   resolve(options, place, examples_a_client(options, *data));
   if ((place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty())
     options.set("model.file_checksum", module_checksum(options.text("model.file"), has_own_loss(options)));
+  if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
   if (place != RunsIn::anywhere) check_metric(options, data->shape());
   keep_measured(options, data->shape());
-  model = make_federated_model(options, data->shape());
-  if (const std::string warning = model->warning(); !warning.empty()) log_warning(warning);
-  if (!options.text("model.initial").empty()) initial_kind = load_initial_model(options, *data, *model);
-  check_example_gradients(options, *model);
-  announce_privacy(options, *data, *model->layout());
-
-  initial = std::make_shared<Parameters>(
-      Parameters{model->layout(), FloatBuffer(model->values().begin(), model->values().end())});
+  if (place != RunsIn::anywhere && is_pipelined(options)) {
+    outline_pipelines(*this);
+  } else if (place != RunsIn::anywhere && is_split_learning(options)) {
+    set_up_split(*this);
+  } else {
+    make_whole_model();
+  }
   examples.classes = data->shape().classes;
   if (scales_together(options)) examples.scale_width = shared_width(options, data->shape());
   examples.given_scale = given_scale(options);
-  began = [this] { model->drop_values(); };
   save_model = std::bind_front(save_run_model, std::ref(*this));
   scaled = [this](std::span<const float> scale, const RunFolder& folder) {
     data->shared_scale()->settle(scale);
@@ -76,6 +81,21 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     folder.write_config(settled);
   };
   print_rounds();
+}
+
+void Federation::make_whole_model() {
+  model = make_federated_model(options, data->shape());
+  if (const std::string warning = model->warning(); !warning.empty()) log_warning(warning);
+  check_prunable(options, *model->layout());
+  if (!options.text("model.initial").empty()) initial_kind = load_initial_model(options, *data, *model);
+  if (!is_split_learning(options)) {  // whose noise is on activations
+    check_example_gradients(options, *model);
+    announce_privacy(options, *data, *model->layout());
+  }
+
+  initial = std::make_shared<Parameters>(
+      Parameters{model->layout(), FloatBuffer(model->values().begin(), model->values().end())});
+  began = [this] { model->drop_values(); };
 }
 
 void Federation::evaluate_by(std::function<Evaluation(const Parameters&)> evaluator) {

@@ -33,10 +33,11 @@ Scope scope_in_run(const OptionSpec& spec, std::string_view placement) {
 
 // Whether the site's value only says "work it out", as the server has done.
 bool is_left_open(const Options& given, const OptionSpec& spec) {
-  constexpr auto kWorkedOut =
-      std::to_array<std::string_view>({"client.lr_schedule.cosine.rounds", "data.classes", "data.columns",
-                                       "data.split", "privacy.lot_size", "privacy.sampling_rate"});
-  if (!given.given(spec.key) || spec.key == kModuleChecksumKey) return true;
+  constexpr auto kWorkedOut = std::to_array<std::string_view>(
+      {"client.lr_schedule.cosine.rounds", "data.classes", "data.columns", "data.split", "privacy.lot_size",
+       "privacy.sampling_rate", "pruning.end_round", "pruning.start_round", "quantization.warmup_rounds"});
+  if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
+    return true;
   return given.raw(spec.key) == spec.default_value &&
          std::ranges::find(kWorkedOut, spec.key) != kWorkedOut.end();
 }

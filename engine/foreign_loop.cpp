@@ -168,7 +168,8 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
     if (!at_server || !limit.clients_only) check_value_limit(options, limit);
   }
   if (at_server && options.text("pruning.method") == "filters")
-    refuse_foreign(options, "pruning.method", "needs to know the layer that reads each filter", {"magnitude"});
+    refuse_foreign(options, "pruning.method", "needs to know the layer that reads each filter",
+                   {"magnitude"});
   if (simulates) {
     check_simulated_loop(options, loop.evaluates);
   } else if (!loop.evaluates && options.text("server.evaluate") == (at_server ? "server" : "clients")) {

@@ -14,6 +14,7 @@
 #include "core/text.h"
 #include "engine/combinations.h"
 #include "engine/compression_notices.h"
+#include "engine/pruning_rules.h"
 #include "engine/sum_notices.h"
 #include "server/aggregators/aggregator.h"
 
@@ -166,6 +167,7 @@ void announce_choices(const Options& options) {
   announce_aggregator(options);
   announce_cosine(options);
   announce_compression(options);
+  announce_pruning(options);
   announce_secure_sum(options);
 }
 

@@ -109,9 +109,11 @@ void check_pruning(Options& options) {
 void check_prunable(const Options& options, const ParameterLayout& layout) {
   const PruningPlan plan = pruning_plan(options);
   if (plan.method == PruningMethod::structured_updates) static_cast<void>(prunable_weights(options, layout));
-  if (!plan.prunes()) return;
-  static_cast<void>(make_mask_choice(options, layout));
-  if (plan.end_round > options.integer("run.rounds"))
+  if (plan.prunes()) static_cast<void>(make_mask_choice(options, layout));
+}
+
+void announce_pruning(const Options& options) {
+  if (pruning_plan(options).end_round > options.integer("run.rounds"))
     log_warning(pruning_setting(options, "pruning.end_round") + ": " +
                 pruning_setting(options, "run.rounds") + " ends before " +
                 pruning_setting(options, "pruning.sparsity") + " is reached");

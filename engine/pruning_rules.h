@@ -9,8 +9,10 @@ namespace gossamer {
 // Refuses the features that pruning.method does not work with, and settles its schedule. To be called after
 // the sync mode and the privacy keys are settled.
 void check_pruning(Options& options);
-// Throws ConfigError if this model has nothing to prune, and warns if the schedule ends after the run.
+// Throws ConfigError if this model has nothing to prune.
 void check_prunable(const Options& options, const ParameterLayout& layout);
+// Warns if the schedule ends after the run.
+void announce_pruning(const Options& options);
 // Warns if the run has ended early, before pruning.sparsity was reached.
 void announce_unpruned(const Options& options, const RunSummary& summary);
 

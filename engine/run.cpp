@@ -51,7 +51,6 @@ FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {
   const Options& options = setup.options;
   if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
-  if (setup.initial) check_prunable(options, *setup.initial->layout);
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);

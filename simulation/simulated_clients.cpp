@@ -38,8 +38,7 @@ std::size_t SimulatedClients::answer_bytes(const Parcel& model) const {
   const FrameHeader& header = model.header();
   if (!sums_ || header.notes.get_or_default<WorkTerms>().task != WorkTerms::kTrain) return 0;
   SharedBytes payload = model.first.payload;
-  if (masks_ && header.elements < shards().floats())
-    payload = MaskedModel::split(payload).value_or({}).model;
+  if (masks_ && header.elements < shards().floats()) payload = MaskedModel::split(payload).value_or({}).model;
   const auto request = SumRequest::decode(payload);
   if (!request) return 0;
   const auto terms = sums_->terms(header.client, header.round, request.value().invitation.bytes);

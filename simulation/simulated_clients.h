@@ -50,7 +50,7 @@ class SimulatedClients : public VirtualClients {
   const bool saves_under_way_;  // checkpoints are made while updates travel, whose work a resumed run repeats
   std::map<Work, std::pair<ClientId, ClientState>> under_way_;
   ClientStates states_;
-  std::shared_ptr<SiteSums> sums_;  // null without secure aggregation
+  std::shared_ptr<SiteSums> sums_;        // null without secure aggregation
   std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
   bool has_changed_ = false;
 };

@@ -149,8 +149,8 @@ SecureSums::Requests SecureSums::requests(Server& server, Round round, const Wor
     return series_.digest_of(terms, requests.broadcast.whole, encoding);
   };
   const auto packed = server.packed(server.model());
-  const SharedBytes invitation =
-      exchange_->expect(has_noise_ ? encode(packed) : series_.digests().add_fresh(packed, series_.salt(), encode));
+  const SharedBytes invitation = exchange_->expect(
+      has_noise_ ? encode(packed) : series_.digests().add_fresh(packed, series_.salt(), encode));
   const auto wrap = [&](Compressed& model) {
     model.payload = SumRequest{model.payload, invitation, bounds_}.encode();
   };

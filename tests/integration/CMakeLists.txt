@@ -40,6 +40,10 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   gossamer_python_test(described_runs described_runs CASES Sites)
   gossamer_python_test(exact_regression exact_regression CASES Quick)
   gossamer_python_test(phases phases CASES Quick)
+  gossamer_python_test(pipelines pipelines CASES Quick)
+  gossamer_python_test(pipelines_slow pipelines SLOW CASES Slow)
+  gossamer_python_test(pruning pruning CASES Quick)
+  gossamer_python_test(pruning_slow pruning SLOW CASES Slow)
   gossamer_python_test(secure_ways secure_ways CASES Quick)
   gossamer_python_test(secure_ways_slow secure_ways SLOW CASES Slow)
   gossamer_python_test(described_runs_slow described_runs SLOW CASES EveryRole)
@@ -96,6 +100,8 @@ gossamer_reproduction(fedavg_mnist_2nn_iid
   experiments/reproduce.sh experiments/fedavg_mnist_2nn_iid.ini ${out}/fedavg_mnist_2nn_iid 130:0.97)
 gossamer_reproduction(fedavg_mnist_cnn_iid
   experiments/reproduce.sh experiments/fedavg_mnist_cnn_iid.ini ${out}/fedavg_mnist_cnn_iid 10:0.985 30:0.99)
+gossamer_reproduction(pruned_mnist experiments/reproduce.sh experiments/pruned_mnist.ini ${out}/pruned_mnist 240:0.9795
+  -- --pruning.method magnitude --pruning.sparsity 0.92 --pruning.magnitude.scope model)
 gossamer_reproduction(digits_cnn experiments/reproduce.sh experiments/digits.ini ${out}/digits_cnn 40:0.97)
 gossamer_reproduction(digits_logistic
   experiments/reproduce.sh experiments/digits.ini ${out}/digits_logistic 200:<0.93 -- --model.name logistic

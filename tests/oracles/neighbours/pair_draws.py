@@ -46,8 +46,11 @@ class PairDraw:
         if not self.files.has_category and not self.finds_classes and random.Random(f"{seed} taught").random() < 0.2:
             self.keys.update({"distillation.teacher": module + ".mixing", "distillation.public": "teacher"})
         # A mask that follows from the initial model leaves the step linear.
-        if (pruned := random.Random(f"{seed} pruned")).random() < 0.2:
-            self.keys["pruning.method"] = pruned.choice(schema.values("pruning.method"))
+        if (pruned := random.Random(f"{seed} pruned")).random() < 0.2 and self.placement != "distributed":
+            fits = {"filters": "model.mlp.hidden" in self.keys,
+                    "structured_updates": "privacy.secure_aggregation" not in self.keys}
+            self.keys["pruning.method"] = pruned.choice(
+                [method for method in schema.values("pruning.method") if fits.get(method, True)])
             if self.keys["pruning.method"] != "structured_updates":
                 self.keys["pruning.end_round"] = 0
         if form in ("images", "pictures") and rng.random() < 0.5:

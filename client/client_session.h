@@ -108,7 +108,7 @@ class ClientSession {
   ParcelAssembly models_;
   std::chrono::seconds patience_;
   std::shared_ptr<CopyRoutes> copies_;  // in place of models_, if the server's ranges have copies
-  std::set<ClientId> served_;  // on_request: clients that have been sent a model since their welcome
+  std::set<ClientId> served_;           // on_request: clients that have been sent a model since their welcome
   std::optional<std::string> end_;
 };
 

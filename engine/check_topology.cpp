@@ -145,8 +145,9 @@ void check_shards(const Options& options, const AlgorithmTraits& algorithm) {
       refuse("server.replicas = 1: the shards beside shard 0 hold each other's copies, and " + chosen +
              " has too few; use at least 3");
     if (!options.flag("server.journal") || options.integer("server.checkpoint_every") == 0)
-      refuse("server.replicas = 1: the copy of shard 0 is its journal; use server.journal = true, and "
-             "server.checkpoint_every of at least 1");
+      refuse(
+          "server.replicas = 1: the copy of shard 0 is its journal; use server.journal = true, and "
+          "server.checkpoint_every of at least 1");
   }
   if (shards == 1) return;
   if (topology != "parameter_server")

@@ -6,6 +6,7 @@
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "server/remote_shards.h"
 
 namespace gossamer {
 
@@ -68,7 +69,7 @@ void HolderProcess::carry_out(const CopyCommand& command) {
   }
   if (command.kind == Kind::show) show(command.orders);
   if (command.kind == Kind::snapshot) send_snapshot(range_at(command.range));
-  tell(encode_signal(FrameType::ready, run_id_, 0));
+  tell(encode_signal(FrameType::ready, run_id_, id_of_shard(options_, number_)));
 }
 
 // The other holder may not have sent all models before it was lost.

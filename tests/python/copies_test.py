@@ -1,4 +1,4 @@
-"""Three shards with copies, each in a process of its own, are each killed once."""
+"""Three shards with copies and keys, each in a process of its own, are each killed once."""
 
 import unittest
 
@@ -33,7 +33,7 @@ def train(work):
 
 class Copies(Federations):
     def start_shard(self, number, more=()):
-        keys = {**self.server_keys(CLIENTS, ROUNDS), **KEYS, "server.replicas": 1, **dict(more)}
+        keys = {**self.server_keys(CLIENTS, ROUNDS), **KEYS, "server.replicas": 1, **self.keys.server, **dict(more)}
         if number > 0:
             keys.update({"server.id": number, "server.connect": self.address})
         listen = "tcp://127.0.0.1:*" if number > 0 else self.address
@@ -71,10 +71,11 @@ class Copies(Federations):
             train(work)
 
         self.shards = {}
+        self.keys = gossamer.keygen(self.top / "keys", CLIENTS)
         self.reserve_address()
         for number in range(3):
             self.start_shard(number)
-        sites = [self.site(body, config={"client.id": client}) for client in range(CLIENTS)]
+        sites = [self.site(body, config=keys) for keys in self.keys.clients]
         expected = gossamer.simulate(train, first_model(), examples=[1, 2, 3], workers=0, progress=False, config=[
             self.server_keys(CLIENTS, ROUNDS), KEYS, {"run.out": str(self.top / "simulated")}])
         for site in sites:

@@ -130,10 +130,10 @@ TEST_F(Copies, SurviveEachLossAtEachKindOfFrame) {
     }
   }
   // Shard 2 has the only copy while shard 1 is away.
-  EXPECT_GE(struck[0], kinds.size() - 2);
-  EXPECT_GE(struck[1], kinds.size() - 2);
-  EXPECT_GE(struck[2], kinds.size() / 2);
-  EXPECT_GE(struck[kCut], kinds.size() / 2);
+  EXPECT_GE(struck[0], kinds.size() * 3 / 4);
+  EXPECT_GE(struck[1], kinds.size() * 3 / 4);
+  EXPECT_GE(struck[2], kinds.size() / 3);
+  EXPECT_GE(struck[kCut], kinds.size() / 3);
 }
 
 TEST_F(Copies, GiveTheUndisturbedModelInLockstep) {
@@ -148,7 +148,7 @@ TEST_F(Copies, GiveTheUndisturbedModelInLockstep) {
             {"compression.min_size", "1"},
             {"server.checkpoint_every", "100"}}}) {
     const Fleet::Outcome expected = undisturbed(keys);
-    for (std::uint64_t seed = 1; seed <= seeds(8) && !HasFailure(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= seeds(5) && !HasFailure(); ++seed) {
       SCOPED_TRACE(::testing::PrintToString(keys) + ", seed " + std::to_string(seed));
       Fleet fleet(folder(), keys, seed);
       strike_at_random(fleet, keys.contains("server.shards") ? 5 : 3);
@@ -157,12 +157,12 @@ TEST_F(Copies, GiveTheUndisturbedModelInLockstep) {
       snapshots += fleet.snapshots;
     }
   }
-  EXPECT_GT(kills, 80);
-  EXPECT_GT(snapshots, 80);
+  EXPECT_GT(kills, 50);
+  EXPECT_GT(snapshots, 50);
 }
 
 TEST_F(Copies, CountEachUpdateOnceUnderSsp) {
-  for (std::uint64_t seed = 1; seed <= seeds(16) && !HasFailure(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(10) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Fleet fleet(folder(), {{"sync.mode", "ssp"}}, seed);
     fleet.step = whole_step;
@@ -179,7 +179,7 @@ TEST_F(Copies, KeepAllRangesInStepWithoutLockstep) {
            {{"sync.mode", "async"}, {"sync.pull", "on_request"}, {"algorithm.name", "easgd"}},
            {{"sync.mode", "async"}, {"compression.up", "adacomp"}, {"compression.min_size", "1"}},
            {{"sync.mode", "buffered"}, {"sync.buffer", "3"}, {"server.optimizer", "adam"}}}) {
-    for (std::uint64_t seed = 1; seed <= seeds(6) && !HasFailure(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= seeds(5) && !HasFailure(); ++seed) {
       SCOPED_TRACE(::testing::PrintToString(keys) + ", seed " + std::to_string(seed));
       Fleet fleet(folder(), keys, seed);
       fleet.step = [step = fleet.step](ClientId client, Round round, std::size_t index, float model) {

@@ -71,6 +71,7 @@ class Schema:
 class Draw:
     """The features of one seed. Each choice has a stream of its own, so a new key leaves most seeds as they are."""
     refusal = None  # any is right
+    most_refusals = 8
 
     def __init__(self, schema, seed, inputs):
         self.schema, self.seed, self.inputs = schema, seed, inputs
@@ -261,6 +262,20 @@ class Draw:
         blamed = [self.feature_of[key] for key in named if key in self.feature_of] or self.candidates[:self.count]
         self.candidates.remove(self.pick("dropped", [name for name in blamed if name != first] or blamed))
         self.compose()
+
+
+class Pipelined(Draw):
+    """Random features beside pipelines, which refuse too many of them to be drawn often by chance."""
+    most_refusals = 40
+
+    def compose(self):
+        self.candidates = ["pipelined", *(name for name in self.candidates if name != "pipelined")]
+        super().compose()
+
+    def pick(self, purpose, values):
+        if purpose == "dropped":
+            values = [name for name in values if name != "pipelined"] or self.candidates[1:self.count]
+        return super().pick(purpose, values)
 
 
 def mended_cases():

@@ -19,14 +19,13 @@ import tempfile
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from drawing import SMALL, Draw, Mended, Schema, as_words, mended_cases
+from drawing import SMALL, Draw, Mended, Pipelined, Schema, as_words, mended_cases
 from inputs import write_inputs
 from processes import LIMIT_S, Finding, Process, load, settle_environment
 from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
 
 MOST_FLOATS = 200_000  # larger models are only planned
 MOST_STEPS = 10  # per round; some algorithms have hundreds by default
-MOST_REFUSALS = 8  # per seed
 ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
 OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
@@ -109,7 +108,7 @@ class Trial:
             return None
 
     def make_plan(self):
-        for _ in range(MOST_REFUSALS):
+        for _ in range(self.draw.most_refusals):
             self.verdict.keys = self.draw.all_keys()
             self.words = as_words(self.verdict.keys)
             with open("plan.ini", "w") as output:
@@ -310,7 +309,8 @@ def try_seed(seed):
     verdict = Verdict(seed)
     mended = isinstance(seed, str)
     ways = (Cluster, Fleet) if (mended or seed % ALL_WAYS_EVERY == 0) and not arguments.simulate_only else ()
-    Trial(become, (Mended if mended else Draw)(schema, seed, folder / "inputs"), verdict).run(ways)
+    kind = Mended if mended else Pipelined if arguments.pipelines else Draw
+    Trial(become, kind(schema, seed, folder / "inputs"), verdict).run(ways)
     os.chdir(folder)
     if not arguments.keep:
         shutil.rmtree(own, ignore_errors=True)
@@ -344,6 +344,7 @@ def parse_arguments():
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--schema", type=path, help="for a program without `list --json`: that output of a later one")
     parser.add_argument("--simulate-only", action="store_true", help="for builds without MPI or ZeroMQ")
+    parser.add_argument("--pipelines", action="store_true", help="cut every model into stages")
     parser.add_argument("--keep", type=path, help="a new folder that keeps inputs, runs, commands and logs")
     parser.add_argument("--verbose", action="store_true", help="print every configuration and refusal")
     return parser.parse_args()
@@ -359,6 +360,7 @@ def report(verdict, arguments):
         print("    FOUND", finding)
     if verdict.findings:
         schema = ["--schema", arguments.schema] if arguments.schema else []
+        schema += ["--pipelines"] * arguments.pipelines
         print("    to repeat it:", Path(__file__).resolve(), arguments.program, verdict.seed, *schema,
               f"--keep seed-{verdict.seed}")
     sys.stdout.flush()

@@ -153,6 +153,11 @@ void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients) 
     if (has_gradient[tensor.index] == 0) continue;
     const TensorSpec& spec = tensor.spec;
     const std::span<std::byte> bytes = bytes_of(tensor, gradients);
+    if (spec.type == TensorType::f32) {
+      std::ranges::transform(sum.subspan(spec.offset, spec.size), reinterpret_cast<float*>(bytes.data()),
+                             scaled);
+      continue;
+    }
     const std::size_t width = element_bytes(spec.type);
     for (std::size_t first = 0; first < spec.size; first += kPieceFloats) {
       const std::size_t count = std::min(kPieceFloats, spec.size - first);

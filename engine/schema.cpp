@@ -6,7 +6,11 @@
 #include "client/trainers/client_options.h"
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
+#include "core/pruning_plan.h"
 #include "engine/configuration.h"
+#include "engine/small_models.h"
+#include "engine/split_rules.h"
+#include "pipeline/plan.h"
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
 #include "privacy/privacy_plan.h"
@@ -139,6 +143,8 @@ std::shared_ptr<const OptionSchema> full_schema() {
           .newer());
   add_methods(*schema, algorithm_descriptions());
   add_client_options(*schema);
+  add_distillation_options(*schema);
+  add_quantization_options(*schema);
   add_attack_options(*schema);
   add_place_options(*schema);
   add_methods(*schema, topologies().describe());
@@ -147,12 +153,21 @@ std::shared_ptr<const OptionSchema> full_schema() {
                              "goes on while so many are left; 0: it needs all")
                   .at_least(0)
                   .newer());
+  schema->add(real_option("server.peers_timeout_s", 60,
+                          "with topology.min_peers: seconds that a run waits if too few peers are left, and "
+                          "that a resumed run waits for missing ones")
+                  .at_least(0)
+                  .local()
+                  .newer());
   add_methods(*schema, update_filters().describe(), "topology.name", "tree");
   add_server_options(*schema);
   add_compression_options(*schema);
+  add_pruning_options(*schema);
   add_privacy_options(*schema);
   secure_sum::add_options(*schema);
   add_device_options(*schema);
+  add_pipeline_options(*schema);
+  add_split_options(*schema);
   return schema;
 }
 

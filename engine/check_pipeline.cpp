@@ -115,15 +115,15 @@ void check_own_keys(const Options& options) {
 void set_pipeline_defaults(Options& options) {
   if (!is_pipelined(options)) return;
   options.set_default("data.clients", "1");
-  options.set_default("cohort.fraction", "1");
+  if (!options.changed("cohort.size")) options.set_default("cohort.fraction", "1");
   // Stages stand in one rack.
   options.set_default("network.up_mbps", "10000");
   options.set_default("network.down_mbps", "10000");
   options.set_default("network.latency_ms", "0.1");
   const std::vector<std::string> serverless = words_in("fedavg fedsgd local_sgd sync_sgd");
-  if (options.integer("data.clients") == 1 &&
-      std::ranges::count(serverless, options.text("algorithm.name")) > 0)
-    options.set_default("topology.name", "ring");
+  const bool is_alone = options.integer("data.clients") == 1 &&
+                        std::ranges::count(serverless, options.text("algorithm.name")) > 0;
+  options.set_default("topology.name", is_alone ? "ring" : "parameter_server");
 }
 
 void check_pipeline(Options& options) {

@@ -16,7 +16,7 @@ namespace {
 
 // Whether other cuts give another model. Then they must not depend on a measurement.
 bool do_cuts_matter(const Options& options, const PipelinePlan& plan) {
-  return plan.schedule == Schedule::pipedream || plan.compresses ||
+  return plan.schedule == Schedule::pipedream || plan.compresses || !options.text("model.file").empty() ||
          options.text("compression.up") != "none" || (plan.has_ring() && plan.pipelines > 2);
 }
 

@@ -31,9 +31,9 @@ void Crew::set_up(std::vector<BlockRange> stages) {
   for (const BlockRange blocks : stages_) layouts_.emplace_back(model_.tensors(blocks));
   for (Node node = 0; node < plan_.nodes(); ++node) {
     const BlockRange blocks = stages_[static_cast<std::size_t>(plan_.stage_of(node))];
-    const std::string &first = model_.blocks[blocks.first].name, &last = model_.blocks[blocks.end - 1].name;
-    timeline_.rows.push_back({plan_.name_of(node), first + (first == last ? "" : " to " + last),
-                              layout_of(plan_.stage_of(node)).size()});
+    std::string names = model_.blocks[blocks.first].name;
+    if (blocks.end - blocks.first > 1) names.append(" to ").append(model_.blocks[blocks.end - 1].name);
+    timeline_.rows.push_back({plan_.name_of(node), std::move(names), layout_of(plan_.stage_of(node)).size()});
     const std::array<std::uint64_t, 2> bounds{blocks.first, blocks.end};
     command(node, {.subject = Subject::set_up, .content = pack<std::uint64_t>(bounds)});
   }

@@ -81,12 +81,13 @@ class Quick(Stages):
 
 class Slow(Stages):
     def test_two_to_four_stages_equal_one_process(self):
-        whole = self.simulated(FOUR_BLOCKS)
+        whole, models = self.simulated(FOUR_BLOCKS), set()
         for stages in (2, 3, 4):
             gpipe, in_turns = (self.simulated(f"{FOUR_BLOCKS} --pipeline.stages {stages} --pipeline.schedule {name}")
                                for name in ("gpipe", "1f1b"))
             self.assert_close(gpipe, whole)
-            self.assertEqual(model_in(gpipe), model_in(in_turns))
+            models |= {model_in(gpipe), model_in(in_turns)}
+        self.assertEqual(len(models), 1)
 
     def test_other_models_and_keys_equal_one_process(self):
         for keys in ("--model.name lenet --client.random_crop 2 --client.class_weights balanced",
@@ -99,6 +100,12 @@ class Slow(Stages):
             with self.subTest(keys):
                 keys = f"--data.clients 1 --run.rounds 2 {keys}"
                 self.assert_close(self.simulated(f"{keys} --pipeline.stages 3"), self.simulated(keys))
+
+    def test_repeats_from_its_own_configuration(self):
+        first = self.simulated("--pipeline.stages 2 --data.clients 3 --cohort.size 2 --run.rounds 2")
+        again = self.new_path()
+        self.finish(self.launch(f"simulate {first}/config.ini --run.out {again}"))
+        self.assert_same_run(again, first)
 
     def test_one_run_in_all_three_ways(self):
         for keys, server in (("--pipeline.schedule pipedream --topology.name ring", 0),

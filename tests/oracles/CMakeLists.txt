@@ -14,6 +14,9 @@ function(gossamer_oracle name script)
 endfunction()
 
 gossamer_oracle(combinations oracle.py FEW mended,1-90 MANY 91-900)
+add_test(NAME oracles.pipelines
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --pipelines)
+set_tests_properties(oracles.pipelines PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)
 gossamer_oracle(neighbours neighbours.py FEW --pairs 45 MANY --pairs 600 --seed 1000)
 gossamer_oracle(pytorch oracle.py FEW --modules 50 MANY --first 51 --modules 1000)
 add_test(NAME oracles.optimizers

@@ -61,7 +61,8 @@ set(sources
   experiment/selection.cpp
   experiment/store.cpp
   experiment/tables.cpp
-  experiment/words.cpp)
+  experiment/words.cpp
+  teacher_setup.cpp)
 if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()
@@ -69,6 +70,8 @@ if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp keygen.cpp many_clients.cpp second_server.cpp server.cpp status_page.cpp
                       status_server.cpp site_model.cpp site_setup.cpp standby.cpp zmq_peers.cpp)
 endif()
+
+list(APPEND sources drawing/timeline_picture.cpp pipelines.cpp program_stages.cpp)
 
 # Benchmarks take as long to compile as all the rest of the program.
 set(bench_links "")
@@ -88,13 +91,21 @@ if(GOSSAMER_WITH_BENCHMARKS)
     list(APPEND bench_packages gloo)
   endif()
 endif()
+list(APPEND sources directions_file.cpp export.cpp export_report.cpp)
+list(APPEND sources split_run.cpp early_exit.cpp cut_prediction.cpp exits.cpp)
+if(GOSSAMER_HAVE_MPI)
+  list(APPEND sources split_ranks.cpp)
+endif()
+if(GOSSAMER_HAVE_ZMQ)
+  list(APPEND sources edge.cpp)
+endif()
 
 # The program is a library that the executable opens once it has settled the environment (load.cpp).
 gossamer_library(gossamer_cli SHARED
   SOURCES ${sources}
   LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
-        gossamer_engine ${bench_links}
+        gossamer_engine gossamer_export gossamer_split ${bench_links}
   PACKAGES Boost::program_options gossamer_page_files ${bench_packages})
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
 # Each benchmark has its own words for much the same things.

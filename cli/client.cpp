@@ -6,8 +6,10 @@
 #include "cli/federation.h"
 #include "cli/many_clients.h"
 #include "cli/peers.h"
+#include "cli/pipelines.h"
 #include "cli/site_model.h"
 #include "cli/site_setup.h"
+#include "cli/split_run.h"
 #include "cli/standby.h"
 #include "client/device.h"
 #include "client/participant.h"
@@ -104,6 +106,10 @@ int run_with(const CommandLine& line, const std::optional<RunDescription>& run, 
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
   if (line.options.flag("client.standby")) check_standby(line, federation.options);
   if (line.dry_run) return print_plan(federation);
+  if (is_pipelined(federation.options)) {
+    run_stage(federation);
+    return 0;
+  }
   const Options& options = federation.options;
   const std::int64_t id = options.integer("client.id");
   check_client_id(options);
@@ -140,6 +146,12 @@ int run_with(const CommandLine& line, const std::optional<RunDescription>& run, 
   const auto [transport, reach_shards] =
       wakeup ? ServerConnection{at_a_distance(options, std::move(wakeup->transport))}
              : connect_to_server(options, settings);
+  if (is_split_learning(options)) {
+    const DeviceEnd end = run_devices(federation, *transport, {{client}, timeout}, federation.stop_requested);
+    if (end.reason == "signal") note_stop();
+    if (end.is_out) throw RunError("this client is out of the run");
+    return 0;
+  }
   if (are_peers(options)) {
     if (!options.text("client.state_dir").empty())
       throw ConfigError("client.state_dir = " + options.text("client.state_dir") +

@@ -6,6 +6,7 @@
 #include "cli/program_run.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/dataset.h"
+#include "client/models/model_description.h"
 #include "client/models/models.h"
 
 namespace gossamer {
@@ -18,6 +19,8 @@ struct Federation : ProgramRun {
   // The same for a command that does not say who reads the data.
   Federation(const CommandLine& line, DataUser user);
 
+  // Sets `model` and `initial`. The constructor does that, unless the model is cut into stages.
+  void make_whole_model();
   // Sets `evaluate` from a function of the test examples, whose errors are in the model's units.
   void evaluate_by(std::function<Evaluation(const Parameters&)> evaluator);
   // Prints the outcome, with warnings about the model and its file.
@@ -29,6 +32,7 @@ struct Federation : ProgramRun {
   bool has_data = true;                     // false in a server that reads none
   bool is_fill_given = false;               // data.fill, which is otherwise measured
   std::optional<FeatureKind> initial_kind;  // by model.initial; a server without data knows no other
+  std::optional<PrivacyGuarantee> inherited;  // from a teacher, by distillation.public = data
 };
 
 }  // namespace gossamer

@@ -6,6 +6,8 @@
 #include "cli/dry_run.h"
 #include "cli/federation.h"
 #include "cli/initial_model.h"
+#include "cli/pipelines.h"
+#include "cli/split_run.h"
 #include "cli/status_page.h"
 #include "cli/status_server.h"
 #include "client/evaluator.h"
@@ -67,6 +69,11 @@ int server_command(const CommandLine& line) {
   Federation federation(line);
   release_large_blocks(32);  // the smaller ones of an evaluation are kept
   if (line.dry_run) return print_plan(federation);
+  if (is_pipelined(federation.options)) {
+    serve_stages(federation);
+    return 0;
+  }
+  if (is_split_learning(federation.options)) become_edge(federation);
   Evaluator evaluator(*federation.model, federation.data->test());
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
   if (const auto result = serve_with_status_page(federation)) federation.report(*result);

@@ -6,7 +6,9 @@
 #include "cli/federation.h"
 #include "cli/model_files.h"
 #include "cli/peers.h"
+#include "cli/pipelines.h"
 #include "cli/seeds.h"
+#include "cli/split_run.h"
 #include "client/trainers/personal_layers.h"
 #include "engine/coordinators.h"
 #include "engine/simulate.h"
@@ -42,7 +44,11 @@ int simulate_command(const CommandLine& line) {
     one.options = options;
     Federation federation(one);
     if (line.dry_run) return print_plan(federation, client_state_budget(federation.options));
-    if (are_peers(federation.options)) {
+    if (is_pipelined(federation.options)) {
+      simulate_stages(federation);
+    } else if (is_split_learning(federation.options)) {
+      simulate_split(federation);
+    } else if (are_peers(federation.options)) {
       simulate_peers(federation);
     } else {
       simulate_server(federation);

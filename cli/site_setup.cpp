@@ -37,7 +37,7 @@ std::unique_ptr<Federation> under_description(CommandLine line, const RunDescrip
   if (const std::string& theirs = line.options.text("model.file_checksum"); ours != theirs)
     throw ConfigError("model.file = " + line.options.text("model.file") + ": a module with checksum " + ours +
                       " here, " + theirs + " at the server; give a copy of the server's, at any path");
-  check_agreement(federation->options, *federation->model->layout(), run);
+  check_agreement(federation->options, *federation->initial->layout, run);
   return federation;
 }
 
@@ -57,7 +57,7 @@ std::optional<std::string> missing_column_key(const ConfigError& error, const Ru
 void check_site_files(const Options& given) {
   check_model_out(given);
   const bool draws_digits = given.given("data.dataset") && given.text("data.dataset") == "digits";
-  for (const std::string key : {"model.file", "data.path", "data.test_path"}) {
+  for (const std::string key : {"model.file", "data.path", "data.test_path", "distillation.teacher"}) {
     if (draws_digits && key.starts_with("data.")) continue;
     std::error_code error;
     if (!given.text(key).empty() && !std::filesystem::exists(given.text(key), error) && !error)

@@ -14,6 +14,8 @@
 #include "cli/federation.h"
 #include "cli/model_files.h"
 #include "cli/peers.h"
+#include "cli/pipelines.h"
+#include "cli/split_run.h"
 #include "client/evaluator.h"
 #include "client/participant.h"
 #include "client/trainers/federated_model.h"
@@ -209,6 +211,14 @@ int run_rank(const CommandLine& line, MpiSession& session) {
         "with gossamer client");
   Federation federation(line);
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;
+  if (is_pipelined(federation.options)) {
+    train_stages(federation, session);
+    return 0;
+  }
+  if (is_split_learning(federation.options)) {
+    train_split(federation, session);
+    return 0;
+  }
   if (are_peers(federation.options)) {
     train_peers(federation, session);
     return 0;

@@ -1,6 +1,6 @@
 # One library a folder (two where a part needs libtorch and a part does not), linked only downwards:
 #
-#   core <- compression, privacy, comms <- client, server <- peers <- simulation <- engine <- cli
+#   core <- compression, privacy, comms <- client, server <- peers <- simulation <- pipeline <- engine <- cli
 #
 # The table says what each may link; anything else ends the configuration.
 set(GOSSAMER_MAY_LINK_gossamer_core "")
@@ -13,6 +13,7 @@ set(GOSSAMER_MAY_LINK_gossamer_secure_sum gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_comms gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_descriptions gossamer_core gossamer_compression gossamer_comms)
 set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core gossamer_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_export gossamer_core gossamer_descriptions gossamer_datasets)
 set(GOSSAMER_MAY_LINK_gossamer_session
     gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_client
@@ -24,10 +25,12 @@ set(GOSSAMER_MAY_LINK_gossamer_peer_process
 set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} gossamer_descriptions
     gossamer_session gossamer_peers)
 set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_process} gossamer_virtual_time)
-set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_pipeline ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_split ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
+set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
 set(GOSSAMER_MAY_LINK_gossamer_c gossamer_session gossamer_engine)
 set(GOSSAMER_MAY_LINK_gossamer_compat gossamer_server)
-set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation}
+set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation} gossamer_export gossamer_split
     gossamer_peer_process gossamer_simulation gossamer_engine gossamer_compression_bench gossamer_secure_sum)
 set(GOSSAMER_TORCH_TARGETS
     gossamer_model gossamer_client gossamer_peer_process gossamer_simulation gossamer_cli)

@@ -6,7 +6,12 @@
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/training_rules.h"
+#include "engine/check_pipeline.h"
 #include "engine/configuration_checks.h"
+#include "engine/pruning_rules.h"
+#include "engine/small_models.h"
+#include "engine/split_rules.h"
+#include "pipeline/plan.h"
 #include "server/phases/evaluation.h"
 #include "server/phases/scaling.h"
 
@@ -94,6 +99,8 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
     refuse("run.seeds = " + options.raw("run.seeds") +
            ": only gossamer simulate repeats a run; leave it out, and give run.seed each time");
   }
+  check_split(options);
+  set_pipeline_defaults(options);
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
   set_client_rate(options);
   algorithm.preset(options);
@@ -105,6 +112,7 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   if (options.text("topology.name") == "gossip" && options.text("sync.mode") == "async")
     options.set_default("topology.gossip.method", "pairwise");
   options.check_methods();
+  check_pipeline(options);
   check_training(options, algorithm.traits);
   check_optimizers(options);
   if (const auto reason = refusal_of_combination(options.text("topology.name"), options.text("sync.mode"),
@@ -129,7 +137,7 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
     refuse("cohort.size = " + std::to_string(options.integer("cohort.size")) +
            ": expected at most data.clients = " + std::to_string(options.integer("data.clients")));
   }
-  if (options.integer("client.id") >= options.integer("data.clients")) {
+  if (!is_pipelined(options) && options.integer("client.id") >= options.integer("data.clients")) {
     refuse("client.id = " + std::to_string(options.integer("client.id")) +
            ": expected less than data.clients = " + std::to_string(options.integer("data.clients")));
   }
@@ -147,7 +155,10 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   check_private_states(options, place);
   check_listening_cohorts(options);  // makes the sampler, which reads the settled privacy keys
   check_measured(options, place);
+  check_pruning(options);
   check_device(options, traits);
+  check_distillation(options);
+  check_quantization(options);
   check_attack(options, traits, place);
   check_energy(options, *topology, place);
   if (traits.client_state && options.real("cohort.deadline_s") > 0) {

@@ -10,6 +10,7 @@
 #include "client/models/stage_models.h"
 #include "core/checksum.h"
 #include "core/error.h"
+#include "core/files.h"
 #include "core/logging.h"
 #include "core/printable.h"
 
@@ -37,6 +38,12 @@ Options options_at_cut(const CommandLine& line, const SavedModel& saved,
                       "configuration, or the device's last layer");
   options.set("split.cut", printable(exit->cut));
   return options;
+}
+
+// A file whose weights were edited has no checksum of them.
+std::string mark_of_weights(const SavedModel& saved) {
+  const std::string& sha256 = saved.description.weights_sha256;
+  return sha256.empty() ? std::to_string(checksum_of(read_text(saved.file))) : sha256;
 }
 
 // forward() crosses the cut.
@@ -83,7 +90,7 @@ CutModel::CutModel(const CommandLine& line, const SavedModel& saved)
       options_(options_at_cut(line, saved, exit_)),
       outline_(outline_model(options_, saved.description.data.shape)),
       plan_(options_, outline_, saved.description.data.shape),
-      identity_(checksum_of(saved.description.weights_sha256 + ' ' + std::to_string(plan_.upper.first) + ' ' +
+      identity_(checksum_of(mark_of_weights(saved) + ' ' + std::to_string(plan_.upper.first) + ' ' +
                             std::to_string(plan_.upper.end) + ' ' + options_.text("split.compression") + ' ' +
                             options_.raw("split.density"))) {
   if (exit_ && exit_->cut != outline_.blocks[plan_.lower.end - 1].name)

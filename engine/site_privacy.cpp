@@ -7,6 +7,7 @@
 
 #include "core/error.h"
 #include "core/key_scope.h"
+#include "core/split_learning.h"
 #include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
@@ -39,10 +40,12 @@ std::string own_key_of_sums(const Options& given) {
 std::string accepted_noise(const Options& options) {
   const std::string& placement = options.text("privacy.placement");
   if (options.text("privacy.mechanism") == "none" || options.real("privacy.noise_multiplier") == 0)
-    return "none; this client's updates leave it without noise";
+    return std::string("none; this client's ") + (is_split_learning(options) ? "activations and " : "") +
+           "updates leave it without noise";
   if (options.integer("privacy.insecure_seed") >= 0)
     return "none; the noise follows from privacy.insecure_seed";
-  const std::string unit = placement == "example"       ? "each example, by noise added here"
+  const std::string unit = is_split_learning(options)   ? "each example's features, and not its label"
+                           : placement == "example"     ? "each example, by noise added here"
                            : placement == "client"      ? "this client's data as a whole, by noise added here"
                            : placement == "distributed" ? "this client's data as a whole, by noise that the "
                                                           "cohort adds together"
@@ -103,6 +106,8 @@ void check_site_privacy(const Options& given, const Options& adopted) {
                 weakens);
   needs_consent("privacy.noise_multiplier", adopted.real("privacy.noise_multiplier") == 0, weakens);
   needs_consent("privacy.delta", adopted.real("privacy.delta") > given.real("privacy.delta"), weakens);
+  needs_consent("split.cut", is_split_learning(adopted), "labels would leave this site without noise");
+  if (is_split_learning(adopted)) return;  // its neighbours need data.split = position
   // Texts have no other split, and a resumed run keeps the one that it began with.
   needs_consent("data.split",
                 adopted.text("data.split") == "position" && adopted.text("data.dataset") != "shakespeare" &&

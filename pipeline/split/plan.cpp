@@ -44,6 +44,10 @@ SplitPlan::SplitPlan(const Options& options, const ModelOutline& model, ExampleS
       is_frozen(options.flag("split.frozen")),
       exit_weight(static_cast<float>(options.real("split.exit_weight"))),
       logits(model.blocks.back().output) {
+  if (options.text("privacy.mechanism") != "none" && shape.kind == FeatureKind::tokens && shape.labels > 1)
+    throw ConfigError("split.cut = " + options.text("split.cut") +
+                      ": the labels of a text are the text, and the edge would get them without noise; leave "
+                      "it out of a private run");
   const std::vector<BlockRange> parts = parts_of_split(options, model);
   lower = parts[0];
   upper = parts[1];

@@ -67,6 +67,8 @@ DevicePredictor::DevicePredictor(const Options& options, SplitPlan plan, DeviceS
       stages_(std::move(stages)),
       wire_(options, plan_.shape, CutWire::Side::device),
       ask_(std::move(ask)),
+      mixes_rows_(options.text("split.compression") != "none" &&
+                  !options.text("split.compression").ends_with("16")),
       header_{.type = FrameType::activation,
               .run_id = identity,
               .client = std::max<ClientId>(0, options.integer("client.id"))} {}
@@ -108,10 +110,13 @@ FloatBuffer DevicePredictor::predict(const StageInput& input, double threshold) 
     }
   }
   counts_.examples += input.examples;
-  if (sent.empty()) return logits;
-  const FloatBuffer late = model_logits({std::ssize(sent), rows});
-  for (std::size_t k = 0; k < sent.size(); ++k)
-    std::copy_n(&late[k * width], width, &logits[sent[k] * width]);
+  const std::size_t together = mixes_rows_ ? 1 : sent.size();
+  for (std::size_t first = 0; first < sent.size(); first += together) {
+    const FloatBuffer late = model_logits(
+        {static_cast<std::int64_t>(together), std::span(rows).subspan(first * floats, together * floats)});
+    for (std::size_t k = 0; k < together; ++k)
+      std::copy_n(&late[k * width], width, &logits[sent[first + k] * width]);
+  }
   return logits;
 }
 

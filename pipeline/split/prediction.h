@@ -66,6 +66,7 @@ class DevicePredictor {
   DeviceStages stages_;
   CutWire wire_;
   Ask ask_;
+  bool mixes_rows_;  // the compression would let one example change the result of another, so each goes alone
   FrameHeader header_;
   Counts counts_;
 };

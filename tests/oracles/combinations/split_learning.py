@@ -94,8 +94,8 @@ class SplitLearning(unittest.TestCase):
         edge = Process(BECOME, ["edge", "--server.listen", "tcp://127.0.0.1:*", *PATIENT, *as_words(keys)], "edge.log")
         self.addCleanup(edge.kill)
         wait_until(lambda: "for devices" in edge.errors() or edge.poll() is not None, "the edge", list)
-        return edge, {**keys, "edge": re.search(r"listening on (\S+)", edge.errors())[1], "server.client_timeout_s": 400,
-                      "client.server_timeout_s": 400}
+        address = re.search(r"listening on (\S+)", edge.errors())[1]
+        return edge, {**keys, "edge": address, "server.client_timeout_s": 400, "client.server_timeout_s": 400}
 
     def test_prediction_across_the_cut(self):
         self.simulate("run", {**MLP, "split.exit_weight": 1, "run.rounds": 8, "data.digits.samples_per_client": 100,

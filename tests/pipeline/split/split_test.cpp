@@ -5,6 +5,7 @@
 
 #include "core/error.h"
 #include "core/not_covered.h"
+#include "engine/site_privacy.h"
 #include "pipeline/split/prediction.h"
 #include "privacy/clip.h"
 #include "tests/pipeline/split/toy_split.h"
@@ -125,6 +126,23 @@ TEST(PrivateSplit, EachEpochIsOneRelease) {
   EXPECT_TRUE(is_not_covered(options, "labels"));
 }
 
+TEST(PrivateSplit, ASiteWithPrivacyKeysHasToGiveTheCutToo) {
+  Options adopted = options_with(with_noise("1"));
+  adopted.set("privacy.insecure_seed", "-1");
+  Options given(full_schema());
+  given.set("privacy.placement", "example");
+  EXPECT_THROW(check_site_privacy(given, adopted), ConfigError);
+  given.set("split.cut", "a");
+  EXPECT_NO_THROW(check_site_privacy(given, adopted));
+  EXPECT_NE(accepted_guarantee(adopted).find("not its label"), std::string::npos);
+}
+
+TEST(PrivateSplit, TextIsRefused) {
+  const ExampleShape text{.kind = FeatureKind::tokens, .features = {kWidth}, .labels = kWidth};
+  EXPECT_NO_THROW(SplitPlan(options_with({}), outline(), text));
+  EXPECT_THROW(SplitPlan(options_with(with_noise("1")), outline(), text), ConfigError);
+}
+
 TEST(PrivateSplit, EachExampleIsClippedByItself) {
   const PrivacyPlan plan = privacy_plan(options_with(with_noise("0")));
   const std::vector<float> rows{300, -400, 0.1F, 0.2F, std::numeric_limits<float>::infinity(), 1};
@@ -187,6 +205,14 @@ TEST(EarlyExit, OnlyUnsureExamplesCrossTheCut) {
   EXPECT_EQ(device.counts().exits, 2);
   EXPECT_EQ(device.counts().bytes_up, kFrameHeaderBytes + kWidth * sizeof(float));
   EXPECT_THROW(device_with(8).predict({3, rows}, 0.1), RunError);
+}
+
+TEST(EarlyExit, CompressionLetsNoExampleChangeAnother) {
+  const Pair pair(Keys{{"split.compression", "top_k"}, {"split.density", "0.5"}});
+  EdgePredictor edge(pair.options, pair.plan, std::make_unique<Scaling>(pair.plan.upper), 7);
+  DevicePredictor device(pair.options, pair.plan, pair.stages(), 7,
+                         [&](const Frame& question) { return edge.answer(question); });
+  EXPECT_EQ(device.predict({2, std::vector<float>{9, 8, 1, 2}}, 0), (FloatBuffer{9, 0, 0, 2}));
 }
 
 }  // namespace

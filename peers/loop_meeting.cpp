@@ -249,6 +249,7 @@ void LoopMeeting::perform(const membership::Keeper::Actions& actions) {
   const auto expel = [&](const Keeper::Expel& expelled) { send_away(expelled.client, expelled.reason); };
   // The group is gone. Those who are here are met as by a new meeting point.
   const auto begin_anew = [&](Keeper::StateIsLost) {
+    log_warning("no peer that is here holds the group's newest model; those that are left may begin anew");
     keeper_.reset();
     for (auto& entry : peers_) entry.second.since = now_;
   };

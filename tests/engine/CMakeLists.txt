@@ -1,5 +1,6 @@
 gossamer_test(configuration_tests LABELS unit
   SOURCES adoption_test.cpp configuration_test.cpp foreign_loop_test.cpp secure_rules_test.cpp tensor_file_test.cpp
+          calibration_test.cpp
   LINKS gossamer_engine)
 if(GOSSAMER_WITH_TORCH)
   gossamer_test(descriptions_tests TORCH LABELS unit
@@ -13,7 +14,7 @@ if(TARGET gossamer_c)
   gossamer_test(second_server_tests THREADS LABELS zmq
     SOURCES second_server_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
   gossamer_test(c_interface_tests THREADS LABELS zmq
-    SOURCES c_interface_test.cpp c_runs_test.cpp c_tools_test.cpp
+    SOURCES c_interface_test.cpp c_runs_test.cpp c_tools_test.cpp c_peers_test.cpp
     LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})
   target_compile_options(c_interface_tests PRIVATE -Wno-missing-field-initializers)  # unused fields of C are 0
   gossamer_test(loop_simulation_tests THREADS LABELS zmq

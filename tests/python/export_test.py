@@ -43,7 +43,7 @@ class Pictures(Exports):
         del description["ranges"]["fc1.relu"]
         self.refused("no valid range for fc1.relu", write_model(model, description, tensors), "--int8", code=4)
 
-    @unittest.skipUnless(onnx_graphs.onnxruntime, "needs onnxruntime; without it the other tests run the files in NumPy")
+    @unittest.skipUnless(onnx_graphs.onnxruntime, "needs onnxruntime; the other tests use NumPy in its place")
     def test_integers_do_not_saturate_in_onnx_runtime(self):
         keys, pixels, _ = self.pictures((1, 28, 28))
         model = self.train("run", f"{keys} --model.name logistic")

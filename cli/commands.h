@@ -15,6 +15,9 @@ int second_server_command(const CommandLine& line);
 int keygen_command(const CommandLine& line);
 int evaluate_command(const CommandLine& line);
 int predict_command(const CommandLine& line);
+int edge_command(const CommandLine& line);
+int exits_command(const CommandLine& line);
+int export_command(const CommandLine& line);
 int experiment_command(const CommandLine& line);  // in experiment/command.cpp
 int pca_command(const CommandLine& line);
 int account_command(const CommandLine& line);

@@ -56,10 +56,11 @@ std::map<std::string, Command> command_table() {
 #ifdef GOSSAMER_HAVE_ZMQ
       {"server", server_command},     {"client", client_command},   {"keygen", keygen_command},
       {"clients", clients_command},   {"second-server", second_server_command},
+      {"edge", edge_command},
 #endif
       {"evaluate", evaluate_command}, {"predict", predict_command}, {"plot", plot_command},
       {"list", list_or_write},        {"pca", pca_command},         {"account", account_command},
-      {"bench", bench_command},
+      {"bench", bench_command},       {"export", export_command},   {"exits", exits_command},
   };
 }
 

@@ -28,7 +28,8 @@ struct SavedModel {
 // ConfigError.
 SavedModel open_saved_model(const CommandLine& line, const std::string& file);
 
-// The same without `model`, from a file that has its description. `for_examples`: completes their preparation.
+// The same without `model`, from a file that has its description. `for_examples`: completes their
+// preparation.
 SavedModel describe_saved_model(const CommandLine& line, const std::string& file, bool for_examples = true);
 // The configuration from which its model is made.
 Options options_of_saved_model(const Options& given, const SavedModel& saved);

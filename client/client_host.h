@@ -37,6 +37,9 @@ class ClientHost {
   // request.
   void expect_returns();
 
+  // For updates that are void without the server's own half of the round: a repeated request trains again.
+  void forget_updates() noexcept { answers_.forget_updates(); }
+
   Hello hello_of(ClientId client) const;
 
   const Journey& journey() const noexcept { return journey_; }

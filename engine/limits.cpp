@@ -42,7 +42,8 @@ std::uint64_t max_payload_bytes(const RunSetup& setup) {
   const std::uint64_t model =
       (shows_more ? kMostPeerVectors : 1) * floats * sizeof(float) + floats / 4 + kSlack;
   const ExampleFacts& facts = setup.examples;
-  return std::max({model, most_answer_bytes(options, facts.scale_width, facts.classes),
+  return std::max({model, setup.least_payload_bytes,
+                   most_answer_bytes(options, facts.scale_width, facts.classes),
                    most_sum_bytes(options, *setup.initial->layout, model, facts.scale_width, facts.classes)});
 }
 

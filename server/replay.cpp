@@ -15,7 +15,8 @@ namespace {
 std::uint64_t wire_bytes(const SendModel& send) {
   FrameHeader header;
   set_terms(header, send.terms);
-  return send.clients.size() * (Frame{header, {}}.wire_bytes() + send.model.payload.size() - send.repeated_bytes);
+  return send.clients.size() *
+         (Frame{header, {}}.wire_bytes() + send.model.payload.size() - send.repeated_bytes);
 }
 
 [[noreturn]] void refuse_journal(const RunKeeper& keeper, const std::string& reason) {

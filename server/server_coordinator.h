@@ -105,7 +105,7 @@ class ServerCoordinator : public Coordinator {
 
   const double target_accuracy_;
   Round first_result_ = 0;  // earlier models are not pruned in full, and reach no target
-  const bool conceals_;  // clients say nothing of their losses
+  const bool conceals_;     // clients say nothing of their losses
   double loss_sum_ = 0;
   double weight_sum_ = 0;
   double staleness_sum_ = 0;

@@ -4,6 +4,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/mask.h"
 #include "engine/c/results.h"
 
 namespace gossamer {
@@ -83,7 +84,9 @@ void LoopHandle::show(LoopRequest request) {
             .state = state_.data(),
             .state_size = state_.size(),
             .last_round = knows_run_ ? role_->options().integer("run.rounds") : 0,
-            .folder = folder_.c_str()};
+            .folder = folder_.c_str(),
+            .mask = request.mask ? request.mask->flags().data() : nullptr};
+  mask_ = request.mask;
   held_[shown_.id] = {std::move(request)};
 }
 

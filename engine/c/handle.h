@@ -46,6 +46,7 @@ class LoopHandle {
   gossamer_request shown_{};  // the last request, which points into the next four
   std::vector<gossamer_tensor> views_;
   std::string text_, state_, folder_;
+  std::shared_ptr<const Mask> mask_;
   bool knows_run_ = false;
   bool is_stopped_ = false;
   std::exception_ptr end_;

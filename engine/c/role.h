@@ -30,6 +30,7 @@ struct LoopRequest {
   std::string state{};        // client/loop_state.h
   std::string folder{};       // later requests repeat it
   std::uint64_t ticket = 0;   // the role's own key
+  std::shared_ptr<const Mask> mask{};
 };
 
 // GOSSAMER_TRAIN or GOSSAMER_EVALUATE with advice and state. It shares `work.model`, and has no `examples`.

@@ -9,6 +9,7 @@ from . import adapters, log
 from .config import Config, Value, catalogue, settings_of, value_of
 from .layout import ROLES, TYPES, Array, Layout, Spec
 from .library import CMetric, CRequest, CResult, TensorTable, copied, decoded, encoded, library, texts
+from .masks import Masks
 from .requests import DECLARE, Request, Result
 from .resources import Resource
 
@@ -30,6 +31,7 @@ class Handle:
         getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_close)
         self.shown = Layout(())  # the run's tensors, as DECLARE shows them to a client
+        self._masks = Masks()
 
     @property
     def is_usable(self) -> bool:
@@ -49,7 +51,7 @@ class Handle:
                 # Every framework accepts a seed of 31 bits.
                 return Request(c.id, c.task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
                                copied(c.state, c.state_size), decoded(c.text), c.last_round, os.fsdecode(c.folder),
-                               c.tensor_count > 0)
+                               c.tensor_count > 0, self._masks.of(c))
             finally:
                 log.pull()
 

@@ -12,6 +12,6 @@ gossamer_test(core_tests LABELS unit
           run_folder_test.cpp
           text_test.cpp
           tuning_test.cpp
-          measures_test.cpp printable_test.cpp named_metrics_test.cpp tensor_type_test.cpp
+          measures_test.cpp printable_test.cpp named_metrics_test.cpp tensor_type_test.cpp value_range_test.cpp
           ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
   LINKS gossamer_core)

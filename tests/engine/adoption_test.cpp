@@ -92,15 +92,25 @@ TEST(Adoption, NamesAContradictionWithBothValues) {
 
 // Whoever adds a key to this list has made sure that no code opens or connects to its value.
 TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
-  const std::set<std::string> travelling{"client.class_weights", "compression.skip",
-                                         "data.categorical",     "data.classes",
-                                         "data.client_column",   "data.columns",
-                                         "data.deviation",       "data.drop",
-                                         "data.label",           "data.mean",
-                                         "data.merge_classes",   "model.file_checksum",
-                                         "model.mlp.hidden",     "model.personal",
-                                         "topology.tree.sync",   "topology.tree.fanout",
-                                         "data.inputs",          "model.frozen_checksum"};
+  const std::set<std::string> travelling{"client.class_weights",
+                                         "compression.skip",
+                                         "data.categorical",
+                                         "data.classes",
+                                         "data.client_column",
+                                         "data.columns",
+                                         "data.deviation",
+                                         "data.drop",
+                                         "data.label",
+                                         "data.mean",
+                                         "data.merge_classes",
+                                         "model.file_checksum",
+                                         "model.mlp.hidden",
+                                         "model.personal",
+                                         "topology.tree.sync",
+                                         "topology.tree.fanout",
+                                         "data.inputs",
+                                         "model.frozen_checksum",
+                                         "distillation.teacher_checksum"};
   auto schema = std::make_shared<OptionSchema>(*full_schema());
   schema->add(text_option("model.cache", "", "a key whose author has not thought of scopes"));
   const Options given(schema);

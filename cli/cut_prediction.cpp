@@ -3,6 +3,7 @@
 #include <ATen/ops/from_blob.h>
 
 #include <algorithm>
+#include <exception>
 #include <utility>
 
 #include "client/models/losses.h"
@@ -58,7 +59,7 @@ class DeviceSide final : public NativeModel {
   }
   ~DeviceSide() override {
     const DevicePredictor::Counts& counts = predictor_.counts();
-    if (counts.examples == 0) return;
+    if (counts.examples == 0 || std::uncaught_exceptions() > 0) return;
     log_info(std::to_string(counts.exits) + " of " + std::to_string(counts.examples) +
              " examples took the exit; " + std::to_string(counts.bytes_up) + " bytes went to the edge, and " +
              std::to_string(counts.bytes_down) + " came back");

@@ -20,7 +20,7 @@ class Packing {
   const std::shared_ptr<const Mask>& mask() const noexcept { return mask_; }
   // A tensor stays a matrix if it has lost whole rows and columns; otherwise it is a vector.
   const std::shared_ptr<const ParameterLayout>& layout() const noexcept { return layout_; }
-  // Of encode_mask().
+  // As encode_mask() returns them.
   std::span<const std::byte> bytes() const noexcept { return bytes_; }
   const MaskId& id() const noexcept { return id_; }
 

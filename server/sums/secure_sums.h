@@ -70,7 +70,7 @@ class SecureSums {
 
   SumSeries series_;
   const Options options_;
-  std::shared_ptr<const Packing> packing_;  // of a pruned model, whose kept values the next two are for
+  std::shared_ptr<const Packing> packing_;  // if set, the next two are for its kept values
   std::unique_ptr<SummedForm> form_;
   std::unique_ptr<RoundEncoding> encoding_;
   const SummedNotes notes_;

@@ -19,7 +19,7 @@ struct IntegerTensor {
 
 // The parts of a network that are in 8 bits, by their names. Empty for a network of floats.
 struct IntegerNetwork {
-  std::map<std::string, Grid> grids;  // of the input and of all outputs but the logits
+  std::map<std::string, Grid> grids;  // for the input and all outputs but the logits
   std::map<std::string, IntegerTensor<std::int8_t>> weights;
   std::map<std::string, IntegerTensor<std::int32_t>> biases;
 };

@@ -96,7 +96,7 @@ const std::vector<CommandSpec>& commands() {
        {{"model", "FILE", "the model.safetensors of a run with split.exit_weight", true},
         {"input", "FILE",
          "examples with their classes, in place of the configuration's test examples; may be repeated"},
-        {"most_loss", "POINTS", "of accuracy on the held-out half of the examples (default 0.1)"},
+        {"most_loss", "POINTS", "the accuracy that the held-out half of the examples may lose (default 0.1)"},
         {"threshold", "T", "take this threshold of the entropy, and report on all examples"},
         {"edge", "ADDRESS", "measure the latency with this gossamer edge, in place of network.*"}}},
       {"export",

@@ -17,8 +17,8 @@ std::unique_ptr<ModelStage> make_exit_stage(const Options& options, const SplitP
 // NAME.exit.safetensors beside a model's file.
 struct ExitFile {
   std::string cut;             // the last layer in front of the exit
-  std::string weights_sha256;  // of the model with which it was trained
-  double threshold = 0;        // of the entropy; 0 until gossamer exits has chosen one
+  std::string weights_sha256;  // names the model with which it was trained
+  double threshold = 0;        // an entropy; 0 until gossamer exits has chosen one
   Parameters tensors;
 };
 

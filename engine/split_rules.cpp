@@ -125,9 +125,12 @@ void add_split_options(OptionSchema& schema) {
                   "the layers in front of the cut are not trained, so no gradients come back; always in "
                   "a private run")
           .newer());
-  schema.add(text_option("split.compression", "none", "of activations").one_of(cut_methods()).newer());
-  schema.add(
-      text_option("split.gradient_compression", "none", "of their gradients").one_of(cut_methods()).newer());
+  schema.add(text_option("split.compression", "none", "the compression of activations")
+                 .one_of(cut_methods())
+                 .newer());
+  schema.add(text_option("split.gradient_compression", "none", "the compression of their gradients")
+                 .one_of(cut_methods())
+                 .newer());
   schema.add(real_option("split.density", 0.1, "the share of the values that top_k sends")
                  .above(0)
                  .at_most(1)

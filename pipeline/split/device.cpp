@@ -53,7 +53,7 @@ struct SplitDevice::Conversation {
   const AskEdge& ask;
   std::unique_ptr<NoiseSource> noise{};  // in a private run
   std::uint64_t sequence = 0;
-  double loss = 0;  // of the last answer
+  double loss = 0;  // the last answer's
   bool is_asking = false;
 };
 

@@ -18,7 +18,7 @@ struct SplitEdge::Session {
   Round round = 0;
   SharedFloats model;
   std::unique_ptr<Trainer> trainer;  // from the first frame on
-  std::uint64_t sequence = 0;        // of the next frame
+  std::uint64_t sequence = 0;        // the next frame's
   std::int64_t batch = 0;            // examples of the open batch
   std::int64_t left = 0;             // those of them that have not come yet
   std::int64_t awaited = 0;          // examples whose gradient the device's head owes

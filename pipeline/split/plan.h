@@ -27,11 +27,11 @@ struct SplitPlan {
   std::optional<Network> exit;     // from the cut to the classes
   bool is_frozen;                  // the lower blocks
   float exit_weight;
-  std::size_t cut_floats = 0, upper_floats = 0;  // of one example: the outputs of `lower` and `upper`
+  std::size_t cut_floats = 0, upper_floats = 0;  // per example: the outputs of `lower` and `upper`
   std::vector<std::int64_t> logits;              // their shape
   // The tensors of lower blocks, head and exit. All count as parameters, so that all travel.
   std::shared_ptr<const ParameterLayout> device_layout;
-  // Of one example's forward pass; 0 if unknown.
+  // In one example's forward pass; 0 if unknown.
   std::int64_t device_multiplications = 0, edge_multiplications = 0;
 
   // The longest payload of so many examples.

@@ -45,7 +45,7 @@ class DevicePredictor {
  public:
   using Ask = std::function<Frame(const Frame&)>;
   struct Counts {
-    std::int64_t examples = 0, exits = 0;  // of predict()
+    std::int64_t examples = 0, exits = 0;  // counted by predict()
     std::uint64_t bytes_up = 0, bytes_down = 0;
   };
 

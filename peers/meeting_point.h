@@ -76,7 +76,7 @@ class MeetingPoint {
   std::optional<membership::Keeper> memberships_;  // once the peers are introduced
   std::set<ClientId> newcomers_;                   // welcomed; their addresses are awaited
   std::set<ClientId> known_;                       // to the keeper of memberships
-  std::set<ClientId> entered_;                     // of these: given to the coordinator
+  std::set<ClientId> entered_;                     // and to the coordinator too
   bool model_is_lost_ = false;
   std::string last_loss_ = "a peer is lost";
   std::optional<Clock::time_point> enough_since_, too_few_since_;

@@ -141,7 +141,7 @@ class PeerCoordinator final : public VersionedModel {
   std::shared_ptr<const Parameters> model_;
   std::map<ClientId, std::shared_ptr<FloatBuffer>> states_;  // at the end of states_round_
   Round states_round_ = 0;
-  bool has_all_states_ = false;             // of the peers of that round
+  bool has_all_states_ = false;             // from all peers of that round
   const std::int64_t min_peers_;            // above 0: sums go on without a lost peer
   std::map<ClientId, Round> first_rounds_;  // of peers that have joined again
   std::set<ClientId> asked_;                // with min_peers_: for the states of the next round to close

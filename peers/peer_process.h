@@ -112,7 +112,7 @@ class PeerProcess {
   std::optional<SurvivingSums> sums_;  // over place_.links
   std::span<float> summed_;            // its input, and the place of the sum
   TrainingState trial_state_;
-  std::optional<PrivateUpdate> common_update_;  // of a round of common steps, until its verdict
+  std::optional<PrivateUpdate> common_update_;  // with common steps, until the round's verdict
   std::uint64_t exchange_link_ = 0;             // which of sums_' links exchange_ is for
   bool is_work_outdated_ = false;               // the model was replaced during it
   std::optional<Frame> last_report_;

@@ -43,7 +43,7 @@ class RepeatableMean {
   const ParameterLayout& layout_;
   const Topology& topology_;
   const Place home_;
-  Place place_, counted_at_;  // of mean_, and of residual_
+  Place place_, counted_at_;  // mean_'s, and residual_'s
   std::unique_ptr<CompressedMean> mean_;
   bool is_spent_ = false;  // mean_ has another residual than residual_
   FloatBuffer residual_;

@@ -32,7 +32,7 @@ class SurvivingSums {
   // The step counts for all members. The caller applies it before the next progress().
   struct Counted {
     std::span<const float> sum;  // after start_mean() the mean; empty after vote()
-    ExchangeBytes bytes;         // of the attempt that counted
+    ExchangeBytes bytes;         // in the attempt that counted
     int members = 0;             // in that attempt
   };
   // The caller takes this state instead of its own. An input that was started is dropped, and the residual.
@@ -108,8 +108,8 @@ class SurvivingSums {
   std::uint64_t links_made_ = 0;
   LinkGroup ranked_;                                                // the link's ranks
   Rank first_rank_ = 0;                                             // among them, all_reduce_'s rank 0
-  Link::Clock::time_point until_ = Link::Clock::time_point::min();  // of the last progress()
-  CompressedMean* mean_ = nullptr;                                  // of the attempt
+  Link::Clock::time_point until_ = Link::Clock::time_point::min();  // from the last progress()
+  CompressedMean* mean_ = nullptr;                                  // the attempt's
   FloatBuffer values_, length_, state_;  // before the link, which may read them until it is destroyed
   std::unique_ptr<Link> link_;
   std::unique_ptr<AllReduce> all_reduce_;  // both borrow the link

@@ -98,7 +98,7 @@ struct ZmqLinkPeer {
   std::uint64_t received = 0;          // segments, of which ...
   std::uint64_t read = 0;              // ... we are done with so many, ...
   std::uint64_t announced = 0;         // ... and have said of so many
-  std::uint64_t settled = 0;           // of let_go, counted so far
+  std::uint64_t settled = 0;           // the part of let_go that is counted
   LetGo let_go;
   // Since when an announced segment is awaited, and how many bytes its connection had brought by then.
   std::optional<std::pair<Link::Clock::time_point, std::uint64_t>> expected;

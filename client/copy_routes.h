@@ -42,7 +42,7 @@ class CopyRoutes {
   struct Servings {
     // By range and sender, so that a late frame of a lost holder cannot displace a newer one of the other.
     std::map<std::pair<std::size_t, std::size_t>, Frame> newest;
-    std::uint64_t serving = 0;  // of the last parcel
+    std::uint64_t serving = 0;  // the last parcel's
     Round round = 0;
   };
 

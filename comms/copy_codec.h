@@ -78,7 +78,7 @@ struct CopyNotice {
   ClientId client = 0;
   std::size_t range = 0;
   std::uint64_t serving = 0;
-  std::uint64_t checksum = 0;  // of the part's payload
+  std::uint64_t checksum = 0;  // the payload's
   bool well = true;
   ShardTraffic traffic{};  // since the shard's last notice
 };

@@ -62,7 +62,7 @@ class ShardRole {
   void admit(const Connections::Applicant& applicant);
   void lose(const std::vector<ClientId>& clients);
 
-  const ParameterLayout& layout_;  // of the whole model
+  const ParameterLayout& layout_;  // the whole model's
   const ClientId id_;
   std::optional<Handshake> handshake_;  // with shard 0; from the first run() on
   std::optional<std::string> end_;

@@ -36,7 +36,7 @@ void HolderProcess::first_shard_lost(const std::string& reason) {
 
 void HolderProcess::obey(const Frame& frame) {
   const FrameType type = frame.header.type;
-  if (!is_registered()) return;  // of a connection that has been given up
+  if (!is_registered()) return;  // a late frame of a lost connection
   if (type == FrameType::order) return carry_out(understood(decode_command(frame)));
   if (type != FrameType::section && type != FrameType::state) return;
   if (!is_loading_) throw RunError("shard 0 sends a range that is here already");

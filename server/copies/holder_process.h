@@ -39,7 +39,7 @@ class HolderProcess final : public ShardRole {
   HeldRange& range_at(std::size_t range);
 
   CopyPlan plan_;
-  std::size_t piece_bytes_;  // of a snapshot
+  std::size_t piece_bytes_;  // snapshots travel in pieces
   std::vector<HeldRange> ranges_;
   std::uint64_t position_ = 0;  // the number of the next order; 0: the ranges are not here
   bool is_loading_ = false;

@@ -51,7 +51,7 @@ class OrderLog {
   std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;  // as Journal::Orders; the last: so far
   std::uint64_t first_ = 0;                               // the number of the first unsent order
   std::vector<ShardOrder> unsent_;
-  std::size_t written_ = 0;  // of these
+  std::size_t written_ = 0;  // unsent orders in the journal
 };
 
 }  // namespace gossamer

@@ -64,7 +64,7 @@ class ShardSeats {
   const ParameterLayout& layout_;
   Transport& transport_;
   std::uint64_t run_id_;
-  ClientId first_id_;  // of shard 0
+  ClientId first_id_;  // shard 0's
   Claims claims_;
   std::vector<Seat> seats_;  // by shard; the first stays empty
   ShardSet present_ = 0;

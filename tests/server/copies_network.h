@@ -56,7 +56,7 @@ class Network {
   struct Wire {
     struct End {
       Port* port;
-      Rank rank;  // of the other end, at this port
+      Rank rank;  // the other end's, at this port
       std::deque<Result<Message>> coming{};
     };
     End dialler, listener;

@@ -46,7 +46,7 @@ std::pair<std::vector<BlockRange>, double> balance(const ModelOutline& model, st
                                                    const StageCost& cost) {
   struct Best {
     double cost = kImpossible;
-    std::size_t first = 0;  // of the last of these stages
+    std::size_t first = 0;  // the first block of the last stage
   };
   const std::size_t blocks = model.blocks.size();
   std::vector<std::vector<Best>> best(stages + 1, std::vector<Best>(blocks + 1));  // [stages][their end]

@@ -17,8 +17,8 @@ namespace gossamer {
 struct BlockOutline {
   std::string name;
   std::vector<TensorSpec> tensors;   // in the model's order, or with their offsets in the whole model
-  std::vector<std::int64_t> output;  // of one example
-  std::int64_t multiplications = 0;  // of one example's forward pass; 0 if unknown
+  std::vector<std::int64_t> output;  // per example
+  std::int64_t multiplications = 0;  // per example, forward; 0 if unknown
   std::vector<std::string> parts{};  // the names of layers inside it
   std::string no_cut_behind{};       // the reason, if there is one
 };
@@ -49,7 +49,7 @@ void check_stage_count(const ModelOutline& model, const std::string& key, std::i
 
 struct CutCosts {
   std::vector<double> block_seconds;  // forward and backward pass of one micro-batch
-  std::int64_t examples = 1;          // of that micro-batch
+  std::int64_t examples = 1;          // in that micro-batch
   // Bytes per second from each stage to the next one. One entry counts for all; empty or 0: no limit.
   std::vector<double> link_rates{};
   std::vector<double> stage_speeds{};  // relative to the machine that measured; empty: 1

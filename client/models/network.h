@@ -24,7 +24,7 @@ struct NetworkTensor {
   Role role = Role::parameter;
   Start start = Start::constant;
   double value = 0;          // the constant, or the bound of U(-value, value)
-  std::uint64_t stream = 0;  // of a parameter's first values: its position among the parameters
+  std::uint64_t stream = 0;  // for a parameter's first values: its position among the parameters
 
   std::int64_t size() const;
 };
@@ -44,7 +44,7 @@ struct Operation {
     relu,
     tanh,
     max_pool,   // kernel, stride; no padding, rounded down
-    add,        // of two inputs
+    add,        // two inputs
     mean,       // {channels, height, width} -> {channels}
     dropout,    // rate; nothing in evaluation
     embedding,  // [weight]; {tokens} -> {tokens, width}
@@ -54,7 +54,7 @@ struct Operation {
   Kind kind;
   std::string name;                   // also of its output; unique: conv1, conv1.relu, conv1.pool
   std::vector<std::string> inputs{};  // outputs of this block, or the block's input
-  std::vector<std::int64_t> shape{};  // of its output
+  std::vector<std::int64_t> shape{};  // its output's
   std::vector<std::string> tensors{};
   std::int64_t kernel = 0, stride = 1, padding = 0;
   double rate = 0;

@@ -129,7 +129,7 @@ std::vector<NetworkModel::Step> NetworkModel::plan(const Block& block) const {
   using Kind = Operation::Kind;
   const std::vector<Operation>& operations = block.operations;
   std::vector<Step> steps;
-  std::vector<std::string> outputs;  // of the steps
+  std::vector<std::string> outputs;  // one per step
   const auto place_of = [&](const std::string& name) -> std::size_t {
     const auto found = std::ranges::find(outputs, name);
     return found == outputs.end() ? 0 : static_cast<std::size_t>(found - outputs.begin()) + 1;

@@ -65,8 +65,8 @@ class NetworkModel final : public NativeModel {
   bool has_norms_ = false, has_draws_ = false;
   NamedTensors named_;
   NetworkHooks hooks_;
-  std::vector<std::vector<Step>> steps_;  // of each of its blocks
-  std::int64_t examples_left_ = 0;        // of begin_batch()
+  std::vector<std::vector<Step>> steps_;  // by block
+  std::int64_t examples_left_ = 0;        // after begin_batch()
 };
 
 }  // namespace gossamer

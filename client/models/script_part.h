@@ -16,13 +16,13 @@ namespace gossamer {
 struct ScriptPart {
   // All parts get one seed per pass, and must not draw the same numbers from it.
   struct EarlierDraws {
-    std::int64_t keys = 0;          // of dropout, in the blocks in front of it
+    std::int64_t keys = 0;          // dropout's, in the blocks in front of it
     std::uint64_t seed_offset = 0;  // if their draws cannot be counted
   };
 
   torch::jit::Module module;
   ScriptInputs inputs;
-  std::optional<ScriptOutputs> outputs;  // of the last part
+  std::optional<ScriptOutputs> outputs;  // set for the last part
   EarlierDraws earlier;
   std::string warning;
 };

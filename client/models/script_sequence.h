@@ -15,7 +15,7 @@ namespace gossamer {
 class ScriptSequence {
  public:
   struct Link {
-    std::string name;                // of the last part that it calls
+    std::string name;                // the last part that it calls
     std::vector<std::string> calls;  // all of them
     // The attributes that it touches, with everything inside them; "" is the whole module.
     std::vector<std::string> uses;

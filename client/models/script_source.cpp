@@ -318,7 +318,7 @@ class ScriptSource final : public BlockSource {
   std::optional<ScriptInputs> inputs_;
   std::string warning_;
   ModelOutline outline_;
-  std::vector<ScriptPart::EarlierDraws> earlier_;  // of each block
+  std::vector<ScriptPart::EarlierDraws> earlier_;  // by block
 };
 
 }  // namespace

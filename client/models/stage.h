@@ -30,7 +30,7 @@ struct MicroBatch {
 };
 
 struct StageShape {
-  std::vector<std::int64_t> input, output;  // of one example; the last stage's output is its logits
+  std::vector<std::int64_t> input, output;  // per example; the last stage's output is its logits
   bool is_first = false, is_last = false;
 };
 

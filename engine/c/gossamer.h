@@ -323,7 +323,7 @@ void gossamer_meeting_close(gossamer_meeting* meeting);
 // A model as a list of stages (docs/pipelines.md). The library has the schedule, the links and the optimizer,
 // and calls the caller's function for the rest.
 typedef struct gossamer_stage {
-  // Of GOSSAMER_F32 and in the order of their roles, with names that no other stage has. `data` is not read.
+  // All GOSSAMER_F32 and in the order of their roles, with names that no other stage has. `data` is not read.
   const gossamer_tensor* tensors;
   size_t tensor_count;
   int64_t outputs;  // floats per example

@@ -66,7 +66,7 @@ class LoopReplica {
   const ParameterLayout layout_;
   std::vector<Tensor> by_gradient_, by_change_;
   std::string terms_;
-  std::size_t parameter_bytes_ = 0;  // of by_gradient_
+  std::size_t parameter_bytes_ = 0;  // in by_gradient_
   std::size_t first_anchored_ = 0;
   FloatBuffer anchor_, input_;
   std::unique_ptr<ServerOptimizer> optimizer_;

@@ -24,7 +24,7 @@ WAITS, JOINED, ASKED, ADOPTED, SUMMED, LEFT = range(6)
 _LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
               ("SLURM_PROCID", "SLURM_STEP_NUM_TASKS"))
 
-Addresses = Sequence[int | None]  # of dense host memory, one per entry of Layout.sent
+Addresses = Sequence[int | None]  # dense host memory, one per entry of Layout.sent
 
 
 class News(NamedTuple):

@@ -55,7 +55,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
 
     rank: int
     world_size: int
-    steps: int  # of the group, so a newcomer's loop begins here
+    steps: int  # the group's, so a newcomer's loop begins here
     peers: int  # in the last sum; 0 before the first
 
     def __init__(self, net: Any, inner: Any, config: Config, roles: Mapping[str, str] | None,

@@ -101,7 +101,7 @@ def table(args: argparse.Namespace) -> bool:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--program", default="build/release/gossamer")
-    parser.add_argument("--turns", type=int, default=5)
+    parser.add_argument("--turns", type=int, default=4)
     parser.add_argument("--width", type=int, default=1024)
     parser.add_argument("--meet", help=argparse.SUPPRESS)
     arguments = parser.parse_args()

@@ -59,7 +59,9 @@ class ScriptModel final : public Model {
     try_evaluation();
     check_changes();
     wants_fast_layers_ = options.flag("model.fast_layers");
-    if (wants_fast_layers_ && !tensors.parameters.empty()) use_fast_layers();
+    // Their trial takes twice the memory of training, which the stage of a large model may not have.
+    const bool is_large_part = part != nullptr && layout()->size() > kLargestTriedPart;
+    if (wants_fast_layers_ && !tensors.parameters.empty() && !is_large_part) use_fast_layers();
     set_training(true);
   }
 
@@ -123,6 +125,7 @@ class ScriptModel final : public Model {
  private:
   static constexpr std::uint64_t kFixedSeed = 1;  // for evaluations and trials
   static constexpr std::int64_t kTrialBatch = 3;
+  static constexpr std::size_t kLargestTriedPart = 25'000'000;  // floats
 
   // While it lasts, the module runs on a copy of the model's values, and draws the same numbers as in any
   // other trial.

@@ -180,26 +180,7 @@ class ScriptSource final : public BlockSource {
   const ModelOutline& outline() const override { return outline_; }
 
   std::unique_ptr<Model> make(BlockRange blocks) const override {
-    const LazyModule lazy(file_);
-    const torch::jit::Module& module = lazy.module();
-    // Without effects_of(), which would fix the parts' code before ScriptModes has changed it.
-    const TensorOwners owners(module, ScriptSequence(module), {});
-    const auto is_own = [&](const at::Tensor& tensor) {
-      return owners.block_of(tensor) >= blocks.first && owners.block_of(tensor) < blocks.end;
-    };
-    for (const torch::jit::Module& part : module.modules()) {
-      for (std::size_t slot = 0; slot < part.num_slots(); ++slot) {
-        const c10::IValue value = part._ivalue()->getSlot(slot);
-        if (value.isModule()) continue;
-        const std::vector<at::Tensor> tensors = tensors_in(value);
-        if (!std::ranges::all_of(tensors, is_own)) {
-          part._ivalue()->setSlot(slot, {});
-          continue;
-        }
-        for (const at::Tensor& tensor : tensors) lazy.attach(tensor);
-      }
-    }
-    keep_only(module, blocks);
+    const torch::jit::Module module = module_of(blocks);
     const bool is_first = blocks.first == 0, is_last = blocks.end == outline_.blocks.size();
     return make_script_part(
         options_, shape_,
@@ -223,6 +204,31 @@ class ScriptSource final : public BlockSource {
   }
 
  private:
+  // Its tensors alone hold their mappings, which end when a model takes the values.
+  torch::jit::Module module_of(BlockRange blocks) const {
+    const LazyModule lazy(file_);
+    const torch::jit::Module& module = lazy.module();
+    // Without effects_of(), which would fix the parts' code before ScriptModes has changed it.
+    const TensorOwners owners(module, ScriptSequence(module), {});
+    const auto is_own = [&](const at::Tensor& tensor) {
+      return owners.block_of(tensor) >= blocks.first && owners.block_of(tensor) < blocks.end;
+    };
+    for (const torch::jit::Module& part : module.modules()) {
+      for (std::size_t slot = 0; slot < part.num_slots(); ++slot) {
+        const c10::IValue value = part._ivalue()->getSlot(slot);
+        if (value.isModule()) continue;
+        const std::vector<at::Tensor> tensors = tensors_in(value);
+        if (!std::ranges::all_of(tensors, is_own)) {
+          part._ivalue()->setSlot(slot, {});
+          continue;
+        }
+        for (const at::Tensor& tensor : tensors) lazy.attach(tensor);
+      }
+    }
+    keep_only(module, blocks);
+    return module;
+  }
+
   void list_blocks(const BlockTrial& trial) {
     for (const ScriptSequence::Link& link : trial.sequence.links()) {
       BlockOutline block{.name = link.name, .tensors = {}, .output = {}, .parts = link.calls};

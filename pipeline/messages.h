@@ -27,9 +27,9 @@ enum class Subject : std::uint8_t {
   report,  // its round is over; payload: a StageReport
   // Between stages:
   batches,     // payload: the sizes of the round's batches; `weight`: the pipeline's examples
-  labels,      // of micro-batch `index`
-  activation,  // of micro-batch `index`
-  gradient,    // of that activation
+  labels,      // for micro-batch `index`
+  activation,  // for micro-batch `index`
+  gradient,    // for that activation
   segment,     // hop `index` of a mean over the ring; `weight`: that of the sum so far
 };
 inline constexpr std::size_t kSubjects = static_cast<std::size_t>(Subject::segment) + 1;

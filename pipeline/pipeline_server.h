@@ -35,7 +35,7 @@ class PipelineServer {
   Coordinator& coordinator_;
   RunKeeper& keeper_;
   std::size_t floats_;
-  std::unique_ptr<Compressor> models_, updates_;  // of the whole model
+  std::unique_ptr<Compressor> models_, updates_;  // for the whole model
   // By stage. A stage without weights has no compressor.
   std::vector<std::vector<Slice>> slices_;
   std::vector<std::unique_ptr<Compressor>> parts_;

@@ -15,7 +15,7 @@ enum class Schedule : std::uint8_t { gpipe, one_f_one_b, pipedream };
 struct StageStep {
   enum class Kind : std::uint8_t { forward, backward, update };
   Kind kind;
-  std::int64_t micro_batch;  // of an update: the last one whose gradient it uses
+  std::int64_t micro_batch;  // an update has the last one whose gradient it uses
 
   bool operator==(const StageStep&) const = default;
 };

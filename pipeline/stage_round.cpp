@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-constexpr double kForwardShare = 1.0 / 3;  // of the virtual time of both passes
+constexpr double kForwardShare = 1.0 / 3;  // in virtual time, a backward pass takes twice as long
 // Apart from the streams of updates, which have the nodes' own numbers.
 constexpr std::uint64_t kCutStreams = std::uint64_t{1} << 40U;
 constexpr std::int64_t kLargestBatch = 1 << 25;

@@ -67,7 +67,7 @@ class StageRound {
   Rng rounding_;
 
   std::optional<std::deque<std::int64_t>> batches_;  // the sizes of those that are not planned yet
-  double examples_ = 0;                              // of the pipeline
+  double examples_ = 0;                              // the pipeline's
   Seconds example_seconds_ = 0;
   // Up to the next flush. Micro-batches are numbered through the round, and pieces_ begins with first_.
   std::vector<Piece> pieces_;

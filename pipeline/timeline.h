@@ -13,7 +13,7 @@ struct Timeline {
     std::string name;    // PipelinePlan::name_of()
     std::string blocks;  // "conv1 to conv2"
     std::size_t floats = 0;
-    double idle_share = 0;  // of the time from the round's begin to the end of its pipeline's last stage
+    double idle_share = 0;  // from the round's begin until its whole pipeline is done
     StageReport report{};
   };
   std::string schedule, cuts, clock;

@@ -69,13 +69,16 @@ set output "small_models.svg"
 set multiplot layout 1,2
 set logscale x
 set grid
-set offsets graph 0.05, graph 0.15, 0.1, 0.1
-unset key
+set offsets graph 0.05, graph 0.05, 0.1, 0.1
+set key bottom right box
 set ylabel "test accuracy (%)"
-set xlabel "kB of the ONNX file"
-plot "points.txt" using ($2 / 1000):4:1 with labels point pt 7 lc rgb "#1f77b4" left offset 0.6,0
-set xlabel "microseconds per example"
-plot "points.txt" using ($5 * 1000):4:1 with labels point pt 7 lc rgb "#1f77b4" left offset 0.6,0
+names = system("awk '{ print $1 }' points.txt")
+do for [panel=1:2] {
+  set xlabel (panel == 1 ? "kB of the ONNX file" : "microseconds per example")
+  plot for [i=1:words(names)] "points.txt" every ::(i - 1)::(i - 1) using (panel == 1 ? $2 / 1000 : $5 * 1000):4 \
+    with points pt i ps 1.1 lw 2 title word(names, i)
+  unset key
+}
 PLOT
 }
 

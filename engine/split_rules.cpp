@@ -45,10 +45,12 @@ struct SplitLimit {
 };
 
 void check_split_limits(const Options& options, const std::vector<SplitLimit>& limits) {
-  for (const auto& [key, accepted, why] : limits) {
-    if (std::ranges::find(accepted, options.raw(key)) == accepted.end())
-      refuse(key + " = " + options.raw(key) + ": " + why + "; use " + key + " = " + joined(accepted, " or "));
-  }
+  const auto broken = std::ranges::find_if(limits, [&](const SplitLimit& limit) {
+    return std::ranges::find(limit.accepted, options.raw(limit.key)) == limit.accepted.end();
+  });
+  if (broken == limits.end()) return;
+  const auto& [key, accepted, why] = *broken;
+  refuse(key + " = " + options.raw(key) + ": " + why + "; use " + key + " = " + joined(accepted, " or "));
 }
 
 void check_keys_beside_split(const Options& options) {

@@ -49,12 +49,12 @@ std::shared_ptr<const Parameters> first_model() {
 std::string role_of(int node) { return node == 0 ? "first" : node < kFirstSite ? "shard" : "client"; }
 
 std::string name_of_type(FrameType type) {
-  static const std::map<FrameType, std::string> kNames{
+  static const std::map<FrameType, std::string> names{
       {FrameType::hello, "hello"},   {FrameType::welcome, "welcome"}, {FrameType::model, "model"},
       {FrameType::update, "update"}, {FrameType::ready, "ready"},     {FrameType::state, "state"},
       {FrameType::roster, "roster"}, {FrameType::address, "address"}, {FrameType::order, "order"},
       {FrameType::part, "part"},     {FrameType::section, "section"}};
-  return kNames.contains(type) ? kNames.at(type) : "other";
+  return names.contains(type) ? names.at(type) : "other";
 }
 
 }  // namespace

@@ -49,7 +49,7 @@ void check_description_of_teacher(const Options& options, const ModelDescription
 Teacher::Teacher(const Options& options, const ExampleShape& shape) : shape_(shape) {
   if (shape.has_numbers() || shape.has_label_array())
     refuse_teacher(options, "is for one class per example; leave it out for numbers and arrays as targets");
-  std::string file = options.text("distillation.teacher");
+  const std::string& file = options.text("distillation.teacher");
   ModelFileFacts facts = inspect_model_file(file);
   // A run's model.pt has its description beside it.
   const std::filesystem::path beside = RunFolder::described(file);

@@ -1,7 +1,6 @@
 // Whatever crosses a cut, neither the edge nor a device crashes, and each answer belongs to its question.
-#include <fuzzer/FuzzedDataProvider.h>
-
 #include <array>
+#include <cmath>
 #include <cstdint>
 
 #include "core/error.h"
@@ -12,33 +11,43 @@
 namespace gossamer {
 namespace {
 
+// The input's bytes, and zeros after its end.
+struct Choices {
+  std::span<const std::uint8_t> rest;
+
+  std::uint8_t byte() {
+    if (rest.empty()) return 0;
+    const std::uint8_t first = rest.front();
+    rest = rest.subspan(1);
+    return first;
+  }
+  bool coin() { return byte() % 2 == 1; }
+};
+
 // A valid frame with some fields and bytes changed, since random ones would fail at the first check.
-Frame mangled(Frame frame, FuzzedDataProvider& input) {
+Frame mangled(Frame frame, Choices& input) {
   ByteBuffer bytes(frame.payload.bytes.begin(), frame.payload.bytes.end());
   FrameHeader& header = frame.header;
-  while (input.ConsumeBool()) {
-    const auto choice = input.ConsumeIntegralInRange(0, 6);
-    if (choice == 0) header.type = input.ConsumeBool() ? FrameType::activation : FrameType::gradient;
-    if (choice == 1) header.samples = input.ConsumeIntegralInRange<std::int64_t>(0, INT64_MAX);
-    if (choice == 2)
-      header.weight = input.ConsumeFloatingPointInRange(0.0, input.ConsumeBool() ? 9.0 : 1e300);
-    if (choice == 3) header.elements = input.ConsumeIntegral<std::uint8_t>();
-    if (choice == 4) bytes.resize(input.ConsumeIntegral<std::uint8_t>(), std::byte{0});
-    if (choice == 5) header.samples = input.ConsumeIntegral<std::uint8_t>();
-    if (choice == 6 && !bytes.empty())
-      bytes[input.ConsumeIntegralInRange<std::size_t>(0, bytes.size() - 1)] =
-          std::byte{input.ConsumeIntegral<std::uint8_t>()};
+  while (input.coin()) {
+    const int choice = input.byte() % 8;
+    const std::uint8_t value = input.byte();
+    if (choice == 0) header.type = value % 2 == 0 ? FrameType::activation : FrameType::gradient;
+    if (choice == 1) header.samples = value;
+    if (choice == 2) header.samples = INT64_MAX >> (value % 64);
+    if (choice == 3) header.weight = value / 2.0;
+    if (choice == 4) header.weight = std::pow(10.0, value);
+    if (choice == 5) header.elements = value;
+    if (choice == 6) bytes.resize(value, std::byte{0});
+    if (choice == 7 && !bytes.empty()) bytes[value % bytes.size()] = std::byte{input.byte()};
   }
   return make_frame(header, SharedBytes::of(std::move(bytes)));
 }
 
-void fuzz_cut(FuzzedDataProvider& input) {
+void fuzz_cut(Choices input) {
   const std::vector<std::string> methods = cut_methods();
-  const auto method = [&] {
-    return methods[input.ConsumeIntegralInRange<std::size_t>(0, methods.size() - 1)];
-  };
-  toy_split::Pair pair({{"split.labels", input.ConsumeBool() ? "edge" : "device"},
-                        {"split.frozen", input.ConsumeBool() ? "true" : "false"},
+  const auto method = [&] { return methods[input.byte() % methods.size()]; };
+  toy_split::Pair pair({{"split.labels", input.coin() ? "edge" : "device"},
+                        {"split.frozen", input.coin() ? "true" : "false"},
                         {"split.compression", method()},
                         {"split.gradient_compression", method()}},
                        {3, 1, 8});
@@ -64,7 +73,6 @@ void fuzz_cut(FuzzedDataProvider& input) {
 }  // namespace gossamer
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  FuzzedDataProvider input(data, size);
-  gossamer::fuzz_cut(input);
+  gossamer::fuzz_cut({{data, size}});
   return 0;
 }

@@ -1,5 +1,6 @@
 // Letters for one stage of a ring of pipelines: it works on, or ends with a RunError.
-#include <fuzzer/FuzzedDataProvider.h>
+#include <algorithm>
+#include <array>
 
 #include "core/error.h"
 #include "engine/configuration.h"
@@ -21,16 +22,27 @@ Options fuzzed_pipelines(const char* topology) {
   return options;
 }
 
-Result<Letter> next_letter(FuzzedDataProvider& input) {
-  const auto small = [&] { return input.ConsumeIntegralInRange<std::int64_t>(0, 7); };
+// A number below `bound`; 0 at the input's end.
+std::uint8_t take_below(std::span<const std::byte>& input, unsigned bound) {
+  if (input.empty()) return 0;
+  const auto number = static_cast<std::uint8_t>(std::to_integer<unsigned>(input.front()) % bound);
+  input = input.subspan(1);
+  return number;
+}
+
+Result<Letter> next_letter(std::span<const std::byte>& input) {
+  const auto small = [&] { return take_below(input, 8); };
+  const std::uint64_t index = small();
   const FrameHeader header{.type = FrameType::stage,
                            .round = small(),
                            .client = small(),
-                           .sequence = input.ConsumeIntegralInRange<std::uint64_t>(0, 1023),
+                           .sequence = index << 8U | take_below(input, 16),
                            .weight = static_cast<double>(small()),
                            .samples = small(),
-                           .elements = static_cast<std::uint64_t>(small())};
-  const auto bytes = input.ConsumeBytes<std::byte>(input.ConsumeIntegralInRange<std::size_t>(0, 72));
+                           .elements = small()};
+  const std::size_t wanted = take_below(input, 73);
+  const auto bytes = input.first(std::min(wanted, input.size()));
+  input = input.subspan(bytes.size());
   return decode_letter(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))));
 }
 
@@ -39,20 +51,20 @@ Result<Letter> next_letter(FuzzedDataProvider& input) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace gossamer;
-  static const std::array kOptions{fuzzed_pipelines("ring"), fuzzed_pipelines("parameter_server")};
-  FuzzedDataProvider input(data, size);
-  const Options& options = kOptions[input.ConsumeBool() ? 1 : 0];
+  static const std::array runs{fuzzed_pipelines("ring"), fuzzed_pipelines("parameter_server")};
+  std::span<const std::byte> input = std::as_bytes(std::span(data, size));
+  const Options& options = runs[take_below(input, 2)];
   const PipelinePlan plan(options);
-  const auto self = input.ConsumeIntegralInRange<Node>(0, 2);
+  const Node self = take_below(input, 3);
   ScalarHost host({1, 1, 1}, {2, 1});
   StageNode node(options, host, self, nullptr,
                  [&](Node to, const Letter& letter) { require(is_expected(plan, letter, to)); });
   const std::array blocks{static_cast<std::uint64_t>(self), static_cast<std::uint64_t>(self + 1)};
-  if (input.ConsumeBool())
+  if (take_below(input, 2) == 1)
     node.deliver(
         {.subject = Subject::set_up, .from = plan.conductor(), .content = pack<std::uint64_t>(blocks)});
   try {
-    while (input.remaining_bytes() > 0) {
+    while (!input.empty()) {
       auto letter = next_letter(input);
       if (!letter) continue;
       static_cast<void>(decode_stage_report(letter.value().content));

@@ -126,8 +126,10 @@ TEST_F(Pipelines, ResumeToTheUninterruptedModel) {
         "data.clients 3 algorithm.name downpour devices.distribution pareto"}) {
     const std::string common = keys + " client.lr 0.01 server.checkpoint_every 2 run.rounds ";
     const std::string again = " run.resume true run.out " + (top_.path() / std::to_string(++runs_)).string();
-    const std::vector<float> halfway = weights_after(common + "4" + again);
-    const std::vector<float> resumed = weights_after(common + "8" + again);
+    const auto resumed_until = [&](const char* round) {
+      return weights_after((common + round).append(again));
+    };
+    const std::vector<float> halfway = resumed_until("4"), resumed = resumed_until("8");
     EXPECT_EQ(resumed, weights_after(common + "8")) << keys;
     EXPECT_NE(resumed, halfway) << keys;
   }

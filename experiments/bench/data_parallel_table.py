@@ -1,5 +1,5 @@
 """The parts of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
-examples/python/data_parallel.py with AdamW, from the same weights and on the same batches.
+examples/python/data_parallel.py with fused AdamW, from the same weights and on the same batches.
 
 wire      Two processes hold all subjects, which take turns of ten steps. The goal is DDP's held-out loss after --steps.
           Times leave out the start and the evaluations. Bars: one_bit or powersgd reaches the goal in a fifth of DDP's
@@ -22,8 +22,9 @@ import time
 from pathlib import Path
 from typing import Any
 
+BATCH = 3  # for steps of about 0.1 s
 TURN, KILLED_AT, AFTER_KILL = 10, 8, 8
-SUBJECTS = {"wire": ["DDP", "DDP, PowerSGD hook", "powersgd", "one_bit"], "loopback": ["DDP", "none"]}
+SUBJECTS = {"wire": ["alone", "DDP", "DDP, PowerSGD hook", "powersgd", "one_bit"], "loopback": ["DDP", "none"]}
 
 
 class Subject:
@@ -35,26 +36,28 @@ class Subject:
         import gossamer
         torch.manual_seed(0)
         self.net = self.module = Transformer()
-        self.optimizer = torch.optim.AdamW(self.net.parameters(), lr=1e-3)
+        self.optimizer = torch.optim.AdamW(self.net.parameters(), lr=1e-3, fused=True)
         self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: min(1, (step + 1) / 10))
         self.rank, self.world_size = rank, world_size
         self.seconds: list[float] = []
         self.losses: list[float] = []  # after each turn
         if name.startswith("DDP"):
-            self.module = torch.nn.parallel.DistributedDataParallel(self.net, gradient_as_bucket_view=True)
+            # One bucket for the hook: with two, Gloo's ranks may begin their sums in different orders, and abort.
+            self.module = torch.nn.parallel.DistributedDataParallel(self.net, gradient_as_bucket_view=True,
+                                                                    bucket_cap_mb=100 if "hook" in name else None)
             if "hook" in name:  # our rank, and its earliest start
                 state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=4, start_powerSGD_iter=2)
                 self.module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
         elif name.startswith("torchft"):
             self.optimizer = with_torchft(self.net, self.optimizer, address, rank)
-        else:
+        elif name != "alone":
             config = {"compression.up": name, "security.insecure": True}
             self.optimizer = gossamer.torch.data_parallel(self.net, self.optimizer, address, config, rank=rank,
                                                           world_size=world_size)
 
     def step(self, text: Any, dies: bool = False) -> None:
         from data_parallel import batch_of
-        batch = batch_of(text, len(self.seconds) * self.world_size + self.rank)
+        batch = batch_of(text, len(self.seconds) * self.world_size + self.rank, BATCH)
         start = time.perf_counter()
         self.optimizer.zero_grad()
         loss = self.module(batch)
@@ -106,6 +109,8 @@ def race(args: argparse.Namespace) -> None:
 
     def goes_on(name: str, subject: Subject) -> bool:
         steps = len(subject.seconds)
+        if name == "alone":  # for the time of a step without sums
+            return steps < 2 * TURN
         if steps < args.steps or name == "DDP" or part == "loopback":
             return steps < args.steps
         return steps < 2 * args.steps and min(subject.losses) > subjects["DDP"].losses[-1]
@@ -200,6 +205,7 @@ def table(args: argparse.Namespace) -> bool:
         results = run(args, "wire", ["host0", "host1"])
         goal, times = results["DDP"][1][-1], {}
         print(f"100 Mbit/s, to a loss of {goal:.3f}:")
+        print(f"  without sums {1000 * statistics.median(results.pop('alone')[0]):.0f} ms per step")
         for name, (seconds, losses) in results.items():
             steps, times[name] = reached(seconds, losses, goal)
             print(f"  {name:20} {1000 * statistics.median(seconds):6.0f} ms per step {steps:5.0f} steps "

@@ -25,7 +25,7 @@ done
 
 jobs=$(nproc)
 # Minutes on two quiet cores. Compiling and linting scale with the cores; tests hardly do.
-testing_minutes=21 compiling_minutes=27
+testing_minutes=24 compiling_minutes=32
 if $all; then
   echo "test.sh: this takes several hours"
 elif $chaos; then

@@ -110,7 +110,10 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
                                          "topology.tree.fanout",
                                          "data.inputs",
                                          "model.frozen_checksum",
-                                         "distillation.teacher_checksum"};
+                                         "distillation.teacher_checksum",
+                                         "pipeline.cuts",
+                                         "pruning.skip",
+                                         "split.cut"};
   auto schema = std::make_shared<OptionSchema>(*full_schema());
   schema->add(text_option("model.cache", "", "a key whose author has not thought of scopes"));
   const Options given(schema);

@@ -40,6 +40,7 @@ std::vector<std::string> other_values(const OptionSpec& spec) {
       const bool fits = spec.kind == OptionKind::real || number > 1;
       if (fits && number > spec.minimum && number <= spec.maximum) values.push_back(shortest(number));
     }
+    if (spec.kind == OptionKind::integer && spec.maximum == 1) values.emplace_back("1");
     if (spec.minimum > 1) values.push_back(shortest(spec.minimum + 2));
   }
   std::erase(values, spec.default_value);
@@ -62,7 +63,8 @@ TEST(ForeignLoop, EveryKeyIsClassifiedAndTreatedAsItsClass) {
       const std::string chosen = joined({spec.key, value}, " = ") + ": ";
       const bool has_limit = use == ForeignUse::limited || spec.key == "data.standardize";
       EXPECT_TRUE(client.empty() || (has_limit && client.starts_with(chosen))) << client;
-      if (use == ForeignUse::built_in) {
+      // Filters follow from a built-in model at the server, whoever trains it.
+      if (use == ForeignUse::built_in || chosen == "pruning.method = filters: ") {
         EXPECT_THAT(server, StartsWith(chosen));
       } else if (use != ForeignUse::limited) {
         EXPECT_EQ(server, "");

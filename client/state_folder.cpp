@@ -106,8 +106,8 @@ void StateFolder::save(ClientId client, Round round, const ClientState& state) c
   gaps.insert(gaps.end(), going.begin(), going.end());
   std::erase_if(gaps, [&](Round gap) { return gap >= round; });
   std::ranges::sort(gaps);
-  const auto repeated = std::ranges::unique(gaps, {}, [&](Round gap) { return holding_at(staying, gap); });
-  gaps.erase(repeated.begin(), repeated.end());
+  const auto alike = [&](Round a, Round b) { return holding_at(staying, a) == holding_at(staying, b); };
+  gaps.erase(std::unique(gaps.begin(), gaps.end(), alike), gaps.end());
 
   ClientStates one;
   one.put(client, state);

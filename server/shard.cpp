@@ -132,6 +132,8 @@ void Shard::show_state(const Answers& answers) {
   if (saved.has(name_of(correction))) show(correction);
   const ShardSection reference{ShardSection::Kind::reference, 0, {}};
   if (saved.has(name_of(reference))) show(reference);
+  const ShardSection stream_state{ShardSection::Kind::reference, 1, {}};
+  if (saved.has(name_of(stream_state))) show(stream_state);
 }
 
 void Shard::restore(ShardSection section) {
@@ -218,7 +220,7 @@ std::string name_of(const ShardSection& section) {
     case ShardSection::Kind::base:
       return "base " + std::to_string(section.number);
     case ShardSection::Kind::reference:
-      return "reference";
+      return section.number == 0 ? "reference" : "stream state";
     case ShardSection::Kind::touches:
       return "touches " + std::to_string(section.number);
     case ShardSection::Kind::end:

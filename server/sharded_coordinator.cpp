@@ -87,6 +87,9 @@ Values part_of(const ShardPlan& plan, const std::string& name, Values whole, std
   return whole.subspan(range.begin, range.size);
 }
 
+// The state of compression.down has no value per float, so each further shard has a section of its own.
+std::string stream_state_of(std::size_t shard) { return "stream state of shard " + std::to_string(shard); }
+
 }  // namespace
 
 void check_elementwise(const Options& options) {
@@ -171,7 +174,7 @@ void ShardedCoordinator::save(CheckpointWriter& writer) {
   }
 
   saved_.clear();
-  saved_.reserve(saved.names().size());  // the writer has spans into them
+  saved_.reserve(saved.names().size() + others.size());  // the writer has spans into them
   const std::size_t whole = plan_.range(0).size, trained = plan_.trained(0).size;
   for (const std::string& name : saved.names()) {
     const bool of_floats = saved.section(name).size() % sizeof(float) == 0;
@@ -189,6 +192,10 @@ void ShardedCoordinator::save(CheckpointWriter& writer) {
       joint.insert(joint.end(), found->second.begin(), found->second.end());
     }
     writer.add_floats(name, joint);
+  }
+  for (std::size_t s = 1; s < plan_.shards(); ++s) {
+    if (const auto state = others[s - 1].find("stream state"); state != others[s - 1].end())
+      writer.add_floats(stream_state_of(s), saved_.emplace_back(std::move(state->second)));
   }
 }
 
@@ -234,6 +241,10 @@ void ShardedCoordinator::restore(const CheckpointReader& reader) {
       add(ShardSection::Kind::moment, i);
     if (reader.has("correction")) add(ShardSection::Kind::correction, 0);
     if (reader.has("reference")) add(ShardSection::Kind::reference, 0);
+    if (reader.has(stream_state_of(s))) {
+      const Values state = reader.floats(stream_state_of(s));
+      sections.push_back({ShardSection::Kind::reference, 1, {state.begin(), state.end()}});
+    }
     for (std::uint64_t i = 0; i < bases; ++i) {
       add(ShardSection::Kind::base, i);
       if (reader.has(name_of({ShardSection::Kind::touches, i, {}}))) add(ShardSection::Kind::touches, i);

@@ -66,7 +66,7 @@ void PeerLoop::perform_all() {
   while (!actions_.empty() && !recorder_->end()) {
     PeerProtocol::Action action = std::move(actions_.front());
     actions_.pop_front();
-    std::visit([this](auto& one) { perform(one); }, action);
+    std::visit([this](auto& one) { this->perform(one); }, action);
   }
 }
 

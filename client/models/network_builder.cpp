@@ -147,7 +147,8 @@ NetworkBuilder& NetworkBuilder::shortcut() {
 
 NetworkBuilder& NetworkBuilder::add_shortcut() {
   Block& block = network_.blocks.back();
-  std::ranges::rotate(block.operations, block.operations.begin() + static_cast<std::ptrdiff_t>(main_path_));
+  std::rotate(block.operations.begin(), block.operations.begin() + static_cast<std::ptrdiff_t>(main_path_),
+              block.operations.end());
   layer_ = block.name;
   return append({.kind = Operation::Kind::add,
                  .name = layer_ + ".add",

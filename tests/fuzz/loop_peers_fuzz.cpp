@@ -49,9 +49,12 @@ void meet(std::span<const std::uint8_t> rest) {
       case 2:
         say(with_terms(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U}), c, terms));
         break;
-      case 3:
-        say(encode_text(static_cast<FrameType>(item[2] % 28 + 1), 0, peer, terms));
+      case 3: {
+        Frame any = encode_text(FrameType::leave, 0, peer, terms);
+        any.header.type = static_cast<FrameType>(item[2] % 28 + 1);
+        say(any);
         break;
+      }
       default:
         now += std::chrono::seconds(item[2]);
         meeting.take(Fault{static_cast<FaultKind>(b), "a fault", rank}, now);

@@ -7,7 +7,9 @@ gossamer_test(membership_tests LABELS unit SOURCES membership_test.cpp mortal_pe
   LINKS gossamer_peers)
 gossamer_test(loop_meeting_tests LABELS unit SOURCES loop_meeting_test.cpp LINKS gossamer_peers)
 if(GOSSAMER_HAVE_ZMQ)
-  gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES damaged_sums_test.cpp LINKS gossamer_peers)
+  gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES damaged_sums_test.cpp LINKS gossamer_peers
+    ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
+                "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
 endif()
 if(GOSSAMER_WITH_TORCH)
   gossamer_test(peer_process_tests TORCH LABELS unit SOURCES peer_process_test.cpp LINKS gossamer_engine gossamer_peer_process)

@@ -200,7 +200,7 @@ void check_zip_member(std::string_view file, std::istream& in, const ZipMember& 
 
 std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& in, const ZipMember& member,
                                           std::uint64_t most_bytes) {
-  constexpr std::uint64_t kBestRatio = 1032;  // of deflate
+  constexpr std::uint64_t kBestRatio = 1032;  // that deflate reaches
   const Archive archive(file, in);
   const std::uint64_t begin = begin_of_member(archive, member);
   const bool possible =

@@ -7,6 +7,7 @@ cd "$(dirname "$0")/../.."
 GOSSAMER=$(realpath "${GOSSAMER:-build/release/gossamer}")
 work=$(mktemp -d)
 job=
+# The job may have ended already.
 trap '[[ -z $job ]] || kill -TERM $job 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 echo "localhost slots=2" >"$work/hosts"
 export GOSSAMER OMP_NUM_THREADS=1 OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1

@@ -1,6 +1,7 @@
 #include "peers/membership.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -13,6 +14,7 @@ namespace {
 
 // Steps and numbers are counted on from those that arrive.
 constexpr std::uint64_t kLargestCount = std::uint64_t{1} << 62U;
+constexpr double kWeightInDoubt = 2;
 
 Frame stamped(Frame frame, std::uint64_t number, const Mark& mark, bool flag = false) {
   frame.header.sequence = number;
@@ -74,9 +76,13 @@ Frame encode(std::uint64_t run_id, const Answer& answer) {
                            .run_id = run_id,
                            .client = ready.from,
                            .samples = ready.suspect ? *ready.suspect + 1 : 0};
-  const auto text = std::as_bytes(std::span(ready.address));
-  return stamped(make_frame(header, SharedBytes::of(ByteBuffer(text.begin(), text.end()))), ready.number,
-                 ready.state.value_or(Mark{}), ready.state.has_value());
+  std::string text = ready.address;
+  if (ready.in_doubt) text.append(reinterpret_cast<const char*>(&ready.in_doubt->hash), sizeof(Mark::hash));
+  const auto bytes = std::as_bytes(std::span(text));
+  Frame frame = stamped(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))),
+                        ready.number, ready.state.value_or(Mark{}), ready.state.has_value());
+  if (ready.in_doubt) frame.header.weight = kWeightInDoubt;
+  return frame;
 }
 
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order) {
@@ -104,12 +110,20 @@ Result<Answer> decode_answer(const Frame& frame) {
   if (!has_counts(header)) return malformed("a step or a membership's number out of range");
   if (header.type == FrameType::ready)
     return Answer{Vote{header.client, header.sequence, header.round, header.elements}};
-  const auto text = frame.payload.bytes;
+  auto text = frame.payload.bytes;
+  std::optional<Mark> in_doubt;
+  if (header.weight == kWeightInDoubt && text.size() >= sizeof(Mark::hash)) {
+    Mark next{header.round + 1};
+    std::memcpy(&next.hash, text.last(sizeof next.hash).data(), sizeof next.hash);
+    text = text.first(text.size() - sizeof next.hash);
+    in_doubt = next;
+  }
   const auto is_printable = [](std::byte c) { return c > std::byte{' '} && c < std::byte{0x7F}; };
   if (text.empty() || text.size() > kMaxAddressBytes || !std::ranges::all_of(text, is_printable))
     return malformed("an invalid address");
   Ready ready{header.client, {reinterpret_cast<const char*>(text.data()), text.size()}};
   ready.number = header.sequence;
+  ready.in_doubt = in_doubt;
   if (header.weight > 0) ready.state = mark_of(header);
   if (header.samples > 0) ready.suspect = header.samples - 1;
   return Answer{std::move(ready)};

@@ -34,6 +34,7 @@ struct Ready {
   std::optional<Mark> state{};        // not set: a newcomer
   std::uint64_t number = 0;           // of the last membership that had this state
   std::optional<ClientId> suspect{};  // set if its link broke
+  std::optional<Mark> in_doubt{};     // the next state, if its connection broke between vote and verdict
 };
 // The member holds the complete sum of a step.
 struct Vote {

@@ -89,8 +89,7 @@ void Keeper::decide() {
     blame(rarest->first, std::nullopt);
     return dissolve();
   }
-  before_ = std::exchange(state_, state_.next(holders.begin()->first));
-  counted_in_ = number_;
+  state_ = state_.next(holders.begin()->first);
   failures_ = 0;
   blamed_.clear();
   votes_.clear();
@@ -105,7 +104,10 @@ void Keeper::form() {
   if (failures_ >= kAttempts) expel_worst();
   if (ready_.size() < min_members_) return;
   const std::optional<Mark> state = has_state_ ? state_ : newest_state();
-  const auto has_it = [&](const auto& entry) { return state && holds(entry.second, *state); };
+  // A member that has missed the last verdict still has the sum, and applies it.
+  const auto has_it = [&](const auto& entry) {
+    return state && (entry.second.state == state || entry.second.in_doubt == state);
+  };
   const auto first = std::ranges::find_if(ready_, has_it);
   if (first == ready_.end()) {
     actions_.emplace_back(StateIsLost{});
@@ -141,19 +143,21 @@ void Keeper::expel_worst() {
                                          " times in a row; can the peers reach each other's client.listen?"});
 }
 
-// A member that has missed the last verdict still has the sum, and applies it.
-bool Keeper::holds(const Ready& ready, const Mark& state) const {
-  return ready.state == state || (counted_in_ > 0 && ready.number == counted_in_ && ready.state == before_);
-}
-
-// The verdict of an earlier keeper may have reached some members only.
+// The verdict of an earlier keeper may have reached some members only, and they may be absent. So a sum
+// counts if all present members are in doubt about it. If one is not, there was no verdict.
 std::optional<Mark> Keeper::newest_state() const {
   const Ready* newest = nullptr;
   const auto age = [](const Ready& ready) { return std::pair(ready.number, ready.state->step); };
   for (const auto& [client, ready] : ready_) {
     if (ready.state && (newest == nullptr || age(ready) > age(*newest))) newest = &ready;
   }
-  return newest != nullptr ? newest->state : std::nullopt;
+  if (newest == nullptr) return std::nullopt;
+  const auto agrees = [&](const auto& entry) {
+    return entry.second.number != newest->number || entry.second.in_doubt == newest->in_doubt;
+  };
+  const bool counts =
+      newest->in_doubt && newest->in_doubt->step <= allowed_ && std::ranges::all_of(ready_, agrees);
+  return counts ? newest->in_doubt : newest->state;
 }
 
 }  // namespace gossamer::membership

@@ -58,7 +58,6 @@ class Keeper {
   void decide();
   void form();
   void expel_worst();
-  bool holds(const Ready& ready, const Mark& state) const;
   std::optional<Mark> newest_state() const;
   Actions take_actions() { return std::exchange(actions_, {}); }
 
@@ -70,8 +69,6 @@ class Keeper {
   std::uint64_t number_ = 0;
   bool has_state_ = false;  // from then on state_ is the only valid one
   Mark state_;
-  Mark before_;                   // the last verdict
-  std::uint64_t counted_in_ = 0;  // that verdict's membership
   std::map<ClientId, std::uint64_t> votes_;
   Round allowed_ = std::numeric_limits<Round>::max();
   int failures_ = 0;  // since the last verdict or loss

@@ -37,6 +37,10 @@ void Member::heard(const Order& order) {
   }
 }
 
+void Member::reconnected() noexcept {
+  if (std::exchange(phase_, Phase::apart) == Phase::voted) is_in_doubt_ = true;
+}
+
 Member::Duty Member::duty() const noexcept {
   if (has_verdict_) return Duty::apply;
   switch (phase_) {
@@ -55,7 +59,9 @@ Member::Duty Member::duty() const noexcept {
 
 Ready Member::listening(std::string address) {
   phase_ = Phase::ready;
-  return {self_, std::move(address), state_, number_of_state_, std::exchange(suspect_, std::nullopt)};
+  Ready ready{self_, std::move(address), state_, number_of_state_, std::exchange(suspect_, std::nullopt)};
+  if (is_in_doubt_) ready.in_doubt = voted_for_;
+  return ready;
 }
 
 void Member::copied() noexcept {
@@ -66,6 +72,7 @@ void Member::copied() noexcept {
 
 Vote Member::summed(std::uint64_t checksum) noexcept {
   phase_ = Phase::voted;
+  is_in_doubt_ = false;
   voted_for_ = state_->next(checksum);
   return {self_, membership_.group.number, state_->step + 1, checksum};
 }

@@ -24,7 +24,7 @@ class Member {
   // Orders that do not fit are ignored.
   void heard(const Order& order);
   // The connection to the keeper is new, and the keeper may be too.
-  void reconnected() noexcept { phase_ = Phase::apart; }
+  void reconnected() noexcept;
 
   Duty duty() const noexcept;
   const Membership& membership() const noexcept { return membership_; }
@@ -48,6 +48,7 @@ class Member {
   Membership membership_;
   std::optional<Mark> state_;
   std::optional<Mark> voted_for_;  // until a verdict or the next membership
+  bool is_in_doubt_ = false;       // that vote's verdict may have been lost with a connection
   std::uint64_t number_of_state_ = 0;
   std::optional<ClientId> suspect_;
 };

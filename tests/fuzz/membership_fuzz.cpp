@@ -58,7 +58,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
                                     .round = item[2] == 255 ? INT64_MAX : item[2] % 4,
                                     .client = client,
                                     .sequence = item[3] == 255 ? UINT64_MAX : item[3] % 4U,
-                                    .weight = static_cast<double>(item[4] % 2),
+                                    .weight = static_cast<double>(item[4] % 3),
                                     .samples = item[5] == 255 ? INT64_MAX : item[5] % 6,
                                     .elements = item[4] / 128U},
                                    SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));

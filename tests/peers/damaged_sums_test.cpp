@@ -2,14 +2,17 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 
 #include "comms/collectives/segment_header.h"
 #include "comms/collectives/zmq_link_source.h"
+#include "comms/curve_keys.h"
 #include "comms/topologies/methods.h"
 #include "peers/membership_keeper.h"
 #include "peers/surviving_sums.h"
 #include "tests/comms/faulty_line.h"
+#include "tests/core/temporary_folder.h"
 
 namespace gossamer {
 namespace {
@@ -19,7 +22,10 @@ using membership::Keeper;
 // The first `faulty` links of a peer are reached through a line that makes the flip.
 class FaultyLinks final : public LinkSource {
  public:
-  FaultyLinks(const Flip& flip, int faulty) : flip_(flip), faulty_(faulty) {}
+  FaultyLinks(const Flip& flip, int faulty, const ZmqLinkSettings& settings = {})
+      : flip_(flip),
+        faulty_(faulty),
+        links_(make_zmq_link_source(settings, [](std::unique_ptr<Link> link) { return link; })) {}
 
   std::string listen() override {
     std::string address = links_->listen();
@@ -37,8 +43,7 @@ class FaultyLinks final : public LinkSource {
   Flip flip_;
   int faulty_;
   std::list<FaultyLine> lines_;
-  std::unique_ptr<LinkSource> links_ =
-      make_zmq_link_source({}, [](std::unique_ptr<Link> link) { return link; });
+  std::unique_ptr<LinkSource> links_;
 };
 
 // Two peers, of which one is needed, sum 1 and 2 in several segments.
@@ -49,8 +54,8 @@ class DamagedSums : public ::testing::Test {
     std::uint64_t membership = 0;
   };
 
-  void run(FaultyLinks& first) {
-    FaultyLinks second({}, 0);
+  void run(FaultyLinks& first, const ZmqLinkSettings& of_second = {}) {
+    FaultyLinks second({}, 0, of_second);
     for (const ClientId id : {0, 1}) perform(keeper_.came(id));
     const std::jthread other([&] { ends_[1] = sum(1, second); });
     ends_[0] = sum(0, first);
@@ -85,8 +90,10 @@ class DamagedSums : public ::testing::Test {
     };
     sums.emplace(*ring_, links, SurvivingSums::Surroundings{id, 0, 0, {}, tell, hear});
     sums->hold({});
-    sums->start(input);
-    while (hear()) {
+    for (bool is_linked = false; hear();) {
+      // No bit changes before both have heard the other's hello.
+      if (sums->is_at_rest() && !std::exchange(is_linked, true)) ++linked_;
+      if (sums->is_at_rest() && linked_ == 2) sums->start(input);
       const auto outcome = sums->progress(Link::Clock::now() + std::chrono::milliseconds(1));
       if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
         EXPECT_EQ(std::ranges::count(counted->sum, counted->sum[0]), std::ssize(input));
@@ -102,6 +109,7 @@ class DamagedSums : public ::testing::Test {
   Keeper keeper_{1, {0, 1}};
   std::array<std::deque<Frame>, 2> orders_;
   ClientId expelled_ = -1;
+  std::atomic<int> linked_ = 0;
 };
 
 TEST_F(DamagedSums, ASegmentWithAChangedBitIsSentAgainOverTheSameLink) {
@@ -117,6 +125,21 @@ TEST_F(DamagedSums, ASegmentWithAChangedBitIsSentAgainOverTheSameLink) {
 TEST_F(DamagedSums, AChangedBitInAHeaderRepeatsTheSumOverNewLinks) {
   FaultyLinks links({true, kSegmentHeaderBytes, 2, 12, 1}, 1);  // after the greeting and the hello
   run(links);
+  for (const End& end : ends_) {
+    EXPECT_EQ(end.sum, 3);
+    EXPECT_EQ(end.membership, 2U);
+  }
+}
+
+TEST_F(DamagedSums, AChangedBitWithKeysRepeatsTheSumOverNewLinks) {
+  const TemporaryFolder folder;
+  const KeyFolder keys(folder.path());
+  keys.fill(2);
+  const auto settings_of = [&](ClientId id) {
+    return ZmqLinkSettings{.keys = ZmqServerKeys{read_secret_key(keys.client_secret(id)), keys.clients()}};
+  };
+  FaultyLinks links({true, 1000, 0, 600, 4}, 1, settings_of(0));
+  run(links, settings_of(1));
   for (const End& end : ends_) {
     EXPECT_EQ(end.sum, 3);
     EXPECT_EQ(end.membership, 2U);

@@ -110,17 +110,23 @@ TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
   EXPECT_TRUE(formed.copies);
 }
 
-TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
-  Keeper keeper = keeper_of_three(1);
-  all_vote(keeper);
-  for (const ClientId id : {0, 1, 2}) keeper.lost(id);
-  Member member(0);
+// In membership 1 of three peers.
+Member member_that_has_voted(ClientId id) {
+  Member member(id);
   member.hold(kFirstMark);
   member.heard(Call{});
   member.listening("here");
   member.heard(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstMark});
   member.connected();
   member.summed(5);
+  return member;
+}
+
+TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
+  Keeper keeper = keeper_of_three(1);
+  all_vote(keeper);
+  for (const ClientId id : {0, 1, 2}) keeper.lost(id);
+  Member member = member_that_has_voted(0);
   member.reconnected();
   member.heard(orders_in<Call>(keeper.came(0)).at(0));
   const Membership formed = orders_in<Membership>(keeper.heard(member.listening("there"))).at(0);
@@ -128,6 +134,26 @@ TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
   member.heard(formed);
   EXPECT_EQ(member.duty(), Member::Duty::apply);
   EXPECT_EQ(member.state(), kFirstMark.next(5));
+}
+
+// Peer 2 is absent, and may have applied the sum.
+TEST(Memberships, ANewKeeperCountsASumUnlessItCannotHaveHadAVerdict) {
+  const auto state_after = [](bool was_called, Round allowed) {
+    Keeper keeper(1, {0, 1});
+    keeper.allow(allowed);
+    Keeper::Actions actions;
+    for (const ClientId id : {0, 1}) {
+      Member member = member_that_has_voted(id);
+      if (was_called && id == 1) member.heard(Call{});
+      member.reconnected();
+      member.heard(orders_in<Call>(keeper.came(id)).at(0));
+      actions = keeper.heard(decode_answer(encode(0, member.listening("there"))).value());
+    }
+    return orders_in<Membership>(actions).at(0).state;
+  };
+  EXPECT_EQ(state_after(false, 1), kFirstMark.next(5));
+  EXPECT_EQ(state_after(true, 1), kFirstMark);
+  EXPECT_EQ(state_after(false, 0), kFirstMark);
 }
 
 TEST(Memberships, ThePeerThatAllBrokenLinksHaveInCommonIsExpelled) {

@@ -107,11 +107,10 @@ struct Life final : LinkSource {
   std::optional<SurvivingSums> sums;
   std::deque<Frame> up, down;
   bool is_alive = true, is_connected = false, is_missed = false, is_copying = false;
-  bool is_cut_off = false, has_verdict = false, may_be_ahead = false;
+  bool is_cut_off = false, has_verdict = false;
   Round step = -1;
   FloatBuffer state, input;
   FloatBuffer residual, next_residual;  // as they have to be
-  std::map<Round, FloatBuffer> history;
 };
 
 class Story {
@@ -186,13 +185,8 @@ class Story {
     return mean_ring::options_of(keys);
   }
 
-  // A living peer loses its connection to the keeper. If a new keeper goes on without it, the others may
-  // repeat a step whose verdict only this peer has. It is no survivor then, and takes their state later.
+  // A living peer loses its connection to the keeper.
   void cut_off(int id) {
-    if (!has_formed_) {
-      at(id).may_be_ahead = true;
-      at(id).history.erase(at(id).step);
-    }
     --cuts_;
     at(id).is_cut_off = true;
     at(id).is_connected = false;
@@ -227,7 +221,6 @@ class Story {
       at(id).up.clear();
       at(id).down.clear();
     }
-    has_formed_ = false;
     keeper_.emplace(static_cast<std::size_t>(least_), all);
   }
 
@@ -264,17 +257,13 @@ class Story {
     if (upwards) return perform(keeper_->heard(membership::decode_answer(frame).value()));
     promise(life.sums->heard(frame).ok(), "an order is refused");
     if (frame.header.type == FrameType::roster) life.is_copying = frame.header.weight > 0;
-    if (frame.header.type == FrameType::order) {
-      life.has_verdict = true;
-      life.may_be_ahead = false;
-    }
+    if (frame.header.type == FrameType::order) life.has_verdict = true;
   }
 
   void perform(const Keeper::Actions& actions) {
     for (const Keeper::Action& action : actions) {
       const auto* send = std::get_if<Keeper::Send>(&action);
       promise(send != nullptr, "the keeper gives up a peer or the state");
-      has_formed_ = has_formed_ || std::holds_alternative<membership::Membership>(send->order);
       at(send->to).down.push_back(membership::encode(0, send->to, send->order));
     }
   }
@@ -313,20 +302,14 @@ class Story {
     } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
       ++seen_[life.step < 0 ? "newcomer" : "left behind"];
       life.residual.clear();
-      promise(std::exchange(life.may_be_ahead, false) || adopted->step > life.step,
-              "a survivor loses a step");
+      promise(adopted->step > life.step, "a survivor loses a step");
       life.step = adopted->step;
       life.state = std::move(adopted->state);
     } else {
       return;
     }
-    if (life.may_be_ahead) return;
-    life.history[life.step] = life.state;
-    for (const auto& other : lives_) {
-      const auto theirs = other->history.find(life.step);
-      promise(!other->is_alive || theirs == other->history.end() || theirs->second == life.state,
-              "survivors differ after step " + std::to_string(life.step));
-    }
+    promise(history_.try_emplace(life.step, life.state).first->second == life.state,
+            "peers differ after step " + std::to_string(life.step));
   }
 
   void apply(int id, const SurvivingSums::Counted& counted) {
@@ -373,7 +356,7 @@ class Story {
   Wires wires_;
   std::vector<std::unique_ptr<Life>> lives_;
   std::optional<Keeper> keeper_;
-  bool has_formed_ = false;  // this keeper's first membership
+  std::map<Round, FloatBuffer> history_;  // also of peers that have died since
 };
 
 }  // namespace

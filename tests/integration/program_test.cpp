@@ -558,8 +558,9 @@ TEST_F(OverZmq, TheEndReachesClientsThatTrain) {
       "100000000",      "-q"};
   const auto serving = server(keys + Words{"-v", "-v", "-v"});
   auto fleet = clients(keys, 2);
-  while (std::ranges::count(serving->output(), '\n') < 3) {  // where it listens, and two clients
-    ASSERT_FALSE(serving->wait(std::chrono::milliseconds(2))) << serving->output();
+  for (const char* line : {"client 0 has joined", "client 1 has joined"}) {
+    while (serving->output().find(line) == std::string::npos)
+      ASSERT_FALSE(serving->wait(std::chrono::milliseconds(2))) << serving->output();
   }
   serving->signal(SIGTERM);
   EXPECT_EQ(finish(*serving, folder_ / "run").at("stopped_by"), "signal");

@@ -46,14 +46,31 @@ PruningPlan pruning_plan(const Options& options) {
   return plan;
 }
 
+MethodGroup pruning_descriptions() {
+  return {
+      "pruning_methods",
+      kPruningMethodKey,
+      "none",
+      "how the model or its updates are made sparse",
+      {{"none", "all weights are trained and sent", "", {}},
+       {"magnitude",
+        "the smallest weights become zero while the run trains, and travel no more",
+        "Han, Pool, Tran, Dally: Learning both weights and connections for efficient neural networks, 2015",
+        {}},
+       {"filters",
+        "whole filters and hidden units become zero, which leaves a smaller dense net",
+        "Li, Kadav, Durdanovic, Samet, Graf: Pruning filters for efficient ConvNets, 2017",
+        {}},
+       {"structured_updates",
+        "the model stays dense, and each client trains and sends a random part of it",
+        "Konecny, McMahan, Yu, Richtarik, Suresh, Bacon: Strategies for improving communication efficiency, "
+        "2016",
+        {}}},
+      true};
+}
+
 void add_pruning_options(OptionSchema& schema) {
-  schema.add(text_option(kPruningMethodKey, "none",
-                         "magnitude: the smallest weights become zero while the run trains, and travel no "
-                         "more; filters: the same for whole filters and hidden units, which leaves a smaller "
-                         "dense net; structured_updates: the model stays dense, and each client trains and "
-                         "sends a random part of it")
-                 .one_of({"none", "magnitude", "filters", "structured_updates"})
-                 .newer());
+  add_methods(schema, pruning_descriptions());
   schema.add(real_option("pruning.sparsity", 0.5,
                          "the share of the weights that is pruned or left out of an update; with filters the "
                          "share of each layer's filters or units")

@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "core/options.h"
+#include "core/registry.h"
 #include "core/types.h"
 
 namespace gossamer {
@@ -29,6 +30,7 @@ struct PruningPlan {
 // Also for a schema without these keys. end_round is 0 unless the plan prunes.
 PruningPlan pruning_plan(const Options& options);
 
+MethodGroup pruning_descriptions();
 void add_pruning_options(OptionSchema& schema);
 // Sets the schedule's open rounds by run.rounds, so that config.ini has them.
 void settle_pruning(Options& options);

@@ -34,14 +34,25 @@ void check_aware_rounds(Options& options, const std::string& chosen) {
 
 }  // namespace
 
+MethodGroup quantization_descriptions() {
+  const std::string paper =
+      "Jacob et al.: Quantization and training of neural networks for efficient integer-arithmetic-only "
+      "inference, 2018";
+  return {"quantization_methods",
+          "quantization.method",
+          "none",
+          "how the run prepares `gossamer export --int8`",
+          {{"none", "the model's file has no ranges", "", {}},
+           {"calibrate", "the clients measure the ranges of the last model's values", paper, {}},
+           {"aware",
+            "they measure after a warm-up, and then train with weights and values rounded to 8 bits",
+            paper,
+            {}}},
+          true};
+}
+
 void add_quantization_options(OptionSchema& schema) {
-  schema.add(
-      text_option("quantization.method", "none",
-                  "prepares `gossamer export --int8`; calibrate: the clients measure the ranges of the "
-                  "last model's values; aware: they do so after a warm-up, and then train with weights "
-                  "and values rounded to 8 bits")
-          .one_of({"none", "calibrate", "aware"})
-          .newer());
+  add_methods(schema, quantization_descriptions());
   schema.add(integer_option(kWarmupKey, 0,
                             "quantization.method = aware: rounds before the calibration; 0: four fifths of "
                             "run.rounds")

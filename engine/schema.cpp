@@ -116,13 +116,18 @@ void add_place_options(OptionSchema& schema) {
 }  // namespace
 
 std::vector<MethodGroup> all_methods() {
-  return {dataset_descriptions(),         partitions().describe(),        model_descriptions(),
-          algorithm_descriptions(),       client_optimizers().describe(), attack_descriptions(),
-          aggregators().describe(),       server_optimizers().describe(), cohort_samplers().describe(),
-          topologies().describe(),        update_filters().describe(),    sync_policies().describe(),
-          staleness_weights().describe(), corrections().describe(),       up_compressors().describe(),
-          down_compressors().describe(),  clippers().describe(),          privacy_mechanisms().describe(),
-          accountants().describe()};
+  return {dataset_descriptions(),         partitions().describe(),
+          model_descriptions(),           algorithm_descriptions(),
+          client_optimizers().describe(), attack_descriptions(),
+          aggregators().describe(),       server_optimizers().describe(),
+          cohort_samplers().describe(),   topologies().describe(),
+          update_filters().describe(),    sync_policies().describe(),
+          staleness_weights().describe(), corrections().describe(),
+          up_compressors().describe(),    down_compressors().describe(),
+          clippers().describe(),          privacy_mechanisms().describe(),
+          accountants().describe(),       secure_sum::protocol_descriptions(),
+          schedule_descriptions(),        pruning_descriptions(),
+          quantization_descriptions()};
 }
 
 std::shared_ptr<const OptionSchema> full_schema() {

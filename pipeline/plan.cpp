@@ -18,6 +18,27 @@ Schedule schedule_named(const std::string& name) {
 
 }  // namespace
 
+MethodGroup schedule_descriptions() {
+  return {
+      "pipeline_schedules",
+      "pipeline.schedule",
+      "1f1b",
+      "the order of each stage's forward and backward passes",
+      {{"gpipe",
+        "all forward passes of a batch, then all backward passes",
+        "Huang et al.: GPipe: efficient training of giant neural networks using pipeline parallelism, 2019",
+        {}},
+       {"1f1b",
+        "forward and backward passes in turns, with gpipe's result in less memory",
+        "Narayanan, Phanishayee, Shi, Chen, Zaharia: Memory-efficient pipeline-parallel DNN training, 2021",
+        {}},
+       {"pipedream",
+        "whole batches in turns, without a flush, on stashed weights",
+        "Narayanan et al.: PipeDream: generalized pipeline parallelism for DNN training, 2019",
+        {}}},
+      true};
+}
+
 void add_pipeline_options(OptionSchema& schema) {
   schema.add(
       integer_option("pipeline.stages", 1,
@@ -30,12 +51,7 @@ void add_pipeline_options(OptionSchema& schema) {
                          "the blocks behind which the model is cut, separated by commas; empty: chosen from "
                          "the blocks' times and sizes and the links' rates")
                  .newer());
-  schema.add(text_option("pipeline.schedule", "1f1b",
-                         "gpipe: all forward passes of a batch, then all backward passes; 1f1b: in turns, "
-                         "with the same result in less memory; pipedream: whole batches in turns, without a "
-                         "flush, on stashed weights")
-                 .one_of({"gpipe", "1f1b", "pipedream"})
-                 .newer());
+  add_methods(schema, schedule_descriptions());
   schema.add(integer_option("pipeline.micro_batches", 4, "gpipe and 1f1b: the parts of each batch")
                  .at_least(1)
                  .at_most(256)
@@ -91,8 +107,8 @@ std::size_t floats_in(const std::vector<std::int64_t>& shape) {
 }
 
 std::int64_t smallest_micro_batch(const ModelOutline& model) {
-  const auto is_buffer = [](const TensorSpec& tensor) { return tensor.role == TensorRole::buffer; };
-  return std::ranges::any_of(model.tensors(model.whole()), is_buffer) ? 2 : 1;
+  const auto is_of_norm = [](const TensorSpec& tensor) { return tensor.name.ends_with("running_var"); };
+  return std::ranges::any_of(model.tensors(model.whole()), is_of_norm) ? 2 : 1;
 }
 
 std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model) {

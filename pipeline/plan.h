@@ -6,6 +6,7 @@
 
 #include "client/models/cuts.h"
 #include "core/options.h"
+#include "core/registry.h"
 #include "core/types.h"
 #include "pipeline/schedule.h"
 
@@ -14,6 +15,7 @@ namespace gossamer {
 // One stage of one pipeline: pipeline * stages + stage. The conductor has the number after the last one.
 using Node = ClientId;
 
+MethodGroup schedule_descriptions();
 // The keys pipeline.*.
 void add_pipeline_options(OptionSchema& schema);
 bool is_pipelined(const Options& options);

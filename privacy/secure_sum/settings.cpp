@@ -100,12 +100,22 @@ Key stand_in_secret() {
   return Key{hash("stand-in", kMostClients)};
 }
 
+MethodGroup protocol_descriptions() {
+  return {"secure_aggregation",
+          "privacy.secure_aggregation",
+          "none",
+          "the protocol by which the server reads only the sum of a cohort",
+          {{"none", "the server reads each update", "", {}},
+           {"bonawitz",
+            "clients mask their updates pairwise",
+            "Bonawitz et al.: Practical secure aggregation for privacy-preserving machine learning, 2017",
+            {}},
+           {"two_servers", "a second server, which does not collude, holds the masks", "", {}}},
+          true};
+}
+
 void add_options(OptionSchema& schema) {
-  schema.add(text_option("privacy.secure_aggregation", "none",
-                         "the server reads only the sum of a cohort: bonawitz (clients mask their updates "
-                         "pairwise), two_servers (a second server, which does not collude, holds the masks)")
-                 .one_of({"none", "bonawitz", "two_servers"})
-                 .newer());
+  add_methods(schema, protocol_descriptions());
   schema.add(real_option("privacy.colluding", 0.1,
                          "secure aggregation: the share of a cohort that may collude with the server")
                  .at_least(0)

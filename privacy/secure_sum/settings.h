@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/options.h"
+#include "core/registry.h"
 #include "privacy/secure_sum/context.h"
 #include "privacy/secure_sum/roster.h"
 
@@ -43,6 +44,7 @@ PublicKey second_server_key(const Options& options);
 // The secret of a second server inside the first one's process. It is public, and protects nothing.
 Key stand_in_secret();
 
+MethodGroup protocol_descriptions();
 void add_options(OptionSchema& schema);
 
 }  // namespace gossamer::secure_sum

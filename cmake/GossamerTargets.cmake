@@ -146,14 +146,15 @@ endfunction()
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/results)
 
 # gossamer_test(NAME LABELS labels... SOURCES ... LINKS ... [TORCH] [THREADS] [JOBS number] [TIMEOUT seconds]
-#               [ENVIRONMENT ...])
+#               [ENVIRONMENT ...] [UNSANITIZED patterns...])
 # A GoogleTest binary, whose tests run in a process each, under sanitizers in one for every 25, since a process is dear
 # there (tests/support/main.cpp): JOBS processes at a time, or as many as there are cores, and each test for TIMEOUT
 # seconds at most. THREADS: it needs no libtorch and starts threads, so that scripts/test.sh
 # runs it under the thread sanitizer (label `threads`, target `thread_tests`). Label `clockless`: no test waits or reads
-# a clock, so that under sanitizers scripts/test.sh runs them in the time that other tests leave.
+# a clock, so that under sanitizers scripts/test.sh runs them in the time that other tests leave. UNSANITIZED: tests that
+# only repeat, with more draws or ranks, code that others of the binary run; under sanitizers they are skipped.
 function(gossamer_test name)
-  cmake_parse_arguments(ARG "TORCH;THREADS" "JOBS;TIMEOUT" "LABELS;SOURCES;LINKS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "TORCH;THREADS" "JOBS;TIMEOUT" "LABELS;SOURCES;LINKS;ENVIRONMENT;UNSANITIZED" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
@@ -182,7 +183,8 @@ function(gossamer_test name)
     set(jobs --jobs=${ARG_JOBS})
   endif()
   if(GOSSAMER_SANITIZE)
-    list(APPEND jobs --together=25)
+    list(TRANSFORM ARG_UNSANITIZED PREPEND --without=)
+    list(APPEND jobs --together=25 ${ARG_UNSANITIZED})
   endif()
   add_test(NAME ${name} COMMAND ${name} --each_apart --limit=${ARG_TIMEOUT} ${jobs})
   set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 7200 RUN_SERIAL ON

@@ -3,7 +3,7 @@ gossamer_test(comms_tests THREADS LABELS unit
           segment_header_test.cpp shard_codec_test.cpp shared_memory_test.cpp split_transport_test.cpp tree_test.cpp
           spare_buffer_test.cpp flood_guard_test.cpp
           describing_test.cpp handshake_test.cpp reduction_tree_test.cpp
-  LINKS gossamer_comms)
+  LINKS gossamer_comms UNSANITIZED InProcess/AllReduceOf.*_8)
 
 if(GOSSAMER_HAVE_ZMQ)
   # transport_conformance.h defines tests, so the files that include it are all among the first eight: one group.
@@ -11,7 +11,7 @@ if(GOSSAMER_HAVE_ZMQ)
     SOURCES admitted_keys_test.cpp curve_keys_test.cpp strangers_test.cpp zmq_all_reduce_test.cpp zmq_hub_test.cpp zmq_keys_test.cpp
       zmq_long_payloads_test.cpp
       zmq_transport_test.cpp ../support/tcp_counters.cpp zmq_session_test.cpp
-    LINKS gossamer_comms
+    LINKS gossamer_comms UNSANITIZED Zmq/ZmqAllReduce.*_8
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
                 "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
   # It needs the kernel's tcp.h, which clashes with the C library's.

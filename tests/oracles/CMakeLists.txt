@@ -13,7 +13,7 @@ function(gossamer_oracle name script)
   set_tests_properties(oracles.${name}_long PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 5400)
 endfunction()
 
-gossamer_oracle(combinations oracle.py FEW mended,1-90 MANY 91-900)
+gossamer_oracle(combinations oracle.py FEW mended,1-70 MANY 71-900)
 add_test(NAME oracles.pipelines
   COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --pipelines)
 set_tests_properties(oracles.pipelines PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)

@@ -1,11 +1,12 @@
 // The tests' main(): GoogleTest's own and, with --each_apart, a process for each test, or for each N of them,
 // forked from one that has loaded the libraries. Loading libtorch's takes longer than most tests.
 //
-//   TESTS --each_apart [--together=N] [--jobs=N] [--limit=SECONDS]
+//   TESTS --each_apart [--together=N] [--jobs=N] [--limit=SECONDS] [--without=PATTERN]...
 //
 // GOSSAMER_TEST_CASES  only these tests: whole names with colons between them
 // GOSSAMER_TEST_JOBS   as many at a time, whatever --jobs says
 // GOSSAMER_TEST_REPORT a file for a line per test: result, seconds, seconds of processors, name
+#include <fnmatch.h>
 #include <gmock/gmock.h>
 #include <poll.h>
 #include <sys/mman.h>
@@ -49,6 +50,7 @@ struct Settings {
   std::size_t jobs = std::max(1U, std::thread::hardware_concurrency());
   std::size_t together = 1;
   std::chrono::seconds limit{120};
+  std::vector<std::string> without;  // patterns of the names of tests that are reported as skipped
 };
 
 std::deque<std::string> chosen_cases() {
@@ -177,12 +179,25 @@ bool is_late(Group& group, std::chrono::seconds limit) {
   return false;
 }
 
+// Returns whether the pattern has matched a test.
+bool leave_out(const std::string& pattern, std::deque<std::string>& cases, std::ofstream& report) {
+  const auto removed = std::erase_if(cases, [&](const std::string& name) {
+    if (fnmatch(pattern.c_str(), name.c_str(), 0) != 0) return false;
+    report << "skipped 0 0 " << name << std::endl;
+    return true;
+  });
+  if (removed > 0 || std::getenv("GOSSAMER_TEST_CASES") != nullptr) return true;
+  std::printf("--without=%s: no such test\n", pattern.c_str());
+  return false;
+}
+
 int run_each_apart(const Settings& settings) {
   std::ofstream report;
   if (const char* const path = std::getenv("GOSSAMER_TEST_REPORT")) report.open(path);
   std::deque<std::string> waiting = chosen_cases();
   std::vector<Group> running;
   bool passed = !waiting.empty();
+  for (const std::string& pattern : settings.without) passed &= leave_out(pattern, waiting, report);
   while (!waiting.empty() || !running.empty()) {
     while (!waiting.empty() && running.size() < settings.jobs) {
       Group& group = running.emplace_back();
@@ -232,6 +247,8 @@ int main(int argc, char** argv) {
       settings.together = std::max(1UL, std::stoul(word.substr(value)));
     } else if (word.starts_with("--limit=")) {
       settings.limit = std::chrono::seconds(std::stol(word.substr(value)));
+    } else if (word.starts_with("--without=")) {
+      settings.without.push_back(word.substr(value));
     } else {
       std::fprintf(stderr, "%s: unknown option\n", argv[i]);
       return 2;

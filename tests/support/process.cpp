@@ -50,6 +50,8 @@ Process::Process(const std::vector<std::string>& argv, const std::filesystem::pa
     const int out = open(log.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     dup2(out, STDOUT_FILENO);
     dup2(out, STDERR_FILENO);
+    // An mpirun that ends removes the common folder of sessions, while another may be making its own in it.
+    setenv("OMPI_MCA_orte_tmpdir_base", log.parent_path().c_str(), 1);
     for (const auto& [name, value] : environment) setenv(name.c_str(), value.c_str(), 1);
     if (!rank_socket.empty()) setenv(kRankSocket, rank_socket.c_str(), 1);
     if (argv[0] == kProgram) end_process(kProgramMain(static_cast<int>(argv.size()), words.data()));

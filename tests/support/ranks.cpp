@@ -28,11 +28,12 @@ std::vector<std::string> strings_of(pid_t process, const char* name) {
   return strings;
 }
 
-// With the words and the environment that mpirun gave to `asking`.
+// With the words, the environment and the working directory of `asking`.
 [[noreturn]] void be_rank(int connection, pid_t asking) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   std::vector<std::string> words = strings_of(asking, "cmdline");
   std::vector<std::string> variables = strings_of(asking, "environ");
+  std::filesystem::current_path(std::filesystem::path("/proc") / std::to_string(asking) / "cwd");
   clearenv();
   for (std::string& variable : variables) putenv(variable.data());
   std::vector<char*> arguments;

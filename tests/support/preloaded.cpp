@@ -1,0 +1,40 @@
+// Runs a test in another language with the program loaded once, since loading libtorch takes longer than a
+// small run. The test finds kRank in $GOSSAMER, and each start of that is a fork of the loaded program.
+//
+//   preloaded COMMAND...
+//
+// SIGKILL reaches such a fork a moment late, and /proc/self/exe is not the program: tests that depend on
+// either start the program itself.
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <string>
+
+#include "support/process.h"
+#include "support/rank_socket.h"
+#include "support/ranks.h"
+
+int main(int argc, char** argv) {
+  using namespace gossamer::testing;
+  const TemporaryFolder folder;
+  const std::string socket = (folder / "socket").string();
+  const int listener = listen_at(socket);
+  if (argc < 2 || listener < 0) return 2;
+  if (fork() == 0) serve_ranks(listener);
+  const pid_t test = fork();
+  if (test == 0) {
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    setenv(kRankSocket, socket.c_str(), 1);
+    setenv("GOSSAMER", kRank.c_str(), 1);
+    execvp(argv[1], argv + 1);
+    std::perror(argv[1]);
+    _exit(127);
+  }
+  int status = 0;
+  if (test < 0 || waitpid(test, &status, 0) < 0) return 1;
+  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}

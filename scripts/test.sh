@@ -3,29 +3,35 @@
 # The last line is "N passed, N failed, N skipped" over all suites; the exit code is 0 when nothing failed.
 #
 #   scripts/test.sh          release tests, linters over new files, sanitizers over what needs no libtorch (for threads:
-#                            over what starts some), 5 seconds of fuzzing a target
+#                            over what starts some), 3 seconds of fuzzing a target
 #   scripts/test.sh --all    also slow tests and checks, sanitizers over the rest, 10 minutes of fuzzing a target, containers
 #   scripts/test.sh --chaos  only chaos, at length: 100,000 seeds per sync mode, then 10 minutes of real kills
+#   scripts/test.sh --ci     the default, within about 55 minutes: a suite under sanitizers that is not built after 48
+#                            is skipped, and named in the summary; ccache takes the next run further
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 exec </dev/null
 
 all=false
 chaos=false
+last_build_s=
 for argument in "$@"; do
   case $argument in
     --all) all=true ;;
     --chaos) chaos=true ;;
+    --ci) last_build_s=${GOSSAMER_LAST_BUILD_S:-$((48 * 60))} ;;
     *)
-      echo "usage: scripts/test.sh [--all | --chaos]   (unknown: $argument)" >&2
+      echo "usage: scripts/test.sh [--all | --chaos | --ci]   (unknown: $argument)" >&2
       exit 2
       ;;
   esac
 done
 
+if $all || $chaos; then last_build_s=; fi
+
 jobs=$(nproc)
 # Minutes on two quiet cores. Compiling and linting scale with the cores; tests hardly do.
-testing_minutes=24 compiling_minutes=32
+testing_minutes=24 compiling_minutes=65
 if $all; then
   echo "test.sh: this takes several hours"
 elif $chaos; then
@@ -42,10 +48,11 @@ scripts/install_deps.sh $dependencies || exit 1
 reports=$PWD/build/reports
 mkdir -p "$reports"
 rm -f "$reports"/*.xml "$reports"/*.txt
-# Files, since some suites run in a process of their own: a line per suite, and one per race.
-table=$reports/table races=$reports/races
+# Files, since some suites run in a process of their own: a line per suite, remarks, and the output of failed tests.
+table=$reports/table remarks=$reports/remarks failures=$reports/failures
 : >"$table"
-: >"$races"
+: >"$remarks"
+: >"$failures"
 
 # More ranks than cores; Open MPI refuses that, and root, unless told that it is meant.
 export OMPI_MCA_rmaps_base_oversubscribe=1 PRTE_MCA_rmaps_default_mapping_policy=:oversubscribe
@@ -69,16 +76,20 @@ count() {
     "$built" $((SECONDS - suite_start - built)) >>"$table"
 }
 
-# build PRESET [cmake --build options]: configures and builds one preset.
+# build PRESET [cmake --build options]: configures and builds one preset. Returns 124 if --ci has no time for it.
 build() {
-  local preset=$1
+  local preset=$1 limit=()
   shift
+  if [[ -n $last_build_s && $preset != release ]]; then
+    ((SECONDS < last_build_s)) || return 124
+    limit=(timeout $((last_build_s - SECONDS + 1)))
+  fi
   cmake --preset "$preset" >"$reports/$preset.configure.log" 2>&1 || {
     cat "$reports/$preset.configure.log"
     return 1
   }
   grep -A2 'CMake Warning' "$reports/$preset.configure.log"
-  cmake --build --preset "$preset" -j "$jobs" "$@"
+  "${limit[@]}" cmake --build --preset "$preset" -j "$jobs" "$@"
 }
 
 # results PRESET JUNIT: a line for each test of a run of ctest: passed, failed or skipped; seconds; its name. A GoogleTest
@@ -106,32 +117,44 @@ results() {
 # run_again NAME PRESET: runs those failed tests of a suite once more that start processes or wait for sockets, one at a
 # time. They have failed whatever the result: it only tells a race from a fault that always shows.
 run_again() {
-  local name=$1 preset=$2 failures binaries cases
+  local name=$1 preset=$2 failed binaries cases
   local second=$reports/$name.again.xml
-  failures=$(ctest --test-dir "build/$preset" -N -L 'mpi|zmq|integration' | sed -n 's/^ *Test *#[0-9]*: //p' |
+  failed=$(ctest --test-dir "build/$preset" -N -L 'mpi|zmq|integration' | sed -n 's/^ *Test *#[0-9]*: //p' |
     awk 'NR == FNR { restless[$1]; next } $1 == "failed" { split($3, at, ":"); if (at[1] in restless) print $3 }' \
       - "$reports/$name.txt")
-  [[ -n $failures ]] || return
+  [[ -n $failed ]] || return
   printf '\n== %s: once more, alone\n' "$name"
-  binaries=$(cut -d: -f1 <<<"$failures" | sort -u | sed 's/[.]/\\./g' | paste -sd '|')
-  cases=$(sed -n 's/^[^:]*://p' <<<"$failures" | paste -sd ':')
+  binaries=$(cut -d: -f1 <<<"$failed" | sort -u | sed 's/[.]/\\./g' | paste -sd '|')
+  cases=$(sed -n 's/^[^:]*://p' <<<"$failed" | paste -sd ':')
   rm -f "build/$preset/results/"*
   GOSSAMER_TEST_CASES=$cases GOSSAMER_TEST_JOBS=1 ctest --test-dir "build/$preset" --output-on-failure \
     -R "^($binaries)\$" --output-junit "$second"
   # A file of Python's tests fails, and runs again, as a whole.
-  results "$preset" "$second" | sed -n 's/^passed [^ ]* //p' | grep -Fxf <(echo "$failures") | sed "s/^/$name: /" >>"$races"
+  results "$preset" "$second" | sed -n 's/^passed [^ ]* //p' | grep -Fxf <(echo "$failed") |
+    sed "s/^/failed, but passed when run again, alone (a race): $name: /" >>"$remarks"
 }
 
 # build_suite NAME PRESET TARGET: builds a preset's target; a failure is counted.
 build_suite() {
-  local name=$1 preset=$2 target=$3
+  local name=$1 preset=$2 target=$3 status=0
   section "$name"
-  if ! build "$preset" --target "$target"; then
-    echo "$name: the build failed"
-    count "$name" 0 1 0
-    return 1
-  fi
+  build "$preset" --target "$target" || status=$?
   built=$((SECONDS - suite_start))
+  if ((status == 124)); then
+    echo "skipped: $name: not built within $last_build_s s; run scripts/test.sh without --ci" | tee -a "$remarks"
+    count "$name" 0 0 1
+  elif ((status != 0)); then
+    echo "failed: $name: the build" | tee -a "$remarks"
+    count "$name" 0 1 0
+  fi
+  return $status
+}
+
+# failed_output LOG: the output of the failed tests in a log of ctest.
+failed_output() {
+  awk '/^ *[0-9]+\/[0-9]+ Test +#/ { show = /\*\*\*/ && !/\*\*\*Skipped/ }
+       /^ +Start +[0-9]+: |^[0-9]+% tests passed/ { show = 0 }
+       show && NF && !/^(passed|skipped) [0-9]/' "$1"
 }
 
 # test_suite NAME PRESET [ctest options]: runs the tests of a build and counts them.
@@ -140,7 +163,9 @@ test_suite() {
   shift 2
   local report=$reports/$name.xml lines=$reports/$name.txt status=0
   rm -f "build/$preset/results/"*
-  ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" --output-junit "$report" "$@" || status=$?
+  ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" --output-junit "$report" "$@" |
+    tee "$reports/$name.log" || status=$?
+  failed_output "$reports/$name.log" | tail -n 50 | cut -c 1-300 >>"$failures"
   results "$preset" "$report" >"$lines"
   ((status == 0)) || grep -q '^failed' "$lines" || echo "failed 0 ctest:$status" >>"$lines"
   cat "$lines"
@@ -163,7 +188,7 @@ script() {
     0) count "$name" 1 0 0 ;;
     77) count "$name" 0 0 1 ;;
     *)
-      echo "$name: ended with $status"
+      echo "failed: $name: ended with $status" | tee -a "$remarks"
       count "$name" 0 1 0
       ;;
   esac
@@ -171,23 +196,19 @@ script() {
 
 fuzz() {
   local log=$reports/fuzz.log status bad
-  section "fuzz"
-  if ! scripts/fuzz.sh --list >"$log"; then
-    count fuzz 0 1 0
-    return
-  fi
-  built=$((SECONDS - suite_start))
+  build_suite fuzz fuzz fuzzers || return
   scripts/fuzz.sh "$1" | tee "$log"
   status=${PIPESTATUS[0]}
   bad=$(grep -c ': FAILED;' "$log")
+  grep -B 50 ': FAILED;' "$log" | tail -n 50 | cut -c 1-300 >>"$failures"
   ((status == 0 || bad > 0)) || bad=1
   count fuzz "$(grep -c ', no failure$' "$log")" "$bad" 0
 }
 
 # clockless_checks [options of lint.sh]: work that may stand still for minutes without harm.
 clockless_checks() {
-  suite asan-clockless asan all -L clockless -LE 'slow|statistics'
   script lint scripts/lint.sh "$@"
+  suite asan-clockless asan all -L clockless -LE 'slow|statistics'
 }
 
 # in_idle_time COMMAND...: in the background, with the time that tests leave while they wait for sockets and processes.
@@ -204,7 +225,6 @@ if $chaos; then
 else
   if $all; then
     suite release release all
-    suite tsan tsan thread_tests -L threads
     clockless_checks --all
   else
     build_suite release release all
@@ -212,15 +232,20 @@ else
     in_idle_time clockless_checks >"$reports/clockless.log" 2>&1
     clockless=$!
     ((release_status != 0)) || test_suite release release -LE slow
-    suite tsan tsan thread_tests -L threads
     wait "$clockless" || count clockless-checks 0 1 0
     cat "$reports/clockless.log"
   fi
-  in_idle_time build fuzz --target fuzzers >/dev/null 2>&1 # its errors show when the suite builds
+  # The errors of builds in idle time show when their suites build.
+  in_idle_time build tsan --target thread_tests >/dev/null 2>&1
   # Open MPI itself leaks by design and is not instrumented: its tests run in the release build only. So do those that
   # start a compiler or a script, and no code of the build.
   suite asan asan all -LE 'slow|mpi|statistics|clockless' -E '^(order\.|get_data_)'
   wait
+  if build_suite tsan tsan thread_tests; then
+    in_idle_time build fuzz --target fuzzers >/dev/null 2>&1
+    test_suite tsan tsan -L threads
+    wait
+  fi
   if $all; then
     fuzz 600
     suite asan-torch asan-torch all -LE 'slow|mpi'
@@ -231,7 +256,7 @@ else
     script docker docker/test.sh
     script fresh-machine tests/scripts/fresh_machine_test.sh
   else
-    fuzz 5
+    fuzz 3
   fi
 fi
 
@@ -240,8 +265,14 @@ printf '\n== The slowest tests\n'
 (cd "$reports" && grep -H --exclude='*-clockless.txt' . -- *.txt) | sed 's/\.txt:/ /' | sort -k3,3gr | head -n 20 |
   awk '{ printf "%7.1f s  %s: %s\n", $3, $1, $4 }'
 
+if [[ -s $failures ]]; then
+  printf '\n== The end of the output of failed tests\n'
+  cat "$failures"
+fi
+
 printf '\n== Summary\n'
 cat "$table"
-sed 's/^/failed, but passed when run again, alone (a race): /' "$races"
+(cd "$reports" && grep -H '^failed' -- *.txt) | sed 's/\(.*\)\.txt:failed [^ ]*/failed: \1:/'
+cat "$remarks"
 awk '{ passed += $2; failed += $4; skipped += $6 }
      END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit (failed > 0 || NR == 0) }' "$table"

@@ -62,7 +62,10 @@ DeviceLine::DeviceLine(Transport& transport, std::chrono::seconds patience,
     : ForwardingTransport(transport), patience_(patience), stop_requested_(std::move(stop_requested)) {}
 
 std::optional<Frame> DeviceLine::ask(const Frame& question) {
-  if (!forward(0, question)) return std::nullopt;
+  // These came after the model, while an earlier work was waiting.
+  if (std::ranges::any_of(kept_, [&](const auto& kept) { return ends_the_wait(kept, question.header); }) ||
+      !forward(0, question))
+    return std::nullopt;
   const Clock::time_point asked = Clock::now();
   while (!stop_requested_()) {
     Result<Message> received = ForwardingTransport::receive(Clock::now() + kPollInterval);
@@ -99,8 +102,8 @@ DeviceEnd serve_as_device(const Options& options, SplitDevice& device, Transport
       return {"signal"};
     }
     const auto work = session.next(Transport::Clock::now() + kPollInterval);
-    // A process with several clients would otherwise train those whose run is over.
-    if (!work || session.called_off(*work)) continue;
+    if (!work) continue;
+    // Not session.called_off(): it would set a lost connection aside, and ask() would wait on the next one.
     auto update = device.train(*work, [&](const Frame& question) { return line.ask(question); });
     if (update) session.submit(*work, *std::move(update));
     host.forget_updates();

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import signal
+import socket
 import struct
 import sys
 import tempfile
@@ -124,7 +125,10 @@ class SplitLearning(unittest.TestCase):
         self.assertIn("another model", self.call("evaluate", {**device, "split.compression": "int8"}, 3))
         edge.signal(signal.SIGTERM)
         self.assertEqual(edge.poll(LIMIT_S), 0)
-        self.assertIn("no answer from the edge", self.call("evaluate", {**device, "client.server_timeout_s": 0.01}, 3))
+        with socket.socket() as silent:  # another test may have taken the edge's port by now
+            silent.bind(("127.0.0.1", 0))
+            device.update({"edge": f"tcp://127.0.0.1:{silent.getsockname()[1]}", "client.server_timeout_s": 0.01})
+            self.assertIn("no answer from the edge", self.call("evaluate", device, 3))
         self.simulate("other", MLP)
         Path("run/model.exit.safetensors").rename("other/model.exit.safetensors")
         self.assertIn("with another model", self.call("exits", {"model": "other/model.safetensors"}, 4))

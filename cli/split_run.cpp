@@ -13,8 +13,8 @@
 #include "client/models/described_model.h"
 #include "client/models/stage_models.h"
 #include "client/participant.h"
-#include "client/trainers/augmentation.h"
 #include "client/trainers/class_weights.h"
+#include "client/trainers/training_data.h"
 #include "core/text.h"
 #include "engine/simulate.h"
 #include "pipeline/split/coordinator.h"
@@ -65,8 +65,7 @@ void add_exit(Federation& federation, const SplitPlan& plan) {
 void set_up_split(Federation& federation) {
   const Options& options = federation.options;
   const SplitPlan plan = split_plan_of(federation);
-  Augmentation(options).check(plan.shape);
-  static_cast<void>(ClassWeights(options, plan.shape));
+  check_training_data(options, plan.shape);
   announce_privacy(options, *federation.data, *plan.device_layout);
   federation.initial = std::make_shared<Parameters>(
       Parameters{plan.device_layout, FloatBuffer(plan.device_layout->size(), 0.0F)});

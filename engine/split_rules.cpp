@@ -99,7 +99,10 @@ void settle_private_split(Options& options) {
        {"privacy.clipping", {"flat"}, with + "an example's activations are clipped as a whole"},
        {"split.labels", {"edge"}, "the gradients of a device's last layers would leave it without noise"},
        {"split.exit_weight", {"0"}, "the update of an exit would leave its device without noise"},
-       {"data.split", {"auto", "position"}, with + "an example's features must not decide its device"}});
+       {"data.split", {"auto", "position"}, with + "an example's features must not decide its device"},
+       {"data.missing",
+        {"refuse", "mean"},
+        with + "an example's features must not decide whether it is sent"}});
   // A run's config.ini without privacy has split.frozen = false, which is no wish.
   options.set("split.frozen", "true");
   for (const char* key : {"privacy.sampling_rate", "privacy.lot_size"}) {

@@ -3,11 +3,15 @@
 #include <cmath>
 #include <limits>
 
+#include "comms/codec.h"
+#include "compression/compressor.h"
 #include "core/error.h"
 #include "core/not_covered.h"
 #include "engine/site_privacy.h"
+#include "pipeline/split/lines.h"
 #include "pipeline/split/prediction.h"
 #include "privacy/clip.h"
+#include "tests/comms/scripted_transport.h"
 #include "tests/pipeline/split/toy_split.h"
 
 namespace gossamer::toy_split {
@@ -83,6 +87,30 @@ TEST(SplitLearning, AModelThatIsSentAgainCallsTheEarlierAttemptOff) {
   EXPECT_NEAR(weights_after(pair)[1], 0.148826, 2e-5);
 }
 
+// Only the model of round 2 has an edge, which ends the run.
+void expect_only_the_second_model_to_count(const std::vector<Result<Message>>& messages) {
+  Pair pair({});
+  ScriptedTransport transport;
+  transport.inbox.assign(messages.begin(), messages.end());
+  transport.on_send = [&](const Frame& frame) {
+    if (frame.header.type == FrameType::activation && frame.header.round == 2)
+      transport.inbox.emplace_back(Message{0, encode_finish(0, 0, "rounds", true)});
+  };
+  const SessionSettings settings{{0}, std::chrono::seconds(60)};
+  EXPECT_EQ(serve_as_device(pair.options, pair.device, transport, settings, {}, [] { return false; }).reason,
+            "rounds");
+}
+
+TEST(SplitLearning, ADeviceDoesNotWaitForTheEdgeOfAConnectionThatIsAlreadyLost) {
+  const Message welcome{0, make_frame({.type = FrameType::welcome, .client = 0}, {})};
+  const auto model = [](Round round) {
+    return Message{0, encode_model(0, round, 0, 0, as_they_are(SharedFloats::of({1})))};
+  };
+  const Fault lost{FaultKind::disconnected, "the server was started again", 0};
+  expect_only_the_second_model_to_count({welcome, model(1), lost, welcome, model(2)});
+  expect_only_the_second_model_to_count({welcome, model(1), model(1), lost, welcome, model(2)});
+}
+
 TEST(SplitLearning, AnInvalidFrameEndsTheRoundOfItsDevice) {
   const std::vector<std::pair<std::function<void(FrameHeader&, ByteBuffer&)>, std::string>> faults{
       {[](FrameHeader&, ByteBuffer& bytes) { bytes[8] = std::byte{2}; }, "an invalid label"},
@@ -112,6 +140,7 @@ TEST(SplitLearning, RefusalsBeginWithTheirKey) {
       {with_noise("1", {{"split.labels", "device"}}), "split.labels"},
       {with_noise("1", {{"split.exit_weight", "1"}}), "split.exit_weight"},
       {with_noise("1", {{"privacy.sampling_rate", "0.1"}}), "privacy.sampling_rate"},
+      {with_noise("1", {{"data.dataset", "csv"}, {"data.missing", "drop"}}), "data.missing"},
       {with_noise("1", {{"privacy.placement", "client"}}), "privacy.placement"}};
   for (const auto& [keys, key] : cases)
     EXPECT_TRUE(refusal_of(keys).starts_with(key + " = ")) << refusal_of(keys);

@@ -168,6 +168,10 @@ class EightBits(Runs):
         loss = functional.cross_entropy(x, self.y)
         self.assert_stepped("aware", start, torch.autograd.grad(loss, list(start.values())))
 
+    def test_a_warm_up_beyond_the_run_gets_a_warning(self):
+        said = self.train("short", f"{MLP} --quantization.method=aware --quantization.warmup_rounds=2")
+        self.assertIn("run.rounds = 1 ends before the ranges", said)
+
     def test_ranges_never_leave_a_private_client(self):
         keys = f"{MLP} --data.clients=4 --data.classes=3 --quantization.method=calibrate"
         for more in NOISE, "--privacy.secure_aggregation=bonawitz":

@@ -1,10 +1,13 @@
 #include "engine/pipeline_run.h"
 
+#include <algorithm>
 #include <cmath>
 #include <numeric>
 #include <utility>
 
 #include "core/error.h"
+#include "core/files.h"
+#include "core/ini.h"
 #include "core/kept_momentum.h"
 #include "core/logging.h"
 #include "engine/coordinators.h"
@@ -39,6 +42,14 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
   return choose_cuts(model, plan.stages, costs);
 }
 
+// Empty unless the folder has a checkpoint, and its configuration names the cuts of so many stages.
+std::string earlier_cuts(const RunFolder& folder, std::int64_t stages) {
+  if (!latest_checkpoint(folder.checkpoint_dir())) return "";
+  const std::vector<IniEntry> entries = parse_ini(read_text(folder.config()), folder.config().string());
+  const auto cuts = std::ranges::find(entries, "pipeline.cuts", &IniEntry::key);
+  return cuts != entries.end() && std::ranges::count(cuts->value, ',') + 2 == stages ? cuts->value : "";
+}
+
 class Conductor {
  public:
   Conductor(RunSetup& setup, PipelineHost& host, Switchboard& board)
@@ -51,16 +62,26 @@ class Conductor {
   }
 
   RunResult run(RunFolder folder) {
+    if (options_.text("pipeline.cuts").empty()) settle_cuts(folder);
     return crew_.plan().has_server ? run_server(std::move(folder)) : run_ring(std::move(folder));
   }
 
  private:
+  // Another measurement may choose other cuts, so they become part of the run's configuration.
+  void settle_cuts(const RunFolder& folder) {
+    const ModelOutline& model = host_.outline();
+    const bool resumes = options_.flag("run.resume");
+    std::string cuts = resumes ? earlier_cuts(folder, crew_.plan().stages) : "";
+    if (cuts.empty())
+      cuts = cut_names(model, choose_stages(options_, model, board_.is_virtual() ? nullptr : &host_));
+    log_info("the model is cut as by pipeline.cuts = " + cuts);
+    setup_.options.set("pipeline.cuts", cuts);
+    if (!resumes) folder.write_config(options_);  // otherwise the keeper does, if the checkpoint fits
+  }
+
   void begin(RunKeeper& keeper) {
     if (!crew_.is_set_up()) {
-      const auto stages = choose_stages(options_, host_.outline(), board_.is_virtual() ? nullptr : &host_);
-      if (options_.text("pipeline.cuts").empty())
-        log_info("the model is cut as by pipeline.cuts = " + cut_names(host_.outline(), stages));
-      crew_.set_up(stages);
+      crew_.set_up(cut_at(host_.outline(), "pipeline.cuts", options_.text("pipeline.cuts")));
       // Stages on other machines have no model.initial, and may have a module with other weights.
       const bool has_file = !options_.text("model.initial").empty() || !options_.text("model.file").empty();
       if (has_file && !crew_.plan().has_server && !board_.has_nodes()) crew_.scatter_weights(host_);

@@ -13,7 +13,7 @@
 // and throw like run_to_end().
 //
 // With a parameter server the conductor's RunSetup is that of any server. Otherwise `initial` needs only its
-// layout, and the host's evaluate() and save() replace the setup's.
+// layout, and the host's evaluate() and save() replace the setup's. The conductor sets pipeline.cuts.
 namespace gossamer {
 
 class PipelineHost : public StageHost {

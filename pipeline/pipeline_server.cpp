@@ -31,6 +31,7 @@ PipelineServer::PipelineServer(const Options& options, Crew& crew, Coordinator& 
 }
 
 std::string PipelineServer::run(const std::function<bool()>& stop_requested) {
+  if (keeper_.end() != nullptr) return keeper_.end();  // resumed after its end
   for (ClientId pipeline = 0; pipeline < crew_.plan().pipelines; ++pipeline)
     perform(coordinator_.joined(pipeline, crew_.now()));
   while (!finish_) {

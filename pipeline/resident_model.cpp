@@ -29,6 +29,7 @@ void ResidentModel::restore(const CheckpointReader& reader) {
 }
 
 std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>& stop_requested) {
+  if (keeper.end() != nullptr) return keeper.end();  // resumed after its end
   const double target = options_.real("run.target_accuracy");
   while (version_ < options_.integer("run.rounds")) {
     if (stop_requested()) return "signal";

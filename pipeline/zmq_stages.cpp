@@ -19,10 +19,11 @@ namespace {
 class ConductorLinks final : public StageNetwork {
  public:
   ConductorLinks(const Options& options, const ParameterLayout& layout, Transport& listener)
-      : plan_(options),
+      : agreed_(options),
+        plan_(options),
         run_id_(agreed_digest(options)),
         listener_(listener),
-        connections_(options, layout, listener,
+        connections_(agreed_, layout, listener,
                      {.population = plan_.nodes(), .answers = {FrameType::stage}}) {}
 
   // Returns whether all have come.
@@ -84,6 +85,7 @@ class ConductorLinks final : public StageNetwork {
     }
   }
 
+  Options agreed_;  // a copy, since a hello may be repeated after the run has chosen its cuts
   PipelinePlan plan_;
   std::uint64_t run_id_;
   Transport& listener_;

@@ -75,7 +75,8 @@ class Quick(Stages):
             self.assertIn(f">{round(100 * stage['idle_share'])}% idle<", picture)
         folder = self.new_path()
         self.train(2, f"{keys} --run.rounds 1", folder)
-        self.finish(*self.fleet(f"{keys} --run.resume true", folder, 2))
+        its_own_cuts = f"{FOUR_BLOCKS} --pipeline.stages 2 --run.rounds 3 --run.resume true"
+        self.finish(*self.fleet(its_own_cuts, folder, 2))
         self.assert_same_run(folder, staged)
 
 
@@ -102,8 +103,10 @@ class Slow(Stages):
                 self.assert_close(self.simulated(f"{keys} --pipeline.stages 3"), self.simulated(keys))
 
     def test_repeats_from_its_own_configuration(self):
-        first = self.simulated("--pipeline.stages 2 --data.clients 3 --cohort.size 2 --run.rounds 2")
-        again = self.new_path()
+        first, again = self.new_path(), self.new_path()
+        self.train(7, f"{FOUR_BLOCKS} --pipeline.stages 2 --data.clients 3 --cohort.size 2", first)
+        cuts = json.loads((first / "pipeline.json").read_text())["cuts"]
+        self.assertRegex((first / "config.ini").read_text(), f"(?m)^cuts = {cuts}$")
         self.finish(self.launch(f"simulate {first}/config.ini --run.out {again}"))
         self.assert_same_run(again, first)
 

@@ -52,8 +52,7 @@ void resolve_for_stages(Options& options, const gossamer_stages& model, const Mo
   set_pipeline_defaults(options);
   resolve(options, simulates ? RunsIn::simulation : RunsIn::zmq);
   if (options.integer("client.batch_size") == 1 && smallest_micro_batch(outline) > 1)
-    throw ConfigError(
-        "client.batch_size = 1: the model has buffers, as batch norm does; expected 0, or 2 or more");
+    throw ConfigError("client.batch_size = 1: the model has batch norm; expected 0, or 2 or more");
 }
 
 // Returns the run folder, if this process has one.

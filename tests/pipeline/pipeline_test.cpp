@@ -37,6 +37,7 @@ class Pipelines : public testing::Test {
     const auto layout = std::make_shared<ParameterLayout>(host.outline().tensors(host.outline().whole()));
     setup.initial =
         std::make_shared<Parameters>(Parameters{layout, {host.weights.begin(), host.weights.end()}});
+    setup.evaluate = [](const Parameters&) { return Evaluation{1, 0, 1}; };
     setup.save_model = [&](const Parameters& model, const std::filesystem::path&, SpentEpsilons) {
       host.weights.assign(model.values.begin(), model.values.end());
     };
@@ -135,11 +136,34 @@ TEST_F(Pipelines, ResumeToTheUninterruptedModel) {
   }
 }
 
+TEST_F(Pipelines, TrainNoMoreIfResumedAfterAnEarlyEnd) {
+  for (const std::string pipelines : {"1", "2"}) {
+    const std::string keys =
+        "run.rounds 9 run.patience 1 server.evaluate server run.resume true data.clients " + pipelines +
+        " run.out " + (top_.path() / ("of" + pipelines)).string();
+    const std::vector<float> first = weights_after(keys);
+    EXPECT_EQ(weights_after(keys), first) << pipelines;
+  }
+}
+
 TEST_F(Pipelines, NameTheStageThatDivergesAndKeepTheSummary) {
   ScalarHost host({1e15F, 1e10F}, {1});
   EXPECT_THAT([&] { run(host, ""); },
               ThrowsMessage<RunError>(HasSubstr("stage 1, round 1: training diverged")));
   EXPECT_THAT(read_text(top_.path() / "1" / "summary.json"), HasSubstr("training diverged"));
+}
+
+TEST_F(Pipelines, WriteTheChosenCutsIntoTheirConfiguration) {
+  weights_after("");
+  EXPECT_THAT(read_text(top_.path() / "1" / "config.ini"), HasSubstr("\ncuts = 0,1\n"));
+}
+
+TEST(MicroBatches, NeedTwoExamplesOnlyForBatchNorm) {
+  const auto smallest_with = [](const char* buffer) {
+    return smallest_micro_batch({"", {1}, {{"0", {{buffer, {1}, 0, 1, TensorRole::buffer}}, {1}}}});
+  };
+  EXPECT_EQ(smallest_with("positions"), 1);
+  EXPECT_EQ(smallest_with("norm.running_var"), 2);
 }
 
 TEST(PipelineKeys, AreRefusedByName) {

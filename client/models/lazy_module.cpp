@@ -63,7 +63,10 @@ void ModuleFile::leave_out_large_records() {
     }
     const auto [data, size] = reader.getRecord(name);
     if (needs_tensors_to_load(name, {static_cast<const char*>(data.get()), size})) return;
-    writer.writeRecord(name, data.get(), size);
+    // LazyModule reads an index from each record whose tensor claims to be large.
+    std::string content(static_cast<const char*>(data.get()), size);
+    if (name.starts_with("data/") && size < sizeof(std::uint64_t)) content.resize(sizeof(std::uint64_t));
+    writer.writeRecord(name, content.data(), content.size());
   }
   writer.writeEndOfFile();
   archive_ = std::move(archive);
@@ -76,17 +79,22 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
   }
   std::istringstream bytes(file.archive_);
   module_ = load_module(path_, bytes);
+  const auto refuse = [&] { throw FileError(path_ + ": is damaged: its tensors do not fit its records"); };
+  std::set<std::uint64_t> claimed;
   for (const at::Tensor& tensor : tensors_in(module_._ivalue())) {
     if (!tensor.has_storage() || tensor.storage().nbytes() < kLargeRecord ||
         absent_.contains(memory_of(tensor)))
       continue;
     std::uint64_t index = 0;
     std::memcpy(&index, tensor.storage().data_ptr().get(), sizeof index);
-    if (index >= file.large_.size() || file.large_[index].size < tensor.storage().nbytes())
-      throw FileError(path_ + ": a tensor is larger than its record");
+    if (index >= file.large_.size() || file.large_[index].size < tensor.storage().nbytes() ||
+        !claimed.insert(index).second)
+      refuse();
     absent_[memory_of(tensor)] = {tensor.storage(), file.large_[index]};
     detach(tensor);
   }
+  // A tensor that claims to be small would have an index in place of its elements.
+  if (claimed.size() != file.large_.size()) refuse();
   // Checks read all tensors but the weights.
   std::set<const void*> weights;
   for (const at::Tensor& parameter : module_.parameters()) {

@@ -268,7 +268,8 @@ at::Tensor NetworkModel::run(Step& step, const at::Tensor& x, const at::Tensor& 
     case Operation::Kind::add:
       return x + other;
     case Operation::Kind::mean:
-      return x.mean({2, 3});
+      // A cut puts the channels first, and the order of the sum must not depend on the cuts.
+      return (blocks_.first > 0 ? x.contiguous(at::MemoryFormat::ChannelsLast) : x).mean({2, 3});
     case Operation::Kind::dropout:
       return training() ? dropout(x, operation.rate, step.draws) : x;
     case Operation::Kind::embedding:

@@ -1,6 +1,7 @@
 """Writes networks for images of 3x12x14 that can be cut, or not quite: script_sequences.py FOLDER"""
 
 import sys
+import zipfile
 
 import torch
 from torch import nn
@@ -64,3 +65,16 @@ torch.manual_seed(0)
 for name, make in (("nested", nested), ("written", Written), ("tied", tied), ("parallel", Parallel)):
     torch.jit.script(make()).save(f"{sys.argv[1]}/{name}.scripted")
     torch.jit.trace(make(), torch.rand(4, 3, 12, 14), check_trace=False).save(f"{sys.argv[1]}/{name}.traced")
+
+# One module in archives that PyTorch did not write so.
+with zipfile.ZipFile(f"{sys.argv[1]}/tied.scripted") as archive:
+    records = {name.partition("/")[2]: archive.read(name) for name in archive.namelist()}
+with zipfile.ZipFile(f"{sys.argv[1]}/deflated", "w", zipfile.ZIP_DEFLATED) as archive:
+    for name, content in records.items():
+        archive.writestr(f"tied/{name}", content)
+for file, changed, size in (("short", "data/0", 20000), ("empty", "data/2", 0), ("long", "data/1", 20000)):
+    writer = torch._C.PyTorchFileWriter(f"{sys.argv[1]}/{file}")
+    for name, content in {**records, changed: bytes(size)}.items():
+        if name != "version":
+            writer.write_record(name, content, len(content))
+    writer.write_end_of_file()

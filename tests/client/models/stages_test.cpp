@@ -189,6 +189,19 @@ TEST_P(EveryModelCut, ComputesItsDescriptionWithoutFusing) {
   EXPECT_EQ(seen, operations);
 }
 
+// Cuts may be chosen from measured times.
+TEST(Stages, KeepTheirBitsWithACutInFrontOfTheMean) {
+  const Options options = testing::model_options({{"model.name", "resnet18"}});
+  const ExampleShape shape = testing::images(3, 32);
+  const std::size_t end = outline_model(options, shape).blocks.size();
+  const auto both = make_stage(options, shape, {end - 2, end});
+  const auto lower = make_stage(options, shape, {end - 2, end - 1});
+  const auto upper = make_stage(options, shape, {end - 1, end});
+  const at::Tensor features = testing::batch_of({FeatureKind::reals, both->shape().input, 1, 10}, 2).features;
+  const StageInput input{2, span_of<float>(features)};
+  EXPECT_EQ(sha256(upper->evaluate({2, lower->evaluate(input)})), sha256(both->evaluate(input)));
+}
+
 TEST(Stages, WriteAndReadTheWholeModelsFiles) {
   const Options options = testing::model_options({{"model.name", "lenet"}});
   CutModel cut(options, testing::images(1, 28));
@@ -209,6 +222,21 @@ TEST(Stages, GoBackwardWithTheStashedWeights) {
   expect_close(cut.gathered(*whole->layout(), true), gradient_of(*whole), "gradient");
   EXPECT_TRUE(cut.gathered(*whole->layout(), false).eq(3).all().item<bool>());
   EXPECT_THROW(cut.backward(7), std::invalid_argument);
+}
+
+void expect_odd_archives_to_be_read_or_refused(const TemporaryFolder& folder, const ExampleShape& shape) {
+  const auto first_values = [&](const std::string& name) {
+    const auto stage = make_stage(testing::model_options({{"model.file", folder / name}}), shape, {0, 2});
+    return sha256(stage->values());
+  };
+  EXPECT_EQ(first_values("deflated"), first_values("tied.scripted"));
+  for (const char* name : {"short", "empty", "long"})
+    EXPECT_THAT([&] { first_values(name); }, ThrowsMessage<FileError>(HasSubstr("is damaged"))) << name;
+  const std::string whole = read_file(folder / "tied.scripted");
+  for (const std::size_t size : {std::size_t{0}, whole.size() / 2, whole.size() - 30}) {
+    replace_file(folder / "truncated", whole.substr(0, size));
+    EXPECT_THROW(first_values("truncated"), FileError) << size;
+  }
 }
 
 TEST(Stages, AreCutFromTorchScriptSequences) {
@@ -247,6 +275,7 @@ TEST(Stages, AreCutFromTorchScriptSequences) {
     EXPECT_THAT([&] { outline_model(options_of("parallel"), shape); },
                 ThrowsMessage<ConfigError>(HasSubstr("is no sequence of modules")));
   }
+  expect_odd_archives_to_be_read_or_refused(folder, shape);
 }
 
 }  // namespace

@@ -63,7 +63,7 @@ class GatheredExamples {
  public:
   GatheredExamples(const CalledStages& host, const gossamer_stages& model) : host_(host), model_(model) {}
 
-  LabelledInput gather(ClientId pipeline, std::span<const std::int64_t> indices) {
+  LabelledInput gather(ClientId pipeline, std::span<const std::int64_t> indices, Rng& draws) {
     const std::size_t inputs = indices.size() * static_cast<std::size_t>(model_.inputs);
     tokens_.resize(model_.reads_tokens != 0 ? inputs : 0);
     floats_.resize(inputs - tokens_.size());
@@ -71,6 +71,7 @@ class GatheredExamples {
     gossamer_stage_call call{};
     call.task = GOSSAMER_STAGE_GATHER;
     call.pipeline = pipeline;
+    call.seed = draws.bits64();
     call.examples = std::ssize(indices);
     call.indices = indices.data();
     call.output = tokens_.empty() ? static_cast<void*>(floats_.data()) : tokens_.data();
@@ -107,11 +108,12 @@ class CalledSource final : public BatchSource {
     epoch.back() += examples() % size;
     std::iota(order_.begin(), order_.end(), 0);
     position_ = 0;
-    rng_.reset();
-    if (epoch.size() > 1) {
-      rng_.emplace(static_cast<std::uint64_t>(options_.integer("run.seed")), Purpose::shuffle,
-                   static_cast<std::uint64_t>(pipeline_), static_cast<std::uint64_t>(round));
-    }
+    const auto stream = [&](Purpose purpose) {
+      return Rng(static_cast<std::uint64_t>(options_.integer("run.seed")), purpose,
+                 static_cast<std::uint64_t>(pipeline_), static_cast<std::uint64_t>(round));
+    };
+    augmentation_ = stream(Purpose::augmentation);
+    rng_ = epoch.size() > 1 ? std::optional(stream(Purpose::shuffle)) : std::nullopt;
     if (steps == 0) steps = options_.integer("client.local_steps");
     if (steps == 0) steps = options_.integer("client.local_epochs") * std::ssize(epoch);
     std::vector<std::int64_t> sizes(static_cast<std::size_t>(steps));
@@ -124,7 +126,7 @@ class CalledSource final : public BatchSource {
     position_ = first + static_cast<std::size_t>(examples);
     for (std::size_t i = first; rng_ && i < position_; ++i)
       std::swap(order_[i], order_[i + rng_->below(order_.size() - i)]);
-    return room_.gather(pipeline_, std::span(order_).subspan(first, position_ - first));
+    return room_.gather(pipeline_, std::span(order_).subspan(first, position_ - first), augmentation_);
   }
 
  private:
@@ -135,6 +137,7 @@ class CalledSource final : public BatchSource {
   std::vector<std::int64_t> order_;
   std::size_t position_ = 0;
   std::optional<Rng> rng_;  // not set if an epoch is one batch
+  Rng augmentation_{0, Purpose::augmentation};
 };
 
 class CalledStage final : public ModelStage {
@@ -283,12 +286,13 @@ std::unique_ptr<BatchSource> CalledStages::make_source(ClientId pipeline) {
 Evaluation CalledStages::evaluate(const Predict& predict) {
   constexpr std::int64_t kAtOnce = 128;
   GatheredExamples room(*this, model_);
+  Rng draws(0, Purpose::augmentation);
   Evaluation sums;
   std::vector<std::int64_t> indices;
   for (; sums.count < model_.test_examples; sums.count += std::ssize(indices)) {
     indices.resize(static_cast<std::size_t>(std::min(kAtOnce, model_.test_examples - sums.count)));
     std::iota(indices.begin(), indices.end(), sums.count);
-    const LabelledInput batch = room.gather(kNoPipeline, indices);
+    const LabelledInput batch = room.gather(kNoPipeline, indices, draws);
     const FloatBuffer outputs = predict(batch.input);
     gossamer_stage_call score{};
     score.task = GOSSAMER_STAGE_SCORE;

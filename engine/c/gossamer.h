@@ -334,12 +334,11 @@ typedef int32_t gossamer_stage_task;
 enum {
   // Makes a stage, with first weights that depend on the seed alone: seed -> values, gradient.
   GOSSAMER_STAGE_OPEN = 0,
-  GOSSAMER_STAGE_GATHER = 1,   // examples, indices -> *output (their features), *labels
+  GOSSAMER_STAGE_GATHER = 1,   // examples, indices, seed -> *output (their features), *labels
   GOSSAMER_STAGE_FORWARD = 2,  // in training: micro_batch, examples, input, seed -> *output
   GOSSAMER_STAGE_LOSS = 3,     // last stage: micro_batch, examples, labels, share -> loss, the mean
   // Adds to `gradient`: micro_batch, input -> *output. `input` is the gradient of the stage's output, and
-  // null
-  // after _LOSS: then `share` times the loss is differentiated. `output` is null at the first stage.
+  // null after _LOSS: then `share` times the loss is differentiated. `output` is null at the first stage.
   GOSSAMER_STAGE_BACKWARD = 4,
   GOSSAMER_STAGE_PREDICT = 5,   // in evaluation: examples, input -> *output
   GOSSAMER_STAGE_SCORE = 6,     // examples, input (the last stage's output), labels -> loss, accuracy or NaN

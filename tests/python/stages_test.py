@@ -31,6 +31,19 @@ def examples(count=21, seed=0):
     return x, x[:, :3].argmax(1)
 
 
+class Noisy:
+    """A Dataset with a random transform."""
+
+    def __init__(self):
+        self.x, self.y = examples()
+
+    def __len__(self):
+        return len(self.x)
+
+    def __getitem__(self, index):
+        return self.x[index] + torch.randn(5) / 100, self.y[index]
+
+
 @unittest.skipIf(torch is None, "needs PyTorch")
 class Stages(Federations):
     def run_of(self, name, stages, data, keys=None, **named):
@@ -73,7 +86,7 @@ class Stages(Federations):
         torch.testing.assert_close(*models, atol=1e-5, rtol=0)
 
     def test_processes_and_a_resumed_run_equal_the_simulation(self):
-        expected = self.run_of("simulated", makers(), examples(), test=examples())
+        expected = self.run_of("simulated", makers(), Noisy(), test=Noisy())
         self.assertGreater(expected.records[-1]["test_accuracy"], 0.5)
 
         def interrupting(output, target):
@@ -84,9 +97,9 @@ class Stages(Federations):
         calls = []
         self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         with self.assertRaisesRegex(KeyboardInterrupt, "resume it"):
-            self.run_of("stopped", makers(), examples(), test=examples(), loss=interrupting)
+            self.run_of("stopped", makers(), Noisy(), test=Noisy(), loss=interrupting)
         self.assertEqual(gossamer.Run(self.top / "stopped").summary["rounds"], 1)
-        resumed = self.run_of("stopped", makers(), examples(), {"run.resume": True}, test=examples())
+        resumed = self.run_of("stopped", makers(), Noisy(), {"run.resume": True}, test=Noisy())
         self.assertEqual(resumed.model_sha256, expected.model_sha256)
 
         address = free_address()
@@ -94,7 +107,7 @@ class Stages(Federations):
         others = subprocess.Popen([sys.executable, "-c", code], cwd=os.path.dirname(os.path.abspath(__file__)),
                                   start_new_session=True)
         self.addCleanup(lambda: others.poll() is None and os.killpg(others.pid, signal.SIGKILL))
-        served = self.run_of("served", makers(), examples(), test=examples(), listen=address)
+        served = self.run_of("served", makers(), Noisy(), test=Noisy(), listen=address)
         self.assertEqual(others.wait(LIMIT_S), 0)
         self.assertEqual(served.model_sha256, expected.model_sha256)
         self.assertEqual(served.records[-1]["test_loss"], expected.records[-1]["test_loss"])
@@ -108,6 +121,8 @@ class Stages(Federations):
         for key, value in (("model.name", "cnn"), ("pipeline.stages", 2), ("privacy.clip_norm", 3)):
             with self.assertRaisesRegex(gossamer.ConfigError, key):
                 self.run_of("keys", makers(), examples(), {key: value})
+        with self.assertRaisesRegex(gossamer.UsageError, "data has to be a tuple"):
+            self.run_of("list", makers(), list(examples()))
         with self.assertRaises(ZeroDivisionError):
             self.run_of("raised", makers(), examples(), loss=lambda *_: 1 / 0)
 
@@ -118,7 +133,7 @@ def run_stages(address):
     for stage in range(3):
         children.append(os.fork())
         if children[-1] == 0:
-            pipeline(makers(), examples(), config=[KEYS, PATIENT], connect=address, stage=stage)
+            pipeline(makers(), Noisy(), config=[KEYS, PATIENT], connect=address, stage=stage)
             os._exit(0)
     return any([os.waitpid(child, 0)[1] for child in children])
 

@@ -63,7 +63,11 @@ class Examples:
     def take(self, indices: Any) -> Sequence[Any]:
         if self._pair is not None:
             return [part[indices] for part in self._pair]
-        return torch.utils.data.default_collate([self._data[index] for index in indices.tolist()])
+        batch = torch.utils.data.default_collate([self._data[index] for index in indices.tolist()])
+        if not isinstance(batch, (list, tuple)) or [isinstance(part, torch.Tensor) for part in batch] != [True, True]:
+            raise UsageError("data has to be a tuple (features, targets), or a Dataset of such pairs; a list has one "
+                             "of these per pipeline")
+        return batch
 
 
 class StageCalls:
@@ -145,6 +149,7 @@ class StageCalls:
     def _gather(self, call: Any) -> None:
         data = self._test if call.pipeline < 0 else self._data[call.pipeline % len(self._data)]
         assert data is not None
+        torch.default_generator.manual_seed(call.seed)  # for a Dataset's random transforms
         batch = data.take(_at(call.indices, call.examples, (), torch.int64))
         for address, dtype, part, first in zip((call.output, call.labels), (self._input_type, self._label_type), batch,
                                                self._example):

@@ -353,7 +353,10 @@ class ZmqLink final : public Link {
     if (const auto known = ranks_.find(fd); known != ranks_.end() && known->second == rank) return;
     note_events();
     if (ended_.contains(fd)) return lose(rank);  // its last words
-    if (!peer(rank)->lost) ranks_[fd] = rank;
+    if (peer(rank)->lost) return;
+    // That rank was first heard when its connection had ended, and this one had the descriptor already.
+    if (const auto earlier = ranks_.extract(fd)) lose(earlier.mapped());
+    ranks_[fd] = rank;
   }
 
   void lose(Rank rank) {

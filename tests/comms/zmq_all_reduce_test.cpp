@@ -291,6 +291,7 @@ TEST(ZmqLink, APeerIsNotTakenForTheOneBeforeItOnADescriptor) {
   const auto say_hello = [&](Rank rank) {
     context.emplace();
     socket.emplace(*context, zmq::socket_type::push);
+    socket->set(zmq::sockopt::immediate, true);  // so send() waits until rank 0 has accepted
     socket->connect(addresses[0]);
     socket->send(zmq::buffer(encode_segment_header({SegmentKind::hello, rank, settings.group, 0, 0})),
                  zmq::send_flags::none);
@@ -310,6 +311,7 @@ TEST(ZmqLink, APeerIsNotTakenForTheOneBeforeItOnADescriptor) {
     return done ? std::nullopt : std::optional(done.fault());
   }();
   ASSERT_TRUE(fault.has_value());
+  EXPECT_EQ(fault->kind, FaultKind::disconnected) << fault->reason;
   EXPECT_EQ(fault->peer, 1) << fault->reason;
 }
 

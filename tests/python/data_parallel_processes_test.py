@@ -30,10 +30,9 @@ def peer(address, environment, config, before_step, file):
     net = small_net()
     with gossamer.torch.data_parallel(net, adam(net), address, [PATIENT, config]) as optimizer:
         while True:
-            before_step(optimizer)
-            # Not before: a host may die with a verdict that only its own peer has heard.
             with open(f"{file}.{os.getpid()}", "a") as models:
                 print(json.dumps([optimizer.steps, flat(net)]), file=models)
+            before_step(optimizer)
             if optimizer.steps == STEPS:
                 break
             backward(net, optimizer, batch(optimizer.steps, optimizer.rank))

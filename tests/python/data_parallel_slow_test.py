@@ -8,6 +8,7 @@ import pathlib
 import random
 import re
 import shutil
+import signal
 import sys
 import time
 import unittest
@@ -46,6 +47,42 @@ class Compressors(Groups):
         self.assert_compress([*({"compression.up": name} for name in names),
                               {"compression.up": "terngrad", "compression.all_reduce": "shared_scaler"},
                               {"compression.up": "int8", "compression.all_reduce": "gather"}])
+
+
+class Latecomers(Groups):
+    def test_a_peer_that_was_cut_off_keeps_the_groups_rhythm_of_local_steps(self):
+        net = small_net()
+        config = {"algorithm.name": "local_sgd", "client.local_steps": 3}
+
+        def make_steps(optimizer, count):
+            for _ in range(count):
+                backward(net, optimizer, batch(optimizer.steps, optimizer.rank))
+                optimizer.step()
+
+        def late_peer():
+            with self.wrap(net, torch.optim.SGD(net.parameters(), lr=0.01), 1, config=config) as optimizer:
+                os.kill(os.getpid(), signal.SIGSTOP)
+                make_steps(optimizer, 6)  # the third finds the other in synchronize()
+                optimizer.synchronize()
+                torch.save((optimizer.steps, net.state_dict()), self.top / "late.pt")
+
+        meeting = self.start(sys.executable, "-m", "gossamer.meeting", self.address, "server.client_timeout_s=200")
+        self.assertIn("listens", meeting.stderr.readline())
+        late = multiprocessing.get_context("fork").Process(target=late_peer)
+        late.start()
+        self.addCleanup(late.kill)
+        with self.wrap(net, torch.optim.SGD(net.parameters(), lr=0.01), 0, config=config) as optimizer:
+            os.waitid(os.P_PID, late.pid, os.WSTOPPED)
+            meeting.kill()
+            make_steps(optimizer, 3)
+            os.kill(late.pid, signal.SIGCONT)
+            while optimizer.peers < 2 and late.is_alive():
+                make_steps(optimizer, 1)
+                optimizer.synchronize()
+            make_steps(optimizer, 4)
+            optimizer.synchronize()
+        late.join(LIMIT_S)
+        self.assert_same_bits((optimizer.steps, net.state_dict()), torch.load(self.top / "late.pt"))
 
 
 def endless_peer(address, rank, config, folder):
@@ -100,8 +137,7 @@ class Kills(Groups):
             process.join()
         digests = collections.defaultdict(list)
         for process in everybody + peers:
-            # A host may die with a verdict that only its own peer has heard.
-            for step, digest in lines_of(process)[:-1]:
+            for step, digest in lines_of(process):
                 digests[int(step)].append(digest)
         self.assertGreater(sum(len(found) > 1 for found in digests.values()), 12)
         self.assertEqual([step for step, found in digests.items() if len(set(found)) > 1], [])

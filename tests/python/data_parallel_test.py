@@ -4,6 +4,7 @@ import collections
 import copy
 import io
 import pickle
+import threading
 import unittest
 
 import torch
@@ -11,6 +12,7 @@ from torch import nn
 
 import gossamer
 from gossamer.torch import states
+from federations import LIMIT_S
 from groups import Groups, backward, batch, joint, small_net, state_of
 
 
@@ -113,6 +115,30 @@ class Steps(Groups):
     def test_compressors(self):
         self.assert_compress([{"compression.up": "powersgd"}, {"compression.up": "one_bit"}])
 
+    def test_one_bit_follows_its_definition(self):
+        def gradient(step, rank):
+            return torch.randn(32, 16, generator=torch.Generator().manual_seed(2 * step + rank))
+
+        def train(rank):
+            net, means = nn.Linear(16, 32, bias=False), []
+            config = {"compression": {"up": "one_bit", "one_bit.block": 16, "min_size": 64}}
+            with self.wrap(net, momentum(net), rank, config=config) as optimizer:
+                for step in range(3):
+                    net.weight.grad = gradient(step, rank)
+                    optimizer.synchronize()
+                    means.append(net.weight.grad)
+            return means
+
+        def sent(row):
+            return torch.where(row < 0, row[row < 0].mean(), row[row >= 0].mean())
+
+        residuals = torch.zeros(2, 32, 16)
+        for step, found in enumerate(self.results(train)[0]):
+            residuals += torch.stack([gradient(step, rank) for rank in range(2)])
+            messages = torch.stack([sent(row) for row in residuals.flatten(0, 1)]).view_as(residuals)
+            residuals -= messages
+            self.assert_near(found, messages.mean(0))
+
     def test_local_steps_and_resuming(self):
         def train(rank, config, steps, saved=None):
             net = small_net()
@@ -213,6 +239,42 @@ class Members(Groups):
         found = self.results(lambda rank: with_restart(rank, config))
         self.assertEqual([first for first, _, _ in found], [0, 3])
         self.assert_same_bits(found[0][1:], found[1][1:])
+
+    def test_a_newcomer_comes_while_the_others_synchronize_between_local_steps(self):
+        joined = threading.Barrier(2)
+
+        def train(rank, dies=False):
+            net = small_net()
+            config = {"algorithm.name": "local_sgd", "client.local_steps": 3, "topology.min_peers": 2}
+            with self.wrap(net, torch.optim.SGD(net.parameters(), lr=0.05), rank, config=config) as optimizer:
+                if optimizer.steps == 0:
+                    joined.wait(LIMIT_S)
+                while optimizer.steps < 5:
+                    backward(net, optimizer, batch(optimizer.steps, rank))
+                    optimizer.step()
+                    if dies:
+                        raise KeyboardInterrupt
+                    if optimizer.steps == 2:
+                        optimizer.synchronize()
+            return state_of(net)
+
+        def with_restart(rank):
+            if rank == 1:
+                self.assertRaises(KeyboardInterrupt, train, rank, dies=True)
+            return train(rank)
+
+        def after(net, steps, rank):
+            net = copy.deepcopy(net)
+            optimizer = torch.optim.SGD(net.parameters(), lr=0.05)
+            for step in steps:
+                backward(net, optimizer, batch(step, rank))
+                optimizer.step()
+            return net
+
+        first, second = (after(after(small_net(), (0, 1), 0), (2, 3, 4), rank).state_dict() for rank in range(2))
+        found = self.results(with_restart)
+        self.assert_same_bits(*found)
+        self.assert_near(found[0], {name: (first[name] + second[name]) / 2 for name in first})
 
     def test_a_peer_that_steps_otherwise_is_sent_away(self):
         def train(rank, change):

@@ -67,6 +67,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         self._shared: list[Any] = []
         self._adopted: Any = {"shared": []}  # for share(), until the first step
         self._is_averaged = False
+        self._is_between_steps = False  # whether the group sums its local steps in synchronize(), not in step()
         self._unsummed_steps, self._unsummed_weight = 0, 0.0
         self.steps = self.peers = 0
         arrays = adapters.read(net, self._layout, with_frozen=True)
@@ -78,6 +79,8 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             if state is not None:
                 self._resume(state)
             self._wait(tensors_of(net, self._layout))
+            if self._is_between_steps:  # the others wait in a call that this loop has missed
+                self._sum_changes(None, is_between_steps=True)
         except BaseException:
             self._peer.close()
             raise
@@ -113,12 +116,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self._sum(_number("weight", weight), loss)
             self._is_averaged = True
         elif self._unsummed_steps:
-            try:
-                self._sum(self._unsummed_weight, loss)
-            except NumberError:  # the model is that of the last sum again
-                self._unsummed_weight = 0.0
-                raise
-            self._unsummed_steps, self._unsummed_weight = 0, 0.0
+            self._sum_changes(loss, is_between_steps=True)
 
     def share(self, *objects: Any) -> None:
         """Adds objects with state_dict() and load_state_dict(), such as a scheduler, to a newcomer's state.
@@ -197,7 +195,21 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         self._unsummed_steps += 1
         self._unsummed_weight += weight
         if self._unsummed_steps >= self._local_steps:
-            self.synchronize(loss=loss)
+            self._sum_changes(loss, is_between_steps=False)
+
+    def _sum_changes(self, loss: Any, is_between_steps: bool) -> None:
+        self._is_between_steps = is_between_steps
+        try:
+            self._sum(self._unsummed_weight, loss)
+        except NumberError:  # the model is that of the last sum again
+            self._unsummed_weight = 0.0
+            raise
+        self._unsummed_steps, self._unsummed_weight = 0, 0.0
+        # A peer that was cut off may find the group in the other call.
+        if self._is_between_steps and not is_between_steps:
+            self._unsummed_steps = 1  # this step is the first of the group's next round
+        elif is_between_steps and not self._is_between_steps:
+            self.steps += 1
 
     def _sum(self, weight: float, loss: Any) -> None:
         tensors = self._tensors()
@@ -205,6 +217,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         try:
             while (news := self._wait(tensors)).event == ADOPTED:
                 logger.warning("peer %d has missed a sum; it takes the state of step %d", self.rank, self.steps)
+                self._unsummed_steps += 1  # the one under way, as at the others
                 self._start(tensors, 0, math.nan)
             self._load(tensors, news)
         except BaseException:  # the sum cannot be called back
@@ -235,9 +248,10 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         """Serves newcomers meanwhile, and takes the group's state if it comes."""
         while (news := self._peer.wait()).event == ASKED:
             model = Hosts(tensors)
-            # This step is not counted yet, so with local steps a newcomer makes the last one of the round.
+            # A step under way is not counted yet, so with local steps a newcomer makes the last one of the round.
             self._peer.give(model.addresses, states.dumps({
-                "steps": self.steps, "unsummed": max(0, self._unsummed_steps - 1),
+                "steps": self.steps, "unsummed": 0 if self._is_between_steps else max(0, self._unsummed_steps - 1),
+                "is_between_steps": self._is_between_steps,
                 "optimizer": self._inner.state_dict(), "shared": [one.state_dict() for one in self._shared]}))
         if news.event == ADOPTED:
             state = states.loads(news.state)
@@ -249,6 +263,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
 
     def _adopt(self, state: Any) -> None:
         self.steps, self._unsummed_steps = state["steps"], state["unsummed"]
+        self._is_between_steps = state["is_between_steps"]
         for one, theirs in zip([self._inner, *self._shared], [state["optimizer"], *state["shared"]]):
             one.load_state_dict(states.completed(theirs, one.state_dict()))
 

@@ -61,6 +61,7 @@ std::optional<OrderLog::Past> OrderLog::open(Journal& journal) {
 void OrderLog::go_on(const Past& past) {
   first_ = past.end();
   unsent_.clear();
+  for (const ShardOrder& order : past.orders) recorded_.insert(key_of(order));
 }
 
 std::uint64_t OrderLog::begin_anew() {
@@ -78,10 +79,31 @@ std::uint64_t OrderLog::add(const ShardOrder& order) {
   return first_ + unsent_.size() - 1;
 }
 
-// The replay of a roll call makes other orders than the commit that it stands for, so the records count.
 void OrderLog::handled(ShardSet holders) {
   if (!is_replaying()) return write(holders);
-  if (++replayed_ <= covered_) unsent_.clear();
+  if (++replayed_ == covered_) drop_recorded();
+}
+
+// The replay of a roll call sends whole models, also if the commit that it stands for has sent differences.
+OrderLog::Key OrderLog::key_of(const ShardOrder& order) {
+  const bool is_difference = order.kind == ShardOrder::Kind::serve_difference;
+  return {is_difference ? ShardOrder::Kind::serve : order.kind, order.client, order.round};
+}
+
+// The run may have been resumed with another end. With a later one the replay has given out more work, whose
+// orders stay. With an earlier one the other ranges may be of a later version than range 0.
+void OrderLog::drop_recorded() {
+  using Kind = ShardOrder::Kind;
+  std::multiset<Key> recorded = std::exchange(recorded_, {});
+  std::vector<ShardOrder> fresh;
+  for (const ShardOrder& order : unsent_) {
+    if (order.kind != Kind::serve_again && recorded.extract(key_of(order)).empty()) fresh.push_back(order);
+  }
+  unsent_ = std::move(fresh);
+  if (recorded.contains(key_of({Kind::commit})) || recorded.contains(key_of({Kind::commit_over})))
+    throw FileError(
+        "cannot go on with the run: its other shards are beyond run.rounds or run.target_accuracy; start all "
+        "processes again, shard 0 with run.resume, to go on from the last checkpoint");
 }
 
 void OrderLog::write(ShardSet holders) {

@@ -2,6 +2,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <tuple>
 #include <vector>
 
 #include "comms/copy_codec.h"
@@ -35,7 +37,7 @@ class OrderLog {
 
   // Returns its number.
   std::uint64_t add(const ShardOrder& order);
-  // After each event.
+  // After each event. Throws FileError if the replay ends with fewer commits than the shards have had.
   void handled(ShardSet holders);
   bool is_replaying() const noexcept { return replayed_ < events_; }
   // Between events.
@@ -46,12 +48,18 @@ class OrderLog {
   std::vector<ShardOrder> take_unsent(ShardSet holders);
 
  private:
+  using Key = std::tuple<ShardOrder::Kind, ClientId, Round>;
+
+  static Key key_of(const ShardOrder& order);
+  void drop_recorded();
+
   Journal* journal_ = nullptr;
   bool has_records_ = false;
   std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;  // as Journal::Orders; the last: so far
   std::uint64_t first_ = 0;                               // the number of the first unsent order
   std::vector<ShardOrder> unsent_;
-  std::size_t written_ = 0;  // unsent orders in the journal
+  std::size_t written_ = 0;      // unsent orders in the journal
+  std::multiset<Key> recorded_;  // the past's orders, until the replay has made them again
 };
 
 }  // namespace gossamer

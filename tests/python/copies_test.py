@@ -34,9 +34,10 @@ def train(work):
 class Copies(Federations):
     def start_shard(self, number, more=()):
         keys = {**self.server_keys(CLIENTS, ROUNDS), **KEYS, "server.replicas": 1, **self.keys.server, **dict(more)}
+        listen = self.address
         if number > 0:
             keys.update({"server.id": number, "server.connect": self.address})
-        listen = "tcp://127.0.0.1:*" if number > 0 else self.address
+            listen = self.reserved_address()  # clients go on dialling a killed shard, whose port nobody else may get
         self.shards[number] = self.script(SERVER, shapes=SHAPES, listen=listen, keys=keys)
 
     def kill(self, number):

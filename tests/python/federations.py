@@ -103,11 +103,14 @@ class Federations(unittest.TestCase):
         return self.in_thread(loop, self.join(model, config, **named))
 
     def reserve_address(self):
+        self.address = self.reserved_address()
+
+    def reserved_address(self):
         """Nobody is given this port by chance, and a server can still bind it."""
         holder = self.enterContext(socket.socket())
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         holder.bind(("127.0.0.1", 0))
-        self.address = f"tcp://127.0.0.1:{holder.getsockname()[1]}"
+        return f"tcp://127.0.0.1:{holder.getsockname()[1]}"
 
     def start(self, *command):
         process = self.enterContext(subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE,

@@ -5,6 +5,7 @@
 
 #include "client/saved_states.h"
 #include "core/error.h"
+#include "core/pruning_plan.h"
 #include "engine/coordinators.h"
 #include "simulation/peer_loop.h"
 #include "simulation/shared_line.h"
@@ -29,7 +30,8 @@ void save_from(ClientStates& states, Driving& driving) {
 bool is_last_round(const Options& options, const RoundMetrics& round) {
   const double target = options.real("run.target_accuracy");
   return round.round >= options.integer("run.rounds") ||
-         (target > 0 && round.test_accuracy && *round.test_accuracy >= target);
+         (target > 0 && round.test_accuracy && *round.test_accuracy >= target &&
+          round.round >= pruning_plan(options).end_round);
 }
 
 }  // namespace
@@ -65,7 +67,8 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
   if (rules.has_loop_states || saves_client_state(options, true)) save_from(states, driving);
   if (rules.has_loop_states || clients_keep_state(options))
     restore_into(states, driving, options, folder, *coordinator);
-  driving.drive = [&](RunKeeper& keeper) {
+  driving.drive = [&](RunKeeper& keeper) -> std::string {
+    if (keeper.end() != nullptr) return keeper.end();
     recorded = coordinator->version();
     std::string stopped_by = kStoppedBySignal;
     try {

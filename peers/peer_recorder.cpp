@@ -9,6 +9,14 @@
 #include "core/logging.h"
 
 namespace gossamer {
+namespace {
+
+// If a budget is spent, the grant of a next round ends the run.
+bool has_ended(const RunKeeper& keeper) {
+  return keeper.end() != nullptr && keeper.end() != std::string_view(RunKeeper::kOutOfBudget);
+}
+
+}  // namespace
 
 PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator, RunKeeper& keeper, Send send,
                            std::function<Seconds()> now)
@@ -77,6 +85,7 @@ void PeerRecorder::perform(PeerActions actions) {
     PeerActions next;
     for (const PeerAction& action : actions) {
       if (const auto* grant = std::get_if<Grant>(&action)) {
+        if (has_ended(keeper_)) return perform(coordinator_.end(keeper_.end()));  // before it was resumed
         if (!keeper_.spend_grant(grant->round)) return stop();
         perform(*grant);
       }
@@ -87,10 +96,8 @@ void PeerRecorder::perform(PeerActions actions) {
       if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
         const auto accuracy = keeper_.commit(*commit, coordinator_);
-        // Where a budget is spent, the grant of a next round ends the run.
-        next = keeper_.end() == nullptr || keeper_.end() == std::string_view(RunKeeper::kOutOfBudget)
-                   ? coordinator_.committed(accuracy, now_())
-                   : coordinator_.end(keeper_.end());
+        next =
+            has_ended(keeper_) ? coordinator_.end(keeper_.end()) : coordinator_.committed(accuracy, now_());
       }
       if (const auto* finish = std::get_if<Finish>(&action)) {
         end_ = *finish;

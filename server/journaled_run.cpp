@@ -1,5 +1,6 @@
 #include "server/journaled_run.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "compression/model_codec.h"
@@ -36,6 +37,10 @@ Actions JournaledRun::tell(Event event) {
   const bool is_answer = std::holds_alternative<Arrived>(event);
   Actions actions = coordinator_.handle(std::move(event), at);
   if (is_answer && keeper_ != nullptr) keeper_->show(coordinator_.progress());
+  // A run that had ended before it was resumed waits for its clients, but gives them no work.
+  const auto is_work = [](const Action& action) { return std::holds_alternative<SendModel>(action); };
+  if (keeper_ != nullptr && keeper_->end() != nullptr && std::ranges::any_of(actions, is_work))
+    return {Finish{true, keeper_->end()}};
   return actions;
 }
 

@@ -8,6 +8,8 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/not_covered.h"
+#include "core/pruning_plan.h"
+#include "core/recorder_state.h"
 #include "server/changed_keys.h"
 #include "server/privacy_limits.h"
 #include "server/sums/second_server_turn.h"
@@ -24,6 +26,13 @@ std::optional<double> target_of(const Options& options) {
   const double target = options.real("run.target_accuracy");
   if (target > 0) return target;
   return std::nullopt;
+}
+
+bool has_reached_target(const Options& options, const RecorderState& history) {
+  const auto target = target_of(options);
+  return target && history.last_evaluated == history.last_round &&
+         history.last_round >= pruning_plan(options).end_round &&
+         history.totals.final_test_accuracy.value_or(0) >= *target;
 }
 
 // Their replay has no whole models, so the best one is written before the journal has its round.
@@ -127,6 +136,7 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
 
 void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& subject) {
   bytes_up_ = bytes_down_ = bytes_control_ = 0;  // they are in the metrics
+  end_ = nullptr;
   record(metrics, subject);
   if (has_copied_shards(options_)) best_ = nullptr;
   wall_offset_ += metrics.wall_s - wall_s();
@@ -199,6 +209,12 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0}, journaled);
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
   best_round_.restore(reader, *recorder_);
+  // The checkpoint's round may have ended the run.
+  if (*round < rounds_ && *round % eval_every_ == 0) {
+    if (has_reached_target(options_, recorder_state_from_json(reader.text("history"))))
+      end_ = "target_accuracy";
+    if (patience_ > 0 && best_round_.rounds_without_gain(*round) >= patience_) end_ = kOutOfPatience;
+  }
   wall_offset_ = recorder_->wall_s();
   last_checkpoint_ = *round;
   progress_.start_at(*round, wall_offset_);

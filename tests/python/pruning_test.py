@@ -1,6 +1,8 @@
 """A loop of one's own gets the mask of a run with a pruning.method."""
 
 import json
+import os
+import signal
 import unittest
 
 import numpy as np
@@ -60,6 +62,19 @@ class Masks(Federations):
         self.assertEqual([mask.sum() for mask in masks], [10] * 16)
         self.assertEqual(len({mask.tobytes() for mask in masks}), 16)
         np.testing.assert_array_equal(run.model["w"], 1 + np.sum(masks, 0) / 4)
+
+    def test_ctrl_c_stops_a_run_that_is_above_its_target_but_not_pruned_yet(self):
+        def interrupting(work):
+            if (work.round, work.client) == (2, 1):
+                os.kill(os.getpid(), signal.SIGINT)
+            train(work)
+
+        config = {**PRUNED, "pruning.end_round": 50, "run.rounds": 60, "run.target_accuracy": 0.5,
+                  "compression.down": "one_bit"}  # an open round with deltas cannot be saved
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        self.refused(KeyboardInterrupt, "run.resume", simulate, self.folder, interrupting, config,
+                     evaluate=lambda model: {"accuracy": 1})
+        self.assertIn(gossamer.Run(self.folder).summary["rounds"], (1, 2))
 
     def test_filters_need_a_built_in_model(self):
         self.refused(gossamer.ConfigError, "pruning.method = filters: needs to know the layer", simulate, self.folder,

@@ -95,6 +95,20 @@ class Results(Federations):
         self.assertEqual(resumed.model_sha256, simulate(self.top / "straight", config=config).model_sha256)
         self.assertNotEqual(resumed.model_sha256, simulate(self.top / "other", forgetting, config).model_sha256)
 
+    def test_a_run_that_has_ended_early_trains_on_only_without_that_key(self):
+        for reason, value in (("target_accuracy", 0.5), ("patience", 1)):
+            for topology in ("parameter_server", "gossip"):
+                def run(more):
+                    config = {"topology.name": topology, "server.checkpoint_every": 1, "run.resume": True, **more}
+                    summary = simulate(self.top / reason / topology, config=config,
+                                       evaluate=lambda model: {"accuracy": 0.5}).summary
+                    return summary["stopped_by"], summary["rounds"], summary["model_sha256"]
+
+                ended = run({f"run.{reason}": value})
+                self.assertEqual(ended[:2], (reason, 2 if reason == "patience" else 1))
+                self.assertEqual(run({f"run.{reason}": value}), ended)
+                self.assertEqual(run({})[:2], ("rounds", 4))
+
     def test_clients_evaluate(self):
         run = simulate(self.folder, evaluate_client=simulations.evaluate_client)
         losses = [simulations.forward(run.model, *simulations.rows(client + 60))[2]["loss"] for client in range(4)]

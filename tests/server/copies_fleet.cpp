@@ -31,6 +31,7 @@ Options options_of_fleet(const std::filesystem::path& folder, Keys keys) {
                {"cohort.fraction", "1"},
                {"server.shards", "3"},
                {"server.replicas", "1"},
+               {"server.client_timeout_s", "3600"},
                {"server.checkpoint_every", "4"}});
   Options options(full_schema());
   for (const auto& [key, value] : keys) options.set(key, value);
@@ -111,6 +112,7 @@ Fleet::Outcome Fleet::run() {
       run_first(outcome);
       return outcome;
     } catch (const Killed&) {
+      for (const auto& [key, value] : after_kill) options_.set(key, value);
       for (auto steps = below(60); steps > 0; --steps) advance();
       silences_ = 0;
     }
@@ -179,10 +181,14 @@ void Fleet::start_site(ClientId client) {
 void Fleet::advance() {
   if (below(30) == 0 && start_the_dead()) return;
   const Network::Port* const port = network_.deliver();
-  if (port == nullptr) {
+  if (port == nullptr && sleeper && kills > 0) {
+    Site& site = *sites_[static_cast<std::size_t>(*std::exchange(sleeper, std::nullopt))];
+    while (!site.port.inbox.empty() && !site.session.end()) step_site(site);
+  } else if (port == nullptr) {
     if (!start_the_dead()) silences_ = 1;
   } else if (port->node >= kFirstSite) {
-    step_site(*sites_[static_cast<std::size_t>(port->node - kFirstSite)]);
+    const ClientId client = port->node - kFirstSite;
+    if (client != sleeper || kills == 0) step_site(*sites_[static_cast<std::size_t>(client)]);
   } else if (port->node > 0) {
     step_holder(port->node);
   }
@@ -234,6 +240,11 @@ void Fleet::step_site(Site& site) {
 void Fleet::hear(Network::Wire& wire, const Network::Port& from, const Network::Port& to,
                  const Frame& frame) {
   const FrameType type = frame.header.type;
+  if (type == FrameType::finish && std::exchange(dies_at_end, false)) {
+    wire.dialler.coming.pop_back();
+    kill(0);
+    throw Killed{};
+  }
   is_ending_ = is_ending_ || type == FrameType::finish;
   if (is_ending_) return;
   if (tamper && type == FrameType::update && to.node > 0)

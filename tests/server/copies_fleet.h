@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -52,6 +53,9 @@ class Fleet {
   // May change a part on its way from a client to a further shard.
   std::function<void(int shard, Frame& part)> tamper;
   std::set<int> stay_dead;
+  Keys after_kill;                  // shard 0 is started again with these
+  bool dies_at_end = false;         // shard 0, once, before anybody hears that the run is over
+  std::optional<ClientId> sleeper;  // after a kill it does nothing until all others wait
   std::map<std::pair<ClientId, Round>, int> trainings;
   int kills = 0, snapshots = 0;
 

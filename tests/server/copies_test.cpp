@@ -14,6 +14,8 @@ namespace {
 
 using ::testing::Each;
 using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::IsSubsetOf;
 using ::testing::Pair;
 
 constexpr int kCut = -1;  // in place of a victim
@@ -51,11 +53,11 @@ float whole_step(ClientId client, Round round, std::size_t index, float) {
   return static_cast<float>(4 * ((client + 1) * round + static_cast<Round>(index)));
 }
 
-std::vector<float> sum_of_whole_steps() {
+std::vector<float> sum_of_whole_steps(Round rounds = Fleet::kRounds) {
   std::vector<float> model(Fleet::kFloats, 1);
   for (std::size_t i = 0; i < model.size(); ++i) {
     for (ClientId client = 0; client < Fleet::kClients; ++client) {
-      for (Round round = 1; round <= Fleet::kRounds; ++round) model[i] += whole_step(client, round, i, 0) / 4;
+      for (Round round = 1; round <= rounds; ++round) model[i] += whole_step(client, round, i, 0) / 4;
     }
   }
   return model;
@@ -115,25 +117,32 @@ TEST_F(Copies, SurviveEachLossAtEachKindOfFrame) {
   expect_same(scout, expected);
   ASSERT_GE(kinds.size(), 20U);
 
+  const auto strikes = [&](const std::string& kind, int victim, std::uint64_t seed) {
+    SCOPED_TRACE(kind + ", victim " + std::to_string(victim) + ", seed " + std::to_string(seed));
+    Fleet fleet(folder(), keys, seed);
+    bool is_done = false;
+    fleet.watch = [&](const std::string& seen) {
+      if (lose_shard_1(fleet) && !is_done && seen == kind) is_done = strike(fleet, victim);
+    };
+    expect_same(fleet, expected);
+    return is_done;
+  };
   std::uint64_t seed = 0;
-  std::map<int, std::size_t> struck;
+  std::map<int, std::set<std::string>> spared;
   for (const std::string& kind : kinds) {
     for (const int victim : {0, 1, 2, kCut}) {
-      SCOPED_TRACE(kind + ", victim " + std::to_string(victim));
-      Fleet fleet(folder(), keys, ++seed);
-      bool is_done = false;
-      fleet.watch = [&](const std::string& seen) {
-        if (lose_shard_1(fleet) && !is_done && seen == kind) is_done = strike(fleet, victim);
-      };
-      expect_same(fleet, expected);
-      struck[victim] += is_done ? 1 : 0;
+      // Another seed may lack this kind of frame; the scout's has it.
+      if (!strikes(kind, victim, ++seed) && !strikes(kind, victim, 0)) spared[victim].insert(kind);
     }
   }
-  // Shard 2 has the only copy while shard 1 is away.
-  EXPECT_GE(struck[0], kinds.size() * 3 / 4);
-  EXPECT_GE(struck[1], kinds.size() * 3 / 4);
-  EXPECT_GE(struck[2], kinds.size() / 3);
-  EXPECT_GE(struck[kCut], kinds.size() / 3);
+  EXPECT_THAT(spared[0], IsEmpty());
+  EXPECT_THAT(spared[1], IsEmpty());
+  // Until shard 1 has taken up its ranges, shard 2 has the only copy. A cut at shard 0 would lose a client.
+  EXPECT_THAT(spared[2], IsSubsetOf({"shard hello first", "first welcome shard", "shard address first",
+                                     "first order 3 shard", "first order 5 shard", "shard state first",
+                                     "first state shard", "first order 4 shard"}));
+  EXPECT_THAT(spared[kCut], IsSubsetOf({"first order 5 shard", "shard state first", "first roster client",
+                                        "first model client", "client update first"}));
 }
 
 TEST_F(Copies, GiveTheUndisturbedModelInLockstep) {
@@ -210,6 +219,61 @@ TEST_F(Copies, ShardZeroComesBackWhileAnotherStaysAway) {
   };
   expect_same(fleet, expected);
   EXPECT_EQ(fleet.kills, 2);
+}
+
+TEST_F(Copies, ShardZeroDiesAtTheEndAndGoesOnWithMoreRounds) {
+  for (const char* every : {"3", "4"}) {
+    const Keys keys{{"server.checkpoint_every", every}, {"server.optimizer", "adam"}};
+    Keys longer = keys;
+    longer["run.rounds"] = "8";
+    const Fleet::Outcome expected = undisturbed(longer);
+    Fleet fleet(folder(), keys, 1);
+    fleet.dies_at_end = true;
+    fleet.after_kill = longer;
+    expect_same(fleet, expected);
+    EXPECT_EQ(fleet.kills, 1);
+  }
+}
+
+// The replay gives a seventh round to clients that had waited for the end. The next checkpoint asks the
+// shards for the base model of each, also of one that is not back yet.
+TEST_F(Copies, ShardZeroGoesOnWithMoreRoundsUnderSsp) {
+  for (std::uint64_t seed = 1; seed <= seeds(5) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    Fleet fleet(folder(), {{"sync.mode", "ssp"}, {"server.checkpoint_every", "2"}}, seed);
+    fleet.step = whole_step;
+    fleet.after_kill = {{"run.rounds", "8"}};
+    fleet.sleeper = 0;
+    kill_after(fleet, {{Fleet::kClients * Fleet::kRounds, 0}});
+    const Fleet::Outcome outcome = fleet.run();
+    EXPECT_EQ(outcome.error, "");
+    EXPECT_EQ(outcome.model, sum_of_whole_steps(8));
+  }
+}
+
+TEST_F(Copies, ShardZeroRefusesAnEndThatTheOthersHavePassed) {
+  const Keys shorter{{"run.rounds", "5"}};
+  const Fleet::Outcome expected = undisturbed(shorter);
+  Fleet fleet(folder(), {}, 1);
+  fleet.after_kill = shorter;
+  fleet.watch = [&](const std::string& kind) {
+    const bool evaluates_last_round = kind == "first order 2 shard" &&
+                                      std::ssize(fleet.trainings) == Round{Fleet::kClients} * Fleet::kRounds;
+    if (evaluates_last_round && fleet.kills == 0) fleet.kill(0);
+  };
+  EXPECT_THAT(message_of<FileError>([&] { fleet.run(); }), HasSubstr("beyond run.rounds"));
+  EXPECT_EQ(Fleet(folder(), {{"run.rounds", "5"}, {"run.resume", "true"}}, 2).run().model, expected.model);
+}
+
+// Round 2 reaches the target and has a checkpoint.
+TEST_F(Copies, ARunThatHasReachedItsTargetTrainsNoMore) {
+  const Keys keys{{"run.target_accuracy", "0.8"}, {"server.checkpoint_every", "2"}};
+  const Fleet::Outcome expected = undisturbed(keys);
+  Fleet fleet(folder(), keys, 1);
+  fleet.dies_at_end = true;
+  expect_same(fleet, expected);
+  EXPECT_EQ(fleet.kills, 1);
+  EXPECT_EQ(fleet.trainings.size(), 2U * Fleet::kClients);
 }
 
 TEST_F(Copies, TheLossOfBothEndsTheRunWhichResumesAtItsCheckpoint) {

@@ -66,6 +66,17 @@ class Stages(Federations):
         self.assertAlmostEqual(run.records[-1]["test_loss"], nn.functional.mse_loss(whole(x), y).item(), 5)
         self.assertIsNone(run.records[-1].get("test_accuracy"))
 
+    def test_padding_is_warned_of_and_is_no_wrong_answer(self):
+        x, y = examples(8)
+        y[5:] = -100
+        with self.assertLogs("gossamer", "WARNING") as logs:
+            run = self.run_of("run", [nn.Linear(5, 4), nn.Linear(4, 3)], (x, y), {"pipeline.micro_batches": 2,
+                              "client.batch_size": 0}, test=(x, y))
+        self.assertEqual(sum("per micro-batch" in line for line in logs.output), 1)
+        right = (run.model(x[:5]).argmax(1) == y[:5]).sum().item()
+        self.assertGreater(right, 0)
+        self.assertAlmostEqual(run.records[-1]["test_accuracy"], right / 5)
+
     def test_pipedream_gives_the_table_of_three_scalars(self):
         stages = [nn.Linear(1, 1, bias=False) for _ in range(3)]
         for stage, weight in zip(stages, (1, 0.5, 2)):

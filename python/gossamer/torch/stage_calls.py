@@ -83,6 +83,7 @@ class StageCalls:
         self._outlines = outlines_of(makers, x.to(self._input_type))
         self._stages: dict[tuple[int, int], Stage] = {}
         self._reason = b""
+        self._has_warned = False
         self.failure: BaseException | None = None
         """The first exception of a call."""
         self._tables = [TensorTable(outline.specs) for outline in self._outlines]
@@ -132,6 +133,7 @@ class StageCalls:
     def _pass(self, call: Any, stage: Stage) -> None:
         outline = self._outlines[call.stage]
         if call.task == LOSS:
+            self._warn_of_padding(call)
             call.loss = stage.loss(call.micro_batch, lambda output: self._mean_loss(output, call), call.share)
         elif call.task == BACKWARD:
             of_output = _at(call.input, call.examples, outline.output) if call.input else None
@@ -162,6 +164,13 @@ class StageCalls:
         labels = _at(call.labels, call.examples, self._example[1].shape, self._label_type)
         return labels.float() if labels.is_floating_point() else labels.clone()
 
+    def _warn_of_padding(self, call: Any) -> None:
+        if self._has_warned or call.share == 1 or self._label_type is not torch.int64 or self._targets(call).min() >= 0:
+            return
+        self._has_warned = True
+        log.logger.warning("some targets are negative; a loss that ignores them takes its mean per micro-batch, so the "
+                           "model differs from that of one process, unless pipeline.micro_batches = 1")
+
     def _mean_loss(self, output: Any, call: Any) -> Any:
         loss = self._loss(output, self._targets(call))
         if not isinstance(loss, torch.Tensor) or loss.dim() != 0:
@@ -174,4 +183,7 @@ class StageCalls:
             call.loss = float(self._mean_loss(output, call))
         has_classes = (not targets.is_floating_point() and output.dim() > 1 and output.shape[1] > 1
                        and output[:, 0].shape == targets.shape)
-        call.accuracy = float((output.argmax(1) == targets).double().mean()) if has_classes else math.nan
+        call.accuracy = math.nan
+        if has_classes:
+            counted = targets >= 0  # negative targets are padding
+            call.accuracy = float((output.argmax(1) == targets).sum() / counted.sum().clamp(min=1).double())

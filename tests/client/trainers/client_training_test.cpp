@@ -53,7 +53,7 @@ TEST_P(EveryAlgorithm, TrainsBatchNormWithALastBatchOfOne) {
   const Keys keys{{"algorithm.name", GetParam()}, {"model.name", "resnet18"}, {"client.lr", "0.01"}};
   Keys pairs = keys;
   if (GetParam() != "fedsgd") pairs.emplace_back("client.batch_size", "2");
-  if (GetParam() == "diloco") pairs.emplace_back("client.local_steps", "3");  // of 500
+  if (make_options(keys).integer("client.local_steps") > 3) pairs.emplace_back("client.local_steps", "3");
   for (const std::int64_t examples : {3, 5}) {
     const auto update = update_of(pairs, patterns(examples, 1, kSmall));
     ASSERT_TRUE(update) << update.fault().reason;

@@ -209,6 +209,7 @@ fuzz() {
 clockless_checks() {
   script lint scripts/lint.sh "$@"
   suite asan-clockless asan all -L clockless -LE 'slow|statistics'
+  return 0 # both have counted their failures
 }
 
 # in_idle_time COMMAND...: in the background, with the time that tests leave while they wait for sockets and processes.

@@ -1,5 +1,6 @@
 gossamer_test(privacy_tests LABELS unit clockless SOURCES accountant_test.cpp adaptive_clip_test.cpp budget_test.cpp clip_test.cpp mechanism_test.cpp noise_test.cpp privacy_ledger_test.cpp privacy_plan_test.cpp private_sum_test.cpp random_budgets.cpp LINKS gossamer_privacy
-  UNSANITIZED Accountants.AgreeWithOneAnotherOnAFewBudgets Search.FindsTheLeastNoiseThatKeepsToTheTarget)
+  UNSANITIZED Accountants.AgreeWithOneAnotherOnAFewBudgets Search.FindsTheLeastNoiseThatKeepsToTheTarget
+              Pld.NobodyLearnsMoreThanThatARecordTookPart Pld.OfASingleStepHasItsClosedForm)
 gossamer_test(distributed_noise_tests LABELS unit clockless SOURCES discrete_gaussian_test.cpp distributed_gaussian_test.cpp fixed_point_test.cpp round_encoding_test.cpp summed_answers_test.cpp LINKS gossamer_privacy)
 # Games by the hundred thousand, over code that the tests above run too: sanitizers leave them out.
 gossamer_test(privacy_audit_tests LABELS unit statistics SOURCES audit.cpp audit_test.cpp LINKS gossamer_privacy)

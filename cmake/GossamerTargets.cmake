@@ -147,7 +147,7 @@ file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/results)
 
 # gossamer_test(NAME LABELS labels... SOURCES ... LINKS ... [TORCH] [THREADS] [JOBS number] [TIMEOUT seconds]
 #               [ENVIRONMENT ...] [UNSANITIZED patterns...])
-# A GoogleTest binary, whose tests run in a process each, under sanitizers in one for every 25, since a process is dear
+# A GoogleTest binary, whose tests run in a process each, under sanitizers in one for up to 25, since a process is dear
 # there (tests/support/main.cpp): JOBS processes at a time, or as many as there are cores, and each test for TIMEOUT
 # seconds at most. THREADS: it needs no libtorch and starts threads, so that scripts/test.sh
 # runs it under the thread sanitizer (label `threads`, target `thread_tests`). Label `clockless`: no test waits or reads

@@ -7,7 +7,7 @@ gossamer_test(comms_tests THREADS LABELS unit
 
 if(GOSSAMER_HAVE_ZMQ)
   # transport_conformance.h defines tests, so the files that include it are all among the first eight: one group.
-  gossamer_test(comms_zmq_tests THREADS LABELS zmq
+  gossamer_test(comms_zmq_tests THREADS JOBS 4 LABELS zmq
     SOURCES admitted_keys_test.cpp curve_keys_test.cpp strangers_test.cpp zmq_all_reduce_test.cpp zmq_hub_test.cpp zmq_keys_test.cpp
       zmq_long_payloads_test.cpp
       zmq_transport_test.cpp ../support/tcp_counters.cpp zmq_session_test.cpp

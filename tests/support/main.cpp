@@ -198,10 +198,12 @@ int run_each_apart(const Settings& settings) {
   std::vector<Group> running;
   bool passed = !waiting.empty();
   for (const std::string& pattern : settings.without) passed &= leave_out(pattern, waiting, report);
+  // Few tests are still spread over all jobs.
+  const std::size_t together = std::clamp(waiting.size() / (2 * settings.jobs), 1UL, settings.together);
   while (!waiting.empty() || !running.empty()) {
     while (!waiting.empty() && running.size() < settings.jobs) {
       Group& group = running.emplace_back();
-      while (!waiting.empty() && group.names.size() < settings.together) {
+      while (!waiting.empty() && group.names.size() < together) {
         group.names.push_back(waiting.front());
         waiting.pop_front();
       }

@@ -31,7 +31,7 @@ if $all || $chaos; then last_build_s=; fi
 
 jobs=$(nproc)
 # Minutes on two quiet cores. Compiling and linting scale with the cores; tests hardly do.
-testing_minutes=24 compiling_minutes=65
+testing_minutes=25 compiling_minutes=65
 if $all; then
   echo "test.sh: this takes several hours"
 elif $chaos; then

@@ -95,6 +95,9 @@ bool is_from_member(FrameType type) noexcept {
     case FrameType::activation:
     case FrameType::gradient:
     case FrameType::stage:
+    case FrameType::membership:
+    case FrameType::copies:
+    case FrameType::pipeline:
       return false;
   }
   return false;

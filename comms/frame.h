@@ -59,8 +59,13 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
   activation = 29,  // device <-> edge: the values at the cut
   gradient = 30,    // their gradient
   stage = 31,       // within a pipeline, and between it and its conductor (pipeline/messages.h)
+
+  // Each carries the control messages of one protocol (control_message.h):
+  membership = 32,  // between elastic peers and their leader
+  copies = 33,      // between shard 0 and the replicas of a shard
+  pipeline = 34,    // between a pipeline's stages and its server
 };
-inline constexpr FrameType kLastFrameType = FrameType::stage;
+inline constexpr FrameType kLastFrameType = FrameType::pipeline;
 
 // What a client that has been admitted says to its server. A driver asks this of every frame, so that a new
 // type is let through or dropped in one place.

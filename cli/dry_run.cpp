@@ -7,8 +7,8 @@
 #include "cli/pipelines.h"
 #include "cli/split_run.h"
 #include "compression/model_codec.h"
-#include "engine/compression_notices.h"
-#include "engine/method_notices.h"
+#include "engine/rules/compression_notices.h"
+#include "engine/rules/method_notices.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

@@ -20,10 +20,10 @@
 #include "client/models/module_checksum.h"
 #include "client/trainers/federated_model.h"
 #include "core/logging.h"
-#include "engine/check_pipeline.h"
+#include "engine/rules/check_pipeline.h"
 #include "engine/configuration.h"
-#include "engine/method_notices.h"
-#include "engine/pruning_rules.h"
+#include "engine/rules/method_notices.h"
+#include "engine/rules/pruning_rules.h"
 
 namespace gossamer {
 namespace {

@@ -1,19 +1,18 @@
 # A run without libtorch, models or data: its configuration with all rules, its course, and its roles.
 set(sources
-  check_aggregator.cpp check_attack.cpp check_compression.cpp check_energy.cpp check_privacy.cpp check_sync.cpp
-  check_secure_sum.cpp check_min_peers.cpp second_link.cpp sum_notices.cpp
-  check_topology.cpp combinations.cpp combinations_page.cpp compression_notices.cpp configuration.cpp
-  foreign_loop.cpp method_notices.cpp privacy_notices.cpp schema.cpp
+  rules/check_aggregator.cpp rules/check_attack.cpp rules/check_compression.cpp rules/check_distillation.cpp
+  rules/check_energy.cpp rules/check_min_peers.cpp rules/check_pipeline.cpp rules/check_privacy.cpp
+  rules/check_quantization.cpp rules/check_secure_sum.cpp rules/check_sync.cpp rules/check_topology.cpp
+  rules/combinations.cpp rules/combinations_page.cpp rules/compression_notices.cpp rules/method_notices.cpp
+  rules/privacy_notices.cpp rules/pruning_rules.cpp rules/split_rules.cpp rules/sum_notices.cpp
+
+  configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
   adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp
-  tensor_file.cpp tensor_server.cpp check_distillation.cpp check_quantization.cpp pruning_rules.cpp)
+  tensor_file.cpp tensor_server.cpp pipeline_run.cpp resumed_tensors.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
-endif()
-list(APPEND sources check_pipeline.cpp pipeline_run.cpp resumed_tensors.cpp)
-if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources pipeline_fleet.cpp)
 endif()
-list(APPEND sources split_rules.cpp)
 gossamer_library(gossamer_engine SETUP
   SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_session

@@ -5,7 +5,7 @@
 
 #include "core/options.h"
 #include "core/registry.h"
-#include "engine/combinations.h"
+#include "engine/rules/combinations.h"
 
 namespace gossamer {
 

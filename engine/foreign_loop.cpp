@@ -5,7 +5,7 @@
 #include <map>
 #include <sstream>
 
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
 namespace {

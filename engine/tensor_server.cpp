@@ -8,7 +8,7 @@
 #include "core/not_covered.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
-#include "engine/privacy_notices.h"
+#include "engine/rules/privacy_notices.h"
 #include "engine/tensor_file.h"
 #include "privacy/privacy_plan.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "engine/combinations.h"
+#include "engine/rules/combinations.h"
 #include "engine/run_setup.h"
 
 namespace gossamer {

@@ -10,7 +10,7 @@
 #include "engine/c/peer_options.h"
 #include "engine/c/peer_replica.h"
 #include "engine/c/peer_thread.h"
-#include "engine/compression_notices.h"
+#include "engine/rules/compression_notices.h"
 #include "engine/security.h"
 
 namespace gossamer {

@@ -12,7 +12,7 @@
 
 #include "client/descriptions.h"
 #include "core/text.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "engine/limits.h"
 
 namespace gossamer {

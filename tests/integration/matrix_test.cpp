@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "comms/topologies/topology.h"
-#include "engine/combinations.h"
+#include "engine/rules/combinations.h"
 #include "integration/fleet.h"
 #include "server/sync/sync_policy.h"
 #include "tests/support/folders.h"

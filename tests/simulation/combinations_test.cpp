@@ -6,7 +6,7 @@
 
 #include "core/error.h"
 #include "core/ini.h"
-#include "engine/combinations.h"
+#include "engine/rules/combinations.h"
 #include "tests/simulation/simulated_peers.h"
 #include "tests/support/folders.h"
 

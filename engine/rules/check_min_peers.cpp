@@ -1,4 +1,4 @@
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "peers/membership.h"
 #include "privacy/privacy_plan.h"
 

@@ -1,4 +1,4 @@
-#include "engine/pruning_rules.h"
+#include "engine/rules/pruning_rules.h"
 
 #include <algorithm>
 #include <string>
@@ -8,7 +8,7 @@
 #include "compression/prunable.h"
 #include "core/logging.h"
 #include "core/pruning_plan.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/pruning/mask_choice.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
 #include "compression/model_codec.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

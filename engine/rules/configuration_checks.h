@@ -9,7 +9,7 @@
 #include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/options.h"
-#include "engine/combinations.h"
+#include "engine/rules/combinations.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {

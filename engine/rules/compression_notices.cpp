@@ -1,4 +1,4 @@
-#include "engine/compression_notices.h"
+#include "engine/rules/compression_notices.h"
 
 #include <algorithm>
 #include <string>

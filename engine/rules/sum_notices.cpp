@@ -1,4 +1,4 @@
-#include "engine/sum_notices.h"
+#include "engine/rules/sum_notices.h"
 
 #include <cmath>
 #include <string>

@@ -1,4 +1,4 @@
-#include "engine/check_pipeline.h"
+#include "engine/rules/check_pipeline.h"
 
 #include <algorithm>
 #include <iterator>
@@ -7,7 +7,7 @@
 
 #include "compression/compressor.h"
 #include "core/kept_momentum.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"
 #include "server/sync/sync_policy.h"
 

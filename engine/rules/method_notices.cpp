@@ -1,4 +1,4 @@
-#include "engine/method_notices.h"
+#include "engine/rules/method_notices.h"
 
 #include <algorithm>
 #include <cmath>
@@ -13,10 +13,10 @@
 #include "core/logging.h"
 #include "core/measures.h"
 #include "core/text.h"
-#include "engine/combinations.h"
-#include "engine/compression_notices.h"
-#include "engine/pruning_rules.h"
-#include "engine/sum_notices.h"
+#include "engine/rules/combinations.h"
+#include "engine/rules/compression_notices.h"
+#include "engine/rules/pruning_rules.h"
+#include "engine/rules/sum_notices.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {

@@ -9,7 +9,7 @@
 #include "core/ini.h"
 #include "core/not_covered.h"
 #include "core/resumed_folder.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/edge_aggregator.h"
 #include "server/run_privacy.h"

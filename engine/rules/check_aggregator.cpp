@@ -2,7 +2,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/edge_aggregator.h"
 #include "server/sync/sync_policy.h"
 

@@ -4,7 +4,7 @@
 
 #include "compression/summed_form.h"
 #include "core/cohort_size.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/edge_aggregator.h"

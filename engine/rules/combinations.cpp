@@ -1,4 +1,4 @@
-#include "engine/combinations.h"
+#include "engine/rules/combinations.h"
 
 #include <algorithm>
 #include <vector>

@@ -6,8 +6,8 @@
 #include "compression/model_codec.h"
 #include "core/line_search.h"
 #include "core/text.h"
-#include "engine/configuration_checks.h"
-#include "engine/small_models.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/small_models.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/registry.h"
 

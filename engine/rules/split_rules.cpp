@@ -1,4 +1,4 @@
-#include "engine/split_rules.h"
+#include "engine/rules/split_rules.h"
 
 #include <algorithm>
 #include <array>
@@ -9,7 +9,7 @@
 #include "core/not_covered.h"
 #include "core/split_learning.h"
 #include "core/text.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "pipeline/cut_codec.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
 

@@ -2,7 +2,7 @@
 #include "core/cohort_size.h"
 #include "core/kept_momentum.h"
 #include "core/text.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
-#include "engine/combinations.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/combinations.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {

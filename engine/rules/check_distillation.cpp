@@ -1,8 +1,8 @@
 #include <string>
 
 #include "client/device_choice.h"
-#include "engine/configuration_checks.h"
-#include "engine/small_models.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/small_models.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "engine/privacy_notices.h"
+#include "engine/rules/privacy_notices.h"
 
 #include <unistd.h>
 #include <algorithm>

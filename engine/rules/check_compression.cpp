@@ -1,7 +1,7 @@
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
-#include "engine/compression_notices.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/compression_notices.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/edge_aggregator.h"
 
 namespace gossamer {

@@ -1,7 +1,7 @@
 #include "client/trainers/presets.h"
 #include "comms/copy_codec.h"
 #include "core/kept_momentum.h"
-#include "engine/configuration_checks.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/edge_aggregator.h"
 #include "server/sharded_coordinator.h"
 

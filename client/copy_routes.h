@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 #include "comms/parcel.h"
 
 namespace gossamer {

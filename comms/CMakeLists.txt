@@ -32,7 +32,7 @@ set(comms_sources
   describing.cpp
   handshake.cpp
   run_description.cpp
-  copy_codec.cpp)
+  copies/copy_codec.cpp)
 set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND comms_sources admitted_keys.cpp curve_keys.cpp tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp

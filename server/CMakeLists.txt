@@ -24,13 +24,13 @@ gossamer_library(gossamer_server
     privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     best_round.cpp changed_keys.cpp site_wait.cpp staleness/stale_statistics.cpp
     client_actions.cpp client_events.cpp connections.cpp journaled_run.cpp local_queue.cpp remote_states.cpp
-    farewell.cpp shard_relay.cpp transport_driver.cpp
+    farewell.cpp shards/shard_relay.cpp transport_driver.cpp
     optimizers/search_directions.cpp optimizers/step_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
     phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp
     lockstep_sums.cpp sums/second_server_turn.cpp sums/secure_sums.cpp sums/sum_exchange.cpp sums/sum_series.cpp
     sums/summed_phase.cpp sums/used_digests.cpp phases/calibration.cpp
     pruning/filters.cpp pruning/magnitude.cpp pruning/mask_choice.cpp pruning/pruner.cpp
-    shard_role.cpp copies/copy_gate.cpp copies/held_range.cpp copies/holder_process.cpp copies/order_log.cpp
-    copies/replicated_holders.cpp copies/replicated_shards.cpp copies/shard_seats.cpp
+    shards/shard_role.cpp copies/copy_gate.cpp copies/held_range.cpp copies/holder_process.cpp copies/order_log.cpp
+    copies/replicated_holders.cpp copies/replicated_shards.cpp shards/shard_registry.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

@@ -7,7 +7,7 @@
 #include "server/connections.h"
 #include "server/journaled_run.h"
 #include "server/local_queue.h"
-#include "server/shard_relay.h"
+#include "server/shards/shard_relay.h"
 #include "server/status_board.h"
 
 namespace gossamer {

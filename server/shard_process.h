@@ -4,7 +4,7 @@
 
 #include "core/shard_plan.h"
 #include "server/shard.h"
-#include "server/shard_role.h"
+#include "server/shards/shard_role.h"
 
 namespace gossamer {
 

@@ -1,5 +1,5 @@
 #include "client/trainers/presets.h"
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 #include "core/kept_momentum.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/edge_aggregator.h"

@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 #include "comms/transport.h"
 
 namespace gossamer {

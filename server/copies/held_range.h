@@ -6,7 +6,7 @@
 #include <memory>
 #include <optional>
 
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 #include "server/shard.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 
 #include "core/shard_plan.h"
 #include "server/copies/held_range.h"
-#include "server/shard_role.h"
+#include "server/shards/shard_role.h"
 
 namespace gossamer {
 

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <vector>
 
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 #include "server/journal.h"
 
 namespace gossamer {

@@ -12,9 +12,9 @@
 #include "comms/final_model.h"
 #include "server/copies/copy_gate.h"
 #include "server/copies/order_log.h"
-#include "server/copies/shard_seats.h"
 #include "server/run_keeper.h"
 #include "server/shard_port.h"
+#include "server/shards/shard_registry.h"
 
 namespace gossamer {
 

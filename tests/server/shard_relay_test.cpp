@@ -1,4 +1,4 @@
-#include "server/shard_relay.h"
+#include "server/shards/shard_relay.h"
 
 #include "core/error.h"
 #include "tests/server/driver_parts.h"

@@ -1,4 +1,4 @@
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "server/copies/shard_seats.h"
+#include "server/shards/shard_registry.h"
 
 #include <algorithm>
 #include <utility>
@@ -8,7 +8,7 @@
 #include "core/logging.h"
 #include "server/admission.h"
 #include "server/remote_shards.h"
-#include "server/shard_role.h"
+#include "server/shards/shard_role.h"
 
 namespace gossamer {
 

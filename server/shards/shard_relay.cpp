@@ -1,4 +1,4 @@
-#include "server/shard_relay.h"
+#include "server/shards/shard_relay.h"
 
 #include <algorithm>
 #include <utility>

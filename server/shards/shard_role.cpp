@@ -1,4 +1,4 @@
-#include "server/shard_role.h"
+#include "server/shards/shard_role.h"
 
 #include <vector>
 

@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "comms/copy_codec.h"
+#include "comms/copies/copy_codec.h"
 #include "core/layout.h"
 #include "core/options.h"
 #include "server/actions.h"

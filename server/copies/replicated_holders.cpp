@@ -47,17 +47,17 @@ std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
 bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& stop_requested) {
   const std::optional<OrderLog::Past> past = log_.open(journal);
   const ShardSet wanted = past ? past->holders & plan_.all() : plan_.all();
-  const auto usable = [&] { return past ? up_to_date(*past) : seats_.present(); };
+  const auto usable = [&] { return past ? up_to_date(*past) : registry_.present(); };
   const auto latecomers = std::chrono::ceil<Clock::duration>(waits_.latecomers);
   auto remind_at = Clock::now() + latecomers, go_on_at = Clock::time_point::max();
-  while ((wanted & ~seats_.present()) != 0 || plan_.lost_range(seats_.present())) {
+  while ((wanted & ~registry_.present()) != 0 || plan_.lost_range(registry_.present())) {
     if (stop_requested()) return false;
     const auto now = Clock::now();
     const bool suffices = resumes_ && !plan_.lost_range(usable());
     go_on_at = suffices ? std::min(go_on_at, now + latecomers) : Clock::time_point::max();
     if (now >= go_on_at) break;
     if (now >= remind_at) {
-      log_info("waiting for " + names_of_shards(plan_.all() & ~seats_.present()));
+      log_info("waiting for " + names_of_shards(plan_.all() & ~registry_.present()));
       remind_at = Clock::time_point::max();
     }
     listen(now + kDriverPoll);
@@ -72,7 +72,7 @@ bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& sto
     begin_at_checkpoint();
   }
   checkpoint_.clear();
-  if (const ShardSet absent = plan_.all() & ~seats_.present(); absent != 0)
+  if (const ShardSet absent = plan_.all() & ~registry_.present(); absent != 0)
     log_warning("going on without " + names_of_shards(absent) + ", whose ranges have no copy meanwhile");
   return true;
 }
@@ -80,8 +80,8 @@ bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& sto
 // A shard that had been given up may lack parts, whatever its position.
 ShardSet ReplicatedShards::up_to_date(const OrderLog::Past& past) const {
   ShardSet shards = 0;
-  for (const std::size_t shard : members_of(past.holders & seats_.present())) {
-    const std::uint64_t position = seats_.position_of(shard);
+  for (const std::size_t shard : members_of(past.holders & registry_.present())) {
+    const std::uint64_t position = registry_.position_of(shard);
     if (position != 0 && position >= past.first && position <= past.end()) shards |= only_shard(shard);
   }
   return shards;
@@ -92,24 +92,24 @@ void ReplicatedShards::go_on(const OrderLog::Past& past) {
   log_.go_on(past);
   position_ = past.end();
   for (const std::size_t shard : members_of(holders_)) {
-    const std::uint64_t position = seats_.position_of(shard);
+    const std::uint64_t position = registry_.position_of(shard);
     send_from(only_shard(shard), position, std::span(past.orders).subspan(position - past.first));
   }
 }
 
 void ReplicatedShards::begin_at_checkpoint() {
-  holders_ = seats_.present();
+  holders_ = registry_.present();
   position_ = log_.begin_anew();
   send_to(holders_, {CopyCommand::Kind::reset});
   for (const std::size_t shard : members_of(holders_)) {
     for (const std::size_t range : plan_.ranges_of(shard)) {
-      for (const Frame& section : checkpoint_[range]) seats_.send(shard, section);
+      for (const Frame& section : checkpoint_[range]) registry_.send(shard, section);
     }
   }
   ask(holders_, {CopyCommand::Kind::start, position_, holders_});
 }
 
-void ReplicatedShards::lose(const ShardSeats::Lost& lost) {
+void ReplicatedShards::lose(const ShardRegistry::Lost& lost) {
   const ShardSet rest = holders_ & ~only_shard(lost.shard);
   awaited_ &= ~only_shard(lost.shard);
   gate_.forget_shard(lost.shard);
@@ -138,10 +138,10 @@ void ReplicatedShards::take_in_newcomers() {
 
 // The run stands still meanwhile. The pieces pass through this process, since shards have no other links.
 void ReplicatedShards::copy_to(std::size_t shard) {
-  const Rank rank = seats_.rank_of(shard);
-  const auto is_here = [&] { return seats_.rank_of(shard) == rank; };
+  const Rank rank = registry_.rank_of(shard);
+  const auto is_here = [&] { return registry_.rank_of(shard) == rank; };
   const auto pass_on = [&](const Frame& piece) {
-    if (piece.header.type == FrameType::state && is_here()) seats_.send(shard, piece);
+    if (piece.header.type == FrameType::state && is_here()) registry_.send(shard, piece);
   };
   send_to(only_shard(shard), {CopyCommand::Kind::reset});
   for (const std::size_t range : plan_.ranges_of(shard)) {

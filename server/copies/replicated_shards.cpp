@@ -29,12 +29,12 @@ ReplicatedShards::ReplicatedShards(const Options& options, const ParameterLayout
       ends_at_signal_(options.flag("server.end_clients")),
       waits_(waits),
       plan_(static_cast<std::size_t>(options.integer("server.shards"))),
-      seats_(options, layout, transport),
+      registry_(options, layout, transport),
       gate_(plan_) {}
 
 ReplicatedShards::~ReplicatedShards() {
   try {
-    if (end_) seats_.say_goodbye(*end_, waits_.farewell);
+    if (end_) registry_.say_goodbye(*end_, waits_.farewell);
   } catch (const std::exception& error) {
     log_warning(std::string("the shards may not know that the run is over: ") + error.what());
   }
@@ -122,11 +122,11 @@ bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answ
   if (!received && received.fault().kind == FaultKind::timeout) return false;
   std::visit(Overloaded{
                  [](std::monostate) {},
-                 [&](ShardSeats::Other) { set_aside_.push_back(std::move(received)); },
-                 [&](const ShardSeats::Heard& heard) { hear(heard.shard, heard.frame, on_answer); },
-                 [&](const ShardSeats::Lost& lost) { lose(lost); },
+                 [&](ShardRegistry::Other) { set_aside_.push_back(std::move(received)); },
+                 [&](const ShardRegistry::Heard& heard) { hear(heard.shard, heard.frame, on_answer); },
+                 [&](const ShardRegistry::Lost& lost) { lose(lost); },
              },
-             seats_.take(received));
+             registry_.take(received));
   return true;
 }
 
@@ -179,7 +179,7 @@ std::uint64_t ReplicatedShards::send_from(ShardSet shards, std::uint64_t positio
 void ReplicatedShards::send_to(ShardSet shards, const CopyCommand& command) {
   const Frame frame = encode_command(run_id_, command);
   for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
-    if ((shards & only_shard(shard)) != 0) seats_.send(shard, frame);
+    if ((shards & only_shard(shard)) != 0) registry_.send(shard, frame);
   }
 }
 
@@ -204,7 +204,7 @@ Result<std::monostate> ReplicatedShards::send_frame(Rank to, const Frame& frame)
 void ReplicatedShards::send_roster(ClientId client, Rank rank) {
   std::vector<std::string> addresses(plan_.shards());
   for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
-    if ((holders_ & only_shard(shard)) != 0) addresses[shard] = seats_.address_of(shard);
+    if ((holders_ & only_shard(shard)) != 0) addresses[shard] = registry_.address_of(shard);
   }
   static_cast<void>(forward(rank, with_copies(encode_roster(run_id_, client, addresses))));
 }

@@ -74,16 +74,16 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   ShardSet up_to_date(const OrderLog::Past& past) const;
   void go_on(const OrderLog::Past& past);
   void begin_at_checkpoint();
-  void lose(const ShardSeats::Lost& lost);
+  void lose(const ShardRegistry::Lost& lost);
   void take_in_newcomers();
   void copy_to(std::size_t shard);
-  ShardSet newcomers() const noexcept { return is_broken() ? 0 : seats_.present() & ~holders_; }
+  ShardSet newcomers() const noexcept { return is_broken() ? 0 : registry_.present() & ~holders_; }
 
   const std::uint64_t run_id_;
   const bool is_lockstep_, resumes_, ends_at_signal_;
   const Waits waits_;
   const CopyPlan plan_;
-  ShardSeats seats_;
+  ShardRegistry registry_;
   CopyGate gate_;
   OrderLog log_;
   RunKeeper* keeper_ = nullptr;

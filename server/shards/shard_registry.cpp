@@ -12,16 +12,16 @@
 
 namespace gossamer {
 
-ShardSeats::ShardSeats(const Options& options, const ParameterLayout& layout, Transport& transport)
+ShardRegistry::ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport)
     : options_(options),
       layout_(layout),
       transport_(transport),
       run_id_(options.digest()),
       first_id_(id_of_shard(options, 0)),
       claims_(transport),
-      seats_(static_cast<std::size_t>(options.integer("server.shards"))) {}
+      entries_(static_cast<std::size_t>(options.integer("server.shards"))) {}
 
-ShardSeats::News ShardSeats::take(const Result<Message>& received) {
+ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   if (!received) {
     const auto shard = shard_at(received.fault().peer);
     if (!shard) return Other{};
@@ -32,7 +32,7 @@ ShardSeats::News ShardSeats::take(const Result<Message>& received) {
   const Message& message = received.value();
   const FrameHeader& header = message.frame.header;
   const ClientId named = header.client - first_id_;
-  if (header.type == FrameType::hello && named > 0 && named < std::ssize(seats_))
+  if (header.type == FrameType::hello && named > 0 && named < std::ssize(entries_))
     return admit(static_cast<std::size_t>(named), message);
   const auto shard = shard_at(message.from);
   if (!shard) return Other{};
@@ -42,7 +42,7 @@ ShardSeats::News ShardSeats::take(const Result<Message>& received) {
   return Heard{*shard, message.frame};
 }
 
-ShardSeats::News ShardSeats::admit(std::size_t shard, const Message& hello) {
+ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello) {
   const auto content = decode_hello(hello.frame);
   const auto reason = content ? refusal_of(content.value(), options_, layout_) : content.fault().reason;
   if (reason) {
@@ -50,7 +50,7 @@ ShardSeats::News ShardSeats::admit(std::size_t shard, const Message& hello) {
     return {};
   }
   News news;
-  if (const Claims::Holder holder = seats_[shard].holder; holder.rank >= 0 && holder.rank != hello.from) {
+  if (const Claims::Holder holder = entries_[shard].holder; holder.rank >= 0 && holder.rank != hello.from) {
     const Claims::Answer answer = claims_.judge(holder, hello);
     if (answer == Claims::Answer::is_refused)
       refuse(shard, hello.from, "server.id = " + std::to_string(shard) + " is taken by another shard");
@@ -58,12 +58,12 @@ ShardSeats::News ShardSeats::admit(std::size_t shard, const Message& hello) {
     transport_.disconnect(holder.rank);
     news = vacate(shard, "its connection broke");
   }
-  seats_[shard].holder = {hello.from, hello.frame.header.sequence};
+  entries_[shard].holder = {hello.from, hello.frame.header.sequence};
   send(shard, with_copies(encode_text(FrameType::welcome, run_id_, hello.frame.header.client, "")));
   return news;
 }
 
-ShardSeats::News ShardSeats::meet(std::size_t shard, const Frame& address) {
+ShardRegistry::News ShardRegistry::meet(std::size_t shard, const Frame& address) {
   const std::string text = decode_text(address).value_or("");
   const bool is_address = !text.empty() && text.size() <= kMaxAddressBytes;
   if (!has_copies(address.header) || !is_address) {
@@ -73,42 +73,42 @@ ShardSeats::News ShardSeats::meet(std::size_t shard, const Frame& address) {
     refuse(shard, rank_of(shard), reason);
     return vacate(shard, reason);
   }
-  seats_[shard].address = text;
-  seats_[shard].position = address.header.sequence;
+  entries_[shard].address = text;
+  entries_[shard].position = address.header.sequence;
   present_ |= only_shard(shard);
   log_info("shard " + std::to_string(shard) + " has joined");
   return {};
 }
 
-void ShardSeats::refuse(std::size_t shard, Rank rank, const std::string& reason) {
+void ShardRegistry::refuse(std::size_t shard, Rank rank, const std::string& reason) {
   log_warning("refused shard " + std::to_string(shard) + ": " + reason);
   static_cast<void>(transport_.send(rank, encode_text(FrameType::refuse, run_id_, 0, reason)));
 }
 
-ShardSeats::Lost ShardSeats::vacate(std::size_t shard, std::string reason) {
-  seats_[shard] = {};
+ShardRegistry::Lost ShardRegistry::vacate(std::size_t shard, std::string reason) {
+  entries_[shard] = {};
   present_ &= ~only_shard(shard);
   return {shard, std::move(reason)};
 }
 
-void ShardSeats::send(std::size_t shard, const Frame& frame) {
+void ShardRegistry::send(std::size_t shard, const Frame& frame) {
   const Rank rank = rank_of(shard);
   if (rank >= 0 && !send_patiently(transport_, rank, frame)) transport_.disconnect(rank);
 }
 
-std::optional<std::size_t> ShardSeats::shard_at(Rank rank) const {
-  for (std::size_t shard = 1; rank >= 0 && shard < seats_.size(); ++shard) {
+std::optional<std::size_t> ShardRegistry::shard_at(Rank rank) const {
+  for (std::size_t shard = 1; rank >= 0 && shard < entries_.size(); ++shard) {
     if (rank_of(shard) == rank) return shard;
   }
   return std::nullopt;
 }
 
-void ShardSeats::say_goodbye(const Finish& end, std::chrono::duration<double> patience) {
+void ShardRegistry::say_goodbye(const Finish& end, std::chrono::duration<double> patience) {
   using Clock = Transport::Clock;
   const Frame finish = encode_finish(run_id_, 0, end.reason, end.success);
-  for (std::size_t shard = 1; shard < seats_.size(); ++shard) send(shard, finish);
+  for (std::size_t shard = 1; shard < entries_.size(); ++shard) send(shard, finish);
   const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(patience);
-  while (std::ranges::any_of(seats_, [](const Seat& seat) { return seat.holder.rank >= 0; })) {
+  while (std::ranges::any_of(entries_, [](const Entry& entry) { return entry.holder.rank >= 0; })) {
     const auto received = transport_.receive(deadline);
     if (received) continue;
     if (received.fault().kind == FaultKind::timeout) return;

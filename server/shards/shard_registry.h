@@ -16,7 +16,7 @@
 namespace gossamer {
 
 // The connections of shard 0 to further shards that may be lost and come again. One thread.
-class ShardSeats {
+class ShardRegistry {
  public:
   struct Heard {
     std::size_t shard;
@@ -30,7 +30,7 @@ class ShardSeats {
   using News = std::variant<std::monostate, Other, Heard, Lost>;
 
   // All references outlive it.
-  ShardSeats(const Options& options, const ParameterLayout& layout, Transport& transport);
+  ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport);
 
   // Takes any result of Transport::receive() but a timeout.
   News take(const Result<Message>& received);
@@ -42,13 +42,13 @@ class ShardSeats {
   // Those that have registered.
   ShardSet present() const noexcept { return present_; }
   // No rank is given twice, so it tells one process from the next.
-  Rank rank_of(std::size_t shard) const { return seats_[shard].holder.rank; }
-  const std::string& address_of(std::size_t shard) const { return seats_[shard].address; }
+  Rank rank_of(std::size_t shard) const { return entries_[shard].holder.rank; }
+  const std::string& address_of(std::size_t shard) const { return entries_[shard].address; }
   // The number of its next order when it registered; 0: it had no ranges.
-  std::uint64_t position_of(std::size_t shard) const { return seats_[shard].position; }
+  std::uint64_t position_of(std::size_t shard) const { return entries_[shard].position; }
 
  private:
-  struct Seat {
+  struct Entry {
     Claims::Holder holder{-1, 0};
     std::string address{};
     std::uint64_t position = 0;
@@ -66,7 +66,7 @@ class ShardSeats {
   std::uint64_t run_id_;
   ClientId first_id_;  // shard 0's
   Claims claims_;
-  std::vector<Seat> seats_;  // by shard; the first stays empty
+  std::vector<Entry> entries_;  // by shard; the first stays empty
   ShardSet present_ = 0;
 };
 

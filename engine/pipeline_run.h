@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "engine/run.h"
-#include "pipeline/crew.h"
+#include "pipeline/stage_group.h"
 
 // The course of a run of pipelines (docs/pipelines.md). All functions block, call their host on this thread,
 // and throw like run_to_end().

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "pipeline/crew.h"
+#include "pipeline/stage_group.h"
 #include "server/coordinator.h"
 #include "server/run_keeper.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "core/versioned_model.h"
-#include "pipeline/crew.h"
+#include "pipeline/stage_group.h"
 #include "server/run_keeper.h"
 
 namespace gossamer {

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <span>
 
-#include "pipeline/stage_post.h"
+#include "pipeline/stage_inbox.h"
 
 namespace gossamer {
 

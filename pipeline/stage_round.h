@@ -9,7 +9,7 @@
 #include "pipeline/cut_codec.h"
 #include "pipeline/ring_mean.h"
 #include "pipeline/stage_host.h"
-#include "pipeline/stage_post.h"
+#include "pipeline/stage_inbox.h"
 #include "pipeline/virtual_stages.h"
 
 namespace gossamer {

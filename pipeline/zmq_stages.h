@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "comms/zmq_transport.h"
-#include "pipeline/switchboard.h"
+#include "pipeline/stage_router.h"
 
 // Pipelines over ZeroMQ. The conductor introduces the stages, which then connect to their neighbours.
 namespace gossamer {

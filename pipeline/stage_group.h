@@ -9,7 +9,7 @@
 
 #include "core/checkpoint.h"
 #include "core/work_terms.h"
-#include "pipeline/switchboard.h"
+#include "pipeline/stage_router.h"
 #include "pipeline/timeline.h"
 
 namespace gossamer {

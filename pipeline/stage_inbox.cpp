@@ -1,4 +1,4 @@
-#include "pipeline/stage_post.h"
+#include "pipeline/stage_inbox.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "pipeline/switchboard.h"
+#include "pipeline/stage_router.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "pipeline/crew.h"
+#include "pipeline/stage_group.h"
 
 #include <algorithm>
 #include <array>

@@ -17,7 +17,7 @@ namespace {
 
 // A parameter server has the whole model, and evaluates it itself.
 template <class Run>
-void conduct(Federation& federation, const Run& run) {
+void lead_run(Federation& federation, const Run& run) {
   std::optional<Evaluator> evaluator;
   if (PipelinePlan(federation.options).has_server) {
     federation.make_whole_model();
@@ -65,7 +65,7 @@ int print_pipeline_plan(const Federation& federation) {
 }
 
 void simulate_stages(Federation& federation) {
-  conduct(federation, [&](PipelineHost& host) { return simulate_pipelines(federation, host); });
+  lead_run(federation, [&](PipelineHost& host) { return simulate_pipelines(federation, host); });
 }
 
 #ifdef GOSSAMER_HAVE_MPI
@@ -75,14 +75,14 @@ void train_stages(Federation& federation, MpiSession& session) {
   const std::uint64_t most = most_pipeline_bytes(options, outline_model(options, federation.data->shape()));
   const auto transport = at_a_distance(options, make_mpi_transport(session, most));
   const auto run = [&](PipelineHost& host) { return train_pipelines(federation, host, *transport); };
-  if (session.rank() == 0) return conduct(federation, run);
+  if (session.rank() == 0) return lead_run(federation, run);
   run(*make_program_stages(federation));
 }
 #endif
 
 #ifdef GOSSAMER_HAVE_ZMQ
 void serve_stages(Federation& federation) {
-  conduct(federation, [&](PipelineHost& host) { return serve_pipelines(federation, host); });
+  lead_run(federation, [&](PipelineHost& host) { return serve_pipelines(federation, host); });
 }
 
 void run_stage(Federation& federation) {

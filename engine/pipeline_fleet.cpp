@@ -16,7 +16,7 @@ ZmqServerSettings stage_listener(const Options& options, const ModelOutline& mod
   settings.listen = options.text(key);
   settings.insecure = options.flag("security.insecure");
   settings.keys = std::move(keys);
-  if (settings.keys) settings.keys->first_server = PipelinePlan(options).conductor();
+  if (settings.keys) settings.keys->first_server = PipelinePlan(options).leader();
   settings.limits = zmq_limits(options, most_pipeline_bytes(options, model));
   return settings;
 }
@@ -36,7 +36,7 @@ std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host) {
   log_info("listening on " + listener->endpoint() + " for " + std::to_string(nodes) + " stages");
   const auto network = await_stages(options, layout, *listener, setup.stop_requested);
   if (!network) return std::nullopt;
-  return conduct_pipelines(setup, host, std::move(folder), {{}, true, network.get()});
+  return lead_pipelines(setup, host, std::move(folder), {{}, true, network.get()});
 }
 
 bool join_pipelines(RunSetup& setup, StageHost& host) {
@@ -53,7 +53,7 @@ bool join_pipelines(RunSetup& setup, StageHost& host) {
   connection.server.limits = connection.inbox.limits;
   const auto stage =
       join_stages(options, ParameterLayout(model.tensors(model.whole())), connection, setup.stop_requested);
-  return stage && Switchboard(options, host, {{stage->node}, false, stage->network.get()})
+  return stage && StageRouter(options, host, {{stage->node}, false, stage->network.get()})
                       .follow(setup.stop_requested);
 }
 

@@ -50,20 +50,20 @@ std::string earlier_cuts(const RunFolder& folder, std::int64_t stages) {
   return cuts != entries.end() && std::ranges::count(cuts->value, ',') + 2 == stages ? cuts->value : "";
 }
 
-class Conductor {
+class PipelineLeader {
  public:
-  Conductor(RunSetup& setup, PipelineHost& host, Switchboard& board)
+  PipelineLeader(RunSetup& setup, PipelineHost& host, StageRouter& router)
       : setup_(setup),
         options_(setup.options),
         host_(host),
-        board_(board),
-        crew_(options_, host.outline(), board) {
-    driving_.clock = board.is_virtual() ? "virtual" : "wall";
+        router_(router),
+        group_(options_, host.outline(), router) {
+    driving_.clock = router.is_virtual() ? "virtual" : "wall";
   }
 
   RunResult run(RunFolder folder) {
     if (options_.text("pipeline.cuts").empty()) settle_cuts(folder);
-    return crew_.plan().has_server ? run_server(std::move(folder)) : run_ring(std::move(folder));
+    return group_.plan().has_server ? run_server(std::move(folder)) : run_ring(std::move(folder));
   }
 
  private:
@@ -71,42 +71,42 @@ class Conductor {
   void settle_cuts(const RunFolder& folder) {
     const ModelOutline& model = host_.outline();
     const bool resumes = options_.flag("run.resume");
-    std::string cuts = resumes ? earlier_cuts(folder, crew_.plan().stages) : "";
+    std::string cuts = resumes ? earlier_cuts(folder, group_.plan().stages) : "";
     if (cuts.empty())
-      cuts = cut_names(model, choose_stages(options_, model, board_.is_virtual() ? nullptr : &host_));
+      cuts = cut_names(model, choose_stages(options_, model, router_.is_virtual() ? nullptr : &host_));
     log_info("the model is cut as by pipeline.cuts = " + cuts);
     setup_.options.set("pipeline.cuts", cuts);
     if (!resumes) folder.write_config(options_);  // otherwise the keeper does, if the checkpoint fits
   }
 
   void begin(RunKeeper& keeper) {
-    if (!crew_.is_set_up()) {
-      crew_.set_up(cut_at(host_.outline(), "pipeline.cuts", options_.text("pipeline.cuts")));
+    if (!group_.is_set_up()) {
+      group_.set_up(cut_at(host_.outline(), "pipeline.cuts", options_.text("pipeline.cuts")));
       // Stages on other machines have no model.initial, and may have a module with other weights.
       const bool has_file = !options_.text("model.initial").empty() || !options_.text("model.file").empty();
-      if (has_file && !crew_.plan().has_server && !board_.has_nodes()) crew_.scatter_weights(host_);
+      if (has_file && !group_.plan().has_server && !router_.has_nodes()) group_.scatter_weights(host_);
     }
-    crew_.start_clock(keeper.time_offset());
+    group_.start_clock(keeper.time_offset());
     keeper.work_begins();
   }
 
   void write_timeline(const RunFolder& folder) {
-    const Timeline* const timeline = crew_.timeline();
+    const Timeline* const timeline = group_.timeline();
     if (timeline == nullptr) return;
     write_atomically(folder.path() / "pipeline.json", to_json(*timeline) + "\n");
     host_.draw(*timeline, folder);
   }
 
   RunResult run_ring(RunFolder folder) {
-    ResidentModel model(options_, host_.outline(), crew_);
+    ResidentModel model(options_, host_.outline(), group_);
     std::string sha256;
     setup_.evaluate = [&](const Parameters&) {
-      return host_.evaluate([&](const StageInput& input) { return crew_.predict(input); });
+      return host_.evaluate([&](const StageInput& input) { return group_.predict(input); });
     };
     setup_.save_model = [&](const Parameters&, const std::filesystem::path& path, SpentEpsilons) {
       sha256.clear();
       if (model.can_save())  // otherwise the summary still tells of the failure
-        sha256 = host_.save([&](const Crew::WeightSink& sink) { crew_.gather_weights(sink); }, path);
+        sha256 = host_.save([&](const StageGroup::WeightSink& sink) { group_.gather_weights(sink); }, path);
     };
     driving_.services.remote_sha256 = [&] { return sha256; };
     driving_.drive = [&](RunKeeper& keeper) {
@@ -123,14 +123,14 @@ class Conductor {
     const auto coordinator = choose_coordinator(whole, {});
     whole.initial.reset();
     if (keeps_momentum(options_) || keeps_state(options_))
-      driving_.services.save_clients = [&](CheckpointWriter& writer) { crew_.save(writer); };
-    driving_.restore_clients = [&](const CheckpointReader& reader) { crew_.restore(reader); };
+      driving_.services.save_clients = [&](CheckpointWriter& writer) { group_.save(writer); };
+    driving_.restore_clients = [&](const CheckpointReader& reader) { group_.restore(reader); };
     driving_.drive = [&](RunKeeper& keeper) {
       begin(keeper);
       std::string stopped_by =
-          PipelineServer(options_, crew_, *coordinator, keeper).run(setup_.stop_requested);
+          PipelineServer(options_, group_, *coordinator, keeper).run(setup_.stop_requested);
       // So that no message is under way when the processes end.
-      while (!board_.is_virtual() && crew_.is_at_work()) crew_.next_outcome();
+      while (!router_.is_virtual() && group_.is_at_work()) group_.next_outcome();
       write_timeline(keeper.folder());
       return stopped_by;
     };
@@ -140,22 +140,22 @@ class Conductor {
   RunSetup& setup_;
   const Options& options_;
   PipelineHost& host_;
-  Switchboard& board_;
-  Crew crew_;
+  StageRouter& router_;
+  StageGroup group_;
   Driving driving_;
 };
 
 }  // namespace
 
-RunResult conduct_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
-                            const Switchboard::Parts& parts) {
-  Switchboard board(setup.options, host, parts);
+RunResult lead_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
+                         const StageRouter::Parts& parts) {
+  StageRouter router(setup.options, host, parts);
   try {
-    RunResult result = Conductor(setup, host, board).run(std::move(folder));
-    board.finish(result.summary.stopped_by, true);
+    RunResult result = PipelineLeader(setup, host, router).run(std::move(folder));
+    router.finish(result.summary.stopped_by, true);
     return result;
   } catch (const std::exception& error) {
-    board.finish(error.what(), false);
+    router.finish(error.what(), false);
     throw;
   }
 }
@@ -164,8 +164,8 @@ RunResult simulate_pipelines(RunSetup& setup, PipelineHost& host) {
   VirtualStages virtual_time(setup.options, host.outline());
   std::vector<Node> nodes(static_cast<std::size_t>(PipelinePlan(setup.options).nodes()));
   std::iota(nodes.begin(), nodes.end(), 0);
-  return conduct_pipelines(setup, host, RunFolder::create(setup.options),
-                           {std::move(nodes), true, nullptr, &virtual_time});
+  return lead_pipelines(setup, host, RunFolder::create(setup.options),
+                        {std::move(nodes), true, nullptr, &virtual_time});
 }
 
 void check_pipeline_ranks(const Options& options, int ranks) {
@@ -181,11 +181,11 @@ void check_pipeline_ranks(const Options& options, int ranks) {
 std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Transport& transport) {
   const PipelinePlan plan(setup.options);
   const auto network = make_rank_stages(transport, plan);
-  Switchboard::Parts parts{{}, transport.self() == 0, network.get()};
+  StageRouter::Parts parts{{}, transport.self() == 0, network.get()};
   if (const Node own = transport.self() - rank_of_node(plan, 0); own >= 0) parts.nodes = {own};
-  if (parts.has_conductor) return conduct_pipelines(setup, host, RunFolder::create(setup.options), parts);
+  if (parts.has_leader) return lead_pipelines(setup, host, RunFolder::create(setup.options), parts);
   // mpirun passes a signal on to every rank, and rank 0 ends the run for all.
-  Switchboard(setup.options, host, parts).follow([] { return false; });
+  StageRouter(setup.options, host, parts).follow([] { return false; });
   return std::nullopt;
 }
 

@@ -12,8 +12,8 @@
 // The course of a run of pipelines (docs/pipelines.md). All functions block, call their host on this thread,
 // and throw like run_to_end().
 //
-// With a parameter server the conductor's RunSetup is that of any server. Otherwise `initial` needs only its
-// layout, and the host's evaluate() and save() replace the setup's. The conductor sets pipeline.cuts.
+// With a parameter server the leader's RunSetup is that of any server. Otherwise `initial` needs only its
+// layout, and the host's evaluate() and save() replace the setup's. The leader sets pipeline.cuts.
 namespace gossamer {
 
 class PipelineHost : public StageHost {
@@ -24,7 +24,7 @@ class PipelineHost : public StageHost {
   using Predict = std::function<FloatBuffer(const StageInput&)>;
   virtual Evaluation evaluate(const Predict& predict) = 0;
   // As RunSetup::save_model, from the weights that `gather` gives to its sink. Returns their SHA-256.
-  using Gather = std::function<void(const Crew::WeightSink&)>;
+  using Gather = std::function<void(const StageGroup::WeightSink&)>;
   virtual std::string save(const Gather& gather, const std::filesystem::path& path) = 0;
   // At the end, if a round was trained.
   virtual void draw(const Timeline& /*timeline*/, const RunFolder& /*folder*/) {}
@@ -39,7 +39,7 @@ std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Tr
 void check_pipeline_ranks(const Options& options, int ranks);
 
 #ifdef GOSSAMER_HAVE_ZMQ
-// The conductor. Not set after a request to stop before all stages have come. With model.initial or
+// The leader. Not set after a request to stop before all stages have come. With model.initial or
 // model.file and no parameter server, it makes each stage once to send its weights.
 std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host);
 // One stage. Returns false after a request to stop.
@@ -50,7 +50,7 @@ bool join_pipelines(RunSetup& setup, StageHost& host);
 std::string plan_of_pipelines(const Options& options, const ModelOutline& model);
 
 // The part that the three ways share.
-RunResult conduct_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
-                            const Switchboard::Parts& parts);
+RunResult lead_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
+                         const StageRouter::Parts& parts);
 
 }  // namespace gossamer

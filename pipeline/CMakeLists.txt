@@ -1,4 +1,4 @@
-# A model in stages: schedules, the stages' protocol and their conductor. No libtorch.
+# A model in stages: schedules, the stages' protocol and their leader. No libtorch.
 set(sources
   cut_codec.cpp plan.cpp schedule.cpp messages.cpp virtual_stages.cpp timeline.cpp stage_inbox.cpp ring_mean.cpp
   stage_round.cpp stage_node.cpp stage_router.cpp stage_group.cpp resident_model.cpp pipeline_server.cpp)

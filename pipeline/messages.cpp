@@ -21,42 +21,42 @@ bool is_valid_span(const WorkSpan& span) {
 
 }  // namespace
 
-Frame encode_letter(std::uint64_t run_id, const Letter& letter) {
+Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message) {
   return make_frame({.type = FrameType::stage,
                      .run_id = run_id,
-                     .round = letter.round,
-                     .client = letter.from,
-                     .sequence = static_cast<std::uint64_t>(letter.index) << kSubjectBits |
-                                 static_cast<std::uint64_t>(letter.subject),
-                     .weight = letter.weight,
-                     .train_loss = letter.loss,
-                     .samples = letter.count,
-                     .elements = letter.content.elements},
-                    letter.content.payload);
+                     .round = message.round,
+                     .client = message.from,
+                     .sequence = static_cast<std::uint64_t>(message.index) << kSubjectBits |
+                                 static_cast<std::uint64_t>(message.subject),
+                     .weight = message.weight,
+                     .train_loss = message.loss,
+                     .samples = message.count,
+                     .elements = message.content.elements},
+                    message.content.payload);
 }
 
-Result<Letter> decode_letter(Frame frame) {
+Result<StageMessage> decode_stage_message(Frame frame) {
   const FrameHeader& header = frame.header;
   if (header.type != FrameType::stage) return unexpected(header.type);
   const std::uint64_t subject = header.sequence & ((1U << kSubjectBits) - 1);
   if (subject >= kSubjects) return malformed("unknown subject " + std::to_string(subject));
-  return Letter{.subject = static_cast<Subject>(subject),
-                .from = header.client,
-                .round = header.round,
-                .index = static_cast<std::int64_t>(header.sequence >> kSubjectBits),
-                .count = header.samples,
-                .weight = header.weight,
-                .loss = header.train_loss,
-                .content = {header.elements, std::move(frame.payload)}};
+  return StageMessage{.subject = static_cast<Subject>(subject),
+                      .from = header.client,
+                      .round = header.round,
+                      .index = static_cast<std::int64_t>(header.sequence >> kSubjectBits),
+                      .count = header.samples,
+                      .weight = header.weight,
+                      .loss = header.train_loss,
+                      .content = {header.elements, std::move(frame.payload)}};
 }
 
-bool is_expected(const PipelinePlan& plan, const Letter& letter, Node to) {
-  const Subject subject = letter.subject;
-  const Node from = letter.from;
-  if (to == plan.conductor())
+bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to) {
+  const Subject subject = message.subject;
+  const Node from = message.from;
+  if (to == plan.leader())
     return subject >= Subject::ready && subject <= Subject::report && from >= 0 && from < plan.nodes();
   if (subject < Subject::predict || (subject == Subject::predict && plan.is_first(to)))
-    return from == plan.conductor();
+    return from == plan.leader();
   if (subject == Subject::gradient) return !plan.is_last(to) && from == to + 1;
   if (subject == Subject::segment) return plan.has_ring() && from == plan.ring_previous(to);
   return (subject == Subject::predict || subject >= Subject::batches) && !plan.is_first(to) && from == to - 1;
@@ -84,8 +84,8 @@ Result<StageReport> decode_stage_report(const Compressed& content) {
   return report;
 }
 
-void reject(const PipelinePlan& plan, const Letter& letter, const std::string& reason) {
-  throw RunError("invalid data from " + plan.name_of(letter.from) + " (" + reason + ")");
+void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason) {
+  throw RunError("invalid data from " + plan.name_of(message.from) + " (" + reason + ")");
 }
 
 }  // namespace gossamer

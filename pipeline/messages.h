@@ -14,13 +14,13 @@
 namespace gossamer {
 
 enum class Subject : std::uint8_t {
-  // Conductor to stage:
+  // Leader to stage:
   set_up,   // payload: the first block and the end of its stage
   put,      // payload: floats of the vector `index`, from float `count` on
   get,      // `elements` floats of the vector `index`, from float `count` on
   train,    // `count` steps, at the rate of round `index`; payload: its weights, if there is a server
   predict,  // to the first stage, and on from there; payload: `count` examples, tokens if `index` is 1
-  // Stage to conductor:
+  // Stage to leader:
   ready,   // answers set_up and put; `elements`: the floats of its state
   floats,  // answers get, and predict at the last stage
   update,  // payload: the compressed change of its weights, for a server
@@ -39,7 +39,7 @@ enum class StageVector : std::uint8_t { values, state };
 // The most floats of one put or get.
 inline constexpr std::size_t kChunkFloats = std::size_t{1} << 20U;
 
-struct Letter {
+struct StageMessage {
   Subject subject{};
   Node from = 0;
   Round round = 0;
@@ -54,10 +54,10 @@ struct Letter {
   std::size_t wire_bytes() const noexcept { return kFrameHeaderBytes + content.payload.size(); }
 };
 
-Frame encode_letter(std::uint64_t run_id, const Letter& letter);
-Result<Letter> decode_letter(Frame frame);
+Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message);
+Result<StageMessage> decode_stage_message(Frame frame);
 // Returns whether `to` takes this subject from this sender.
-bool is_expected(const PipelinePlan& plan, const Letter& letter, Node to);
+bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to);
 
 // A copy of these values as they lie in memory.
 template <class T>
@@ -101,6 +101,6 @@ Compressed encode_stage_report(const StageReport& report);
 Result<StageReport> decode_stage_report(const Compressed& content);
 
 // Throws RunError: the run cannot go on without any of its stages.
-[[noreturn]] void reject(const PipelinePlan& plan, const Letter& letter, const std::string& reason);
+[[noreturn]] void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason);
 
 }  // namespace gossamer

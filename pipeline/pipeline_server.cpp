@@ -15,16 +15,16 @@ Options with_plain_updates(Options options) {
   return options;
 }
 
-PipelineServer::PipelineServer(const Options& options, Crew& crew, Coordinator& coordinator,
+PipelineServer::PipelineServer(const Options& options, StageGroup& group, Coordinator& coordinator,
                                RunKeeper& keeper)
-    : crew_(crew),
+    : group_(group),
       coordinator_(coordinator),
       keeper_(keeper),
       floats_(coordinator.layout().size()),
       models_(down_compressors().make(options, coordinator.layout())),
       updates_(up_compressors().make(with_plain_updates(options), coordinator.layout())) {
-  for (std::int64_t stage = 0; stage < crew.plan().stages; ++stage) {
-    const ParameterLayout& layout = crew.layout_of(stage);
+  for (std::int64_t stage = 0; stage < group.plan().stages; ++stage) {
+    const ParameterLayout& layout = group.layout_of(stage);
     slices_.push_back(slices_of(layout, coordinator.layout()));
     parts_.push_back(layout.size() > 0 ? up_compressors().make(options, layout) : nullptr);
   }
@@ -32,16 +32,16 @@ PipelineServer::PipelineServer(const Options& options, Crew& crew, Coordinator& 
 
 std::string PipelineServer::run(const std::function<bool()>& stop_requested) {
   if (keeper_.end() != nullptr) return keeper_.end();  // resumed after its end
-  for (ClientId pipeline = 0; pipeline < crew_.plan().pipelines; ++pipeline)
-    perform(coordinator_.joined(pipeline, crew_.now()));
+  for (ClientId pipeline = 0; pipeline < group_.plan().pipelines; ++pipeline)
+    perform(coordinator_.joined(pipeline, group_.now()));
   while (!finish_) {
-    if (!crew_.is_at_work()) throw std::logic_error("pipelines: nobody works, and the run has not finished");
-    const std::optional<PipelineOutcome> outcome = crew_.next_outcome(stop_requested);
+    if (!group_.is_at_work()) throw std::logic_error("pipelines: nobody works, and the run has not finished");
+    const std::optional<PipelineOutcome> outcome = group_.next_outcome(stop_requested);
     if (!outcome || stop_requested()) return "signal";
     keeper_.count_up(outcome->bytes_up);
     keeper_.count_down(outcome->bytes_down);
-    keeper_.count_control(crew_.take_control_bytes());
-    perform(coordinator_.arrived(join(*outcome), crew_.now()));
+    keeper_.count_control(group_.take_control_bytes());
+    perform(coordinator_.arrived(join(*outcome), group_.now()));
     keeper_.show(coordinator_.progress());
   }
   if (!finish_->success) throw RunError(finish_->reason);
@@ -60,7 +60,7 @@ void PipelineServer::perform(Actions actions) {
         [&](const Commit& commit) {
           const std::optional<double> accuracy = keeper_.commit(commit, coordinator_);
           after = keeper_.end() != nullptr ? Actions{Finish{true, keeper_.end()}}
-                                           : coordinator_.committed(accuracy, crew_.now());
+                                           : coordinator_.committed(accuracy, group_.now());
         },
         [&](const Finish& finish) { finish_ = finish; },
         [](const Abandon&) {},  // only at the end, since there are neither deadlines nor backup workers
@@ -81,13 +81,13 @@ void PipelineServer::start(const SendModel& send) {
   }
   std::vector<Compressed> weights;
   for (std::size_t stage = 0; stage < slices_.size(); ++stage) {
-    FloatBuffer part(crew_.layout_of(static_cast<std::int64_t>(stage)).size());
+    FloatBuffer part(group_.layout_of(static_cast<std::int64_t>(stage)).size());
     for (const Slice& slice : slices_[stage])
       std::copy_n(model->values.data() + slice.in_model, slice.size, part.data() + slice.in_stage);
     weights.push_back(as_they_are(SharedFloats::of(std::move(part))));
   }
   for (const ClientId pipeline : send.clients) {
-    const std::uint64_t bytes = crew_.train(pipeline, send.round, send.terms, send.since, weights);
+    const std::uint64_t bytes = group_.train(pipeline, send.round, send.terms, send.since, weights);
     if (!send.again) keeper_.count_down(bytes);  // a resumed run has counted them
   }
 }
@@ -97,9 +97,9 @@ CompressedUpdate PipelineServer::join(const PipelineOutcome& outcome) const {
   for (std::size_t stage = 0; stage < slices_.size(); ++stage) {
     if (!parts_[stage]) continue;
     const auto number = static_cast<std::int64_t>(stage);
-    part.resize(crew_.layout_of(number).size());
+    part.resize(group_.layout_of(number).size());
     if (auto read = parts_[stage]->decompress(outcome.updates[stage], part); !read)
-      reject(crew_.plan(), {.from = crew_.plan().node(outcome.info.client, number)}, read.fault().reason);
+      reject(group_.plan(), {.from = group_.plan().node(outcome.info.client, number)}, read.fault().reason);
     for (const Slice& slice : slices_[stage])
       std::copy_n(part.data() + slice.in_stage, slice.size, whole.data() + slice.in_model);
   }

@@ -20,8 +20,8 @@ Options with_plain_updates(Options options);
 // Drives a coordinator whose clients are pipelines.
 class PipelineServer {
  public:
-  // All references outlive it. The crew is set up, and the coordinator has with_plain_updates(options).
-  PipelineServer(const Options& options, Crew& crew, Coordinator& coordinator, RunKeeper& keeper);
+  // All references outlive it. The group is set up, and the coordinator has with_plain_updates(options).
+  PipelineServer(const Options& options, StageGroup& group, Coordinator& coordinator, RunKeeper& keeper);
 
   // Returns the reason for the end. Throws RunError if the run has failed.
   std::string run(const std::function<bool()>& stop_requested);
@@ -31,7 +31,7 @@ class PipelineServer {
   void start(const SendModel& send);
   CompressedUpdate join(const PipelineOutcome& outcome) const;
 
-  Crew& crew_;
+  StageGroup& group_;
   Coordinator& coordinator_;
   RunKeeper& keeper_;
   std::size_t floats_;

@@ -96,7 +96,7 @@ std::vector<Node> PipelinePlan::neighbours(Node node) const {
 }
 
 std::string PipelinePlan::name_of(Node node) const {
-  if (node == conductor()) return "the server";
+  if (node == leader()) return "the server";
   return "stage " + std::to_string(stage_of(node)) +
          (pipelines > 1 ? " of pipeline " + std::to_string(pipeline_of(node)) : "");
 }

@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-// One stage of one pipeline: pipeline * stages + stage. The conductor has the number after the last one.
+// One stage of one pipeline: pipeline * stages + stage. The leader has the number after the last one.
 using Node = ClientId;
 
 MethodGroup schedule_descriptions();
@@ -27,7 +27,7 @@ struct PipelinePlan {
   explicit PipelinePlan(const Options& options);
 
   Node nodes() const noexcept { return pipelines * stages; }
-  Node conductor() const noexcept { return nodes(); }
+  Node leader() const noexcept { return nodes(); }
   Node node(ClientId pipeline, std::int64_t stage) const noexcept { return pipeline * stages + stage; }
   ClientId pipeline_of(Node node) const noexcept { return node / stages; }
   std::int64_t stage_of(Node node) const noexcept { return node % stages; }
@@ -44,7 +44,7 @@ struct PipelinePlan {
 
   std::int64_t stages, pipelines, micro_batches;
   Schedule schedule;
-  // The conductor is a parameter server. Otherwise the weights stay in the stages, and nobody has them all.
+  // The leader is a parameter server. Otherwise the weights stay in the stages, and nobody has them all.
   bool has_server;
   bool sums_gradients;  // in each step; otherwise a ring takes the mean of the weights after each round
   bool weighs_by_examples;

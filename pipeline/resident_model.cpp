@@ -12,20 +12,20 @@ constexpr const char* kVersionSection = "pipeline.version";
 
 }  // namespace
 
-ResidentModel::ResidentModel(const Options& options, const ModelOutline& model, Crew& crew)
+ResidentModel::ResidentModel(const Options& options, const ModelOutline& model, StageGroup& group)
     : options_(options),
-      crew_(crew),
+      group_(group),
       outline_(std::make_shared<Parameters>(
           Parameters{std::make_shared<ParameterLayout>(model.tensors(model.whole())), {}})) {}
 
 void ResidentModel::save(CheckpointWriter& writer) {
   writer.add_pod(kVersionSection, version_);
-  crew_.save(writer);
+  group_.save(writer);
 }
 
 void ResidentModel::restore(const CheckpointReader& reader) {
   version_ = reader.pod<Round>(kVersionSection);
-  if (version_ < 0 || !crew_.restore(reader)) throw FileError("the checkpoint has no stages");
+  if (version_ < 0 || !group_.restore(reader)) throw FileError("the checkpoint has no stages");
 }
 
 std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>& stop_requested) {
@@ -37,7 +37,7 @@ std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>&
     const Commit commit{train_round(keeper)};
     ++version_;
     is_whole_ = true;
-    keeper.count_control(crew_.take_control_bytes());
+    keeper.count_control(group_.take_control_bytes());
     const std::optional<double> accuracy = keeper.commit(commit, *this);
     if (target > 0 && accuracy && *accuracy >= target) return "target_accuracy";
     if (keeper.end() != nullptr) return keeper.end();
@@ -48,12 +48,12 @@ std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>&
 RoundMetrics ResidentModel::train_round(RunKeeper& keeper) {
   RoundMetrics metrics;
   metrics.round = version_ + 1;
-  metrics.clients = crew_.plan().pipelines;
+  metrics.clients = group_.plan().pipelines;
   for (ClientId pipeline = 0; pipeline < metrics.clients; ++pipeline)
-    crew_.train(pipeline, metrics.round, {}, crew_.now());
+    group_.train(pipeline, metrics.round, {}, group_.now());
   std::map<ClientId, UpdateInfo> infos;  // summed in their order, whoever ends first
-  while (crew_.is_at_work()) {
-    const PipelineOutcome outcome = *crew_.next_outcome();
+  while (group_.is_at_work()) {
+    const PipelineOutcome outcome = *group_.next_outcome();
     keeper.count_up(outcome.bytes_up);
     keeper.count_down(outcome.bytes_down);
     infos[outcome.info.client] = outcome.info;
@@ -63,7 +63,7 @@ RoundMetrics ResidentModel::train_round(RunKeeper& keeper) {
     metrics.train_loss += info.train_loss * static_cast<double>(info.samples);
   }
   metrics.train_loss /= static_cast<double>(std::max<std::int64_t>(1, metrics.samples));
-  metrics.time_s = crew_.now();
+  metrics.time_s = group_.now();
   return metrics;
 }
 

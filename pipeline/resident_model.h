@@ -13,14 +13,14 @@ namespace gossamer {
 // A model that stays in the stages of one pipeline, or of a ring of them.
 class ResidentModel final : public VersionedModel {
  public:
-  // `options` and `crew` outlive it.
-  ResidentModel(const Options& options, const ModelOutline& model, Crew& crew);
+  // `options` and `group` outlive it.
+  ResidentModel(const Options& options, const ModelOutline& model, StageGroup& group);
 
   Round version() const noexcept override { return version_; }
   // Has the layout alone.
   const std::shared_ptr<const Parameters>& model() const override { return outline_; }
   // False during a round, and after the loss of a stage.
-  bool can_save() const noexcept override { return is_whole_ && crew_.is_intact(); }
+  bool can_save() const noexcept override { return is_whole_ && group_.is_intact(); }
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;
 
@@ -31,7 +31,7 @@ class ResidentModel final : public VersionedModel {
   RoundMetrics train_round(RunKeeper& keeper);
 
   const Options& options_;
-  Crew& crew_;
+  StageGroup& group_;
   std::shared_ptr<const Parameters> outline_;
   Round version_ = 0;
   bool is_whole_ = true;

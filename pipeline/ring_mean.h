@@ -11,8 +11,8 @@ namespace gossamer {
 // the ring. All get the same bits. It never blocks, so one thread can run many nodes.
 class RingMean {
  public:
-  // `post` and `values` outlive it. `weight` is above 0.
-  RingMean(StagePost& post, Round round, std::span<float> values, double weight);
+  // `inbox` and `values` outlive it. `weight` is above 0.
+  RingMean(StageInbox& inbox, Round round, std::span<float> values, double weight);
 
   // Takes the segments that have arrived. Returns whether `values` has the mean. Throws RunError.
   bool advance();
@@ -23,7 +23,7 @@ class RingMean {
   std::span<float> segment_of(std::int64_t hop) const;
   void send(double weight);
 
-  StagePost& post_;
+  StageInbox& inbox_;
   Round round_;
   std::span<float> values_;
   double weight_;

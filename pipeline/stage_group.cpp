@@ -13,19 +13,19 @@ namespace {
 
 constexpr const char* kCutsSection = "pipeline.cuts";
 
-bool is_result(const Letter& letter) {
-  return letter.subject == Subject::update || letter.subject == Subject::report;
+bool is_result(const StageMessage& message) {
+  return message.subject == Subject::update || message.subject == Subject::report;
 }
 
 }  // namespace
 
-Crew::Crew(const Options& options, const ModelOutline& model, Switchboard& board)
+StageGroup::StageGroup(const Options& options, const ModelOutline& model, StageRouter& router)
     : plan_(options),
       model_(model),
-      board_(board),
-      timeline_{options.text("pipeline.schedule"), "", board.is_virtual() ? "virtual" : "wall", {}} {}
+      router_(router),
+      timeline_{options.text("pipeline.schedule"), "", router.is_virtual() ? "virtual" : "wall", {}} {}
 
-void Crew::set_up(std::vector<BlockRange> stages) {
+void StageGroup::set_up(std::vector<BlockRange> stages) {
   stages_ = std::move(stages);
   timeline_.cuts = cut_names(model_, stages_);
   for (const BlockRange blocks : stages_) layouts_.emplace_back(model_.tensors(blocks));
@@ -39,35 +39,35 @@ void Crew::set_up(std::vector<BlockRange> stages) {
   }
   for (Node node = 0; node < plan_.nodes(); ++node) {
     constexpr std::size_t kMostVectors = 8;
-    const Letter ready = answer(node, Subject::ready);
+    const StageMessage ready = answer(node, Subject::ready);
     if (ready.content.elements > kMostVectors * (layout_of(plan_.stage_of(node)).size() + kChunkFloats))
       reject(plan_, ready, "a state that is far larger than its weights");
     state_floats_.push_back(ready.content.elements);
   }
 }
 
-void Crew::command(Node to, Letter letter) {
-  letter.from = plan_.conductor();
-  if (letter.subject != Subject::train || !plan_.has_server) control_bytes_ += letter.wire_bytes();
-  board_.send(to, std::move(letter));
+void StageGroup::command(Node to, StageMessage message) {
+  message.from = plan_.leader();
+  if (message.subject != Subject::train || !plan_.has_server) control_bytes_ += message.wire_bytes();
+  router_.send(to, std::move(message));
 }
 
-Letter Crew::answer(Node from, Subject subject) {
-  std::deque<Letter>& letters = board_.conductors_letters();
+StageMessage StageGroup::answer(Node from, Subject subject) {
+  std::deque<StageMessage>& messages = router_.leader_inbox();
   for (std::size_t seen = 0;;) {
-    for (; seen < letters.size(); ++seen) {
-      if (letters[seen].from != from || letters[seen].subject != subject) continue;
-      Letter letter = std::move(letters[seen]);
-      letters.erase(letters.begin() + static_cast<std::ptrdiff_t>(seen));
-      control_bytes_ += letter.wire_bytes();
-      return letter;
+    for (; seen < messages.size(); ++seen) {
+      if (messages[seen].from != from || messages[seen].subject != subject) continue;
+      StageMessage message = std::move(messages[seen]);
+      messages.erase(messages.begin() + static_cast<std::ptrdiff_t>(seen));
+      control_bytes_ += message.wire_bytes();
+      return message;
     }
-    if (!board_.turn()) throw std::logic_error("pipeline: a command has no answer");
+    if (!router_.turn()) throw std::logic_error("pipeline: a command has no answer");
   }
 }
 
-std::uint64_t Crew::train(ClientId pipeline, Round round, const WorkTerms& terms, Seconds since,
-                          std::span<const Compressed> weights) {
+std::uint64_t StageGroup::train(ClientId pipeline, Round round, const WorkTerms& terms, Seconds since,
+                                std::span<const Compressed> weights) {
   const auto [entry, is_new] = at_work_.try_emplace(pipeline);
   if (!is_new) throw std::logic_error("pipeline: new work before the end of the last");
   Work& work = entry->second;
@@ -76,51 +76,51 @@ std::uint64_t Crew::train(ClientId pipeline, Round round, const WorkTerms& terms
   std::uint64_t bytes = 0;
   for (std::int64_t stage = 0; stage < plan_.stages; ++stage) {
     const Node node = plan_.node(pipeline, stage);
-    Letter letter{.subject = Subject::train,
-                  .round = round,
-                  .index = terms.model_round > 0 ? terms.model_round : round,
-                  .count = terms.steps,
-                  .sent = since};
+    StageMessage message{.subject = Subject::train,
+                         .round = round,
+                         .index = terms.model_round > 0 ? terms.model_round : round,
+                         .count = terms.steps,
+                         .sent = since};
     work.awaited.emplace(node, Subject::report);
     if (plan_.has_server) {
-      letter.content = weights[static_cast<std::size_t>(stage)];
-      bytes += letter.wire_bytes();
+      message.content = weights[static_cast<std::size_t>(stage)];
+      bytes += message.wire_bytes();
       work.awaited.emplace(node, Subject::update);
     }
-    command(node, std::move(letter));
+    command(node, std::move(message));
   }
   return bytes;
 }
 
 // In virtual time all work is done first, since any of it may end earliest.
-std::optional<Letter> Crew::next_result(const std::function<bool()>& gives_up) {
-  std::deque<Letter>& letters = board_.conductors_letters();
-  while (board_.is_virtual() || letters.empty()) {
+std::optional<StageMessage> StageGroup::next_result(const std::function<bool()>& gives_up) {
+  std::deque<StageMessage>& messages = router_.leader_inbox();
+  while (router_.is_virtual() || messages.empty()) {
     if (gives_up && gives_up()) return std::nullopt;
-    if (!board_.turn()) break;
+    if (!router_.turn()) break;
   }
-  if (letters.empty()) throw std::logic_error("pipeline: all stages wait");
+  if (messages.empty()) throw std::logic_error("pipeline: all stages wait");
   const auto first = std::ranges::min_element(
-      letters, {}, [](const Letter& letter) { return std::tuple(letter.arrives, letter.from); });
-  Letter letter = std::move(*first);
-  letters.erase(first);
-  if (!is_result(letter)) reject(plan_, letter, "an answer without a question");
-  if (board_.is_virtual()) time_ = std::max(time_, letter.arrives);
-  return letter;
+      messages, {}, [](const StageMessage& message) { return std::tuple(message.arrives, message.from); });
+  StageMessage message = std::move(*first);
+  messages.erase(first);
+  if (!is_result(message)) reject(plan_, message, "an answer without a question");
+  if (router_.is_virtual()) time_ = std::max(time_, message.arrives);
+  return message;
 }
 
-std::optional<PipelineOutcome> Crew::next_outcome(const std::function<bool()>& gives_up) {
-  while (const std::optional<Letter> letter = next_result(gives_up)) {
-    const auto work = at_work_.find(plan_.pipeline_of(letter->from));
-    if (work == at_work_.end() || work->second.outcome.info.round != letter->round ||
-        work->second.awaited.erase({letter->from, letter->subject}) == 0)
-      reject(plan_, *letter, "a result out of turn");
+std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool()>& gives_up) {
+  while (const std::optional<StageMessage> message = next_result(gives_up)) {
+    const auto work = at_work_.find(plan_.pipeline_of(message->from));
+    if (work == at_work_.end() || work->second.outcome.info.round != message->round ||
+        work->second.awaited.erase({message->from, message->subject}) == 0)
+      reject(plan_, *message, "a result out of turn");
     PipelineOutcome& outcome = work->second.outcome;
-    if (letter->subject == Subject::report) {
-      note_report(*letter, outcome);
+    if (message->subject == Subject::report) {
+      note_report(*message, outcome);
     } else {
-      outcome.bytes_up += letter->wire_bytes();
-      outcome.updates[static_cast<std::size_t>(plan_.stage_of(letter->from))] = letter->content;
+      outcome.bytes_up += message->wire_bytes();
+      outcome.updates[static_cast<std::size_t>(plan_.stage_of(message->from))] = message->content;
     }
     if (!work->second.awaited.empty()) continue;
     settle_idle_shares(work->first);
@@ -129,20 +129,20 @@ std::optional<PipelineOutcome> Crew::next_outcome(const std::function<bool()>& g
   return std::nullopt;
 }
 
-void Crew::note_report(const Letter& letter, PipelineOutcome& outcome) {
-  auto report = decode_stage_report(letter.content);
-  if (!report) reject(plan_, letter, report.fault().reason);
-  control_bytes_ += letter.wire_bytes();
+void StageGroup::note_report(const StageMessage& message, PipelineOutcome& outcome) {
+  auto report = decode_stage_report(message.content);
+  if (!report) reject(plan_, message, report.fault().reason);
+  control_bytes_ += message.wire_bytes();
   outcome.bytes_up += report.value().totals.bytes_up;
   outcome.bytes_down += report.value().totals.bytes_down;
-  timeline_.rows[static_cast<std::size_t>(letter.from)].report = std::move(report).value();
-  if (!plan_.is_last(letter.from)) return;
-  outcome.info.weight = letter.weight;
-  outcome.info.samples = letter.count;
-  outcome.info.train_loss = letter.loss;
+  timeline_.rows[static_cast<std::size_t>(message.from)].report = std::move(report).value();
+  if (!plan_.is_last(message.from)) return;
+  outcome.info.weight = message.weight;
+  outcome.info.samples = message.count;
+  outcome.info.train_loss = message.loss;
 }
 
-void Crew::settle_idle_shares(ClientId pipeline) {
+void StageGroup::settle_idle_shares(ClientId pipeline) {
   const auto rows =
       std::span(timeline_.rows).subspan(static_cast<std::size_t>(plan_.node(pipeline, 0)), stages_.size());
   Seconds end = 0;
@@ -151,41 +151,41 @@ void Crew::settle_idle_shares(ClientId pipeline) {
   has_trained_ = true;
 }
 
-FloatBuffer Crew::predict(const StageInput& input) {
+FloatBuffer StageGroup::predict(const StageInput& input) {
   const bool has_tokens = !input.tokens.empty();
   command(0, {.subject = Subject::predict,
               .index = has_tokens ? 1 : 0,
               .count = input.examples,
               .content = has_tokens ? pack(input.tokens) : pack(input.floats)});
-  const Letter letter = answer(plan_.stages - 1, Subject::floats);
+  const StageMessage message = answer(plan_.stages - 1, Subject::floats);
   FloatBuffer logits(static_cast<std::size_t>(input.examples) * floats_in(model_.blocks.back().output));
-  if (!unpack(letter.content, std::span(logits))) reject(plan_, letter, "logits of another size");
+  if (!unpack(message.content, std::span(logits))) reject(plan_, message, "logits of another size");
   return logits;
 }
 
-void Crew::get(Node node, StageVector vector, std::size_t offset, std::span<float> into) {
+void StageGroup::get(Node node, StageVector vector, std::size_t offset, std::span<float> into) {
   command(node, {.subject = Subject::get,
                  .index = static_cast<std::int64_t>(vector),
                  .count = static_cast<std::int64_t>(offset),
                  .content = {into.size(), {}}});
-  const Letter letter = answer(node, Subject::floats);
-  if (!unpack(letter.content, into)) reject(plan_, letter, "another number of floats");
+  const StageMessage message = answer(node, Subject::floats);
+  if (!unpack(message.content, into)) reject(plan_, message, "another number of floats");
 }
 
 // Weights go to this stage of all pipelines.
-void Crew::put(Node node, StageVector vector, std::size_t offset, std::span<const float> values) {
-  const Letter letter{.subject = Subject::put,
-                      .index = static_cast<std::int64_t>(vector),
-                      .count = static_cast<std::int64_t>(offset),
-                      .content = pack(values)};
+void StageGroup::put(Node node, StageVector vector, std::size_t offset, std::span<const float> values) {
+  const StageMessage message{.subject = Subject::put,
+                             .index = static_cast<std::int64_t>(vector),
+                             .count = static_cast<std::int64_t>(offset),
+                             .content = pack(values)};
   const Node end = vector == StageVector::values ? plan_.nodes() : node + 1;
   for (; node < end; node += plan_.stages) {
-    command(node, letter);
+    command(node, message);
     answer(node, Subject::ready);
   }
 }
 
-void Crew::gather_weights(const WeightSink& sink) {
+void StageGroup::gather_weights(const WeightSink& sink) {
   FloatBuffer values;
   for (const Chunk& chunk : chunks()) {
     if (chunk.vector != StageVector::values) continue;
@@ -195,7 +195,7 @@ void Crew::gather_weights(const WeightSink& sink) {
   }
 }
 
-void Crew::scatter_weights(StageHost& host) {
+void StageGroup::scatter_weights(StageHost& host) {
   std::unique_ptr<ModelStage> stage;
   for (const Chunk& chunk : chunks()) {
     if (chunk.vector != StageVector::values) continue;
@@ -208,7 +208,7 @@ void Crew::scatter_weights(StageHost& host) {
 }
 
 // All pipelines of a ring have the weights of the first.
-std::vector<Crew::Chunk> Crew::chunks() const {
+std::vector<StageGroup::Chunk> StageGroup::chunks() const {
   std::vector<Chunk> all;
   const auto add = [&](Node node, StageVector vector, const std::string& name, std::size_t floats) {
     for (std::size_t offset = 0; offset < floats; offset += kChunkFloats) {
@@ -224,7 +224,7 @@ std::vector<Crew::Chunk> Crew::chunks() const {
   return all;
 }
 
-void Crew::save(CheckpointWriter& writer) {
+void StageGroup::save(CheckpointWriter& writer) {
   writer.add_text(kCutsSection, timeline_.cuts);
   for (const Chunk& chunk : chunks()) {
     writer.add_stream(chunk.name, chunk.size * sizeof(float),
@@ -236,7 +236,7 @@ void Crew::save(CheckpointWriter& writer) {
   }
 }
 
-bool Crew::restore(const CheckpointReader& reader) {
+bool StageGroup::restore(const CheckpointReader& reader) {
   if (!reader.has(kCutsSection)) return false;
   std::vector<BlockRange> stages =
       cut_at(model_, "the checkpoint's cuts", std::string(reader.text(kCutsSection)));
@@ -251,13 +251,13 @@ bool Crew::restore(const CheckpointReader& reader) {
   return true;
 }
 
-void Crew::start_clock(Seconds offset) {
+void StageGroup::start_clock(Seconds offset) {
   time_ = offset;
   start_ = std::chrono::steady_clock::now();
 }
 
-Seconds Crew::now() const {
-  if (board_.is_virtual()) return time_;
+Seconds StageGroup::now() const {
+  if (router_.is_virtual()) return time_;
   return time_ + std::chrono::duration<double>(std::chrono::steady_clock::now() - start_).count();
 }
 

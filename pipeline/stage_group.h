@@ -21,18 +21,18 @@ struct PipelineOutcome {
   std::vector<Compressed> updates{};  // by stage, if there is a server
 };
 
-// All stages as the conductor sees them. Its calls wait for their answers, and run the nodes of this process
+// All stages as the leader sees them. Its calls wait for their answers, and run the nodes of this process
 // meanwhile. All throw RunError if a stage has failed or is lost.
-class Crew {
+class StageGroup {
  public:
   // All references outlive it.
-  Crew(const Options& options, const ModelOutline& model, Switchboard& board);
+  StageGroup(const Options& options, const ModelOutline& model, StageRouter& router);
 
   // Comes first, once.
   void set_up(std::vector<BlockRange> stages);
   bool is_set_up() const noexcept { return !stages_.empty(); }
   bool is_intact() const noexcept {
-    return std::ssize(state_floats_) == plan_.nodes() && !board_.has_failed();
+    return std::ssize(state_floats_) == plan_.nodes() && !router_.has_failed();
   }
   const PipelinePlan& plan() const noexcept { return plan_; }
   const ParameterLayout& layout_of(std::int64_t stage) const {
@@ -81,18 +81,18 @@ class Crew {
     std::size_t offset, size;
   };
 
-  void command(Node to, Letter letter);
-  Letter answer(Node from, Subject subject);
+  void command(Node to, StageMessage message);
+  StageMessage answer(Node from, Subject subject);
   void get(Node node, StageVector vector, std::size_t offset, std::span<float> into);
   void put(Node node, StageVector vector, std::size_t offset, std::span<const float> values);
-  std::optional<Letter> next_result(const std::function<bool()>& gives_up);
-  void note_report(const Letter& letter, PipelineOutcome& outcome);
+  std::optional<StageMessage> next_result(const std::function<bool()>& gives_up);
+  void note_report(const StageMessage& message, PipelineOutcome& outcome);
   void settle_idle_shares(ClientId pipeline);
   std::vector<Chunk> chunks() const;
 
   const PipelinePlan plan_;
   const ModelOutline& model_;
-  Switchboard& board_;
+  StageRouter& router_;
   std::vector<BlockRange> stages_;
   std::vector<ParameterLayout> layouts_;
   std::vector<std::size_t> state_floats_;  // by node

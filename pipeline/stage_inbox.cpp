@@ -5,41 +5,41 @@
 
 namespace gossamer {
 
-StagePost::StagePost(const PipelinePlan& run, Node node, bool is_virtual, Send send)
+StageInbox::StageInbox(const PipelinePlan& run, Node node, bool is_virtual, Send send)
     : plan(run), self(node), is_virtual_(is_virtual), send_(std::move(send)) {}
 
-void StagePost::deliver(Letter letter) {
+void StageInbox::deliver(StageMessage message) {
   constexpr std::size_t kMostWaiting = 1 << 16;
-  if (!is_expected(plan, letter, self))
-    reject(plan, letter, "a message that is not for " + plan.name_of(self));
-  std::deque<Letter>& queue = queues_[place_of(letter.subject)];
-  if (queue.size() >= kMostWaiting) reject(plan, letter, "far more messages than the schedule has");
-  queue.push_back(std::move(letter));
+  if (!is_expected(plan, message, self))
+    reject(plan, message, "a message that is not for " + plan.name_of(self));
+  std::deque<StageMessage>& queue = queues_[place_of(message.subject)];
+  if (queue.size() >= kMostWaiting) reject(plan, message, "far more messages than the schedule has");
+  queue.push_back(std::move(message));
 }
 
-Letter StagePost::take(Subject subject) {
-  std::deque<Letter>& queue = queues_[place_of(subject)];
-  Letter letter = std::move(queue.front());
+StageMessage StageInbox::take(Subject subject) {
+  std::deque<StageMessage>& queue = queues_[place_of(subject)];
+  StageMessage message = std::move(queue.front());
   queue.pop_front();
-  virtual_now_ = std::max(virtual_now_, letter.arrives);
-  return letter;
+  virtual_now_ = std::max(virtual_now_, message.arrives);
+  return message;
 }
 
-std::optional<Letter> StagePost::take_command() {
+std::optional<StageMessage> StageInbox::take_command() {
   if (!has(Subject::train)) return std::nullopt;
-  Letter letter = take(Subject::train);
+  StageMessage message = take(Subject::train);
   // A resumed run repeats work that began before its checkpoint.
-  if (letter.subject == Subject::train) virtual_now_ = letter.arrives;
-  return letter;
+  if (message.subject == Subject::train) virtual_now_ = message.arrives;
+  return message;
 }
 
-void StagePost::send(Node to, Letter letter) {
-  letter.from = self;
-  letter.sent = virtual_now_;
-  send_(to, std::move(letter));
+void StageInbox::send(Node to, StageMessage message) {
+  message.from = self;
+  message.sent = virtual_now_;
+  send_(to, std::move(message));
 }
 
-Seconds StagePost::now() const {
+Seconds StageInbox::now() const {
   if (is_virtual_) return virtual_now_;
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - start_).count();
 }

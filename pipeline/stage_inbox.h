@@ -10,22 +10,22 @@
 
 namespace gossamer {
 
-// A node's letters, and its clock. In virtual time the clock moves by pass(), and to the arrival of each
-// letter that is taken, so no result depends on the order in which nodes run.
-class StagePost {
+// A node's messages, and its clock. In virtual time the clock moves by pass(), and to the arrival of each
+// message that is taken, so no result depends on the order in which nodes run.
+class StageInbox {
  public:
-  using Send = std::function<void(Node to, Letter letter)>;
-  StagePost(const PipelinePlan& run, Node node, bool is_virtual, Send send);
+  using Send = std::function<void(Node to, StageMessage message)>;
+  StageInbox(const PipelinePlan& run, Node node, bool is_virtual, Send send);
 
-  // Throws RunError for a letter that this node does not expect.
-  void deliver(Letter letter);
+  // Throws RunError for a message that this node does not expect.
+  void deliver(StageMessage message);
   bool has(Subject subject) const { return !queue_of(subject).empty(); }
-  // The oldest letter of that subject, which has() one.
-  Letter take(Subject subject);
-  // The oldest letter of the conductor, or a prediction.
-  std::optional<Letter> take_command();
+  // The oldest message of that subject, which has() one.
+  StageMessage take(Subject subject);
+  // The oldest message of the leader, or a prediction.
+  std::optional<StageMessage> take_command();
   // Sets `from` and `sent`.
-  void send(Node to, Letter letter);
+  void send(Node to, StageMessage message);
 
   Seconds now() const;
   void pass(Seconds modelled) noexcept { virtual_now_ += modelled; }
@@ -38,13 +38,13 @@ class StagePost {
   static std::size_t place_of(Subject subject) noexcept {
     return subject <= Subject::predict ? 0 : static_cast<std::size_t>(subject);
   }
-  const std::deque<Letter>& queue_of(Subject subject) const { return queues_[place_of(subject)]; }
+  const std::deque<StageMessage>& queue_of(Subject subject) const { return queues_[place_of(subject)]; }
 
   bool is_virtual_;
   Send send_;
   Seconds virtual_now_ = 0;
   std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
-  std::array<std::deque<Letter>, kSubjects> queues_;
+  std::array<std::deque<StageMessage>, kSubjects> queues_;
 };
 
 }  // namespace gossamer

@@ -13,17 +13,17 @@
 namespace gossamer {
 
 StageNode::StageNode(const Options& options, StageHost& host, Node self, const VirtualStages* virtual_time,
-                     StagePost::Send send)
+                     StageInbox::Send send)
     : options_(options),
       host_(host),
       virtual_time_(virtual_time),
-      post_(PipelinePlan(options), self, virtual_time != nullptr, std::move(send)),
+      inbox_(PipelinePlan(options), self, virtual_time != nullptr, std::move(send)),
       rates_(options),
       keeps_optimizer_(keeps_momentum(options)) {}
 
 bool StageNode::advance() {
   const auto named = [&](std::string_view reason) {
-    return RunError(post_.plan.name_of(post_.self) + (work_ ? ", round " + std::to_string(round_) : "") +
+    return RunError(inbox_.plan.name_of(inbox_.self) + (work_ ? ", round " + std::to_string(round_) : "") +
                     ": " + std::string(reason.substr(0, reason.find('\n'))));
   };
   try {
@@ -45,31 +45,31 @@ bool StageNode::step() {
     if (progress == StageRound::Progress::done) end_round();
     return progress != StageRound::Progress::waits;
   }
-  const std::optional<Letter> command = post_.take_command();
-  if (command) obey(*command);
+  const std::optional<StageMessage> command = inbox_.take_command();
+  if (command) execute(*command);
   return command.has_value();
 }
 
-void StageNode::obey(const Letter& command) {
-  if (tools_.has_value() == (command.subject == Subject::set_up))
-    reject(post_.plan, command, "a command out of turn");
+void StageNode::execute(const StageMessage& command) {
+  if (context_.has_value() == (command.subject == Subject::set_up))
+    reject(inbox_.plan, command, "a command out of turn");
   if (command.subject == Subject::set_up) return set_up(command);
   if (command.subject == Subject::train) return begin_round(command);
   if (command.subject == Subject::predict) return predict(command);
   copy(command);
 }
 
-void StageNode::set_up(const Letter& command) {
-  const PipelinePlan& plan = post_.plan;
+void StageNode::set_up(const StageMessage& command) {
+  const PipelinePlan& plan = inbox_.plan;
   const ModelOutline& model = host_.outline();
   std::array<std::uint64_t, 2> bounds{};
   if (!unpack(command.content, std::span<std::uint64_t>(bounds)) || bounds[0] >= bounds[1] ||
-      bounds[1] > model.blocks.size() || (bounds[0] == 0) != plan.is_first(post_.self) ||
-      (bounds[1] == model.blocks.size()) != plan.is_last(post_.self))
+      bounds[1] > model.blocks.size() || (bounds[0] == 0) != plan.is_first(inbox_.self) ||
+      (bounds[1] == model.blocks.size()) != plan.is_last(inbox_.self))
     reject(plan, command, "blocks that are not a stage of this model");
   const BlockRange blocks{bounds[0], bounds[1]};
-  const ClientId pipeline = plan.pipeline_of(post_.self);
-  auto source = plan.is_first(post_.self) ? host_.make_source(pipeline) : nullptr;
+  const ClientId pipeline = plan.pipeline_of(inbox_.self);
+  auto source = plan.is_first(inbox_.self) ? host_.make_source(pipeline) : nullptr;
   if (source && source->examples() < smallest_micro_batch(model))
     throw RunError("its data has " + std::to_string(source->examples()) + " examples, too few to train on");
   auto stage = host_.make_stage(pipeline, blocks);
@@ -83,37 +83,37 @@ void StageNode::set_up(const Letter& command) {
   const auto codec = [&](const char* key) {
     return CutCodec(options_, options_.text(key), options_.real("pipeline.density"));
   };
-  tools_.emplace(StageTools{static_cast<std::uint64_t>(options_.integer("run.seed")),
-                            smallest_micro_batch(model), blocks, std::move(stage), std::move(source),
-                            std::move(optimizer), codec("pipeline.compression"),
-                            codec("pipeline.gradient_compression"), virtual_time_});
-  say_ready();
+  context_.emplace(StageContext{static_cast<std::uint64_t>(options_.integer("run.seed")),
+                                smallest_micro_batch(model), blocks, std::move(stage), std::move(source),
+                                std::move(optimizer), codec("pipeline.compression"),
+                                codec("pipeline.gradient_compression"), virtual_time_});
+  send_ready();
 }
 
-void StageNode::say_ready() {
+void StageNode::send_ready() {
   std::size_t state = 0;
   for (const std::span<float> part : parts_of(StageVector::state)) state += part.size();
-  post_.send(post_.plan.conductor(), {.subject = Subject::ready, .content = {state, {}}});
+  inbox_.send(inbox_.plan.leader(), {.subject = Subject::ready, .content = {state, {}}});
 }
 
 std::vector<std::span<float>> StageNode::parts_of(StageVector vector) {
-  if (vector == StageVector::values) return {tools_->stage->values()};
+  if (vector == StageVector::values) return {context_->stage->values()};
   std::vector<std::span<float>> parts;
   if (keeps_optimizer_) {
-    parts = tools_->optimizer->moments();
+    parts = context_->optimizer->moments();
     parts.emplace_back(&optimizer_steps_, 1);
   }
   parts.emplace_back(residual_);
   return parts;
 }
 
-void StageNode::copy(const Letter& command) {
+void StageNode::copy(const StageMessage& command) {
   const bool puts = command.subject == Subject::put;
   if (command.index > static_cast<std::int64_t>(StageVector::state) ||
       command.content.elements > kChunkFloats)
-    reject(post_.plan, command, "an invalid range of floats");
+    reject(inbox_.plan, command, "an invalid range of floats");
   FloatBuffer chunk(command.content.elements);
-  if (puts && !unpack(command.content, std::span(chunk))) reject(post_.plan, command, "too few floats");
+  if (puts && !unpack(command.content, std::span(chunk))) reject(inbox_.plan, command, "too few floats");
   std::span<float> left = chunk;
   auto skipped = static_cast<std::size_t>(command.count);
   for (std::span<float> part : parts_of(static_cast<StageVector>(command.index))) {
@@ -123,63 +123,64 @@ void StageNode::copy(const Letter& command) {
     std::ranges::copy(puts ? left.first(part.size()) : part, puts ? part.begin() : left.begin());
     left = left.subspan(part.size());
   }
-  if (!left.empty()) reject(post_.plan, command, "a range beyond its floats");
-  if (puts) return say_ready();
-  post_.send(post_.plan.conductor(),
-             {.subject = Subject::floats, .content = as_they_are(SharedFloats::of(std::move(chunk)))});
+  if (!left.empty()) reject(inbox_.plan, command, "a range beyond its floats");
+  if (puts) return send_ready();
+  inbox_.send(inbox_.plan.leader(),
+              {.subject = Subject::floats, .content = as_they_are(SharedFloats::of(std::move(chunk)))});
 }
 
-void StageNode::predict(const Letter& command) {
-  const PipelinePlan& plan = post_.plan;
-  ModelStage& stage = *tools_->stage;
+void StageNode::predict(const StageMessage& command) {
+  const PipelinePlan& plan = inbox_.plan;
+  ModelStage& stage = *context_->stage;
   if (command.count < 1 || command.count > kLargestMicroBatch) reject(plan, command, "too many examples");
   const std::size_t size = static_cast<std::size_t>(command.count) * floats_in(stage.shape().input);
   std::vector<float> floats;
   std::vector<std::int64_t> tokens;
-  const bool has_tokens = plan.is_first(post_.self) && command.index == 1;
+  const bool has_tokens = plan.is_first(inbox_.self) && command.index == 1;
   if (!(has_tokens ? unpack_all(command.content, tokens) : unpack_all(command.content, floats)) ||
       floats.size() + tokens.size() != size)
     reject(plan, command, "examples of another size");
-  const bool is_last = plan.is_last(post_.self);
-  post_.send(is_last ? plan.conductor() : post_.self + 1,
-             {.subject = is_last ? Subject::floats : Subject::predict,
-              .count = command.count,
-              .content = pack(stage.evaluate({command.count, floats, tokens}))});
+  const bool is_last = plan.is_last(inbox_.self);
+  inbox_.send(is_last ? plan.leader() : inbox_.self + 1,
+              {.subject = is_last ? Subject::floats : Subject::predict,
+               .count = command.count,
+               .content = pack(stage.evaluate({command.count, floats, tokens}))});
 }
 
-void StageNode::begin_round(const Letter& command) {
-  if (post_.plan.has_server) {
-    const std::span<float> values = tools_->stage->values();
-    if (!unpack(command.content, values)) reject(post_.plan, command, "weights of another size");
+void StageNode::begin_round(const StageMessage& command) {
+  if (inbox_.plan.has_server) {
+    const std::span<float> values = context_->stage->values();
+    if (!unpack(command.content, values)) reject(inbox_.plan, command, "weights of another size");
     received_.assign(values.begin(), values.end());
   }
   round_ = command.round;
   rate_round_ = std::max<Round>(1, command.index);
-  ClientOptimizer& optimizer = *tools_->optimizer;
+  ClientOptimizer& optimizer = *context_->optimizer;
   if (keeps_optimizer_) {
-    if (!(optimizer_steps_ >= 0 && optimizer_steps_ < 1e18F)) reject(post_.plan, command, "an invalid state");
+    if (!(optimizer_steps_ >= 0 && optimizer_steps_ < 1e18F))
+      reject(inbox_.plan, command, "an invalid state");
     optimizer.set_steps(static_cast<std::int64_t>(optimizer_steps_));
   } else {
     optimizer.reset();
   }
   if (!rates_.is_constant()) optimizer.set_rate(rates_.at(rate_round_));
-  work_.emplace(post_, *tools_, command);
+  work_.emplace(inbox_, *context_, command);
 }
 
 void StageNode::end_round() {
-  Letter report = work_->report();
-  optimizer_steps_ = static_cast<float>(tools_->optimizer->steps());
-  if (post_.plan.has_server) {
-    Letter update{.subject = Subject::update, .round = round_};
+  StageMessage report = work_->report();
+  optimizer_steps_ = static_cast<float>(context_->optimizer->steps());
+  if (inbox_.plan.has_server) {
+    StageMessage update{.subject = Subject::update, .round = round_};
     if (up_) {
-      std::ranges::transform(tools_->stage->values(), received_, received_.begin(), std::minus<>());
-      Rng rng(tools_->seed, Purpose::compression, static_cast<std::uint64_t>(post_.self),
+      std::ranges::transform(context_->stage->values(), received_, received_.begin(), std::minus<>());
+      Rng rng(context_->seed, Purpose::compression, static_cast<std::uint64_t>(inbox_.self),
               static_cast<std::uint64_t>(round_));
       update.content = up_->compress(SharedFloats::of(std::move(received_)), residual_, {rate_round_}, rng);
     }
-    post_.send(post_.plan.conductor(), std::move(update));
+    inbox_.send(inbox_.plan.leader(), std::move(update));
   }
-  post_.send(post_.plan.conductor(), std::move(report));
+  inbox_.send(inbox_.plan.leader(), std::move(report));
   work_.reset();
 }
 

@@ -9,36 +9,36 @@
 
 namespace gossamer {
 
-// One stage of one pipeline: it carries out its conductor's commands. It has no I/O and never blocks.
+// One stage of one pipeline: it carries out its leader's commands. It has no I/O and never blocks.
 class StageNode {
  public:
   // `options`, `host` and `virtual_time` (null on the wall clock) outlive it.
   StageNode(const Options& options, StageHost& host, Node self, const VirtualStages* virtual_time,
-            StagePost::Send send);
+            StageInbox::Send send);
 
-  // Throws RunError for a letter that it does not expect.
-  void deliver(Letter letter) { post_.deliver(std::move(letter)); }
-  // Makes one step. Returns false if it waits for a letter. Throws RunError with the stage's name.
+  // Throws RunError for a message that it does not expect.
+  void deliver(StageMessage message) { inbox_.deliver(std::move(message)); }
+  // Makes one step. Returns false if it waits for a message. Throws RunError with the stage's name.
   bool advance();
 
  private:
   bool step();
-  void obey(const Letter& command);
-  void set_up(const Letter& command);
-  void copy(const Letter& command);
-  void predict(const Letter& command);
-  void begin_round(const Letter& command);
+  void execute(const StageMessage& command);
+  void set_up(const StageMessage& command);
+  void copy(const StageMessage& command);
+  void predict(const StageMessage& command);
+  void begin_round(const StageMessage& command);
   void end_round();
   std::vector<std::span<float>> parts_of(StageVector vector);
-  void say_ready();
+  void send_ready();
 
   const Options& options_;
   StageHost& host_;
   const VirtualStages* virtual_time_;
-  StagePost post_;
+  StageInbox inbox_;
   LearningRate rates_;
   const bool keeps_optimizer_;
-  std::optional<StageTools> tools_;
+  std::optional<StageContext> context_;
   std::optional<StageRound> work_;
   Round round_ = 0, rate_round_ = 0;
   float optimizer_steps_ = 0;  // as a part of the state

@@ -24,17 +24,17 @@ constexpr std::int64_t kLargestBatch = 1 << 25;
 
 }  // namespace
 
-StageRound::StageRound(StagePost& post, StageTools& tools, const Letter& command)
-    : post_(post),
-      tools_(tools),
-      stage_(*tools.stage),
+StageRound::StageRound(StageInbox& inbox, StageContext& context, const StageMessage& command)
+    : inbox_(inbox),
+      context_(context),
+      stage_(*context.stage),
       round_(command.round),
       asked_steps_(command.count),
-      origin_(tools.virtual_time != nullptr ? command.sent : post.now()),
-      rounding_(tools.seed, Purpose::compression, kCutStreams + static_cast<std::uint64_t>(post.self),
+      origin_(context.virtual_time != nullptr ? command.sent : inbox.now()),
+      rounding_(context.seed, Purpose::compression, kCutStreams + static_cast<std::uint64_t>(inbox.self),
                 static_cast<std::uint64_t>(round_)) {
-  stage_.set_randomness(Rng(tools.seed, Purpose::dropout,
-                            static_cast<std::uint64_t>(post.plan.pipeline_of(post.self)),
+  stage_.set_randomness(Rng(context.seed, Purpose::dropout,
+                            static_cast<std::uint64_t>(inbox.plan.pipeline_of(inbox.self)),
                             static_cast<std::uint64_t>(round_)));
 }
 
@@ -49,33 +49,33 @@ StageRound::Progress StageRound::advance() {
 
 bool StageRound::learn_batches() {
   std::vector<std::int64_t> sizes;
-  if (tools_.source) {
-    sizes = tools_.source->begin(round_, asked_steps_);
-    examples_ = static_cast<double>(tools_.source->examples());
+  if (context_.source) {
+    sizes = context_.source->begin(round_, asked_steps_);
+    examples_ = static_cast<double>(context_.source->examples());
   } else {
-    if (!post_.has(Subject::batches)) return false;
-    const Letter letter = take(Subject::batches, 0);
+    if (!inbox_.has(Subject::batches)) return false;
+    const StageMessage message = take(Subject::batches, 0);
     const auto is_size = [](std::int64_t size) { return size > 0 && size <= kLargestBatch; };
-    if (!unpack_all(letter.content, sizes) || !std::ranges::all_of(sizes, is_size) || letter.weight < 1)
-      reject(post_.plan, letter, "invalid sizes of batches");
-    examples_ = letter.weight;
+    if (!unpack_all(message.content, sizes) || !std::ranges::all_of(sizes, is_size) || message.weight < 1)
+      reject(inbox_.plan, message, "invalid sizes of batches");
+    examples_ = message.weight;
   }
-  if (!post_.plan.is_last(post_.self)) {
-    post_.send(post_.self + 1, {.subject = Subject::batches,
-                                .round = round_,
-                                .weight = examples_,
-                                .content = pack<std::int64_t>(sizes)});
+  if (!inbox_.plan.is_last(inbox_.self)) {
+    inbox_.send(inbox_.self + 1, {.subject = Subject::batches,
+                                  .round = round_,
+                                  .weight = examples_,
+                                  .content = pack<std::int64_t>(sizes)});
   }
-  if (tools_.virtual_time != nullptr) {
-    example_seconds_ = tools_.virtual_time->example_seconds(post_.self, tools_.blocks, round_,
-                                                            static_cast<std::int64_t>(examples_));
+  if (context_.virtual_time != nullptr) {
+    example_seconds_ = context_.virtual_time->example_seconds(inbox_.self, context_.blocks, round_,
+                                                              static_cast<std::int64_t>(examples_));
   }
   batches_.emplace(sizes.begin(), sizes.end());
   return true;
 }
 
 void StageRound::plan_next_flush() {
-  const PipelinePlan& plan = post_.plan;
+  const PipelinePlan& plan = inbox_.plan;
   first_ += std::ssize(pieces_);
   pieces_.clear();
   if (plan.schedule == Schedule::pipedream) {
@@ -84,11 +84,11 @@ void StageRound::plan_next_flush() {
   } else {
     const std::int64_t batch = batches_->front();
     batches_->pop_front();
-    for (const std::int64_t size : cut_batch(batch, plan.micro_batches, tools_.smallest_micro_batch))
+    for (const std::int64_t size : cut_batch(batch, plan.micro_batches, context_.smallest_micro_batch))
       pieces_.push_back({size, batch, pieces_.empty()});
   }
   for (StageStep step :
-       steps_between_flushes(plan.schedule, plan.stage_of(post_.self), plan.stages, std::ssize(pieces_))) {
+       steps_between_flushes(plan.schedule, plan.stage_of(inbox_.self), plan.stages, std::ssize(pieces_))) {
     step.micro_batch += first_;
     steps_.push_back(step);
   }
@@ -96,18 +96,18 @@ void StageRound::plan_next_flush() {
 
 StageRound::Progress StageRound::follow(const StageStep& step) {
   using Kind = StageStep::Kind;
-  const PipelinePlan& plan = post_.plan;
+  const PipelinePlan& plan = inbox_.plan;
   const Piece& work = piece(step.micro_batch);
   // Labels are sent in front of their activation.
-  if (step.kind == Kind::forward && !plan.is_first(post_.self) && !post_.has(Subject::activation))
+  if (step.kind == Kind::forward && !plan.is_first(inbox_.self) && !inbox_.has(Subject::activation))
     return Progress::waits;
-  if (step.kind == Kind::backward && !plan.is_last(post_.self) && !post_.has(Subject::gradient))
+  if (step.kind == Kind::backward && !plan.is_last(inbox_.self) && !inbox_.has(Subject::gradient))
     return Progress::waits;
   if (step.kind == Kind::update && plan.sums_gradients &&
       !take_mean(stage_.gradient(), static_cast<double>(work.batch_examples)))
     return Progress::waits;
 
-  const Seconds before = post_.now();
+  const Seconds before = inbox_.now();
   Seconds modelled = 0;
   if (step.kind == Kind::update) {
     update();
@@ -118,7 +118,7 @@ StageRound::Progress StageRound::follow(const StageStep& step) {
     is_forward ? forward(step.micro_batch, modelled) : backward(step.micro_batch, modelled);
   }
   // In virtual time the step has also waited for its input.
-  const Seconds end = post_.now(), busy = tools_.virtual_time != nullptr ? modelled : end - before;
+  const Seconds end = inbox_.now(), busy = context_.virtual_time != nullptr ? modelled : end - before;
   report_.totals.busy += busy;
   if (report_.spans.size() < StageReport::kMostSpans && busy > 0) {
     report_.spans.push_back({static_cast<std::int32_t>(step.kind),
@@ -131,26 +131,26 @@ StageRound::Progress StageRound::follow(const StageStep& step) {
 
 void StageRound::forward(std::int64_t number, Seconds modelled) {
   const Piece& work = piece(number);
-  const bool is_last = post_.plan.is_last(post_.self);
+  const bool is_last = inbox_.plan.is_last(inbox_.self);
   LabelledInput batch;
   SharedFloats received;
-  if (tools_.source) {
-    batch = tools_.source->next(work.examples);
+  if (context_.source) {
+    batch = context_.source->next(work.examples);
   } else {
-    const Letter activation = take(Subject::activation, number);
-    if (!post_.has(Subject::labels) || !unpack_all(take(Subject::labels, number).content, labels_))
-      reject(post_.plan, activation, "an activation without labels");
-    received = floats_of(activation, tools_.activations,
+    const StageMessage activation = take(Subject::activation, number);
+    if (!inbox_.has(Subject::labels) || !unpack_all(take(Subject::labels, number).content, labels_))
+      reject(inbox_.plan, activation, "an activation without labels");
+    received = floats_of(activation, context_.activations,
                          static_cast<std::size_t>(work.examples) * floats_in(stage_.shape().input));
     batch = {{work.examples, received.values}, labels_};
   }
   if (!is_last) send(Subject::labels, number, pack(batch.labels));
   MicroBatch micro_batch{static_cast<std::uint64_t>(number), work.begins_batch ? work.batch_examples : 0};
-  if (post_.plan.schedule == Schedule::pipedream && !is_last) micro_batch.stash_version = updates_;
+  if (inbox_.plan.schedule == Schedule::pipedream && !is_last) micro_batch.stash_version = updates_;
   const std::span<const float> output = stage_.forward(micro_batch, batch.input);
-  post_.pass(modelled);
+  inbox_.pass(modelled);
   samples_ += work.examples;
-  if (!is_last) return send(Subject::activation, number, tools_.activations.encode(output, rounding_));
+  if (!is_last) return send(Subject::activation, number, context_.activations.encode(output, rounding_));
   const float share = static_cast<float>(work.examples) / static_cast<float>(work.batch_examples);
   const float loss = stage_.loss(micro_batch.id, batch.labels, share);
   if (!std::isfinite(loss)) stop_diverged("the loss");
@@ -158,27 +158,27 @@ void StageRound::forward(std::int64_t number, Seconds modelled) {
 }
 
 void StageRound::backward(std::int64_t number, Seconds modelled) {
-  SharedFloats of_output;
-  if (!post_.plan.is_last(post_.self)) {
-    of_output =
-        floats_of(take(Subject::gradient, number), tools_.gradients,
+  SharedFloats grad_output;
+  if (!inbox_.plan.is_last(inbox_.self)) {
+    grad_output =
+        floats_of(take(Subject::gradient, number), context_.gradients,
                   static_cast<std::size_t>(piece(number).examples) * floats_in(stage_.shape().output));
   }
-  const std::span<const float> of_input =
-      stage_.backward(static_cast<std::uint64_t>(number), of_output.values);
-  post_.pass(modelled);
-  if (!post_.plan.is_first(post_.self))
-    send(Subject::gradient, number, tools_.gradients.encode(of_input, rounding_));
+  const std::span<const float> grad_input =
+      stage_.backward(static_cast<std::uint64_t>(number), grad_output.values);
+  inbox_.pass(modelled);
+  if (!inbox_.plan.is_first(inbox_.self))
+    send(Subject::gradient, number, context_.gradients.encode(grad_input, rounding_));
 }
 
 void StageRound::update() {
   const std::span<const float> gradient = stage_.gradient();
-  tools_.optimizer->begin_step();
+  context_.optimizer->begin_step();
   std::size_t begin = 0;
   const auto step_until = [&](std::size_t end) {
     if (begin == end) return;
-    tools_.optimizer->step(stage_.values().subspan(begin, end - begin), gradient.subspan(begin, end - begin),
-                           begin);
+    context_.optimizer->step(stage_.values().subspan(begin, end - begin),
+                             gradient.subspan(begin, end - begin), begin);
   };
   for (const TensorSpec& tensor : stage_.layout()->tensors()) {
     if (tensor.role != TensorRole::parameter) break;
@@ -192,8 +192,8 @@ void StageRound::update() {
 }
 
 bool StageRound::take_mean(std::span<float> values, double weight) {
-  if (!post_.plan.has_ring() || values.empty()) return true;
-  if (!mean_) mean_.emplace(post_, round_, values, weight);
+  if (!inbox_.plan.has_ring() || values.empty()) return true;
+  if (!mean_) mean_.emplace(inbox_, round_, values, weight);
   if (!mean_->advance()) return false;
   report_.totals.bytes_up += mean_->sent_bytes();
   mean_.reset();
@@ -202,7 +202,7 @@ bool StageRound::take_mean(std::span<float> values, double weight) {
 
 // Frozen tensors lie between parameters and buffers, and keep their bits.
 bool StageRound::mix_weights() {
-  const PipelinePlan& plan = post_.plan;
+  const PipelinePlan& plan = inbox_.plan;
   const ParameterLayout& layout = *stage_.layout();
   const double weight = plan.weighs_by_examples && !plan.sums_gradients ? examples_ : 1;
   has_mixed_parameters_ = has_mixed_parameters_ || plan.sums_gradients ||
@@ -212,28 +212,29 @@ bool StageRound::mix_weights() {
   return buffer == layout.tensors().end() || take_mean(stage_.values().subspan(buffer->offset), weight);
 }
 
-Letter StageRound::take(Subject subject, std::int64_t number) {
-  Letter letter = post_.take(subject);
-  if (letter.round != round_ || letter.index != number) reject(post_.plan, letter, "a message out of turn");
-  return letter;
+StageMessage StageRound::take(Subject subject, std::int64_t number) {
+  StageMessage message = inbox_.take(subject);
+  if (message.round != round_ || message.index != number)
+    reject(inbox_.plan, message, "a message out of turn");
+  return message;
 }
 
-SharedFloats StageRound::floats_of(const Letter& letter, CutCodec& codec, std::size_t floats) const {
-  if (letter.content.elements != floats) reject(post_.plan, letter, "a micro-batch of another size");
-  auto values = codec.decode(letter.content, floats);
-  if (!values) reject(post_.plan, letter, values.fault().reason);
+SharedFloats StageRound::floats_of(const StageMessage& message, CutCodec& codec, std::size_t floats) const {
+  if (message.content.elements != floats) reject(inbox_.plan, message, "a micro-batch of another size");
+  auto values = codec.decode(message.content, floats);
+  if (!values) reject(inbox_.plan, message, values.fault().reason);
   return std::move(values).value();
 }
 
 void StageRound::send(Subject subject, std::int64_t number, Compressed content) {
   const bool goes_back = subject == Subject::gradient;
-  Letter letter{.subject = subject, .round = round_, .index = number, .content = std::move(content)};
-  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += letter.wire_bytes();
-  post_.send(post_.self + (goes_back ? -1 : 1), std::move(letter));
+  StageMessage message{.subject = subject, .round = round_, .index = number, .content = std::move(content)};
+  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += message.wire_bytes();
+  inbox_.send(inbox_.self + (goes_back ? -1 : 1), std::move(message));
 }
 
-Letter StageRound::report() {
-  report_.totals.end = post_.now() - origin_;
+StageMessage StageRound::report() {
+  report_.totals.end = inbox_.now() - origin_;
   report_.totals.peak_rss_mb = peak_rss_mb();
   return {.subject = Subject::report,
           .round = round_,

@@ -15,7 +15,7 @@
 namespace gossamer {
 
 // The parts of a node that outlast its rounds.
-struct StageTools {
+struct StageContext {
   std::uint64_t seed;
   std::int64_t smallest_micro_batch;
   BlockRange blocks;
@@ -31,13 +31,13 @@ class StageRound {
  public:
   enum class Progress : std::uint8_t { moved, waits, done };
 
-  // `post` and `tools` outlive it.
-  StageRound(StagePost& post, StageTools& tools, const Letter& command);
+  // `inbox` and `context` outlive it.
+  StageRound(StageInbox& inbox, StageContext& context, const StageMessage& command);
 
   // Throws RunError for invalid data of a neighbour and for numbers that are not finite.
   Progress advance();
   // Once it is done. The loss is known at the last stage alone.
-  Letter report();
+  StageMessage report();
 
  private:
   struct Piece {
@@ -53,13 +53,13 @@ class StageRound {
   void update();
   bool take_mean(std::span<float> values, double weight);
   bool mix_weights();
-  Letter take(Subject subject, std::int64_t number);
-  SharedFloats floats_of(const Letter& letter, CutCodec& codec, std::size_t floats) const;
+  StageMessage take(Subject subject, std::int64_t number);
+  SharedFloats floats_of(const StageMessage& message, CutCodec& codec, std::size_t floats) const;
   void send(Subject subject, std::int64_t number, Compressed content);
   const Piece& piece(std::int64_t number) const { return pieces_[static_cast<std::size_t>(number - first_)]; }
 
-  StagePost& post_;
-  StageTools& tools_;
+  StageInbox& inbox_;
+  StageContext& context_;
   ModelStage& stage_;
   const Round round_;
   const std::int64_t asked_steps_;

@@ -39,34 +39,35 @@ std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const Pipel
 }
 
 Rank rank_of_node(const PipelinePlan& plan, Node node) {
-  return node == plan.conductor() ? 0 : static_cast<Rank>(node) + (plan.has_server ? 1 : 0);
+  return node == plan.leader() ? 0 : static_cast<Rank>(node) + (plan.has_server ? 1 : 0);
 }
 
-Switchboard::Switchboard(const Options& options, StageHost& host, const Parts& parts)
+StageRouter::StageRouter(const Options& options, StageHost& host, const Parts& parts)
     : plan_(options),
       run_id_(agreed_digest(options)),
-      has_conductor_(parts.has_conductor),
+      has_leader_(parts.has_leader),
       network_(parts.network),
       virtual_time_(parts.virtual_time) {
   for (const Node node : parts.nodes) {
-    nodes_[node] = std::make_unique<StageNode>(
-        options, host, node, virtual_time_, [this](Node to, Letter letter) { send(to, std::move(letter)); });
+    nodes_[node] =
+        std::make_unique<StageNode>(options, host, node, virtual_time_,
+                                    [this](Node to, StageMessage message) { send(to, std::move(message)); });
   }
 }
 
-void Switchboard::send(Node to, Letter letter) {
-  if (virtual_time_ != nullptr) letter.arrives = virtual_time_->arrival(letter, to);
-  if (to == plan_.conductor() ? has_conductor_ : nodes_.contains(to)) return deliver(to, std::move(letter));
-  network_->send(to, encode_letter(run_id_, letter));
+void StageRouter::send(Node to, StageMessage message) {
+  if (virtual_time_ != nullptr) message.arrives = virtual_time_->arrival(message, to);
+  if (to == plan_.leader() ? has_leader_ : nodes_.contains(to)) return deliver(to, std::move(message));
+  network_->send(to, encode_stage_message(run_id_, message));
 }
 
-void Switchboard::deliver(Node to, Letter letter) {
-  if (to == plan_.conductor()) return conductors_.push_back(std::move(letter));
-  nodes_.at(to)->deliver(std::move(letter));
-  awake_.insert(to);
+void StageRouter::deliver(Node to, StageMessage message) {
+  if (to == plan_.leader()) return leader_inbox_.push_back(std::move(message));
+  nodes_.at(to)->deliver(std::move(message));
+  runnable_.insert(to);
 }
 
-bool Switchboard::turn() {
+bool StageRouter::turn() {
   if (failure_) std::rethrow_exception(failure_);
   try {
     return step();
@@ -76,40 +77,40 @@ bool Switchboard::turn() {
   }
 }
 
-bool Switchboard::step() {
+bool StageRouter::step() {
   if (network_ != nullptr) {
     // Also between steps, so that transfers go on meanwhile.
     const auto now = StageNetwork::Clock::now();
-    if (auto frame = network_->receive(awake_.empty() ? now + kPollInterval : now)) {
+    if (auto frame = network_->receive(runnable_.empty() ? now + kPollInterval : now)) {
       take(std::move(*frame));
       return true;
     }
   }
-  if (awake_.empty()) return network_ != nullptr;
-  const Node node = *awake_.begin();
-  if (!nodes_.at(node)->advance()) awake_.erase(node);
+  if (runnable_.empty()) return network_ != nullptr;
+  const Node node = *runnable_.begin();
+  if (!nodes_.at(node)->advance()) runnable_.erase(node);
   return true;
 }
 
 // A process with a network has one node at most.
-void Switchboard::take(Frame frame) {
+void StageRouter::take(Frame frame) {
   const FrameHeader header = frame.header;
-  if (header.type == FrameType::leave && has_conductor_)
+  if (header.type == FrameType::leave && has_leader_)
     throw RunError(decode_text(frame).value_or(plan_.name_of(header.client) + " has left"));
-  if (header.type == FrameType::finish && !has_conductor_) {
+  if (header.type == FrameType::finish && !has_leader_) {
     is_over_ = true;
     if (is_failure(frame)) throw RunEnded(decode_text(frame).value_or("no reason"));
   }
   if (header.type != FrameType::stage) return;
-  auto letter = decode_letter(std::move(frame));
-  if (!letter) reject(plan_, {.from = header.client}, letter.fault().reason);
-  if (has_conductor_ && is_expected(plan_, letter.value(), plan_.conductor()))
-    return deliver(plan_.conductor(), std::move(letter).value());
-  if (nodes_.empty()) reject(plan_, letter.value(), "a message that is not for the server");
-  deliver(nodes_.begin()->first, std::move(letter).value());
+  auto message = decode_stage_message(std::move(frame));
+  if (!message) reject(plan_, {.from = header.client}, message.fault().reason);
+  if (has_leader_ && is_expected(plan_, message.value(), plan_.leader()))
+    return deliver(plan_.leader(), std::move(message).value());
+  if (nodes_.empty()) reject(plan_, message.value(), "a message that is not for the server");
+  deliver(nodes_.begin()->first, std::move(message).value());
 }
 
-void Switchboard::finish(const std::string& reason, bool success) noexcept {
+void StageRouter::finish(const std::string& reason, bool success) noexcept {
   if (network_ == nullptr || std::exchange(is_over_, true)) return;
   for (Node node = 0; node < plan_.nodes(); ++node) {
     try {
@@ -123,10 +124,10 @@ void Switchboard::finish(const std::string& reason, bool success) noexcept {
   }
 }
 
-bool Switchboard::follow(const std::function<bool()>& stop_requested) {
+bool StageRouter::follow(const std::function<bool()>& stop_requested) {
   const Node self = nodes_.begin()->first;
   const auto leave = [&](const std::string& reason) {
-    network_->send(plan_.conductor(), encode_text(FrameType::leave, run_id_, self, reason));
+    network_->send(plan_.leader(), encode_text(FrameType::leave, run_id_, self, reason));
     network_->flush(StageNetwork::Clock::now() + kFlushTime);
   };
   try {

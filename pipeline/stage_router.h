@@ -26,54 +26,54 @@ class StageNetwork {
   virtual void flush(Clock::time_point deadline) = 0;
 };
 
-// For a transport that reaches every rank, and outlives the result. The conductor is on rank 0, with node 0
+// For a transport that reaches every rank, and outlives the result. The leader is on rank 0, with node 0
 // unless it is a parameter server.
 std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const PipelinePlan& plan);
 Rank rank_of_node(const PipelinePlan& plan, Node node);
 
-// The nodes of one process, and their letters to one another, to the conductor and to the network.
-class Switchboard {
+// The nodes of one process, and their messages to one another, to the leader and to the network.
+class StageRouter {
  public:
   struct Parts {
     std::vector<Node> nodes{};
-    bool has_conductor = false;
+    bool has_leader = false;
     StageNetwork* network = nullptr;        // null if everybody is here
     VirtualStages* virtual_time = nullptr;  // null on the wall clock
   };
   // All references and parts outlive it.
-  Switchboard(const Options& options, StageHost& host, const Parts& parts);
-  Switchboard(const Switchboard&) = delete;
-  Switchboard& operator=(const Switchboard&) = delete;
+  StageRouter(const Options& options, StageHost& host, const Parts& parts);
+  StageRouter(const StageRouter&) = delete;
+  StageRouter& operator=(const StageRouter&) = delete;
 
-  void send(Node to, Letter letter);
+  void send(Node to, StageMessage message);
   // One step of a node; if none can move, a short wait for the network. Returns false if nothing is left to
   // happen. Throws RunError if the run has failed, here or elsewhere, and again in each later call.
   bool turn();
   // Tells the other processes of the end, which is a failure unless `success`. Does not throw.
   void finish(const std::string& reason, bool success) noexcept;
 
-  // Without the conductor: serves it until it ends the run. Throws like turn(), after telling it the reason.
+  // Without the leader: serves it until it ends the run. Throws like turn(), after telling it the reason.
   // Returns false after a request to stop.
   bool follow(const std::function<bool()>& stop_requested);
 
-  std::deque<Letter>& conductors_letters() noexcept { return conductors_; }
+  std::deque<StageMessage>& leader_inbox() noexcept { return leader_inbox_; }
   bool is_virtual() const noexcept { return virtual_time_ != nullptr; }
   bool has_failed() const noexcept { return failure_ != nullptr; }
   bool has_nodes() const noexcept { return !nodes_.empty(); }
 
  private:
   bool step();
-  void deliver(Node to, Letter letter);
+  void deliver(Node to, StageMessage message);
   void take(Frame frame);
 
   const PipelinePlan plan_;
   const std::uint64_t run_id_;
-  const bool has_conductor_;
+  const bool has_leader_;
   StageNetwork* network_;
   VirtualStages* virtual_time_;
   std::map<Node, std::unique_ptr<StageNode>> nodes_;
-  std::set<Node> awake_;
-  std::deque<Letter> conductors_;
+  std::set<Node> runnable_;
+  std::deque<StageMessage> leader_inbox_;
   bool is_over_ = false;
   std::exception_ptr failure_;
 };

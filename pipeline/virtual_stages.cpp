@@ -6,10 +6,10 @@
 namespace gossamer {
 namespace {
 
-bool takes_time(const Letter& letter) {
-  const Subject subject = letter.subject;
+bool takes_time(const StageMessage& message) {
+  const Subject subject = message.subject;
   return subject > Subject::batches || subject == Subject::update ||
-         (subject == Subject::train && letter.content.elements > 0);
+         (subject == Subject::train && message.content.elements > 0);
 }
 
 }  // namespace
@@ -39,16 +39,16 @@ Seconds VirtualStages::example_seconds(Node node, BlockRange blocks, Round round
          static_cast<double>(devices_.planned_samples(examples, node, round));
 }
 
-Seconds VirtualStages::arrival(const Letter& letter, Node to) {
-  if (!takes_time(letter)) return letter.sent;
-  const std::size_t bytes = letter.wire_bytes();
-  if (letter.from == plan_.conductor())
-    return letter.sent + devices_.download_seconds(bytes, to, letter.round);
-  if (to == plan_.conductor()) return letter.sent + devices_.upload_seconds(bytes, letter.from, letter.round);
-  const DeviceModel::Wire out = devices_.wire(letter.from, letter.round);
-  const double rate = std::min(out.up, devices_.wire(to, letter.round).down);
-  Seconds& busy_until = busy_until_[{letter.from, to}];
-  busy_until = std::max(busy_until, letter.sent) + out.transmissions * static_cast<double>(bytes) / rate;
+Seconds VirtualStages::arrival(const StageMessage& message, Node to) {
+  if (!takes_time(message)) return message.sent;
+  const std::size_t bytes = message.wire_bytes();
+  if (message.from == plan_.leader())
+    return message.sent + devices_.download_seconds(bytes, to, message.round);
+  if (to == plan_.leader()) return message.sent + devices_.upload_seconds(bytes, message.from, message.round);
+  const DeviceModel::Wire out = devices_.wire(message.from, message.round);
+  const double rate = std::min(out.up, devices_.wire(to, message.round).down);
+  Seconds& busy_until = busy_until_[{message.from, to}];
+  busy_until = std::max(busy_until, message.sent) + out.transmissions * static_cast<double>(bytes) / rate;
   return busy_until + out.transmissions * out.latency;
 }
 

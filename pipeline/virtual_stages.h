@@ -19,9 +19,9 @@ class VirtualStages {
 
   // The time of one example's forward and backward pass through these blocks.
   Seconds example_seconds(Node node, BlockRange blocks, Round round, std::int64_t examples) const;
-  // A link carries one letter at a time in each direction. Only weights, labels, activations and gradients
+  // A link carries one message at a time in each direction. Only weights, labels, activations and gradients
   // take time.
-  Seconds arrival(const Letter& letter, Node to);
+  Seconds arrival(const StageMessage& message, Node to);
   // For choose_cuts(), of the first pipeline.
   CutCosts costs(std::int64_t examples) const;
 

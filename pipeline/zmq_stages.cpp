@@ -16,9 +16,9 @@
 namespace gossamer {
 namespace {
 
-class ConductorLinks final : public StageNetwork {
+class LeaderLinks final : public StageNetwork {
  public:
-  ConductorLinks(const Options& options, const ParameterLayout& layout, Transport& listener)
+  LeaderLinks(const Options& options, const ParameterLayout& layout, Transport& listener)
       : agreed_(options),
         plan_(options),
         run_id_(agreed_digest(options)),
@@ -94,7 +94,7 @@ class ConductorLinks final : public StageNetwork {
   bool has_begun_ = false;
 };
 
-// The hub's rank 0 is the conductor, and the next ones are this stage's connections to its neighbours. Their
+// The hub's rank 0 is the leader, and the next ones are this stage's connections to its neighbours. Their
 // frames come in over connections of their own.
 class StageLinks final : public StageNetwork {
  public:
@@ -115,15 +115,15 @@ class StageLinks final : public StageNetwork {
       std::string places;
       for (const Node node : neighbours_)
         places += (places.empty() ? "" : " or ") + addresses[static_cast<std::size_t>(node)];
-      return complain(plan_.name_of(self_) + " cannot reach " + places + "; check client.listen");
+      return report_fault(plan_.name_of(self_) + " cannot reach " + places + "; check client.listen");
     }
   }
 
   void send(Node to, const Frame& frame) override {
     const auto place = std::ranges::find(neighbours_, to) - neighbours_.begin();
-    const auto sent = hub_->send(to == plan_.conductor() ? 0 : static_cast<Rank>(1 + place), frame);
-    if (!sent && to != plan_.conductor())
-      complain(plan_.name_of(to) + " is lost (" + sent.fault().reason + ")");
+    const auto sent = hub_->send(to == plan_.leader() ? 0 : static_cast<Rank>(1 + place), frame);
+    if (!sent && to != plan_.leader())
+      report_fault(plan_.name_of(to) + " is lost (" + sent.fault().reason + ")");
   }
 
   std::optional<Frame> receive(Clock::time_point deadline) override {
@@ -150,12 +150,12 @@ class StageLinks final : public StageNetwork {
     const auto place = static_cast<std::size_t>(fault.peer - 1);
     if (place >= neighbours_.size() && !senders_.contains(fault.peer)) return;  // a stranger
     const Node node = place < neighbours_.size() ? neighbours_[place] : senders_[fault.peer];
-    complain(plan_.name_of(node) + " is lost (" + fault.reason + ")");
+    report_fault(plan_.name_of(node) + " is lost (" + fault.reason + ")");
   }
 
-  // The neighbour may only have heard of the run's end first, so the conductor decides.
-  void complain(const std::string& reason) {
-    if (std::exchange(has_complained_, true)) return;
+  // The neighbour may only have heard of the run's end first, so the leader decides.
+  void report_fault(const std::string& reason) {
+    if (std::exchange(has_reported_fault_, true)) return;
     static_cast<void>(hub_->send(0, encode_text(FrameType::leave, run_id_, self_, reason)));
   }
 
@@ -165,14 +165,14 @@ class StageLinks final : public StageNetwork {
   Node self_;
   std::vector<Node> neighbours_;
   std::map<Rank, Node> senders_;
-  bool has_complained_ = false;
+  bool has_reported_fault_ = false;
 };
 
 }  // namespace
 
 std::unique_ptr<StageNetwork> await_stages(const Options& options, const ParameterLayout& layout,
                                            Transport& listener, const std::function<bool()>& stop_requested) {
-  auto links = std::make_unique<ConductorLinks>(options, layout, listener);
+  auto links = std::make_unique<LeaderLinks>(options, layout, listener);
   if (!links->gather(stop_requested)) return nullptr;
   return links;
 }

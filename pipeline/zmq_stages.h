@@ -8,10 +8,10 @@
 #include "comms/zmq_transport.h"
 #include "pipeline/stage_router.h"
 
-// Pipelines over ZeroMQ. The conductor introduces the stages, which then connect to their neighbours.
+// Pipelines over ZeroMQ. The leader introduces the stages, which then connect to their neighbours.
 namespace gossamer {
 
-// The conductor's end, once all stages have come to `listener`. Null after a request to stop. `layout` is the
+// The leader's end, once all stages have come to `listener`. Null after a request to stop. `layout` is the
 // whole model's. All references outlive the result.
 std::unique_ptr<StageNetwork> await_stages(const Options& options, const ParameterLayout& layout,
                                            Transport& listener, const std::function<bool()>& stop_requested);
@@ -29,7 +29,7 @@ struct JoinedStage {
   std::unique_ptr<StageNetwork> network;
 };
 
-// A stage's end, as node client.id or one that the conductor assigns. Not set after a request to stop. Throws
+// A stage's end, as node client.id or one that the leader assigns. Not set after a request to stop. Throws
 // like register_peer().
 std::optional<JoinedStage> join_stages(const Options& options, const ParameterLayout& layout,
                                        const StageConnection& connection,

@@ -1,4 +1,4 @@
-// Letters for one stage of a ring of pipelines: it works on, or ends with a RunError.
+// Messages for one stage of a ring of pipelines: it works on, or ends with a RunError.
 #include <algorithm>
 #include <array>
 
@@ -30,7 +30,7 @@ std::uint8_t take_below(std::span<const std::byte>& input, unsigned bound) {
   return number;
 }
 
-Result<Letter> next_letter(std::span<const std::byte>& input) {
+Result<StageMessage> next_message(std::span<const std::byte>& input) {
   const auto small = [&] { return take_below(input, 8); };
   const std::uint64_t index = small();
   const FrameHeader header{.type = FrameType::stage,
@@ -43,7 +43,7 @@ Result<Letter> next_letter(std::span<const std::byte>& input) {
   const std::size_t wanted = take_below(input, 73);
   const auto bytes = input.first(std::min(wanted, input.size()));
   input = input.subspan(bytes.size());
-  return decode_letter(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))));
+  return decode_stage_message(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))));
 }
 
 }  // namespace
@@ -58,17 +58,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const Node self = take_below(input, 3);
   ScalarHost host({1, 1, 1}, {2, 1});
   StageNode node(options, host, self, nullptr,
-                 [&](Node to, const Letter& letter) { require(is_expected(plan, letter, to)); });
+                 [&](Node to, const StageMessage& message) { require(is_expected(plan, message, to)); });
   const std::array blocks{static_cast<std::uint64_t>(self), static_cast<std::uint64_t>(self + 1)};
   if (take_below(input, 2) == 1)
-    node.deliver(
-        {.subject = Subject::set_up, .from = plan.conductor(), .content = pack<std::uint64_t>(blocks)});
+    node.deliver({.subject = Subject::set_up, .from = plan.leader(), .content = pack<std::uint64_t>(blocks)});
   try {
     while (!input.empty()) {
-      auto letter = next_letter(input);
-      if (!letter) continue;
-      static_cast<void>(decode_stage_report(letter.value().content));
-      node.deliver(std::move(letter).value());
+      auto message = next_message(input);
+      if (!message) continue;
+      static_cast<void>(decode_stage_report(message.value().content));
+      node.deliver(std::move(message).value());
       while (node.advance()) {
       }
     }

@@ -181,27 +181,27 @@ TEST(PipelineKeys, AreRefusedByName) {
               ThrowsMessage<ConfigError>(HasSubstr("only used with pipeline.stages")));
 }
 
-TEST(StageNode, RejectsLettersThatItDoesNotExpect) {
+TEST(StageNode, RejectsMessagesThatItDoesNotExpect) {
   const Options options = staged_options("pipeline.stages 3");
   const std::vector<std::uint64_t> blocks{1, 2};
   const std::vector<std::int64_t> one{1};
   const std::vector<float> two{1, 2};
-  const Letter batches{
+  const StageMessage batches{
       .subject = Subject::batches, .round = 1, .weight = 1, .content = pack<std::int64_t>(one)};
-  const Letter labels{.subject = Subject::labels, .round = 1, .content = pack<std::int64_t>(one)};
-  const std::vector<std::vector<Letter>> stories{
+  const StageMessage labels{.subject = Subject::labels, .round = 1, .content = pack<std::int64_t>(one)};
+  const std::vector<std::vector<StageMessage>> sequences{
       {{.subject = Subject::gradient, .from = 0}},
       {{.subject = Subject::put, .from = 2}},
       {{.subject = Subject::batches, .round = 2, .weight = 1}},
       {batches, {.subject = Subject::activation, .round = 1}},
       {batches, labels, {.subject = Subject::activation, .round = 1, .content = pack<float>(two)}}};
-  for (const std::vector<Letter>& story : stories) {
+  for (const std::vector<StageMessage>& sequence : sequences) {
     ScalarHost host({1, 1, 1}, {1});
-    StageNode node(options, host, 1, nullptr, [](Node, const Letter&) {});
+    StageNode node(options, host, 1, nullptr, [](Node, const StageMessage&) {});
     node.deliver({.subject = Subject::set_up, .from = 3, .content = pack<std::uint64_t>(blocks)});
     node.deliver({.subject = Subject::train, .from = 3, .round = 1});
     const auto tell = [&] {
-      for (const Letter& letter : story) node.deliver(letter);
+      for (const StageMessage& message : sequence) node.deliver(message);
       while (node.advance()) {
       }
     };

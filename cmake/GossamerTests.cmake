@@ -1,5 +1,7 @@
 # How tests and fuzz targets are declared.
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/results)
+include(ProcessorCount)
+ProcessorCount(GOSSAMER_CORES)
 
 # Tests compute little by themselves, and compile in half the time so. The libraries stay optimised.
 set(GOSSAMER_OPTIMISE_TESTS -Og)
@@ -98,9 +100,10 @@ function(gossamer_test name)
   gossamer_add_binary(${name} "${ARG_LABELS}" ${command})
 endfunction()
 
+# A binary takes all cores. The cost puts binaries first, so that scripts run beside them if ctest has a further job.
 function(gossamer_add_binary name labels)
   add_test(NAME ${name} COMMAND ${ARGN})
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 7200 RUN_SERIAL ON
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 7200 PROCESSORS ${GOSSAMER_CORES} COST 10000
     ENVIRONMENT "GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/${name};${ARG_ENVIRONMENT}")
 endfunction()
 

@@ -131,7 +131,8 @@ declare -A slow_tests=(
   [experiments-methods]='^experiments\.(every_method|adaptive_tau|easgd|stragglers|compression|codistillation)'
 )
 
-part_quick() { suite quick release -LE slow; }
+# Many of these tests wait for processes and sockets, so one more job than cores keeps the cores busy.
+part_quick() { suite quick release -LE "${1:-slow}" -j $((jobs + 1)); }
 part_lint() {
   begin lint
   # Some files include headers that the build writes.
@@ -215,6 +216,6 @@ case $tier in
     done
     ;;
   --ci) ci ;;
-  *) suite quick release -LE 'slow|linters' ;;
+  *) part_quick 'slow|linters' ;;
 esac
 exec scripts/test_report.py summary

@@ -11,6 +11,7 @@ from federations import LIMIT_S, Federations
 
 try:
     import torch
+    from torch.jit._script import script  # PyTorch 2.16 has no public name for it
 except ImportError:
     torch = None
 
@@ -47,7 +48,7 @@ class Memory(Federations):
     def test_a_torchscript_file(self):
         sizes = [784, *[WIDTH] * LAYERS, 10]
         layers = [torch.nn.Linear(*pair) for pair in zip(sizes, sizes[1:])]
-        torch.jit.script(torch.nn.Sequential(torch.nn.Flatten(), *layers)).save(str(self.top / "wide.pt"))
+        script(torch.nn.Sequential(torch.nn.Flatten(), *layers)).save(str(self.top / "wide.pt"))
         self.trains_in_stages_only("run", "--model.file", self.top / "wide.pt")
 
 

@@ -10,7 +10,7 @@
 #include "core/logging.h"
 #include "core/memory.h"
 #include "engine/coordinators.h"
-#include "peers/membership.h"
+#include "peers/elastic/membership.h"
 #include "peers/peer_coordinator.h"
 #include "server/phases/registry.h"
 #include "server/sums/secure_sums.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "comms/transport.h"
-#include "peers/earlier_rounds.h"
-#include "peers/membership_keeper.h"
+#include "peers/elastic/earlier_rounds.h"
+#include "peers/elastic/leader.h"
 #include "peers/peer_recorder.h"
 #include "server/connections.h"
 

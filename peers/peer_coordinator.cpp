@@ -9,8 +9,8 @@
 #include "core/error.h"
 #include "core/kept_momentum.h"
 #include "core/reported_loss.h"
+#include "peers/elastic/membership.h"
 #include "peers/gaia_centre.h"
-#include "peers/membership.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
 

@@ -13,8 +13,8 @@
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/message_exchange.h"
 #include "comms/peer_network.h"
+#include "peers/elastic/elastic_all_reduce.h"
 #include "peers/peer_protocol.h"
-#include "peers/surviving_sums.h"
 #include "privacy/privacy_ledger.h"
 
 namespace gossamer {

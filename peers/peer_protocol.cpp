@@ -8,7 +8,7 @@
 #include "core/error.h"
 #include "core/first_lesson.h"
 #include "core/kept_momentum.h"
-#include "peers/membership.h"
+#include "peers/elastic/membership.h"
 
 namespace gossamer {
 namespace {

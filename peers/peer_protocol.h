@@ -16,10 +16,10 @@
 #include "comms/peer_codec.h"
 #include "comms/topologies/topology.h"
 #include "peers/compressed_mean.h"
+#include "peers/elastic/repeatable_mean.h"
 #include "peers/gaia_centre.h"
 #include "peers/peer_model.h"
 #include "peers/public_copies.h"
-#include "peers/repeatable_mean.h"
 
 namespace gossamer {
 

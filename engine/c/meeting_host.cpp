@@ -5,7 +5,7 @@
 #include "core/logging.h"
 #include "engine/configuration.h"
 #include "engine/limits.h"
-#include "peers/loop_meeting.h"
+#include "peers/data_parallel/loop_meeting.h"
 
 namespace gossamer {
 

@@ -7,8 +7,8 @@
 
 #include "comms/handshake.h"
 #include "engine/c/meeting_host.h"
-#include "peers/loop_meeting.h"
-#include "peers/surviving_sums.h"
+#include "peers/data_parallel/loop_meeting.h"
+#include "peers/elastic/elastic_all_reduce.h"
 
 namespace gossamer {
 

@@ -1,5 +1,5 @@
 #include "engine/rules/configuration_checks.h"
-#include "peers/membership.h"
+#include "peers/elastic/membership.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 #include "core/logging.h"
 #include "engine/c/peer_replica.h"
 #include "engine/configuration.h"
-#include "peers/loop_meeting.h"
+#include "peers/data_parallel/loop_meeting.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/fuzz/require.h"
 

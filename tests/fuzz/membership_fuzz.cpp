@@ -2,8 +2,8 @@
 // no membership is too small.
 #include <array>
 
-#include "peers/membership_keeper.h"
-#include "peers/membership_member.h"
+#include "peers/elastic/leader.h"
+#include "peers/elastic/member.h"
 #include "tests/fuzz/require.h"
 
 namespace {

@@ -2,12 +2,12 @@ gossamer_test(peer_tests LABELS unit
   SOURCES compressed_mean_test.cpp peer_coordinator_test.cpp peer_model_test.cpp peer_protocol_test.cpp
           public_copies_test.cpp shared_scaler_mean_test.cpp meeting_point_test.cpp gaia_centre_test.cpp
   LINKS gossamer_peers)
-gossamer_test(membership_tests LABELS unit SOURCES membership_test.cpp mortal_peers.cpp meeting_members_test.cpp
-  repeatable_mean_test.cpp earlier_rounds_test.cpp
+gossamer_test(membership_tests LABELS unit SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp meeting_members_test.cpp
+  elastic/repeatable_mean_test.cpp elastic/earlier_rounds_test.cpp
   LINKS gossamer_peers)
-gossamer_test(loop_meeting_tests LABELS unit SOURCES loop_meeting_test.cpp LINKS gossamer_peers)
+gossamer_test(loop_meeting_tests LABELS unit SOURCES data_parallel/loop_meeting_test.cpp LINKS gossamer_peers)
 if(GOSSAMER_HAVE_ZMQ)
-  gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES damaged_sums_test.cpp LINKS gossamer_peers
+  gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES elastic/damaged_sums_test.cpp LINKS gossamer_peers
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
                 "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
 endif()

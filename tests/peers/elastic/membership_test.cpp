@@ -2,9 +2,9 @@
 
 #include <cstdlib>
 
-#include "peers/membership_keeper.h"
-#include "peers/membership_member.h"
-#include "tests/peers/mortal_peers.h"
+#include "peers/elastic/leader.h"
+#include "peers/elastic/member.h"
+#include "tests/peers/elastic/mortal_peers.h"
 
 namespace gossamer::membership {
 namespace {

@@ -1,4 +1,4 @@
-#include "peers/earlier_rounds.h"
+#include "peers/elastic/earlier_rounds.h"
 
 #include <stdexcept>
 #include <system_error>

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "peers/membership_keeper.h"
+#include "peers/elastic/leader.h"
 #include "server/connections.h"
 
 // The meeting point of peers whose training loops are their own (docs/internals/memberships.md). "Terms" are

@@ -1,4 +1,4 @@
-#include "peers/membership.h"
+#include "peers/elastic/membership.h"
 
 #include <algorithm>
 #include <cstring>

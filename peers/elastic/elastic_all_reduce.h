@@ -8,8 +8,8 @@
 
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/link_source.h"
-#include "peers/membership_member.h"
-#include "peers/repeatable_mean.h"
+#include "peers/elastic/member.h"
+#include "peers/elastic/repeatable_mean.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "peers/membership_member.h"
+#include "peers/elastic/member.h"
 
 #include <algorithm>
 #include <utility>

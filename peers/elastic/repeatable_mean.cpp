@@ -1,4 +1,4 @@
-#include "peers/repeatable_mean.h"
+#include "peers/elastic/repeatable_mean.h"
 
 #include <stdexcept>
 #include <utility>

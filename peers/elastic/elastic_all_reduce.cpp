@@ -1,4 +1,4 @@
-#include "peers/surviving_sums.h"
+#include "peers/elastic/elastic_all_reduce.h"
 
 #include <algorithm>
 #include <cstring>

@@ -1,4 +1,4 @@
-#include "peers/loop_meeting.h"
+#include "peers/data_parallel/loop_meeting.h"
 
 #include <gtest/gtest.h>
 

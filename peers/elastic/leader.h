@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "peers/membership.h"
+#include "peers/elastic/membership.h"
 
 namespace gossamer::membership {
 

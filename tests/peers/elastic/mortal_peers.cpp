@@ -1,4 +1,4 @@
-#include "tests/peers/mortal_peers.h"
+#include "tests/peers/elastic/mortal_peers.h"
 
 #include <algorithm>
 #include <array>
@@ -10,8 +10,8 @@
 
 #include "comms/codec.h"
 #include "core/rng.h"
-#include "peers/membership_keeper.h"
-#include "peers/surviving_sums.h"
+#include "peers/elastic/elastic_all_reduce.h"
+#include "peers/elastic/leader.h"
 #include "tests/peers/mean_ring.h"
 
 namespace gossamer::testing {

@@ -9,8 +9,8 @@
 #include "comms/collectives/zmq_link_source.h"
 #include "comms/curve_keys.h"
 #include "comms/topologies/methods.h"
-#include "peers/membership_keeper.h"
-#include "peers/surviving_sums.h"
+#include "peers/elastic/elastic_all_reduce.h"
+#include "peers/elastic/leader.h"
 #include "tests/comms/faulty_line.h"
 #include "tests/core/temporary_folder.h"
 

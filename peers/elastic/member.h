@@ -1,6 +1,6 @@
 #pragma once
 
-#include "peers/membership.h"
+#include "peers/elastic/membership.h"
 
 namespace gossamer::membership {
 

@@ -1,5 +1,5 @@
 // The vote follows Keiblinger, Sieg, Ong, Jaghouar, Hagemann: Prime Collective Communications Library, 2025.
-#include "peers/membership_keeper.h"
+#include "peers/elastic/leader.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// The part of MeetingPoint that topology.min_peers adds: it drives a membership::Keeper.
+// The part of MeetingPoint that topology.min_peers adds: it drives a membership::Leader.
 #include <algorithm>
 #include <vector>
 
@@ -21,7 +21,7 @@ double seconds_of(bool condition, std::optional<Transport::Clock::time_point>& s
 
 }  // namespace
 
-using membership::Keeper;
+using membership::Leader;
 
 void MeetingPoint::look_into(const RunFolder& folder) {
   if (min_peers_ > 0) earlier_.emplace(folder, options_.flag("run.resume"));
@@ -121,18 +121,18 @@ void MeetingPoint::wait_for_enough(bool is_stopped) {
   if (!was_waiting) log_warning(lack + "; waiting for " + limit);
 }
 
-void MeetingPoint::perform(const Keeper::Actions& actions) {
+void MeetingPoint::perform(const Leader::Actions& actions) {
   const membership::Membership* formed = nullptr;
-  const auto send = [&](const Keeper::Send& order) {
+  const auto send = [&](const Leader::Send& order) {
     tell(order.to, membership::encode(run_id_, order.to, order.order));
     if (const auto* one = std::get_if<membership::Membership>(&order.order)) formed = one;
   };
-  const auto expel = [&](const Keeper::Expel& expelled) {
+  const auto expel = [&](const Leader::Expel& expelled) {
     recorder_->expel(expelled.client, expelled.reason);
     dismiss(expelled.client, expelled.reason);
   };
-  const auto note = [&](Keeper::StateIsLost) { model_is_lost_ = true; };
-  for (const Keeper::Action& action : actions) {
+  const auto note = [&](Leader::StateIsLost) { model_is_lost_ = true; };
+  for (const Leader::Action& action : actions) {
     if (!recorder_->end()) std::visit(Overloaded{send, expel, note}, action);
   }
   if (formed != nullptr && !recorder_->end()) enter(formed->group.members, formed->state.step);

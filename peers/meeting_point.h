@@ -52,7 +52,7 @@ class MeetingPoint {
   void dismiss(ClientId client, const std::string& reason);
   void follow_recorder();
   void wait_for_enough(bool is_stopped);
-  void perform(const membership::Keeper::Actions& actions);
+  void perform(const membership::Leader::Actions& actions);
   void enter(const std::vector<ClientId>& members, Round completed);
   void tell(ClientId client, const Frame& frame);
   void see_newcomers_off();
@@ -73,7 +73,7 @@ class MeetingPoint {
   const std::int64_t min_peers_;
   std::optional<EarlierRounds> earlier_;
   std::map<ClientId, Round> completed_;            // the last rounds of peers that came with a model
-  std::optional<membership::Keeper> memberships_;  // once the peers are introduced
+  std::optional<membership::Leader> memberships_;  // once the peers are introduced
   std::set<ClientId> newcomers_;                   // welcomed; their addresses are awaited
   std::set<ClientId> known_;                       // to the keeper of memberships
   std::set<ClientId> entered_;                     // and to the coordinator too

@@ -19,7 +19,7 @@
 
 namespace gossamer {
 
-// The surroundings of a process that holds peers.
+// The callbacks of a process that holds peers.
 struct PeerPlace {
   PeerNetwork* network = nullptr;
   std::vector<ClientId> clients;  // the peers that live here, ascending
@@ -89,7 +89,7 @@ class PeerProcess {
   TrainingState* begin_trial(const PeerProtocol::Train& work);
   bool is_trial_void() const;
   void vote_for(PrivateUpdate update);
-  void apply(const SurvivingSums::Counted& counted);
+  void apply(const ElasticAllReduce::Counted& counted);
   void begin_anew(const Frame& model);
   bool take_order(const Frame& frame);
   void repeat_report();
@@ -111,8 +111,8 @@ class PeerProcess {
   std::optional<PeerProtocol> protocol_;
   std::optional<GradientExchange> exchange_;
   PeerPlace place_;
-  std::optional<SurvivingSums> sums_;  // over place_.links
-  std::span<float> summed_;            // its input, and the place of the sum
+  std::optional<ElasticAllReduce> sums_;  // over place_.links
+  std::span<float> summed_;               // its input, and the place of the sum
   TrainingState trial_state_;
   std::optional<PrivateUpdate> common_update_;  // with common steps, until the round's verdict
   std::uint64_t exchange_link_ = 0;             // which of sums_' links exchange_ is for

@@ -1,4 +1,4 @@
-// The part of PeerProcess that topology.min_peers adds: it drives SurvivingSums.
+// The part of PeerProcess that topology.min_peers adds: it drives ElasticAllReduce.
 #include <algorithm>
 #include <utility>
 
@@ -32,7 +32,7 @@ void PeerProcess::begin_surviving() {
   // The model, and a trainer's moments, residuals and count of steps.
   const std::size_t most_floats = (kMostPeerVectors + 1) * client_.model().layout()->size() + 1;
   sums_.emplace(*topology_, *place_.links,
-                SurvivingSums::Surroundings{self(), run_id_, most_floats, read_state,
+                ElasticAllReduce::Callbacks{self(), run_id_, most_floats, read_state,
                                             [this](const Frame& frame) { place_.network->tell(frame); },
                                             keeps_waiting, protocol_->repeatable_mean(self())});
 }
@@ -42,19 +42,19 @@ void PeerProcess::begin_surviving() {
 bool PeerProcess::tend_sums() {
   repeat_report();
   if (sums_->is_at_rest()) return false;
-  SurvivingSums::Outcome outcome;
+  ElasticAllReduce::Outcome outcome;
   try {
     outcome = sums_->progress(Clock::now() + kTurnOfSums);
   } catch (const RunError& error) {
     perform(protocol_->failed(self(), error.what()));
     throw;
   }
-  if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
+  if (const auto* counted = std::get_if<ElasticAllReduce::Counted>(&outcome)) {
     apply(*counted);
-  } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
+  } else if (auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&outcome)) {
     const Compressed state = as_they_are(SharedFloats::of(std::move(adopted->state)));
     begin_anew(encode_model(run_id_, adopted->step, self(), kStateOfAnotherPeer, state));
-  } else if (sums_->waits_for_keeper()) {
+  } else if (sums_->waits_for_leader()) {
     pump(Clock::now() + kTurnOfSums);
   }
   return true;
@@ -82,7 +82,7 @@ void PeerProcess::vote_for(PrivateUpdate update) {
   sums_->vote(checksum, exchange_->take_bytes());
 }
 
-void PeerProcess::apply(const SurvivingSums::Counted& counted) {
+void PeerProcess::apply(const ElasticAllReduce::Counted& counted) {
   protocol_->state_of(self()) = std::exchange(trial_state_, {});
   if (exchanges_gradients_) {
     work_.pop_front();

@@ -49,14 +49,14 @@ class LoopPeer {
                    [&](PeerThread::Joined) { announce(GOSSAMER_PEER_JOINED, Phase::resting); },
                    [&](PeerThread::Asked) { announce(GOSSAMER_PEER_ASKED, Phase::asked); },
                    [&](PeerThread::Left) { announce(GOSSAMER_PEER_LEFT, Phase::left); },
-                   [&](const SurvivingSums::Adopted& adopted) {
+                   [&](const ElasticAllReduce::Adopted& adopted) {
                      phase_ = Phase::left;  // if the state is invalid
                      const auto bytes = replica_.loop_bytes_in(adopted.state);
                      news_.state = bytes.data();
                      news_.state_size = bytes.size();
                      announce(GOSSAMER_PEER_ADOPTED, Phase::loading);
                    },
-                   [&](const SurvivingSums::Counted& counted) {
+                   [&](const ElasticAllReduce::Counted& counted) {
                      has_gradient_ = replica_.gradients_in(counted.sum);
                      news_.has_gradient = has_gradient_.data();
                      news_.members = counted.members;
@@ -97,10 +97,10 @@ class LoopPeer {
 
   void load(LoopReplica::Data model, LoopReplica::Data gradients) {
     expect(Phase::loading, "gossamer_peer_load");
-    if (const auto* adopted = std::get_if<SurvivingSums::Adopted>(&last_)) {
+    if (const auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&last_)) {
       replica_.adopt(adopted->state, model);
     } else {
-      replica_.apply(std::get<SurvivingSums::Counted>(last_).sum, model, gradients);
+      replica_.apply(std::get<ElasticAllReduce::Counted>(last_).sum, model, gradients);
     }
     phase_ = Phase::resting;
   }

@@ -79,11 +79,11 @@ PeerSums::PeerSums(const Options& options, const ParameterLayout& layout, const 
   sums_.hold({0, handshake_.attempt() + static_cast<std::uint64_t>(self_)});
 }
 
-SurvivingSums::Outcome PeerSums::advance() {
+ElasticAllReduce::Outcome PeerSums::advance() {
   constexpr auto kTurn = 2ms;
-  listen(Clock::now() + (sums_.waits_for_keeper() ? kTurn : 0ms));
-  SurvivingSums::Outcome outcome = sums_.progress(Clock::now() + kTurn);
-  if (std::holds_alternative<SurvivingSums::Counted>(outcome)) ++seniority_;
+  listen(Clock::now() + (sums_.waits_for_leader() ? kTurn : 0ms));
+  ElasticAllReduce::Outcome outcome = sums_.progress(Clock::now() + kTurn);
+  if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) ++seniority_;
   if (sums_.is_at_rest()) introduction_.is_running = true;
   return outcome;
 }

@@ -12,8 +12,8 @@
 
 namespace gossamer {
 
-// SurvivingSums over ZeroMQ, with the connection to a LoopMeeting. While nobody answers there, the peer tries
-// to host it. One thread at a time.
+// ElasticAllReduce over ZeroMQ, with the connection to a LoopMeeting. While nobody answers there, the peer
+// tries to host it. One thread at a time.
 class PeerSums {
  public:
   using Clock = Transport::Clock;
@@ -36,7 +36,7 @@ class PeerSums {
   // Takes the frames that have come. It keeps the last outcome valid.
   void listen() { listen(Clock::now()); }
   // Waits for milliseconds at most, unless it makes a link.
-  SurvivingSums::Outcome advance();
+  ElasticAllReduce::Outcome advance();
 
   void start(Input input);
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
@@ -64,7 +64,7 @@ class PeerSums {
   const std::unique_ptr<Topology> topology_;
   const std::unique_ptr<LinkSource> links_;
   RepeatableMean mean_;
-  SurvivingSums sums_;
+  ElasticAllReduce sums_;
   std::string step_terms_;
   std::int64_t seniority_ = 0;
 };

@@ -75,7 +75,7 @@ void PeerThread::run() noexcept {
 void PeerThread::take_part() {
   for (bool is_awaited = true; goes_on();) {
     if (is_awaited) {
-      SurvivingSums::Outcome outcome = sums_.advance();
+      ElasticAllReduce::Outcome outcome = sums_.advance();
       is_awaited = outcome.index() == 0 && !sums_.is_at_rest();
       if (!is_awaited) {
         post(std::visit(Overloaded{[](std::monostate) { return News{Joined{}}; },

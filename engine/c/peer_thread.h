@@ -20,7 +20,7 @@ class PeerThread {
   struct Left {};
   // A Counted stays valid until start().
   using News =
-      std::variant<std::monostate, Joined, Asked, SurvivingSums::Adopted, SurvivingSums::Counted, Left>;
+      std::variant<std::monostate, Joined, Asked, ElasticAllReduce::Adopted, ElasticAllReduce::Counted, Left>;
 
   // As PeerSums.
   PeerThread(const Options& options, const ParameterLayout& layout, const std::string& terms);

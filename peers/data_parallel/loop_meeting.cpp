@@ -92,13 +92,13 @@ void LoopMeeting::take(Result<Message> received, Clock::time_point now) {
                  [&](const Connections::Lost& lost) {
                    for (const ClientId client : lost.clients) forget(client, lost.reason);
                  },
-                 // The keeper would wait for the dropped frame for ever.
+                 // The leader would wait for the dropped frame for ever.
                  [&](const Connections::Garbled& garbled) {
                    for (const ClientId client : garbled.clients) ask_to_reconnect(client, garbled.reason);
                  },
              },
              connections_.take(std::move(received)));
-  if (!keeper_) begin_if_complete();
+  if (!leader_) begin_if_complete();
   end_long_waits();
 }
 
@@ -132,7 +132,7 @@ void LoopMeeting::hear(const Frame& frame) {
     ballots_.insert_or_assign(client, Ballot{frame.header.samples, terms_in(frame)});
     if (ballots_.size() == group_.members.size()) compare_ballots();
   }
-  if (keeper_) perform(keeper_->heard(answer.value()));
+  if (leader_) perform(leader_->heard(answer.value()));
 }
 
 void LoopMeeting::introduce(const Frame& frame) {
@@ -152,10 +152,10 @@ void LoopMeeting::introduce(const Frame& frame) {
     send_away(other, first_difference(theirs, own.terms, client), FrameType::refuse);
   }
   peers_.emplace(client, Peer{own, now_});
-  if (keeper_) perform(keeper_->came(client));
+  if (leader_) perform(leader_->came(client));
 }
 
-// Before the last vote reaches the keeper, so that a sum with an odd peer does not count.
+// Before the last vote reaches the leader, so that a sum with an odd peer does not count.
 void LoopMeeting::compare_ballots() {
   const std::map<ClientId, Ballot> ballots = std::exchange(ballots_, {});
   std::map<std::string_view, std::size_t> holders;
@@ -185,8 +185,8 @@ void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_los
   if (peers_.erase(client) == 0) return;
   const std::string name = "peer " + std::to_string(client);
   is_loss ? log_warning(name + " is out: " + reason) : log_info(name + " has left: " + reason);
-  if (peers_.empty()) keeper_.reset();
-  if (keeper_) perform(keeper_->lost(client));
+  if (peers_.empty()) leader_.reset();
+  if (leader_) perform(leader_->lost(client));
 }
 
 // A peer that was started again must not begin anew while members of a running group are on their way.
@@ -199,28 +199,28 @@ void LoopMeeting::begin_if_complete() {
   };
   if (std::ssize(peers_) < group.population && std::ranges::none_of(peers_, has_waited)) return;
   std::set<ClientId> here;
-  std::vector<membership::Ready> answers;  // to an earlier keeper; they are not given twice
+  std::vector<membership::Ready> answers;  // to an earlier leader; they are not given twice
   for (const auto& [client, peer] : peers_) {
     here.insert(client);
     if (peer.ready) answers.push_back(*peer.ready);
   }
-  keeper_.emplace(static_cast<std::size_t>(group.min_peers), here);
-  for (const ClientId client : here) perform(keeper_->came(client));
+  leader_.emplace(static_cast<std::size_t>(group.min_peers), here);
+  for (const ClientId client : here) perform(leader_->came(client));
   for (const membership::Ready& ready : answers) {
-    if (keeper_) perform(keeper_->heard(ready));
+    if (leader_) perform(leader_->heard(ready));
   }
 }
 
 void LoopMeeting::end_long_waits() {
   const LoopIntroduction* group = peers_.empty() ? nullptr : &peers_.begin()->second.introduction;
-  if (group == nullptr || (keeper_ && std::ssize(peers_) >= group->min_peers)) {
+  if (group == nullptr || (leader_ && std::ssize(peers_) >= group->min_peers)) {
     too_few_since_.reset();
     has_warned_ = false;
     return;
   }
   if (!too_few_since_) too_few_since_ = now_;
   const std::string count = std::to_string(peers_.size()) + " of " +
-                            (keeper_ ? "topology.min_peers = " + std::to_string(group->min_peers)
+                            (leader_ ? "topology.min_peers = " + std::to_string(group->min_peers)
                                      : "data.clients = " + std::to_string(group->population));
   if (now_ - *too_few_since_ > kSilentWait && !std::exchange(has_warned_, true))
     log_warning("waiting for peers: " + count + " are here");
@@ -234,9 +234,9 @@ void LoopMeeting::end_long_waits() {
   }
 }
 
-void LoopMeeting::perform(const membership::Keeper::Actions& actions) {
-  using membership::Keeper;
-  const auto send = [&](const Keeper::Send& order) {
+void LoopMeeting::perform(const membership::Leader::Actions& actions) {
+  using membership::Leader;
+  const auto send = [&](const Leader::Send& order) {
     connections_.send(order.to, membership::encode(0, order.to, order.order));
     const auto* formed = std::get_if<membership::Membership>(&order.order);
     const auto peer = peers_.find(order.to);
@@ -246,14 +246,14 @@ void LoopMeeting::perform(const membership::Keeper::Actions& actions) {
     group_ = formed->group;
     ballots_.clear();
   };
-  const auto expel = [&](const Keeper::Expel& expelled) { send_away(expelled.client, expelled.reason); };
+  const auto expel = [&](const Leader::Expel& expelled) { send_away(expelled.client, expelled.reason); };
   // The group is gone. Those who are here are met as by a new meeting point.
-  const auto begin_anew = [&](Keeper::StateIsLost) {
+  const auto begin_anew = [&](Leader::StateIsLost) {
     log_warning("no peer that is here holds the group's newest model; those that are left may start again");
-    keeper_.reset();
+    leader_.reset();
     for (auto& entry : peers_) entry.second.since = now_;
   };
-  for (const Keeper::Action& action : actions) std::visit(Overloaded{send, expel, begin_anew}, action);
+  for (const Leader::Action& action : actions) std::visit(Overloaded{send, expel, begin_anew}, action);
 }
 
 }  // namespace gossamer

@@ -31,7 +31,7 @@ Hello loop_hello(const Options& plain);
 // A vote with the terms of its step. `seniority`: the sums that the peer has taken part in.
 Frame with_terms(const Frame& vote, std::int64_t seniority, std::string_view terms);
 
-// Admits peers with equal terms, and drives a membership::Keeper. It stores nothing and has no clock. One
+// Admits peers with equal terms, and drives a membership::Leader. It stores nothing and has no clock. One
 // thread.
 class LoopMeeting {
  public:
@@ -67,14 +67,14 @@ class LoopMeeting {
   void forget(ClientId client, const std::string& reason, bool is_loss = true);
   void begin_if_complete();
   void end_long_waits();
-  void perform(const membership::Keeper::Actions& actions);
+  void perform(const membership::Leader::Actions& actions);
 
   Transport& transport_;
   Connections connections_;
   const std::chrono::duration<double> patience_;
   Clock::time_point now_;
   std::map<ClientId, Peer> peers_;
-  std::optional<membership::Keeper> keeper_;  // once the peers that may hold a state have come
+  std::optional<membership::Leader> leader_;  // once the peers that may hold a state have come
   LinkGroup group_;
   std::map<ClientId, Ballot> ballots_;
   std::optional<Clock::time_point> too_few_since_;

@@ -59,25 +59,22 @@ class BorrowedLink final : public Link {
 
 }  // namespace
 
-SurvivingSums::SurvivingSums(const Topology& topology, LinkSource& links, Surroundings surroundings)
-    : topology_(topology),
-      links_(links),
-      surroundings_(std::move(surroundings)),
-      member_(surroundings_.self) {}
+ElasticAllReduce::ElasticAllReduce(const Topology& topology, LinkSource& links, Callbacks callbacks)
+    : topology_(topology), links_(links), callbacks_(std::move(callbacks)), member_(callbacks_.self) {}
 
-void SurvivingSums::hold(const membership::Mark& state) {
+void ElasticAllReduce::hold(const membership::StateId& state) {
   member_.hold(state);
   input_.reset();
 }
 
-Result<std::monostate> SurvivingSums::heard(const Frame& order) {
+Result<std::monostate> ElasticAllReduce::heard(const Frame& order) {
   const auto decoded = membership::decode_order(order);
   if (!decoded) return decoded.fault();
   member_.heard(decoded.value());
   return std::monostate{};
 }
 
-SurvivingSums::Outcome SurvivingSums::progress(Link::Clock::time_point until) {
+ElasticAllReduce::Outcome ElasticAllReduce::progress(Link::Clock::time_point until) {
   until_ = until;
   switch (member_.duty()) {
     case Duty::wait:
@@ -101,35 +98,34 @@ SurvivingSums::Outcome SurvivingSums::progress(Link::Clock::time_point until) {
   return {};
 }
 
-void SurvivingSums::listen() {
+void ElasticAllReduce::listen() {
   messages_.reset();
   all_reduce_.reset();
   link_.reset();
   under_way_ = UnderWay::nothing;
-  surroundings_.tell(membership::encode(surroundings_.run_id, member_.listening(links_.listen())));
+  callbacks_.tell(membership::encode(callbacks_.run_id, member_.listening(links_.listen())));
 }
 
-void SurvivingSums::connect() {
+void ElasticAllReduce::connect() {
   ranked_ = in_order_of_ids(group());
   first_rank_ = 0;
-  auto link = links_.connect(topology_, ranked_, rank_in(ranked_, surroundings_.self), [&] {
-    return surroundings_.keeps_waiting() && member_.duty() == Duty::connect;
-  });
+  auto link = links_.connect(topology_, ranked_, rank_in(ranked_, callbacks_.self),
+                             [&] { return callbacks_.keeps_waiting() && member_.duty() == Duty::connect; });
   if (member_.duty() != Duty::connect) return;
   if (!link) return broke(link.fault().peer);
   link_ = std::move(link).value();
   ++links_made_;
   member_.connected();
   count_ranks_from(member_.duty() == Duty::copy ? rank_in(ranked_, group().members.front()) : 0);
-  if (surroundings_.mean != nullptr) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
+  if (callbacks_.mean != nullptr) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
 }
 
-void SurvivingSums::count_ranks_from(Rank first) {
+void ElasticAllReduce::count_ranks_from(Rank first) {
   first_rank_ = first;
   all_reduce_ = make_all_reduce(topology_, std::make_unique<BorrowedLink>(*link_, until_, first));
 }
 
-void SurvivingSums::broke(Rank rank) {
+void ElasticAllReduce::broke(Rank rank) {
   const auto size = static_cast<int>(ranked_.members.size());
   if (rank < 0 || rank >= size) return member_.broke(-1);
   member_.broke(
@@ -137,10 +133,10 @@ void SurvivingSums::broke(Rank rank) {
 }
 
 // Two gathers in which the first member's share is everything: the state's length, and the state.
-SurvivingSums::Outcome SurvivingSums::copy() {
+ElasticAllReduce::Outcome ElasticAllReduce::copy() {
   std::uint64_t floats = 0;
   if (under_way_ == UnderWay::nothing) {
-    state_ = all_reduce_->self() == 0 ? surroundings_.read_state() : FloatBuffer{};
+    state_ = all_reduce_->self() == 0 ? callbacks_.read_state() : FloatBuffer{};
     floats = state_.size();
     length_.resize(sizeof floats / sizeof(float));
     std::memcpy(length_.data(), &floats, sizeof floats);
@@ -150,7 +146,7 @@ SurvivingSums::Outcome SurvivingSums::copy() {
   if (!is_complete()) return {};
   if (under_way_ == UnderWay::length) {
     std::memcpy(&floats, length_.data(), sizeof floats);
-    if (floats > surroundings_.most_state_floats) {
+    if (floats > callbacks_.most_state_floats) {
       broke(0);
       return {};
     }
@@ -166,11 +162,11 @@ SurvivingSums::Outcome SurvivingSums::copy() {
   member_.copied();
   if (!adopts) return {};
   input_.reset();
-  if (surroundings_.mean != nullptr) static_cast<void>(surroundings_.mean->restore({}));
+  if (callbacks_.mean != nullptr) static_cast<void>(callbacks_.mean->restore({}));
   return adopted;
 }
 
-void SurvivingSums::sum() {
+void ElasticAllReduce::sum() {
   if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) {
     values_.assign(input_->values.begin(), input_->values.end());
     all_reduce_->start(values_);
@@ -180,10 +176,10 @@ void SurvivingSums::sum() {
        all_reduce_bytes(topology_, link_->self(), link_->world_size(), values_.size()));
 }
 
-void SurvivingSums::average() {
+void ElasticAllReduce::average() {
   if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) {
     values_.assign(input_->values.begin(), input_->values.end());
-    mean_ = &surroundings_.mean->attempt(link_->self(), link_->world_size());
+    mean_ = &callbacks_.mean->attempt(link_->self(), link_->world_size());
     mean_->begin(values_, *input_->weight, input_->context);
     messages_->start(mean_->routes(), *mean_);
   }
@@ -194,20 +190,20 @@ void SurvivingSums::average() {
   vote(checksum_of(std::as_bytes(std::span(values_))), messages_->bytes());
 }
 
-void SurvivingSums::vote(std::uint64_t checksum, ExchangeBytes bytes) {
+void ElasticAllReduce::vote(std::uint64_t checksum, ExchangeBytes bytes) {
   under_way_ = UnderWay::nothing;
   voted_for_ = {input_ ? std::span(values_) : std::span<float>{}, bytes, link_->world_size()};
-  surroundings_.tell(membership::encode(surroundings_.run_id, member_.summed(checksum)));
+  callbacks_.tell(membership::encode(callbacks_.run_id, member_.summed(checksum)));
 }
 
-SurvivingSums::Counted SurvivingSums::apply() {
-  if (input_ && input_->weight) surroundings_.mean->commit();
+ElasticAllReduce::Counted ElasticAllReduce::apply() {
+  if (input_ && input_->weight) callbacks_.mean->commit();
   member_.applied();
   input_.reset();
   return voted_for_;
 }
 
-bool SurvivingSums::is_complete() {
+bool ElasticAllReduce::is_complete() {
   const auto complete = all_reduce_->progress();
   if (!complete) broke(complete.fault().peer);
   if (!complete || complete.value() == 0) return false;

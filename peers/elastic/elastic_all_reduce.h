@@ -16,15 +16,15 @@ namespace gossamer {
 // One peer's sums in a group whose members may die, leave and join (docs/internals/memberships.md). The
 // members share a state, which only sums change. It does the duties of a membership::Member with links and
 // vectors, and has no clock or thread. Not thread-safe.
-class SurvivingSums {
+class ElasticAllReduce {
  public:
-  struct Surroundings {
+  struct Callbacks {
     ClientId self = 0;
     std::uint64_t run_id = 0;
     std::size_t most_state_floats = 0;        // a longer state is its sender's fault
     std::function<FloatBuffer()> read_state;  // for a newcomer: the state after the last sum that counted
-    std::function<void(const Frame&)> tell;   // queues a frame for the keeper
-    // Called while a link is being made. It passes the keeper's frames to heard(); false ends the wait.
+    std::function<void(const Frame&)> tell;   // queues a frame for the leader
+    // Called while a link is being made. It passes the leader's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
     RepeatableMean* mean = nullptr;  // for start_mean(); outlives the sums
   };
@@ -43,13 +43,13 @@ class SurvivingSums {
   using Outcome = std::variant<std::monostate, Counted, Adopted>;
 
   // Both references outlive it. The topology is a ring, or all to all.
-  SurvivingSums(const Topology& topology, LinkSource& links, Surroundings surroundings);
+  ElasticAllReduce(const Topology& topology, LinkSource& links, Callbacks callbacks);
 
   // As membership::Member's. heard() only takes note, so it may be called at any time.
-  void hold(const membership::Mark& state);
+  void hold(const membership::StateId& state);
   void reconnected() noexcept { member_.reconnected(); }
   Result<std::monostate> heard(const Frame& order);
-  const std::optional<membership::Mark>& state() const noexcept { return member_.state(); }
+  const std::optional<membership::StateId>& state() const noexcept { return member_.state(); }
   // The newest membership. Its first member holds the state; ranks are in the order of the ids.
   const LinkGroup& group() const noexcept { return member_.membership().group; }
 
@@ -78,7 +78,7 @@ class SurvivingSums {
   bool is_up_to_date() const noexcept { return !member_.lacks_state() && member_.duty() != Duty::apply; }
   // Whether the caller may sleep until heard(), but only for milliseconds: progress() sends segments again
   // that have arrived damaged.
-  bool waits_for_keeper() const noexcept { return member_.duty() == Duty::wait; }
+  bool waits_for_leader() const noexcept { return member_.duty() == Duty::wait; }
 
  private:
   using Duty = membership::Member::Duty;
@@ -100,7 +100,7 @@ class SurvivingSums {
 
   const Topology& topology_;
   LinkSource& links_;
-  Surroundings surroundings_;
+  Callbacks callbacks_;
   membership::Member member_;
   std::optional<Input> input_;
   Counted voted_for_;

@@ -5,21 +5,21 @@
 
 namespace gossamer::membership {
 
-Keeper::Keeper(std::size_t min_members, std::set<ClientId> awaited)
+Leader::Leader(std::size_t min_members, std::set<ClientId> awaited)
     : min_members_(std::max<std::size_t>(1, min_members)), awaited_(std::move(awaited)) {}
 
-Keeper::Actions Keeper::came(ClientId client) {
+Leader::Actions Leader::came(ClientId client) {
   if (here_.insert(client).second) actions_.emplace_back(Send{client, Call{}});
   return take_actions();
 }
 
-Keeper::Actions Keeper::lost(ClientId client) {
+Leader::Actions Leader::lost(ClientId client) {
   forget(client);
   form();
   return take_actions();
 }
 
-Keeper::Actions Keeper::heard(const Answer& answer) {
+Leader::Actions Leader::heard(const Answer& answer) {
   std::visit(
       [this](const auto& one) {
         if (here_.contains(one.from)) take(one);
@@ -28,14 +28,14 @@ Keeper::Actions Keeper::heard(const Answer& answer) {
   return take_actions();
 }
 
-Keeper::Actions Keeper::allow(Round step) {
+Leader::Actions Leader::allow(Round step) {
   allowed_ = step;
   decide();
   return take_actions();
 }
 
 // A newcomer waits for the next verdict, so that it breaks no sum.
-void Keeper::take(const Ready& ready) {
+void Leader::take(const Ready& ready) {
   if (!ready_.try_emplace(ready.from, ready).second) return;
   awaited_.erase(ready.from);
   if (members_.contains(ready.from)) {
@@ -45,13 +45,13 @@ void Keeper::take(const Ready& ready) {
   form();
 }
 
-void Keeper::take(const Vote& vote) {
+void Leader::take(const Vote& vote) {
   if (!members_.contains(vote.from) || vote.number != number_ || vote.step != state_.step + 1) return;
   votes_[vote.from] = vote.checksum;
   decide();
 }
 
-void Keeper::forget(ClientId client) {
+void Leader::forget(ClientId client) {
   here_.erase(client);
   ready_.erase(client);
   const bool was_member = members_.erase(client) > 0;
@@ -63,14 +63,14 @@ void Keeper::forget(ClientId client) {
 }
 
 // Either end of a broken link may be at fault, so the peer that all failures have in common is blamed most.
-void Keeper::blame(ClientId witness, std::optional<ClientId> suspect) {
+void Leader::blame(ClientId witness, std::optional<ClientId> suspect) {
   constexpr int kOfWitness = 3, kOfSuspect = 4;
   ++failures_;
   blamed_[witness] += kOfWitness;
   if (suspect && *suspect != witness && members_.contains(*suspect)) blamed_[*suspect] += kOfSuspect;
 }
 
-void Keeper::dissolve() {
+void Leader::dissolve() {
   votes_.clear();
   for (const ClientId member : std::exchange(members_, {})) {
     if (ready_.contains(member)) continue;
@@ -79,7 +79,7 @@ void Keeper::dissolve() {
   }
 }
 
-void Keeper::decide() {
+void Leader::decide() {
   if (members_.empty() || votes_.size() < members_.size() || state_.step >= allowed_) return;
   std::map<std::uint64_t, std::size_t> holders;
   for (const auto& [member, checksum] : votes_) ++holders[checksum];
@@ -99,11 +99,11 @@ void Keeper::decide() {
   if (is_last) awaited_ = std::exchange(members_, {});
 }
 
-void Keeper::form() {
+void Leader::form() {
   if (!members_.empty() || !awaited_.empty()) return;
   if (failures_ >= kAttempts) expel_worst();
   if (ready_.size() < min_members_) return;
-  const std::optional<Mark> state = has_state_ ? state_ : newest_state();
+  const std::optional<StateId> state = has_state_ ? state_ : newest_state();
   // A member that has missed the last verdict still has the sum, and applies it.
   const auto has_it = [&](const auto& entry) {
     return state && (entry.second.state == state || entry.second.in_doubt == state);
@@ -129,7 +129,7 @@ void Keeper::form() {
 }
 
 // A peer without the state goes first: the others have summed without it.
-void Keeper::expel_worst() {
+void Leader::expel_worst() {
   const auto guilt = [&](const auto& entry) {
     const auto found = ready_.find(entry.first);
     return std::pair(found != ready_.end() && found->second.state != state_, entry.second);
@@ -143,9 +143,9 @@ void Keeper::expel_worst() {
                                          " times in a row; can the peers reach each other's client.listen?"});
 }
 
-// The verdict of an earlier keeper may have reached some members only, and they may be absent. So a sum
+// The verdict of an earlier leader may have reached some members only, and they may be absent. So a sum
 // counts if all present members are in doubt about it. If one is not, there was no verdict.
-std::optional<Mark> Keeper::newest_state() const {
+std::optional<StateId> Leader::newest_state() const {
   const Ready* newest = nullptr;
   const auto age = [](const Ready& ready) { return std::pair(ready.number, ready.state->step); };
   for (const auto& [client, ready] : ready_) {

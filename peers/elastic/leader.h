@@ -10,10 +10,10 @@
 
 namespace gossamer::membership {
 
-// The meeting point's side of sums that survive: it numbers memberships, and decides whether a sum counts.
-// It stores nothing, so a new one can take over from the members' answers. Messages to and from one peer
-// must keep their order. Deterministic; no I/O, no clock. Not thread-safe.
-class Keeper {
+// The meeting point's side of an elastic all-reduce: it numbers memberships, and decides whether a sum
+// counts. It stores nothing, so a new one can take over from the members' answers. Messages to and from one
+// peer must keep their order. Deterministic; no I/O, no clock. Not thread-safe.
+class Leader {
  public:
   // After so many memberships in a row that broke although nobody was lost, one peer is expelled.
   static constexpr int kAttempts = 3;
@@ -27,17 +27,17 @@ class Keeper {
     ClientId client;
     std::string reason;
   };
-  // No peer that is here holds the state. The keeper goes on if one comes.
+  // No peer that is here holds the state. The leader goes on if one comes.
   struct StateIsLost {};
   using Action = std::variant<Send, Expel, StateIsLost>;
   using Actions = std::vector<Action>;
 
   // The first membership waits until each of `awaited` is ready or lost(): after a restart, all that may
-  // hold the state. No membership has fewer than `min_members`; until then the keeper waits.
-  Keeper(std::size_t min_members, std::set<ClientId> awaited);
+  // hold the state. No membership has fewer than `min_members`; until then the leader waits.
+  Leader(std::size_t min_members, std::set<ClientId> awaited);
 
   // Before the first membership, if the driver hands out the first state: no peer's own can replace it.
-  void begin_with(const Mark& state) noexcept {
+  void begin_with(const StateId& state) noexcept {
     state_ = state;
     has_state_ = true;
   }
@@ -58,7 +58,7 @@ class Keeper {
   void decide();
   void form();
   void expel_worst();
-  std::optional<Mark> newest_state() const;
+  std::optional<StateId> newest_state() const;
   Actions take_actions() { return std::exchange(actions_, {}); }
 
   const std::size_t min_members_;
@@ -68,7 +68,7 @@ class Keeper {
   std::set<ClientId> members_;  // empty between memberships
   std::uint64_t number_ = 0;
   bool has_state_ = false;  // from then on state_ is the only valid one
-  Mark state_;
+  StateId state_;
   std::map<ClientId, std::uint64_t> votes_;
   Round allowed_ = std::numeric_limits<Round>::max();
   int failures_ = 0;  // since the last verdict or loss

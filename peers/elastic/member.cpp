@@ -5,7 +5,7 @@
 
 namespace gossamer::membership {
 
-void Member::hold(const Mark& state) noexcept {
+void Member::hold(const StateId& state) noexcept {
   state_ = state;
   voted_for_.reset();
   has_verdict_ = false;

@@ -4,12 +4,12 @@
 
 namespace gossamer::membership {
 
-// A peer's side of sums that survive. Its driver does the duty() and reports the outcome by the function that
-// is named beside it. Deterministic; no I/O, no clock, no vectors. Not thread-safe.
+// A peer's side of an elastic all-reduce. Its driver does the duty() and reports the outcome by the function
+// that is named beside it. Deterministic; no I/O, no clock, no vectors. Not thread-safe.
 class Member {
  public:
   enum class Duty : std::uint8_t {
-    wait,     // for the keeper
+    wait,     // for the leader
     listen,   // drop the link and take a new address: listening()
     connect,  // to the membership(): connected() or broke()
     copy,     // the first member's state: copied() or broke()
@@ -20,15 +20,15 @@ class Member {
   explicit Member(ClientId self) : self_(self) {}
 
   // The state with which the peer begins. Without one it is a newcomer. Not within a membership.
-  void hold(const Mark& state) noexcept;
+  void hold(const StateId& state) noexcept;
   // Orders that do not fit are ignored.
   void heard(const Order& order);
-  // The connection to the keeper is new, and the keeper may be too.
+  // The connection to the leader is new, and the leader may be too.
   void reconnected() noexcept;
 
   Duty duty() const noexcept;
   const Membership& membership() const noexcept { return membership_; }
-  const std::optional<Mark>& state() const noexcept { return state_; }
+  const std::optional<StateId>& state() const noexcept { return state_; }
   bool lacks_state() const noexcept { return state_ != membership_.state; }
 
   Ready listening(std::string address);
@@ -46,9 +46,9 @@ class Member {
   Phase phase_ = Phase::apart;
   bool has_verdict_ = false;
   Membership membership_;
-  std::optional<Mark> state_;
-  std::optional<Mark> voted_for_;  // until a verdict or the next membership
-  bool is_in_doubt_ = false;       // that vote's verdict may have been lost with a connection
+  std::optional<StateId> state_;
+  std::optional<StateId> voted_for_;  // until a verdict or the next membership
+  bool is_in_doubt_ = false;          // that vote's verdict may have been lost with a connection
   std::uint64_t number_of_state_ = 0;
   std::optional<ClientId> suspect_;
 };

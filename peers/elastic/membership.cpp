@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint64_t kLargestCount = std::uint64_t{1} << 62U;
 constexpr double kWeightInDoubt = 2;
 
-Frame stamped(Frame frame, std::uint64_t number, const Mark& mark, bool flag = false) {
+Frame stamped(Frame frame, std::uint64_t number, const StateId& mark, bool flag = false) {
   frame.header.sequence = number;
   frame.header.round = mark.step;
   frame.header.elements = mark.hash;
@@ -24,7 +24,7 @@ Frame stamped(Frame frame, std::uint64_t number, const Mark& mark, bool flag = f
   return frame;
 }
 
-Mark mark_of(const FrameHeader& header) { return {header.round, header.elements}; }
+StateId mark_of(const FrameHeader& header) { return {header.round, header.elements}; }
 
 bool has_counts(const FrameHeader& header) {
   return header.sequence < kLargestCount && static_cast<std::uint64_t>(header.round) < kLargestCount;
@@ -77,10 +77,11 @@ Frame encode(std::uint64_t run_id, const Answer& answer) {
                            .client = ready.from,
                            .samples = ready.suspect ? *ready.suspect + 1 : 0};
   std::string text = ready.address;
-  if (ready.in_doubt) text.append(reinterpret_cast<const char*>(&ready.in_doubt->hash), sizeof(Mark::hash));
+  if (ready.in_doubt)
+    text.append(reinterpret_cast<const char*>(&ready.in_doubt->hash), sizeof(StateId::hash));
   const auto bytes = std::as_bytes(std::span(text));
   Frame frame = stamped(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))),
-                        ready.number, ready.state.value_or(Mark{}), ready.state.has_value());
+                        ready.number, ready.state.value_or(StateId{}), ready.state.has_value());
   if (ready.in_doubt) frame.header.weight = kWeightInDoubt;
   return frame;
 }
@@ -111,9 +112,9 @@ Result<Answer> decode_answer(const Frame& frame) {
   if (header.type == FrameType::ready)
     return Answer{Vote{header.client, header.sequence, header.round, header.elements}};
   auto text = frame.payload.bytes;
-  std::optional<Mark> in_doubt;
-  if (header.weight == kWeightInDoubt && text.size() >= sizeof(Mark::hash)) {
-    Mark next{header.round + 1};
+  std::optional<StateId> in_doubt;
+  if (header.weight == kWeightInDoubt && text.size() >= sizeof(StateId::hash)) {
+    StateId next{header.round + 1};
     std::memcpy(&next.hash, text.last(sizeof next.hash).data(), sizeof next.hash);
     text = text.first(text.size() - sizeof next.hash);
     in_doubt = next;

@@ -9,20 +9,20 @@
 #include "comms/frame.h"
 #include "core/options.h"
 
-// The messages between the members of sums that survive and their keeper (docs/internals/memberships.md).
+// The messages between the members of an elastic all-reduce and their leader (docs/internals/memberships.md).
 namespace gossamer::membership {
 
 // topology.min_peers; 0 if a sum needs every peer.
 std::int64_t min_peers(const Options& options);
 
-// Names the state that members share. Equal marks mean equal first states and equal sums since then.
-struct Mark {
+// Names the state that members share. Equal ids mean equal first states and equal sums since then.
+struct StateId {
   Round step = 0;
   std::uint64_t hash = 0;
 
-  bool operator==(const Mark&) const = default;
+  bool operator==(const StateId&) const = default;
   // After a sum with this checksum.
-  Mark next(std::uint64_t checksum) const noexcept {
+  StateId next(std::uint64_t checksum) const noexcept {
     return {step + 1, hash * 0x9E3779B97F4A7C15 + checksum};
   }
 };
@@ -31,10 +31,10 @@ struct Mark {
 struct Ready {
   ClientId from = 0;
   std::string address;
-  std::optional<Mark> state{};        // not set: a newcomer
+  std::optional<StateId> state{};     // not set: a newcomer
   std::uint64_t number = 0;           // of the last membership that had this state
   std::optional<ClientId> suspect{};  // set if its link broke
-  std::optional<Mark> in_doubt{};     // the next state, if its connection broke between vote and verdict
+  std::optional<StateId> in_doubt{};  // the next state, if its connection broke between vote and verdict
 };
 // The member holds the complete sum of a step.
 struct Vote {
@@ -50,13 +50,13 @@ struct Call {};
 // The first member holds the state. The others follow by their ids.
 struct Membership {
   LinkGroup group;
-  Mark state;
+  StateId state;
   bool copies = false;  // a member lacks the state, so the first one sends it
 };
 // The sum counts, and leads to this state.
 struct Verdict {
   std::uint64_t number = 0;
-  Mark state;
+  StateId state;
   bool is_last = false;  // a newcomer waits: also a Call
 };
 using Order = std::variant<Call, Membership, Verdict>;

@@ -44,7 +44,8 @@ void meet(std::span<const std::uint8_t> rest) {
         say(LoopIntroduction{a, b, c, item[2] > 127, terms}.frame(peer));
         break;
       case 1:
-        say(membership::encode(0, membership::Ready{peer, "there", membership::Mark{a, item[3] / 128U}, c}));
+        say(membership::encode(0,
+                               membership::Ready{peer, "there", membership::StateId{a, item[3] / 128U}, c}));
         break;
       case 2:
         say(with_terms(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U}), c, terms));

@@ -1,4 +1,4 @@
-// A keeper of memberships and a member that hear anything in any order. The keeper's orders can be read, and
+// A leader of memberships and a member that hear anything in any order. The leader's orders can be read, and
 // no membership is too small.
 #include <array>
 
@@ -13,9 +13,9 @@ using namespace gossamer::membership;
 
 constexpr std::size_t kLeast = 2, kItemBytes = 7;
 
-void check(const Keeper::Actions& actions, Member& member) {
-  for (const Keeper::Action& action : actions) {
-    const auto* send = std::get_if<Keeper::Send>(&action);
+void check(const Leader::Actions& actions, Member& member) {
+  for (const Leader::Action& action : actions) {
+    const auto* send = std::get_if<Leader::Send>(&action);
     if (send == nullptr) continue;
     const auto order = decode_order(encode(0, send->to, send->order));
     require(order.ok());
@@ -41,7 +41,7 @@ void do_duty(Member& member, Rank suspect) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   constexpr std::array kTypes{FrameType::linked, FrameType::ready, FrameType::cancel, FrameType::roster,
                               FrameType::order};
-  Keeper keeper(kLeast, {0, 1});
+  Leader leader(kLeast, {0, 1});
   Member member(0);
   for (std::span rest(data, size); rest.size() >= kItemBytes;) {
     const auto item = rest.first(kItemBytes);
@@ -50,7 +50,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const ClientId client = item[1] % 4;
     const std::size_t kind = item[0] % (kTypes.size() + 2);
     if (kind >= kTypes.size()) {
-      check(kind == kTypes.size() ? keeper.came(client) : keeper.lost(client), member);
+      check(kind == kTypes.size() ? leader.came(client) : leader.lost(client), member);
       continue;
     }
     const auto bytes = std::as_bytes(payload);
@@ -62,7 +62,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
                                     .samples = item[5] == 255 ? INT64_MAX : item[5] % 6,
                                     .elements = item[4] / 128U},
                                    SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
-    if (const auto answer = decode_answer(frame)) check(keeper.heard(answer.value()), member);
+    if (const auto answer = decode_answer(frame)) check(leader.heard(answer.value()), member);
     if (const auto order = decode_order(frame)) member.heard(order.value());
     do_duty(member, item[5] % 4);
   }

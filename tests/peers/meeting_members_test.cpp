@@ -13,14 +13,14 @@
 namespace gossamer {
 namespace {
 
-using membership::Mark;
+using membership::StateId;
 
 // Three peers, of which two are needed, in membership 1. Client K begins on rank K + 1.
 class MeetingMembers : public ::testing::Test {
  protected:
   MeetingMembers() {
     for (const ClientId client : {0, 1, 2}) arrive(client, static_cast<Rank>(client) + 1);
-    for (const ClientId client : {0, 1, 2}) be_ready(client, Mark{});
+    for (const ClientId client : {0, 1, 2}) be_ready(client, StateId{});
   }
 
   Options make_options() const {
@@ -48,7 +48,7 @@ class MeetingMembers : public ::testing::Test {
     say(encode_hello(0, client, {options_.digest(), coordinator_.model()->layout->fingerprint()}));
     say(encode_text(FrameType::address, 0, client, "ipc://peer"));
   }
-  void be_ready(ClientId client, std::optional<Mark> state) {
+  void be_ready(ClientId client, std::optional<StateId> state) {
     say(membership::encode(0, membership::Ready{client, "ipc://peer", state}));
   }
   void vote(const std::vector<ClientId>& clients, std::uint64_t number, Round step) {
@@ -101,7 +101,7 @@ TEST_F(MeetingMembers, ASurvivorShowsTheModelThatALostPeerWasAskedFor) {
   vote({0, 1, 2}, 1, 2);  // gets no verdict, since round 1 is open
   die(0);
   show(1, 1);
-  for (const ClientId client : {1, 2}) be_ready(client, Mark{1, 0});
+  for (const ClientId client : {1, 2}) be_ready(client, StateId{1, 0});
   vote({1, 2}, 2, 2);
   report({1, 2}, 2);
   show(1, 2);
@@ -113,11 +113,11 @@ TEST_F(MeetingMembers, ASurvivorShowsTheModelThatALostPeerWasAskedFor) {
 
 TEST_F(MeetingMembers, ANewcomerIsNotWaitedForInTheRoundBeforeItsFirst) {
   die(0);
-  for (const ClientId client : {1, 2}) be_ready(client, Mark{});
+  for (const ClientId client : {1, 2}) be_ready(client, StateId{});
   arrive(0, 4);
   be_ready(0, std::nullopt);
   vote({1, 2}, 2, 1);
-  for (const ClientId client : {1, 2}) be_ready(client, Mark{1, 0});
+  for (const ClientId client : {1, 2}) be_ready(client, StateId{1, 0});
   report({1, 2}, 1);
   show(1, 1);
   vote({0, 1, 2}, 3, 2);
@@ -133,7 +133,7 @@ TEST_F(MeetingMembers, PeersThatWereAllCutOffReportTheirRoundAgain) {
   for (const ClientId client : {0, 1, 2}) die(client);
   for (const ClientId client : {1, 2}) {
     arrive(client, static_cast<Rank>(client) + 4);
-    be_ready(client, Mark{1, 0});
+    be_ready(client, StateId{1, 0});
   }
   report({1, 2}, 1);
   show(1, 1);

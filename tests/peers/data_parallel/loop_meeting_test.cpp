@@ -9,7 +9,7 @@ namespace gossamer {
 namespace {
 
 using namespace std::chrono_literals;
-using membership::Mark;
+using membership::StateId;
 
 // Peer K has rank K + 1, in a group of three.
 class LoopMeetings : public testing::Test {
@@ -22,7 +22,7 @@ class LoopMeetings : public testing::Test {
     say(peer, encode_hello(0, peer, loop_hello(plain_)));
     say(peer, LoopIntroduction{3, 1, 0, is_running, terms}.frame(peer));
   }
-  void ready(ClientId peer, Mark state, std::uint64_t number = 0) {
+  void ready(ClientId peer, StateId state, std::uint64_t number = 0) {
     say(peer, membership::encode(0, membership::Ready{peer, "there", state, number}));
   }
   void begin() {
@@ -75,7 +75,7 @@ TEST_F(LoopMeetings, ARestartedHostTakesTheStateOfThoseWhoHaveTrained) {
   ready(0, {0, 1});
   ready(2, {40, 9}, 3);
   EXPECT_EQ(last_membership(0).group.members, (std::vector<ClientId>{2, 0}));
-  EXPECT_EQ(last_membership(0).state, (Mark{40, 9}));
+  EXPECT_EQ(last_membership(0).state, (StateId{40, 9}));
 }
 
 TEST_F(LoopMeetings, TheTermsOfARunningPeerHold) {
@@ -106,7 +106,7 @@ TEST_F(LoopMeetings, ANewcomerThatOutlivesTheGroupWaitsForTheNextOne) {
   EXPECT_EQ(count(FrameType::roster, 2), 1);
   for (const ClientId peer : {0, 1}) come(peer);
   for (const ClientId peer : {0, 1}) ready(peer, {0, 3});
-  EXPECT_EQ(last_membership(2).state, (Mark{0, 3}));
+  EXPECT_EQ(last_membership(2).state, (StateId{0, 3}));
 }
 
 }  // namespace

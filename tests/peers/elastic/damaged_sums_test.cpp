@@ -17,7 +17,7 @@
 namespace gossamer {
 namespace {
 
-using membership::Keeper;
+using membership::Leader;
 
 // The first `faulty` links of a peer are reached through a line that makes the flip.
 class FaultyLinks final : public LinkSource {
@@ -56,7 +56,7 @@ class DamagedSums : public ::testing::Test {
 
   void run(FaultyLinks& first, const ZmqLinkSettings& of_second = {}) {
     FaultyLinks second({}, 0, of_second);
-    for (const ClientId id : {0, 1}) perform(keeper_.came(id));
+    for (const ClientId id : {0, 1}) perform(leader_.came(id));
     const std::jthread other([&] { ends_[1] = sum(1, second); });
     ends_[0] = sum(0, first);
   }
@@ -64,23 +64,23 @@ class DamagedSums : public ::testing::Test {
   std::array<End, 2> ends_;
 
  private:
-  void perform(const Keeper::Actions& actions) {
-    for (const Keeper::Action& action : actions) {
-      if (const auto* send = std::get_if<Keeper::Send>(&action)) {
+  void perform(const Leader::Actions& actions) {
+    for (const Leader::Action& action : actions) {
+      if (const auto* send = std::get_if<Leader::Send>(&action)) {
         orders_.at(static_cast<std::size_t>(send->to))
             .push_back(membership::encode(0, send->to, send->order));
       } else {
-        expelled_ = std::get<Keeper::Expel>(action).client;
+        expelled_ = std::get<Leader::Expel>(action).client;
       }
     }
   }
 
   End sum(ClientId id, LinkSource& links) {
     const FloatBuffer input(20'000, static_cast<float>(id + 1));
-    std::optional<SurvivingSums> sums;
+    std::optional<ElasticAllReduce> sums;
     const auto tell = [&](const Frame& answer) {
       const std::lock_guard lock(mutex_);
-      perform(keeper_.heard(membership::decode_answer(answer).value()));
+      perform(leader_.heard(membership::decode_answer(answer).value()));
     };
     const auto hear = [&] {
       const std::lock_guard lock(mutex_);
@@ -88,14 +88,14 @@ class DamagedSums : public ::testing::Test {
         EXPECT_TRUE(sums->heard(order).ok());
       return expelled_ != id;
     };
-    sums.emplace(*ring_, links, SurvivingSums::Surroundings{id, 0, 0, {}, tell, hear});
+    sums.emplace(*ring_, links, ElasticAllReduce::Callbacks{id, 0, 0, {}, tell, hear});
     sums->hold({});
     for (bool is_linked = false; hear();) {
       // No bit changes before both have heard the other's hello.
       if (sums->is_at_rest() && !std::exchange(is_linked, true)) ++linked_;
       if (sums->is_at_rest() && linked_ == 2) sums->start(input);
       const auto outcome = sums->progress(Link::Clock::now() + std::chrono::milliseconds(1));
-      if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
+      if (const auto* counted = std::get_if<ElasticAllReduce::Counted>(&outcome)) {
         EXPECT_EQ(std::ranges::count(counted->sum, counted->sum[0]), std::ssize(input));
         return {counted->sum[0], sums->group().number};
       }
@@ -106,7 +106,7 @@ class DamagedSums : public ::testing::Test {
 
   const std::unique_ptr<Topology> ring_ = make_ring(Options(std::make_shared<OptionSchema>()));
   std::mutex mutex_;
-  Keeper keeper_{1, {0, 1}};
+  Leader leader_{1, {0, 1}};
   std::array<std::deque<Frame>, 2> orders_;
   ClientId expelled_ = -1;
   std::atomic<int> linked_ = 0;
@@ -147,11 +147,11 @@ TEST_F(DamagedSums, AChangedBitWithKeysRepeatsTheSumOverNewLinks) {
 }
 
 TEST_F(DamagedSums, ALineThatDamagesEverySegmentCostsOnePeer) {
-  FaultyLinks links({true, 1000, 0, 600, 4, true}, Keeper::kAttempts);
+  FaultyLinks links({true, 1000, 0, 600, 4, true}, Leader::kAttempts);
   run(links);
   const std::size_t left = ends_[0].sum > 0 ? 0 : 1;
   EXPECT_EQ(ends_.at(left).sum, static_cast<float>(left + 1));
-  EXPECT_EQ(ends_.at(left).membership, Keeper::kAttempts + 1U);
+  EXPECT_EQ(ends_.at(left).membership, Leader::kAttempts + 1U);
   EXPECT_EQ(ends_.at(1 - left).sum, 0);
 }
 

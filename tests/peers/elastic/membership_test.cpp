@@ -12,17 +12,18 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-constexpr Mark kFirstMark{0, 7};
+constexpr StateId kFirstState{0, 7};
 
-Ready ready_of(ClientId id, std::optional<Mark> state = kFirstMark, std::optional<ClientId> suspect = {}) {
+Ready ready_of(ClientId id, std::optional<StateId> state = kFirstState,
+               std::optional<ClientId> suspect = {}) {
   return {id, "at:" + std::to_string(id), state, 0, suspect};
 }
 
 template <class Kind>
-std::vector<Kind> orders_in(const Keeper::Actions& actions) {
+std::vector<Kind> orders_in(const Leader::Actions& actions) {
   std::vector<Kind> found;
-  for (const Keeper::Action& action : actions) {
-    const auto* send = std::get_if<Keeper::Send>(&action);
+  for (const Leader::Action& action : actions) {
+    const auto* send = std::get_if<Leader::Send>(&action);
     if (send != nullptr && std::holds_alternative<Kind>(send->order))
       found.push_back(std::get<Kind>(send->order));
   }
@@ -30,19 +31,19 @@ std::vector<Kind> orders_in(const Keeper::Actions& actions) {
 }
 
 // Peers 0, 1 and 2 in membership 1.
-Keeper keeper_of_three(std::size_t least = 2) {
-  Keeper keeper(least, {0, 1, 2});
+Leader leader_of_three(std::size_t least = 2) {
+  Leader leader(least, {0, 1, 2});
   for (const ClientId id : {0, 1, 2}) {
-    keeper.came(id);
-    keeper.heard(ready_of(id));
+    leader.came(id);
+    leader.heard(ready_of(id));
   }
-  return keeper;
+  return leader;
 }
 
-Keeper::Actions all_vote(Keeper& keeper, std::uint64_t last_checksum = 5) {
-  EXPECT_THAT(keeper.heard(Vote{0, 1, 1, 5}), IsEmpty());
-  EXPECT_THAT(keeper.heard(Vote{1, 1, 1, 5}), IsEmpty());
-  return keeper.heard(Vote{2, 1, 1, last_checksum});
+Leader::Actions all_vote(Leader& leader, std::uint64_t last_checksum = 5) {
+  EXPECT_THAT(leader.heard(Vote{0, 1, 1, 5}), IsEmpty());
+  EXPECT_THAT(leader.heard(Vote{1, 1, 1, 5}), IsEmpty());
+  return leader.heard(Vote{2, 1, 1, last_checksum});
 }
 
 // GOSSAMER_SUM_SEEDS gives more.
@@ -61,120 +62,120 @@ TEST(Memberships, SurvivorsHoldTheMeanOfOneSetWheneverAPeerDies) {
 }
 
 TEST(Memberships, ASumWithDifferentBitsDoesNotCount) {
-  Keeper keeper = keeper_of_three();
-  const auto actions = all_vote(keeper, 6);
+  Leader leader = leader_of_three();
+  const auto actions = all_vote(leader, 6);
   EXPECT_THAT(orders_in<Verdict>(actions), IsEmpty());
   EXPECT_EQ(orders_in<Call>(actions).size(), 3U);
 }
 
 TEST(Memberships, AVerdictWaitsUntilItIsAllowed) {
-  Keeper keeper = keeper_of_three();
-  keeper.allow(0);
-  EXPECT_THAT(all_vote(keeper), IsEmpty());
-  EXPECT_EQ(orders_in<Verdict>(keeper.allow(1)).size(), 3U);
+  Leader leader = leader_of_three();
+  leader.allow(0);
+  EXPECT_THAT(all_vote(leader), IsEmpty());
+  EXPECT_EQ(orders_in<Verdict>(leader.allow(1)).size(), 3U);
 }
 
 TEST(Memberships, ANewcomerEntersAfterTheNextVerdictBehindAMemberWithTheState) {
-  Keeper keeper = keeper_of_three();
-  keeper.came(3);
-  EXPECT_THAT(keeper.heard(ready_of(3, std::nullopt)), IsEmpty());
-  const Verdict verdict = orders_in<Verdict>(all_vote(keeper)).at(0);
+  Leader leader = leader_of_three();
+  leader.came(3);
+  EXPECT_THAT(leader.heard(ready_of(3, std::nullopt)), IsEmpty());
+  const Verdict verdict = orders_in<Verdict>(all_vote(leader)).at(0);
   EXPECT_TRUE(verdict.is_last);
-  keeper.heard(ready_of(0));  // with an old state
-  keeper.heard(ready_of(1, verdict.state));
-  const Membership formed = orders_in<Membership>(keeper.heard(ready_of(2, verdict.state))).at(0);
+  leader.heard(ready_of(0));  // with an old state
+  leader.heard(ready_of(1, verdict.state));
+  const Membership formed = orders_in<Membership>(leader.heard(ready_of(2, verdict.state))).at(0);
   EXPECT_THAT(formed.group.members, ElementsAre(1, 0, 2, 3));
   EXPECT_EQ(formed.group.number, 2U);
   EXPECT_TRUE(formed.copies);
 }
 
 TEST(Memberships, AnOldStateNeverReplacesALostOne) {
-  Keeper keeper = keeper_of_three(1);
-  all_vote(keeper);
-  keeper.came(3);
-  keeper.heard(ready_of(3));
-  keeper.lost(0);
-  keeper.lost(1);
-  const auto actions = keeper.lost(2);
+  Leader leader = leader_of_three(1);
+  all_vote(leader);
+  leader.came(3);
+  leader.heard(ready_of(3));
+  leader.lost(0);
+  leader.lost(1);
+  const auto actions = leader.lost(2);
   ASSERT_EQ(actions.size(), 1U);
-  EXPECT_TRUE(std::holds_alternative<Keeper::StateIsLost>(actions[0]));
+  EXPECT_TRUE(std::holds_alternative<Leader::StateIsLost>(actions[0]));
 }
 
 TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
-  Keeper keeper(1, {0});
-  keeper.begin_with(kFirstMark);
-  for (const ClientId id : {0, 1}) keeper.came(id);
-  keeper.heard(Ready{1, "late", Mark{9, 9}, 4});
-  const Membership formed = orders_in<Membership>(keeper.heard(ready_of(0))).at(0);
-  EXPECT_EQ(formed.state, kFirstMark);
+  Leader leader(1, {0});
+  leader.begin_with(kFirstState);
+  for (const ClientId id : {0, 1}) leader.came(id);
+  leader.heard(Ready{1, "late", StateId{9, 9}, 4});
+  const Membership formed = orders_in<Membership>(leader.heard(ready_of(0))).at(0);
+  EXPECT_EQ(formed.state, kFirstState);
   EXPECT_TRUE(formed.copies);
 }
 
 // In membership 1 of three peers.
 Member member_that_has_voted(ClientId id) {
   Member member(id);
-  member.hold(kFirstMark);
+  member.hold(kFirstState);
   member.heard(Call{});
   member.listening("here");
-  member.heard(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstMark});
+  member.heard(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstState});
   member.connected();
   member.summed(5);
   return member;
 }
 
 TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
-  Keeper keeper = keeper_of_three(1);
-  all_vote(keeper);
-  for (const ClientId id : {0, 1, 2}) keeper.lost(id);
+  Leader leader = leader_of_three(1);
+  all_vote(leader);
+  for (const ClientId id : {0, 1, 2}) leader.lost(id);
   Member member = member_that_has_voted(0);
   member.reconnected();
-  member.heard(orders_in<Call>(keeper.came(0)).at(0));
-  const Membership formed = orders_in<Membership>(keeper.heard(member.listening("there"))).at(0);
+  member.heard(orders_in<Call>(leader.came(0)).at(0));
+  const Membership formed = orders_in<Membership>(leader.heard(member.listening("there"))).at(0);
   EXPECT_FALSE(formed.copies);
   member.heard(formed);
   EXPECT_EQ(member.duty(), Member::Duty::apply);
-  EXPECT_EQ(member.state(), kFirstMark.next(5));
+  EXPECT_EQ(member.state(), kFirstState.next(5));
 }
 
 // Peer 2 is absent, and may have applied the sum.
-TEST(Memberships, ANewKeeperCountsASumUnlessItCannotHaveHadAVerdict) {
+TEST(Memberships, ANewLeaderCountsASumUnlessItCannotHaveHadAVerdict) {
   const auto state_after = [](bool was_called, Round allowed) {
-    Keeper keeper(1, {0, 1});
-    keeper.allow(allowed);
-    Keeper::Actions actions;
+    Leader leader(1, {0, 1});
+    leader.allow(allowed);
+    Leader::Actions actions;
     for (const ClientId id : {0, 1}) {
       Member member = member_that_has_voted(id);
       if (was_called && id == 1) member.heard(Call{});
       member.reconnected();
-      member.heard(orders_in<Call>(keeper.came(id)).at(0));
-      actions = keeper.heard(decode_answer(encode(0, member.listening("there"))).value());
+      member.heard(orders_in<Call>(leader.came(id)).at(0));
+      actions = leader.heard(decode_answer(encode(0, member.listening("there"))).value());
     }
     return orders_in<Membership>(actions).at(0).state;
   };
-  EXPECT_EQ(state_after(false, 1), kFirstMark.next(5));
-  EXPECT_EQ(state_after(true, 1), kFirstMark);
-  EXPECT_EQ(state_after(false, 0), kFirstMark);
+  EXPECT_EQ(state_after(false, 1), kFirstState.next(5));
+  EXPECT_EQ(state_after(true, 1), kFirstState);
+  EXPECT_EQ(state_after(false, 0), kFirstState);
 }
 
 TEST(Memberships, ThePeerThatAllBrokenLinksHaveInCommonIsExpelled) {
-  Keeper keeper = keeper_of_three();
-  Keeper::Actions actions;
+  Leader leader = leader_of_three();
+  Leader::Actions actions;
   for (const auto& [witness, suspect] : {std::pair{0, 1}, {1, 2}, {1, 0}}) {
-    keeper.heard(ready_of(witness, kFirstMark, suspect));
-    keeper.heard(ready_of((witness + 1) % 3));
-    actions = keeper.heard(ready_of((witness + 2) % 3));
+    leader.heard(ready_of(witness, kFirstState, suspect));
+    leader.heard(ready_of((witness + 1) % 3));
+    actions = leader.heard(ready_of((witness + 2) % 3));
   }
-  EXPECT_EQ(std::get<Keeper::Expel>(actions.at(0)).client, 1);
+  EXPECT_EQ(std::get<Leader::Expel>(actions.at(0)).client, 1);
   EXPECT_THAT(orders_in<Membership>(actions).at(0).group.members, ElementsAre(0, 2));
-  EXPECT_THAT(keeper.heard(ready_of(1)), IsEmpty());
+  EXPECT_THAT(leader.heard(ready_of(1)), IsEmpty());
 }
 
 TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
   Member member(0);
-  member.hold(kFirstMark);
+  member.hold(kFirstState);
   member.heard(Call{});
   member.listening("here");
-  member.heard(Membership{{4, {0}, {"here"}}, kFirstMark});
+  member.heard(Membership{{4, {0}, {"here"}}, kFirstState});
   member.connected();
   member.heard(Verdict{4, {1, 9}});
   EXPECT_EQ(member.duty(), Member::Duty::sum);
@@ -190,7 +191,7 @@ TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
 }
 
 TEST(Memberships, InvalidFramesAreRefused) {
-  const Membership formed{{1, {2, 0}, {"b", "a"}}, kFirstMark};
+  const Membership formed{{1, {2, 0}, {"b", "a"}}, kFirstState};
   EXPECT_TRUE(decode_order(encode(0, 0, formed)).ok());
   EXPECT_FALSE(decode_order(encode(0, 1, formed)).ok());
   Frame frame = encode(0, 0, formed);

@@ -17,7 +17,7 @@
 namespace gossamer::testing {
 namespace {
 
-using membership::Keeper;
+using membership::Leader;
 
 constexpr Round kStorySteps = 6;
 constexpr int kMostMortals = 6;
@@ -104,7 +104,7 @@ struct Life final : LinkSource {
   std::string address;
   std::function<bool()> passes;
   std::optional<RepeatableMean> mean;
-  std::optional<SurvivingSums> sums;
+  std::optional<ElasticAllReduce> sums;
   std::deque<Frame> up, down;
   bool is_alive = true, is_connected = false, is_missed = false, is_copying = false;
   bool is_cut_off = false, has_verdict = false;
@@ -122,7 +122,7 @@ class Story {
         least_(1 + draw(count_)),
         immortal_(draw(count_)),
         floats_(draw(3) == 0 ? 1100 : 18),  // a ring sums short vectors in one exchange
-        damages_(draw(Keeper::kAttempts)),
+        damages_(draw(Leader::kAttempts)),
         restarts_(draw(3)),
         cuts_(draw(3)),
         options_(draw_options()),
@@ -161,7 +161,7 @@ class Story {
         at(id).is_cut_off = false;
         at(id).is_connected = true;
         at(id).sums->reconnected();
-        perform(keeper_->came(id));
+        perform(leader_->came(id));
       } else if (const int choice = draw(3); choice == 0) {
         work(id);
       } else {
@@ -185,14 +185,14 @@ class Story {
     return mean_ring::options_of(keys);
   }
 
-  // A living peer loses its connection to the keeper.
+  // A living peer loses its connection to the leader.
   void cut_off(int id) {
     --cuts_;
     at(id).is_cut_off = true;
     at(id).is_connected = false;
     at(id).up.clear();
     at(id).down.clear();
-    perform(keeper_->lost(id));
+    perform(leader_->lost(id));
   }
 
   Life& begin_life(int id) {
@@ -207,7 +207,7 @@ class Story {
     };
     if (compresses_) life.mean.emplace(options_, layout_, *topology_, id, count_);
     life.sums.emplace(*topology_, life,
-                      SurvivingSums::Surroundings{id, 0, 2 * floats_ + 1000, [&life] { return life.state; },
+                      ElasticAllReduce::Callbacks{id, 0, 2 * floats_ + 1000, [&life] { return life.state; },
                                                   [&life](const Frame& frame) { life.up.push_back(frame); },
                                                   [] { return true; }, life.mean ? &*life.mean : nullptr});
     return life;
@@ -221,7 +221,7 @@ class Story {
       at(id).up.clear();
       at(id).down.clear();
     }
-    keeper_.emplace(static_cast<std::size_t>(least_), all);
+    leader_.emplace(static_cast<std::size_t>(least_), all);
   }
 
   // The links of a peer that hangs stay open.
@@ -238,10 +238,10 @@ class Story {
     return false;
   }
 
-  // The keeper hears of a loss late. The peer comes back, at the latest if too few are left.
+  // The leader hears of a loss late. The peer comes back, at the latest if too few are left.
   void mourn(int id) {
     if (draw(6) > 0) return;
-    if (!std::exchange(at(id).is_missed, true)) return perform(keeper_->lost(id));
+    if (!std::exchange(at(id).is_missed, true)) return perform(leader_->lost(id));
     const auto alive = std::ranges::count_if(lives_, [](const auto& life) { return life->is_alive; });
     if (alive < least_ || draw(8) == 0) begin_life(id);
   }
@@ -254,16 +254,16 @@ class Story {
     const Frame frame = pass_through(queue.front()).value();
     queue.pop_front();
     if (!survives(id, kind_of_frame(frame.header.type)) && draw(2) == 0) return;
-    if (upwards) return perform(keeper_->heard(membership::decode_answer(frame).value()));
+    if (upwards) return perform(leader_->heard(membership::decode_answer(frame).value()));
     promise(life.sums->heard(frame).ok(), "an order is refused");
     if (frame.header.type == FrameType::roster) life.is_copying = frame.header.weight > 0;
     if (frame.header.type == FrameType::order) life.has_verdict = true;
   }
 
-  void perform(const Keeper::Actions& actions) {
-    for (const Keeper::Action& action : actions) {
-      const auto* send = std::get_if<Keeper::Send>(&action);
-      promise(send != nullptr, "the keeper gives up a peer or the state");
+  void perform(const Leader::Actions& actions) {
+    for (const Leader::Action& action : actions) {
+      const auto* send = std::get_if<Leader::Send>(&action);
+      promise(send != nullptr, "the leader gives up a peer or the state");
       at(send->to).down.push_back(membership::encode(0, send->to, send->order));
     }
   }
@@ -294,12 +294,12 @@ class Story {
   void work(int id) {
     Life& life = at(id);
     if (life.sums->is_at_rest()) start_step(id);
-    SurvivingSums::Outcome outcome = life.sums->progress();
+    ElasticAllReduce::Outcome outcome = life.sums->progress();
     if (!life.is_alive) return;
-    if (const auto* counted = std::get_if<SurvivingSums::Counted>(&outcome)) {
+    if (const auto* counted = std::get_if<ElasticAllReduce::Counted>(&outcome)) {
       if (!std::exchange(life.has_verdict, false)) ++seen_["missed verdict"];
       apply(id, *counted);
-    } else if (auto* adopted = std::get_if<SurvivingSums::Adopted>(&outcome)) {
+    } else if (auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&outcome)) {
       ++seen_[life.step < 0 ? "newcomer" : "left behind"];
       life.residual.clear();
       promise(adopted->step > life.step, "a survivor loses a step");
@@ -312,7 +312,7 @@ class Story {
             "peers differ after step " + std::to_string(life.step));
   }
 
-  void apply(int id, const SurvivingSums::Counted& counted) {
+  void apply(int id, const ElasticAllReduce::Counted& counted) {
     const std::span<const float> sum = counted.sum;
     Life& life = at(id);
     ++life.step;
@@ -355,7 +355,7 @@ class Story {
   std::multimap<std::string, int> kills_;  // the kind of frame, and how many of them pass before
   Wires wires_;
   std::vector<std::unique_ptr<Life>> lives_;
-  std::optional<Keeper> keeper_;
+  std::optional<Leader> leader_;
   std::map<Round, FloatBuffer> history_;  // also of peers that have died since
 };
 

@@ -75,7 +75,7 @@ float ternary_scale(const float* values, float* residual, std::size_t n, double 
   }
   if (has_non_finite(statistic.largest)) return -1;
   const float largest = largest_lane(statistic.largest);
-  if (clip <= 0) return largest;
+  if (clip <= 0 || n == 1) return largest;  // one value has no deviation, and would never be sent
   double sum = 0, squares = 0;
   for (std::size_t lane = 0; lane < kTernaryTotals; ++lane) {
     sum += statistic.sums[lane];

@@ -200,7 +200,7 @@ GOSSAMER_DEVICE inline float qsgd_value(std::uint32_t code, float unit) {
 // terngrad.cpp. Of the sum of all values, of their squares, and their largest magnitude.
 GOSSAMER_DEVICE inline float ternary_scale_of(double sum, double squares, float largest, std::size_t n,
                                               double clip) {
-  if (clip <= 0) return largest;
+  if (clip <= 0 || n == 1) return largest;
   const auto count = static_cast<double>(n);
   const double mean = sum / count;
   const double deviation = sqrt(larger(0.0, squares / count - mean * mean));

@@ -112,6 +112,11 @@ TEST(TernGrad, ClipsAtStandardDeviations) {
   EXPECT_NEAR(through(*method, values)[17], 2.5 * deviation, 1e-4);
 }
 
+TEST(TernGrad, SendsATensorOfOneValue) {
+  const auto method = make_terngrad(options_with({{"compression.terngrad.clip", "2.5"}}));
+  for (const float bias : {-0.75F, 0.3F}) EXPECT_EQ(through(*method, FloatBuffer{bias})[0], bias);
+}
+
 TEST(TernGrad, PacksFiveValuesAByte) {
   const auto method = make_terngrad(options_with({}));
   for (const auto& [floats, bytes] : std::map<std::size_t, std::size_t>{

@@ -11,7 +11,7 @@
 #include "peers/elastic/earlier_rounds.h"
 #include "peers/elastic/leader.h"
 #include "peers/peer_recorder.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 namespace gossamer {
 

@@ -10,7 +10,7 @@
 #include "core/agreed_digest.h"
 #include "core/error.h"
 #include "peers/peer_registration.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 #include "server/intervals.h"
 
 namespace gossamer {

@@ -21,10 +21,11 @@ gossamer_library(gossamer_server
     terms/registry.cpp
     status_board.cpp tree_coordinator.cpp
     coordinator.cpp
-    privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
-    best_round.cpp changed_keys.cpp site_wait.cpp staleness/stale_statistics.cpp
-    client_actions.cpp client_events.cpp connections.cpp journaled_run.cpp local_queue.cpp remote_states.cpp
-    farewell.cpp shards/shard_relay.cpp transport_driver.cpp
+    keeper/privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
+    keeper/best_round.cpp keeper/changed_keys.cpp driver/site_wait.cpp staleness/stale_statistics.cpp
+    driver/client_actions.cpp driver/client_events.cpp driver/connections.cpp driver/journaled_run.cpp
+    driver/local_queue.cpp remote_states.cpp
+    driver/farewell.cpp shards/shard_relay.cpp transport_driver.cpp
     optimizers/search_directions.cpp optimizers/step_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
     phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp

@@ -11,11 +11,11 @@
 #include "core/reported_loss.h"
 #include "core/text.h"
 #include "privacy/secure_sum/settings.h"
-#include "server/model_round.h"
 #include "server/phases/append.h"
 #include "server/phases/registry.h"
 #include "server/sums/secure_sums.h"
 #include "server/sync/sync_policy.h"
+#include "server/terms/model_round.h"
 
 namespace gossamer {
 namespace {

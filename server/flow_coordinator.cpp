@@ -6,8 +6,8 @@
 
 #include "core/error.h"
 #include "core/rng.h"
-#include "server/model_round.h"
 #include "server/staleness/value_staleness.h"
+#include "server/terms/model_round.h"
 
 namespace gossamer {
 namespace {

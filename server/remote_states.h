@@ -5,7 +5,7 @@
 #include <string>
 
 #include "core/checkpoint_schedule.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 #include "server/parent_link.h"
 #include "server/remote_shards.h"
 

@@ -12,8 +12,8 @@
 #include "core/pruning_plan.h"
 #include "core/recorder_state.h"
 #include "privacy/secure_sum/settings.h"
-#include "server/changed_keys.h"
-#include "server/privacy_limits.h"
+#include "server/keeper/changed_keys.h"
+#include "server/keeper/privacy_limits.h"
 #include "server/sums/second_server_turn.h"
 
 namespace gossamer {

@@ -18,8 +18,8 @@
 #include "core/progress.h"
 #include "core/run_folder.h"
 #include "core/versioned_model.h"
-#include "server/best_round.h"
 #include "server/coordinator.h"
+#include "server/keeper/best_round.h"
 #include "server/run_privacy.h"
 
 namespace gossamer {

@@ -8,7 +8,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/run_ended.h"
-#include "server/farewell.h"
+#include "server/driver/farewell.h"
 #include "server/intervals.h"
 #include "server/sums/second_server_turn.h"
 

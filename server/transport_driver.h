@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
-#include "server/client_actions.h"
-#include "server/client_events.h"
+#include "server/driver/client_actions.h"
+#include "server/driver/client_events.h"
+#include "server/driver/site_wait.h"
 #include "server/remote_states.h"
 #include "server/replay.h"
-#include "server/site_wait.h"
 
 namespace gossamer {
 

@@ -8,7 +8,7 @@
 #include "core/logging.h"
 #include "core/skip.h"
 #include "privacy/privacy_plan.h"
-#include "server/privacy_limits.h"
+#include "server/keeper/privacy_limits.h"
 #include "simulation/simulated_clients.h"
 
 namespace gossamer {

@@ -8,7 +8,7 @@
 #include "core/text.h"
 #include "privacy/noise_shares.h"
 #include "privacy/privacy_plan.h"
-#include "server/privacy_limits.h"
+#include "server/keeper/privacy_limits.h"
 #include "server/run_keeper.h"
 
 namespace gossamer {

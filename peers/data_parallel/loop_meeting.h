@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "peers/elastic/leader.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 // The meeting point of peers whose training loops are their own (docs/internals/memberships.md). "Terms" are
 // lines of "NAME = VALUE" that must be equal at all peers.

@@ -5,9 +5,9 @@
 #include <set>
 #include <vector>
 
-#include "server/connections.h"
-#include "server/journaled_run.h"
-#include "server/local_queue.h"
+#include "server/driver/connections.h"
+#include "server/driver/journaled_run.h"
+#include "server/driver/local_queue.h"
 #include "server/remote_shards.h"
 #include "server/shard_gate.h"
 

@@ -9,7 +9,7 @@
 #include "comms/handshake.h"
 #include "comms/transport.h"
 #include "core/error.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 namespace gossamer {
 

@@ -1,8 +1,8 @@
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 #include <gmock/gmock.h>
 
-#include "server/farewell.h"
+#include "server/driver/farewell.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/server/coordinator_support.h"
 

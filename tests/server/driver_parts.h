@@ -5,8 +5,8 @@
 #include <sstream>
 
 #include "core/overloaded.h"
-#include "server/client_actions.h"
-#include "server/client_events.h"
+#include "server/driver/client_actions.h"
+#include "server/driver/client_events.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/server/coordinator_support.h"

@@ -10,7 +10,7 @@
 #include "client/received_masks.h"
 #include "comms/codec.h"
 #include "comms/final_model.h"
-#include "server/best_round.h"
+#include "server/keeper/best_round.h"
 #include "server/server_coordinator.h"
 #include "tests/server/pruning_support.h"
 

@@ -1,5 +1,5 @@
 // cohort.wait_s.
-#include "server/site_wait.h"
+#include "server/driver/site_wait.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/site_wait.h"
+#include "server/driver/site_wait.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "server/changed_keys.h"
+#include "server/keeper/changed_keys.h"
 
 #include <algorithm>
 #include <map>

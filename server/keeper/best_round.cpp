@@ -1,4 +1,4 @@
-#include "server/best_round.h"
+#include "server/keeper/best_round.h"
 
 #include <algorithm>
 #include <cmath>

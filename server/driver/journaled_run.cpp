@@ -1,4 +1,4 @@
-#include "server/journaled_run.h"
+#include "server/driver/journaled_run.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "server/privacy_limits.h"
+#include "server/keeper/privacy_limits.h"
 
 #include <algorithm>
 #include <cmath>

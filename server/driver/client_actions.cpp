@@ -1,4 +1,4 @@
-#include "server/client_actions.h"
+#include "server/driver/client_actions.h"
 
 #include "comms/codec.h"
 #include "core/logging.h"

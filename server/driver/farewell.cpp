@@ -1,4 +1,4 @@
-#include "server/farewell.h"
+#include "server/driver/farewell.h"
 
 #include <algorithm>
 #include <set>

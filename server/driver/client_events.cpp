@@ -1,4 +1,4 @@
-#include "server/client_events.h"
+#include "server/driver/client_events.h"
 
 #include <utility>
 

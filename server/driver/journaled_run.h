@@ -5,8 +5,8 @@
 
 #include "comms/transport.h"
 #include "server/coordinator.h"
+#include "server/driver/run_clock.h"
 #include "server/journal.h"
-#include "server/run_clock.h"
 #include "server/run_keeper.h"
 
 namespace gossamer {

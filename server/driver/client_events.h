@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "server/connections.h"
-#include "server/journaled_run.h"
-#include "server/local_queue.h"
+#include "server/driver/connections.h"
+#include "server/driver/journaled_run.h"
+#include "server/driver/local_queue.h"
 #include "server/shards/shard_relay.h"
 #include "server/status_board.h"
 

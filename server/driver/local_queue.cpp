@@ -1,4 +1,4 @@
-#include "server/local_queue.h"
+#include "server/driver/local_queue.h"
 
 #include <utility>
 

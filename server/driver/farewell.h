@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "server/actions.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 namespace gossamer {
 

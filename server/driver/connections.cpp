@@ -1,4 +1,4 @@
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 #include <algorithm>
 #include <utility>

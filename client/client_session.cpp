@@ -4,7 +4,7 @@
 
 #include "client/copy_routes.h"
 #include "client/intervals.h"
-#include "client/received_masks.h"
+#include "client/model_decoder.h"
 #include "client/site_sums.h"
 #include "comms/final_model.h"
 #include "comms/peer_codec.h"

@@ -3,7 +3,7 @@
 #include <memory>
 #include <optional>
 
-#include "client/received_masks.h"
+#include "client/model_decoder.h"
 #include "compression/structured_updates.h"
 
 namespace gossamer {

@@ -2,7 +2,7 @@
 
 #include "client/descriptions.h"
 #include "client/journey.h"
-#include "client/received_masks.h"
+#include "client/model_decoder.h"
 #include "client/site_sums.h"
 #include "comms/codec.h"
 #include "compression/compressor.h"

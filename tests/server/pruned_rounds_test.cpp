@@ -7,7 +7,7 @@
 #include <set>
 
 #include "client/journey.h"
-#include "client/received_masks.h"
+#include "client/model_decoder.h"
 #include "comms/codec.h"
 #include "comms/final_model.h"
 #include "server/keeper/best_round.h"

@@ -1,4 +1,4 @@
-#include "client/summing.h"
+#include "client/secure_sum_encoder.h"
 
 #include <string>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "client/received_masks.h"
+#include "client/model_decoder.h"
 
 #include <algorithm>
 #include <string>

@@ -8,30 +8,30 @@ set(sources
   account.cpp
   bench.cpp
   command_line.cpp
-  completion.cpp
-  dry_run.cpp
+  help/completion.cpp
+  run/dry_run.cpp
   evaluate.cpp
   federation.cpp
-  initial_model.cpp
+  run/initial_model.cpp
   list.cpp
-  man_page.cpp
+  help/man_page.cpp
   pca.cpp
   peers.cpp
   picture.cpp
   plot.cpp
-  array_predictions.cpp
-  predict.cpp
-  privacy_notices.cpp
+  prediction/array_predictions.cpp
+  prediction/predict.cpp
+  run/privacy_notices.cpp
   program.cpp
-  program_run.cpp
-  seeds.cpp
+  run/program_run.cpp
+  run/seeds.cpp
   simulate.cpp
   stop_signal.cpp
   command_table.cpp
   failure.cpp
-  model_files.cpp
-  saved_model.cpp
-  test_sets.cpp
+  run/model_files.cpp
+  prediction/saved_model.cpp
+  prediction/test_sets.cpp
   drawing/figure.cpp
   drawing/label_text.cpp
   drawing/panels.cpp
@@ -62,26 +62,27 @@ set(sources
   experiment/store.cpp
   experiment/tables.cpp
   experiment/words.cpp
-  teacher_setup.cpp
-  initial_scale.cpp
-  overfitting.cpp)
+  run/teacher_setup.cpp
+  run/initial_scale.cpp
+  run/overfitting.cpp)
 if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources client.cpp keygen.cpp many_clients.cpp second_server.cpp server.cpp status_page.cpp
-                      status_server.cpp site_model.cpp site_setup.cpp standby.cpp zmq_peers.cpp)
+  list(APPEND sources client.cpp fleet/keygen.cpp fleet/many_clients.cpp fleet/second_server.cpp server.cpp
+                      fleet/status_page.cpp fleet/status_server.cpp fleet/site_model.cpp fleet/site_setup.cpp
+                      fleet/standby.cpp zmq_peers.cpp)
 endif()
 
-list(APPEND sources drawing/timeline_picture.cpp pipelines.cpp program_stages.cpp)
+list(APPEND sources drawing/timeline_picture.cpp stages/pipelines.cpp stages/program_stages.cpp)
 
-list(APPEND sources directions_file.cpp export.cpp export_report.cpp)
-list(APPEND sources split_run.cpp early_exit.cpp cut_prediction.cpp exits.cpp)
+list(APPEND sources export/directions_file.cpp export/export.cpp export/export_report.cpp)
+list(APPEND sources stages/split_run.cpp stages/early_exit.cpp stages/cut_prediction.cpp stages/exits.cpp)
 if(GOSSAMER_HAVE_MPI)
-  list(APPEND sources split_ranks.cpp)
+  list(APPEND sources stages/split_ranks.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources edge.cpp)
+  list(APPEND sources stages/edge.cpp)
 endif()
 
 # The program is a library that the executable opens once it has settled the environment (load.cpp).
@@ -92,7 +93,7 @@ gossamer_library(gossamer_cli SHARED SETUP
         gossamer_engine gossamer_export gossamer_split
   PACKAGES Boost::program_options gossamer_page_files)
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
-set_source_files_properties(bench.cpp status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(bench.cpp fleet/status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT GOSSAMER_SANITIZE)
   target_link_options(gossamer_cli PRIVATE -Wl,-Bsymbolic-functions)  # its calls of itself go past the linker's table
   target_link_options(gossamer_cli PRIVATE -Wl,--no-undefined)
@@ -100,7 +101,7 @@ endif()
 target_compile_definitions(gossamer_cli PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 set_target_properties(gossamer_cli PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
-add_executable(gossamer main.cpp load.cpp $<$<BOOL:${GOSSAMER_HAVE_ZMQ}>:standby.cpp>)
+add_executable(gossamer main.cpp load.cpp $<$<BOOL:${GOSSAMER_HAVE_ZMQ}>:fleet/standby.cpp>)
 target_link_libraries(gossamer PRIVATE gossamer_comms ${CMAKE_DL_LIBS})
 set_target_properties(gossamer PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
                                           BUILD_RPATH "$ORIGIN" INSTALL_RPATH "$ORIGIN/../lib")

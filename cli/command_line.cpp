@@ -7,11 +7,11 @@
 #include <optional>
 #include <utility>
 
-#include "cli/help.h"
-#include "core/config_file.h"
+#include "cli/help/help.h"
 #include "core/error.h"
 #include "core/key_hint.h"
 #include "core/run_folder.h"
+#include "core/settings/config_file.h"
 #include "core/text.h"
 
 namespace gossamer {

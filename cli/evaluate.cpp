@@ -5,13 +5,13 @@
 #include <optional>
 
 #include "cli/commands.h"
-#include "cli/cut_prediction.h"
-#include "cli/test_sets.h"
+#include "cli/prediction/test_sets.h"
+#include "cli/stages/cut_prediction.h"
 #include "client/confusion_matrix.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/measures.h"
+#include "core/metrics/measures.h"
 #include "core/printable.h"
 #include "core/text.h"
 

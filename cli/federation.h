@@ -3,10 +3,10 @@
 #include <functional>
 #include <memory>
 
-#include "cli/program_run.h"
+#include "cli/run/program_run.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/dataset.h"
-#include "client/models/model_description.h"
+#include "client/models/files/model_description.h"
 #include "client/models/models.h"
 
 namespace gossamer {

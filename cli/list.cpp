@@ -9,7 +9,7 @@
 #include "core/files.h"
 #include "core/key_hint.h"
 #include "core/key_scope.h"
-#include "core/listing.h"
+#include "core/settings/listing.h"
 #include "core/text.h"
 
 namespace gossamer {

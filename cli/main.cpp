@@ -3,8 +3,8 @@
 
 #include <cstdio>
 
+#include "cli/fleet/standby.h"
 #include "cli/load.h"
-#include "cli/standby.h"
 #include "core/end_process.h"
 #include "core/error.h"
 

@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "cli/commands.h"
-#include "cli/directions_file.h"
+#include "cli/export/directions_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/shared_scale.h"

@@ -7,12 +7,12 @@
 #include <set>
 #include <utility>
 
-#include "cli/csv_field.h"
 #include "cli/drawing/figure.h"
 #include "cli/drawing/label_text.h"
 #include "cli/drawing/panels.h"
 #include "cli/drawing/plot_fields.h"
 #include "cli/drawing/report_page.h"
+#include "cli/prediction/csv_field.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"

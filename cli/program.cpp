@@ -10,10 +10,10 @@
 #include <set>
 
 #include "cli/commands.h"
-#include "cli/completion.h"
 #include "cli/failure.h"
+#include "cli/help/completion.h"
+#include "cli/help/man_page.h"
 #include "cli/list.h"
-#include "cli/man_page.h"
 #include "cli/plot.h"
 #include "cli/stop_signal.h"
 #include "core/end_process.h"

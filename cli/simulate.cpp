@@ -2,13 +2,13 @@
 #include <numeric>
 
 #include "cli/commands.h"
-#include "cli/dry_run.h"
 #include "cli/federation.h"
-#include "cli/model_files.h"
 #include "cli/peers.h"
-#include "cli/pipelines.h"
-#include "cli/seeds.h"
-#include "cli/split_run.h"
+#include "cli/run/dry_run.h"
+#include "cli/run/model_files.h"
+#include "cli/run/seeds.h"
+#include "cli/stages/pipelines.h"
+#include "cli/stages/split_run.h"
 #include "client/trainers/personal_layers.h"
 #include "engine/coordinators.h"
 #include "engine/simulate.h"

@@ -9,13 +9,13 @@
 #include <thread>
 
 #include "cli/commands.h"
-#include "cli/dry_run.h"
 #include "cli/failure.h"
 #include "cli/federation.h"
-#include "cli/model_files.h"
 #include "cli/peers.h"
-#include "cli/pipelines.h"
-#include "cli/split_run.h"
+#include "cli/run/dry_run.h"
+#include "cli/run/model_files.h"
+#include "cli/stages/pipelines.h"
+#include "cli/stages/split_run.h"
 #include "client/evaluator.h"
 #include "client/participant.h"
 #include "client/trainers/federated_model.h"

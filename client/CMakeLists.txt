@@ -5,7 +5,8 @@ endif()
 # Keys and rules of the clients' methods, and the code that these call. Neither libtorch nor a reader of data sets.
 gossamer_library(gossamer_descriptions
   SOURCES attacks/descriptions.cpp models/descriptions.cpp
-          datasets/data_keys.cpp datasets/descriptions.cpp datasets/scale_text.cpp datasets/table_text.cpp
+          datasets/data_keys.cpp datasets/descriptions.cpp datasets/preparation/scale_text.cpp
+          datasets/tables/table_text.cpp
           datasets/partition.cpp datasets/partition_dirichlet.cpp datasets/partition_iid.cpp
           datasets/partition_natural.cpp datasets/partition_quantity_skew.cpp datasets/partition_shards.cpp
           optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
@@ -16,8 +17,8 @@ gossamer_library(gossamer_descriptions
           trainers/training_checks.cpp trainers/vectors.cpp optimizers/selective_decay.cpp
           models/char_lstm.cpp models/cnn.cpp models/dp_cnn.cpp models/easgd_cnn.cpp models/lenet.cpp
           models/logistic.cpp models/mlp.cpp models/resnet18.cpp
-          models/network.cpp models/network_builder.cpp models/networks.cpp models/cuts.cpp
-          models/gathered_weights.cpp
+          models/network.cpp models/network_builder.cpp models/networks.cpp models/stages/cuts.cpp
+          models/stages/gathered_weights.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms)
 # Each has its own type Rates.
 set_source_files_properties(optimizers/adam.cpp optimizers/rmsprop.cpp optimizers/sgd.cpp
@@ -48,23 +49,23 @@ if(GOSSAMER_WITH_TORCH)
       evaluator.cpp
       models/convolution_kernels.cpp
       models/depthwise_kernels.cpp
-      models/described_model.cpp
-      models/attention_kernels.cpp
-      models/fused_attention.cpp
-      models/group_norm.cpp
-      models/matrix_product.cpp
-      models/product_kernels.cpp
-      models/script_dropout.cpp
-      models/tap_convolution.cpp
-      models/tap_kernels.cpp
-      models/channels_last.cpp
+      models/files/described_model.cpp
+      models/kernels/attention_kernels.cpp
+      models/kernels/fused_attention.cpp
+      models/kernels/group_norm.cpp
+      models/kernels/matrix_product.cpp
+      models/kernels/product_kernels.cpp
+      models/torchscript/script_dropout.cpp
+      models/kernels/tap_convolution.cpp
+      models/kernels/tap_kernels.cpp
+      models/kernels/channels_last.cpp
       models/layers.cpp
       models/losses.cpp
       models/lstm_kernels.cpp
-      models/model_description.cpp
+      models/files/model_description.cpp
       models/model_file.cpp
       models/model_options.cpp
-      models/module_checksum.cpp
+      models/torchscript/module_checksum.cpp
       models/narrow_kernels.cpp
       models/native_model.cpp
       models/network_model.cpp
@@ -72,33 +73,33 @@ if(GOSSAMER_WITH_TORCH)
       models/pooled_convolution.cpp
       models/pooled_kernels.cpp
       models/registry.cpp
-      models/script_comparison.cpp
-      models/script_graph.cpp
-      models/script_input_choice.cpp
-      models/script_inputs.cpp
-      models/script_loss.cpp
+      models/torchscript/script_comparison.cpp
+      models/torchscript/script_graph.cpp
+      models/torchscript/script_input_choice.cpp
+      models/torchscript/script_inputs.cpp
+      models/torchscript/script_loss.cpp
       models/script_model.cpp
-      models/script_outputs.cpp
-      models/script_modes.cpp
+      models/torchscript/script_outputs.cpp
+      models/torchscript/script_modes.cpp
       models/script_operators.cpp
       models/script_rewrite.cpp
-      models/script_state.cpp
+      models/torchscript/script_state.cpp
       models/separable_convolution.cpp
       models/state_dict.cpp
-      models/state_dict_reader.cpp
-      models/attention.cpp
-      models/newer_operators.cpp
-      models/script_file.cpp
-      models/script_mending.cpp
-      models/script_weights.cpp
-      models/weight_files.cpp
-      models/weight_names.cpp
-      models/batched_layers.cpp
-      models/batched_pass.cpp
-      models/batched_values.cpp
-      models/batching_rules.cpp
-      models/lstm_layer.cpp
-      models/script_lstm.cpp
+      models/files/state_dict_reader.cpp
+      models/kernels/attention.cpp
+      models/torchscript/newer_operators.cpp
+      models/torchscript/script_file.cpp
+      models/torchscript/script_mending.cpp
+      models/torchscript/script_weights.cpp
+      models/files/weight_files.cpp
+      models/files/weight_names.cpp
+      models/batching/batched_layers.cpp
+      models/batching/batched_pass.cpp
+      models/batching/batched_values.cpp
+      models/batching/batching_rules.cpp
+      models/kernels/lstm_layer.cpp
+      models/torchscript/script_lstm.cpp
       models/torch_reason.cpp
       out_of_memory.cpp
       participant.cpp
@@ -109,7 +110,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/augmentation.cpp
       trainers/autograd_gradients.cpp
       trainers/batch_room.cpp
-      trainers/class_weights.cpp
+      trainers/objective/class_weights.cpp
       trainers/client_batches.cpp
       trainers/client_training.cpp
       trainers/clipped_gradients.cpp
@@ -146,9 +147,10 @@ if(GOSSAMER_WITH_TORCH)
       trainers/stack_kernels.cpp
       trainers/stack_pass.cpp
       trainers/sync_sgd.cpp
-      models/calibration.cpp trainers/objective.cpp trainers/teacher.cpp
-      models/joined_model.cpp models/lazy_module.cpp models/model_stage.cpp
-      models/part_weights.cpp models/script_sequence.cpp models/script_source.cpp models/stage_models.cpp
+      models/calibration.cpp trainers/objective/objective.cpp trainers/objective/teacher.cpp
+      models/stages/joined_model.cpp models/stages/lazy_module.cpp models/stages/model_stage.cpp
+      models/stages/part_weights.cpp models/stages/script_sequence.cpp models/stages/script_source.cpp
+      models/stages/stage_models.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)
@@ -156,12 +158,12 @@ if(GOSSAMER_WITH_TORCH)
     target_compile_definitions(gossamer_client PRIVATE GOSSAMER_HAVE_CUDA)
   endif()
   # The words of the pickle format are too common to share a group with other files.
-  set_source_files_properties(models/state_dict.cpp models/state_dict_reader.cpp
+  set_source_files_properties(models/state_dict.cpp models/files/state_dict_reader.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
   # Compiled once for each kind of processor.
   set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp
     models/depthwise_kernels.cpp models/narrow_kernels.cpp models/pooled_kernels.cpp
-    models/attention_kernels.cpp models/product_kernels.cpp
+    models/kernels/attention_kernels.cpp models/kernels/product_kernels.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
     COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 endif()

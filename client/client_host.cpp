@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "client/site_sums.h"
-#include "core/agreed_digest.h"
 #include "core/logging.h"
 #include "core/memory.h"
 #include "core/processors.h"
+#include "core/settings/agreed_digest.h"
 #include "privacy/sum_wire.h"
 
 namespace gossamer {

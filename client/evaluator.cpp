@@ -7,12 +7,12 @@
 #include <numeric>
 #include <stdexcept>
 
-#include "client/datasets/preparation.h"
+#include "client/datasets/preparation/preparation.h"
 #include "client/models/losses.h"
-#include "core/class_scores.h"
 #include "core/error.h"
-#include "core/followed_metric.h"
-#include "core/measures.h"
+#include "core/metrics/class_scores.h"
+#include "core/metrics/followed_metric.h"
+#include "core/metrics/measures.h"
 
 namespace gossamer {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "compression/mask_code.h"
+#include "compression/pruning/mask_code.h"
 
 namespace gossamer {
 namespace {

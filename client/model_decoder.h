@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "client/received_models.h"
-#include "compression/packing.h"
+#include "compression/pruning/packing.h"
 
 namespace gossamer {
 

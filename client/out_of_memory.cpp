@@ -5,8 +5,8 @@
 #include <string_view>
 #include <system_error>
 
-#include "core/input_memory.h"
 #include "core/progress.h"
+#include "core/system/input_memory.h"
 
 namespace gossamer {
 namespace {

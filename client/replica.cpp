@@ -6,7 +6,7 @@
 #include "client/attacks/attack.h"
 #include "client/evaluator.h"
 #include "client/models/calibration.h"
-#include "client/trainers/objective.h"
+#include "client/trainers/objective/objective.h"
 
 namespace gossamer {
 namespace {

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "client/journey.h"
-#include "client/trainers/class_weights.h"
 #include "client/trainers/client_training.h"
+#include "client/trainers/objective/class_weights.h"
 #include "client/trainers/personal_layers.h"
-#include "core/site_report.h"
-#include "core/value_range.h"
+#include "core/metrics/site_report.h"
+#include "core/tensors/value_range.h"
 
 namespace gossamer {
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "compression/packing.h"
+#include "compression/pruning/packing.h"
 #include "core/line_search.h"
 #include "core/logging.h"
 #include "privacy/summed_answers.h"

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "core/agreed_digest.h"
 #include "core/error.h"
+#include "core/settings/agreed_digest.h"
 #include "privacy/secure_sum/key_files.h"
 #include "privacy/secure_sum/two_servers.h"
 

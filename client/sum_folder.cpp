@@ -4,8 +4,8 @@
 #include <string>
 
 #include "core/error.h"
-#include "core/folder_lock.h"
 #include "core/logging.h"
+#include "core/system/folder_lock.h"
 
 namespace gossamer {
 

@@ -11,7 +11,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/pasted_text.h"
+#include "core/settings/pasted_text.h"
 
 namespace gossamer {
 namespace {

@@ -8,7 +8,7 @@
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
 #include "core/checksum.h"
-#include "core/mask.h"
+#include "core/tensors/mask.h"
 
 namespace gossamer {
 namespace {

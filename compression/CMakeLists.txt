@@ -4,7 +4,7 @@ set(kernels bounded_error.cpp esgd.cpp half.cpp int8.cpp large_values.cpp moment
 gossamer_library(gossamer_compression
   SOURCES adacomp.cpp choice.cpp cuda/plan.cpp dgc.cpp error_feedback.cpp low_rank.cpp model_codec.cpp none.cpp pieces.cpp random_k.cpp registry.cpp shrunk.cpp
           sparse_floats.cpp sparse_indices.cpp summed_form.cpp tensor_ways.cpp threshold.cpp top_k.cpp travelling_part.cpp ${kernels}
-          mask_code.cpp packing.cpp prunable.cpp structured_updates.cpp
+          pruning/mask_code.cpp pruning/packing.cpp pruning/prunable.cpp structured_updates.cpp
   LINKS gossamer_core PACKAGES PkgConfig::HWY)
 set_source_files_properties(${kernels} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
   COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")

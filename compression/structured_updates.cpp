@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "compression/packed_compressor.h"
-#include "compression/packing.h"
-#include "compression/prunable.h"
+#include "compression/pruning/packed_compressor.h"
+#include "compression/pruning/packing.h"
+#include "compression/pruning/prunable.h"
 #include "core/pruning_plan.h"
 
 namespace gossamer {

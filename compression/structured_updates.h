@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "compression/compressor.h"
-#include "core/mask.h"
+#include "core/tensors/mask.h"
 
 namespace gossamer {
 

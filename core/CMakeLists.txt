@@ -22,29 +22,29 @@ set(sources
   shard_plan.cpp
   text.cpp
   tuning.cpp
-  folder_lock.cpp
+  system/folder_lock.cpp
   not_covered.cpp
-  class_scores.cpp
+  metrics/class_scores.cpp
   evaluator.cpp
-  event_file.cpp
-  input_memory.cpp
-  measures.cpp
+  metrics/event_file.cpp
+  system/input_memory.cpp
+  metrics/measures.cpp
   printable.cpp
   run_recorder.cpp
-  safetensors.cpp
-  score_histogram.cpp
-  site_report.cpp
+  tensors/safetensors.cpp
+  metrics/score_histogram.cpp
+  metrics/site_report.cpp
   key_scope.cpp
-  named_metrics.cpp
-  tensor_type.cpp
-  config_file.cpp
-  listing.cpp
-  value_range.cpp
-  mask.cpp
+  metrics/named_metrics.cpp
+  tensors/tensor_type.cpp
+  settings/config_file.cpp
+  settings/listing.cpp
+  tensors/value_range.cpp
+  tensors/mask.cpp
   pruning_plan.cpp
-  file_mapping.cpp
-  followed_metric.cpp
-  metric_reductions.cpp)
+  system/file_mapping.cpp
+  metrics/followed_metric.cpp
+  metrics/metric_reductions.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "core/named_metrics.h"
-#include "core/score_histogram.h"
+#include "core/metrics/named_metrics.h"
+#include "core/metrics/score_histogram.h"
 
 namespace gossamer {
 
@@ -48,7 +48,7 @@ struct Evaluation {
   // Empty, or one per class; the first of two classes has none. Outputs that are not numbers are left out.
   std::vector<ClassScores> scores{};
   NumberSums numbers{};
-  // Scores take as long as a small model's evaluation, so they are computed on demand (core/class_scores.h).
+  // Scores take as long as a small model's evaluation, so they are computed on demand (core/metrics/class_scores.h).
   ModelOutputs unscored{};
   // A foreign loop's evaluation has figures of its own, and may lack ours. Without a count, `count` is 1.
   NamedMetrics metrics{};

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/input_memory.h"
+#include "core/system/input_memory.h"
 
 namespace gossamer {
 namespace {

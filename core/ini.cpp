@@ -8,10 +8,10 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/input_memory.h"
-#include "core/pasted_text.h"
 #include "core/plain_text.h"
 #include "core/printable.h"
+#include "core/settings/pasted_text.h"
+#include "core/system/input_memory.h"
 
 namespace gossamer {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/buffers.h"
-#include "core/tensor_type.h"
+#include "core/tensors/tensor_type.h"
 
 namespace gossamer {
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "core/files.h"
-#include "core/measures.h"
-#include "core/named_metrics.h"
+#include "core/metrics/measures.h"
+#include "core/metrics/named_metrics.h"
 #include "core/types.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 
 #include "core/accuracy_report.h"
 #include "core/clip_report.h"
-#include "core/named_metrics.h"
+#include "core/metrics/named_metrics.h"
 #include "core/step_report.h"
 #include "core/subtree_report.h"
 #include "core/tau_report.h"

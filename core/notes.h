@@ -22,7 +22,7 @@ enum class NoteKind : std::uint16_t {
   accuracy = 5,
   answer = 6,
   steps = 7,
-  named_metrics = 8,  // its length varies: core/named_metrics.h
+  named_metrics = 8,  // its length varies: core/metrics/named_metrics.h
 };
 
 // A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "core/pasted_text.h"
+#include "core/settings/pasted_text.h"
 
 namespace gossamer {
 namespace {

@@ -7,8 +7,8 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/folder_lock.h"
 #include "core/resumed_folder.h"
+#include "core/system/folder_lock.h"
 
 namespace gossamer {
 namespace {

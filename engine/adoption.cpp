@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "comms/describing.h"
-#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/key_scope.h"
+#include "core/settings/agreed_digest.h"
 #include "core/text.h"
 #include "engine/limits.h"
 #include "engine/security.h"

@@ -6,7 +6,7 @@
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/training_rules.h"
-#include "core/followed_metric.h"
+#include "core/metrics/followed_metric.h"
 #include "engine/rules/check_pipeline.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/pruning_rules.h"

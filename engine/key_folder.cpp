@@ -3,7 +3,7 @@
 #include "client/site_sums.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/pasted_text.h"
+#include "core/settings/pasted_text.h"
 #include "privacy/secure_sum/key_files.h"
 
 namespace gossamer {

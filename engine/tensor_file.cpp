@@ -8,9 +8,9 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/input_memory.h"
 #include "core/logging.h"
-#include "core/safetensors.h"
+#include "core/system/input_memory.h"
+#include "core/tensors/safetensors.h"
 
 namespace gossamer {
 namespace {

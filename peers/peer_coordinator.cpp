@@ -8,7 +8,7 @@
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/kept_momentum.h"
-#include "core/reported_loss.h"
+#include "core/metrics/reported_loss.h"
 #include "peers/elastic/membership.h"
 #include "peers/gaia_centre.h"
 #include "privacy/privacy_plan.h"

@@ -12,7 +12,7 @@
 #include "comms/peer_codec.h"
 #include "comms/topologies/topology.h"
 #include "core/checkpoint_schedule.h"
-#include "core/metric_reductions.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/versioned_model.h"
 #include "server/coordinator.h"
 #include "server/members.h"

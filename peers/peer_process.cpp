@@ -7,10 +7,10 @@
 #include "client/intervals.h"
 #include "client/trainers/gradient_compression.h"
 #include "comms/codec.h"
-#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_ended.h"
+#include "core/settings/agreed_digest.h"
 
 namespace gossamer {
 namespace {

@@ -4,9 +4,9 @@
 #include "comms/codec.h"
 #include "comms/handshake.h"
 #include "comms/peer_codec.h"
-#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/agreed_digest.h"
 
 namespace gossamer {
 std::optional<Introduction> register_peer(Transport& transport, const Options& options,

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/models/cuts.h"
+#include "client/models/stages/cuts.h"
 #include "core/options.h"
 #include "core/registry.h"
 #include "core/types.h"

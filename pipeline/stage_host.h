@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "client/models/cuts.h"
-#include "client/models/stage.h"
+#include "client/models/stages/cuts.h"
+#include "client/models/stages/stage.h"
 #include "core/types.h"
 
 namespace gossamer {

@@ -4,9 +4,9 @@
 
 #include "client/intervals.h"
 #include "comms/codec.h"
-#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/run_ended.h"
+#include "core/settings/agreed_digest.h"
 
 namespace gossamer {
 namespace {

@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "core/named_metrics.h"
+#include "core/metrics/named_metrics.h"
 #include "core/options.h"
 #include "core/update.h"
 

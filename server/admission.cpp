@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "comms/run_description.h"
-#include "core/agreed_digest.h"
+#include "core/settings/agreed_digest.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -8,7 +8,7 @@
 
 #include "comms/codec.h"
 #include "core/error.h"
-#include "core/reported_loss.h"
+#include "core/metrics/reported_loss.h"
 #include "core/text.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/append.h"

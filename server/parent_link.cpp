@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/agreed_digest.h"
 
 namespace gossamer {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "core/checkpoint_schedule.h"
 #include "core/evaluator.h"
-#include "core/event_file.h"
-#include "core/metric_reductions.h"
 #include "core/metrics.h"
+#include "core/metrics/event_file.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/progress.h"
 #include "core/run_folder.h"
 #include "core/versioned_model.h"

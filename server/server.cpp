@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "compression/packing.h"
+#include "compression/pruning/packing.h"
 #include "compression/structured_updates.h"
 #include "core/clip_report.h"
 #include "core/cohort_size.h"

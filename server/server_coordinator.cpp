@@ -5,8 +5,8 @@
 #include <limits>
 #include <stdexcept>
 
+#include "core/metrics/reported_loss.h"
 #include "core/pruning_plan.h"
-#include "core/reported_loss.h"
 #include "core/subtree_report.h"
 #include "server/flow_coordinator.h"
 #include "server/lockstep_coordinator.h"

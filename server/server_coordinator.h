@@ -9,7 +9,7 @@
 
 #include "core/checkpoint.h"
 #include "core/cohort_size.h"
-#include "core/metric_reductions.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/options.h"
 #include "server/coordinator.h"
 #include "server/phases/round_phase.h"

@@ -15,8 +15,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/pasted_text.h"
 #include "core/rng.h"
+#include "core/settings/pasted_text.h"
 #include "core/straggler.h"
 #include "core/text.h"
 

@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/ini.h"
 #include "core/key_hint.h"
-#include "core/measures.h"
+#include "core/metrics/measures.h"
 #include "core/run_folder.h"
 #include "core/text.h"
 

@@ -4,8 +4,8 @@
 #include "cli/experiment/checks.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/folder_lock.h"
 #include "core/ini.h"
+#include "core/system/folder_lock.h"
 
 namespace gossamer::experiment {
 namespace {

@@ -11,7 +11,7 @@
 #include "cli/experiment/child.h"
 #include "cli/experiment/results.h"
 #include "core/error.h"
-#include "core/folder_lock.h"
+#include "core/system/folder_lock.h"
 
 namespace gossamer::experiment {
 namespace {

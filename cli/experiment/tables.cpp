@@ -4,9 +4,9 @@
 #include <cmath>
 #include <functional>
 
-#include "cli/csv_field.h"
 #include "cli/experiment/results.h"
 #include "cli/experiment/words.h"
+#include "cli/prediction/csv_field.h"
 #include "core/printable.h"
 #include "core/text.h"
 

@@ -11,14 +11,14 @@
 #include <vector>
 
 #include "client/datasets/array_files.h"
-#include "client/datasets/array_inputs.h"
-#include "client/datasets/array_options.h"
+#include "client/datasets/arrays/array_inputs.h"
+#include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_kind.h"
 #include "client/datasets/methods.h"
 #include "client/datasets/npy.h"
-#include "client/datasets/picture_folders.h"
-#include "client/datasets/picture_formats/raster.h"
+#include "client/datasets/pictures/formats/raster.h"
+#include "client/datasets/pictures/picture_folders.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -11,8 +11,8 @@
 #include "client/datasets/data_file.h"
 #include "client/datasets/feature_columns.h"
 #include "client/datasets/missing.h"
-#include "client/datasets/table_header.h"
 #include "client/datasets/table_text.h"
+#include "client/datasets/tables/table_header.h"
 #include "core/error.h"
 #include "core/plain_text.h"
 

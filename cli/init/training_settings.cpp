@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/array_options.h"
+#include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
 #include "core/evaluator.h"
 #include "core/logging.h"

@@ -1,6 +1,6 @@
 #include "client/attacks/methods.h"
 #include "client/descriptions.h"
-#include "core/described_registry.h"
+#include "core/settings/described_registry.h"
 
 namespace gossamer {
 

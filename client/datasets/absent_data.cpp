@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "client/datasets/array_inputs.h"
-#include "client/datasets/array_options.h"
+#include "client/datasets/arrays/array_inputs.h"
+#include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"

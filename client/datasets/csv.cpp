@@ -14,12 +14,12 @@
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/feature_columns.h"
-#include "client/datasets/merged_classes.h"
 #include "client/datasets/missing.h"
-#include "client/datasets/table_header.h"
+#include "client/datasets/preparation/merged_classes.h"
 #include "client/datasets/table_text.h"
+#include "client/datasets/tables/table_header.h"
 #include "core/error.h"
-#include "core/input_memory.h"
+#include "core/system/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {

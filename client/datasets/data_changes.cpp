@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/content_split.h"
 #include "client/datasets/data_options.h"
+#include "client/datasets/splits/content_split.h"
 #include "core/checkpoint.h"
 #include "core/checksum.h"
 #include "core/error.h"

@@ -11,8 +11,8 @@
 #include <span>
 
 #include "core/error.h"
-#include "core/input_memory.h"
 #include "core/progress.h"
+#include "core/system/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {

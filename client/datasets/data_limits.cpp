@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/content_split.h"
 #include "client/datasets/feature_columns.h"
 #include "client/datasets/npy.h"
+#include "client/datasets/splits/content_split.h"
 #include "core/not_covered.h"
 #include "core/text.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdexcept>
 
-#include "client/datasets/preparation.h"
+#include "client/datasets/preparation/preparation.h"
 #include "client/datasets/test_part.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
 #include "client/descriptions.h"
-#include "client/datasets/emnist_splits.h"
+#include "client/datasets/arrays/emnist_splits.h"
 #include "client/datasets/methods.h"
 
 namespace gossamer {

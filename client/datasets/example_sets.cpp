@@ -5,7 +5,7 @@
 #include <numeric>
 
 #include "client/datasets/missing.h"
-#include "client/datasets/preparation.h"
+#include "client/datasets/preparation/preparation.h"
 
 namespace gossamer {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "client/datasets/dataset.h"
-#include "client/datasets/preparation.h"
+#include "client/datasets/preparation/preparation.h"
 #include "core/options.h"
 
 namespace gossamer {

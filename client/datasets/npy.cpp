@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "client/datasets/data_file.h"
-#include "core/input_memory.h"
+#include "core/system/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {

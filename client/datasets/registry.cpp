@@ -1,7 +1,7 @@
 #include "client/datasets/dataset.h"
 #include "client/datasets/methods.h"
 #include "client/descriptions.h"
-#include "core/described_registry.h"
+#include "core/settings/described_registry.h"
 
 namespace gossamer {
 

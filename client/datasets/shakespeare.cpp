@@ -12,7 +12,7 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/methods.h"
-#include "client/datasets/sites_data.h"
+#include "client/datasets/splits/sites_data.h"
 #include "core/checksum.h"
 #include "core/logging.h"
 #include "core/plain_text.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "client/datasets/dataset.h"
-#include "client/datasets/preparation.h"
+#include "client/datasets/preparation/preparation.h"
 
 namespace gossamer {
 

@@ -10,7 +10,7 @@
 #include <optional>
 
 #include "client/datasets/data_file.h"
-#include "core/input_memory.h"
+#include "core/system/input_memory.h"
 
 namespace gossamer {
 namespace {

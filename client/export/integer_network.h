@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "client/export/trained_network.h"
-#include "core/value_range.h"
+#include "core/tensors/value_range.h"
 
 namespace gossamer {
 

@@ -7,7 +7,7 @@
 #include <numeric>
 #include <optional>
 
-#include "client/datasets/array_inputs.h"
+#include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/feature_columns.h"
 #include "client/models/network.h"
 #include "core/text.h"

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "client/datasets/data_description.h"
+#include "client/datasets/preparation/data_description.h"
 #include "client/export/onnx_graph.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/data_description.h"
+#include "client/datasets/preparation/data_description.h"
 #include "client/export/integer_network.h"
 #include "client/export/onnx_graph.h"
 

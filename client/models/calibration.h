@@ -8,13 +8,13 @@
 
 #include "client/datasets/dataset.h"
 #include "core/model.h"
-#include "core/value_range.h"
+#include "core/tensors/value_range.h"
 
 // The clients' half of 8 bits. All of it is for built-in models.
 namespace gossamer {
 
-// Gives the model one companion per value of its network (core/value_range.h). Throws ConfigError if there
-// are too many.
+// Gives the model one companion per value of its network (core/tensors/value_range.h). Throws ConfigError if
+// there are too many.
 void add_range_tensors(Model& model);
 
 // The extremes of the network's values in evaluation, by their names, on at most so many evenly spaced

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "client/datasets/array_options.h"
+#include "client/datasets/arrays/array_options.h"
 #include "client/datasets/dataset.h"
 #include "client/models/layers.h"
 #include "core/error.h"

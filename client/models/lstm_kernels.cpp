@@ -4,7 +4,7 @@
 #include <cstring>
 #include <stdexcept>
 
-#include "client/models/product_kernels.h"
+#include "client/models/kernels/product_kernels.h"
 
 #undef HWY_TARGET_INCLUDE
 #define HWY_TARGET_INCLUDE "client/models/lstm_kernels.cpp"
@@ -13,7 +13,7 @@
 
 #include <hwy/contrib/math/math-inl.h>
 
-#include "client/models/row_products-inl.h"
+#include "client/models/kernels/row_products-inl.h"
 
 HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {

@@ -13,8 +13,8 @@
 #include <stdexcept>
 
 #include "client/datasets/zip_file.h"
+#include "client/models/files/weight_files.h"
 #include "client/models/state_dict.h"
-#include "client/models/weight_files.h"
 #include "core/error.h"
 #include "core/files.h"
 

@@ -9,7 +9,7 @@
 #include "client/models/model_file.h"
 #include "client/models/pooled_convolution.h"
 #include "core/error.h"
-#include "core/input_memory.h"
+#include "core/system/input_memory.h"
 
 namespace gossamer {
 namespace {

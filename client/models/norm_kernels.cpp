@@ -10,7 +10,7 @@
 #include <hwy/foreach_target.h>
 #include <hwy/highway.h>
 
-#include "client/models/row_products-inl.h"
+#include "client/models/kernels/row_products-inl.h"
 
 HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {

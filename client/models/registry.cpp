@@ -4,7 +4,7 @@
 #include "client/models/methods.h"
 #include "client/models/network_model.h"
 #include "client/models/networks.h"
-#include "core/described_registry.h"
+#include "core/settings/described_registry.h"
 
 namespace gossamer {
 namespace {

@@ -5,18 +5,18 @@
 
 #include <algorithm>
 
-#include "client/models/attention.h"
-#include "client/models/channels_last.h"
 #include "client/models/depthwise_kernels.h"
-#include "client/models/fused_attention.h"
-#include "client/models/group_norm.h"
+#include "client/models/kernels/attention.h"
+#include "client/models/kernels/channels_last.h"
+#include "client/models/kernels/fused_attention.h"
+#include "client/models/kernels/group_norm.h"
+#include "client/models/kernels/matrix_product.h"
+#include "client/models/kernels/tap_convolution.h"
 #include "client/models/layers.h"
-#include "client/models/matrix_product.h"
 #include "client/models/pooled_convolution.h"
 #include "client/models/row_products.h"
-#include "client/models/script_dropout.h"
 #include "client/models/separable_convolution.h"
-#include "client/models/tap_convolution.h"
+#include "client/models/torchscript/script_dropout.h"
 
 namespace gossamer {
 namespace {

@@ -10,11 +10,11 @@
 #include <unordered_set>
 #include <vector>
 
-#include "client/models/product_kernels.h"
-#include "client/models/script_graph.h"
-#include "client/models/script_lstm.h"
-#include "client/models/script_mending.h"
+#include "client/models/kernels/product_kernels.h"
 #include "client/models/script_operators.h"
+#include "client/models/torchscript/script_graph.h"
+#include "client/models/torchscript/script_lstm.h"
+#include "client/models/torchscript/script_mending.h"
 
 namespace gossamer {
 namespace {

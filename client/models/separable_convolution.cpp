@@ -2,9 +2,9 @@
 
 #include <torch/torch.h>
 
-#include "client/models/channels_last.h"
 #include "client/models/depthwise_kernels.h"
-#include "client/models/matrix_product.h"
+#include "client/models/kernels/channels_last.h"
+#include "client/models/kernels/matrix_product.h"
 
 namespace gossamer {
 namespace {

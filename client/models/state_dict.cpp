@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "client/models/pickle_opcodes.h"
+#include "client/models/files/pickle_opcodes.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/content_split.h"
+#include "client/datasets/splits/content_split.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/rng.h"

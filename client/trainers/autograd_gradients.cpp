@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "client/trainers/gradients.h"
-#include "client/trainers/objective.h"
+#include "client/trainers/objective/objective.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "client/datasets/content_split.h"
+#include "client/datasets/splits/content_split.h"
 #include "client/journey.h"
 #include "client/models/torch_reason.h"
 #include "core/checksum.h"

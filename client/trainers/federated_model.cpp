@@ -1,10 +1,10 @@
 #include "client/trainers/federated_model.h"
 
-#include "client/models/described_model.h"
+#include "client/models/files/described_model.h"
 #include "client/trainers/augmentation.h"
-#include "client/trainers/class_weights.h"
 #include "client/trainers/fixed_loss.h"
-#include "client/trainers/objective.h"
+#include "client/trainers/objective/class_weights.h"
+#include "client/trainers/objective/objective.h"
 #include "client/trainers/trainer.h"
 #include "client/trainers/training_data.h"
 #include "core/error.h"

@@ -7,8 +7,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/models/script_comparison.h"
 #include "client/models/torch_reason.h"
+#include "client/models/torchscript/script_comparison.h"
 #include "client/trainers/layer_products.h"
 #include "client/trainers/layer_tracer.h"
 #include "client/trainers/stack_pass.h"

@@ -15,8 +15,8 @@
 #include "core/error.h"
 #include "core/kept_momentum.h"
 #include "core/logging.h"
-#include "core/mask.h"
 #include "core/straggler.h"
+#include "core/tensors/mask.h"
 
 namespace gossamer {
 namespace {

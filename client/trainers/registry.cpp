@@ -3,7 +3,7 @@
 
 #include "client/descriptions.h"
 #include "client/trainers/methods.h"
-#include "core/described_registry.h"
+#include "core/settings/described_registry.h"
 
 namespace gossamer {
 namespace {

@@ -13,8 +13,8 @@
 #include "core/key_hint.h"
 #include "core/logging.h"
 #include "core/options.h"
-#include "core/pasted_text.h"
 #include "core/rng.h"
+#include "core/settings/pasted_text.h"
 
 namespace gossamer {
 namespace {

@@ -7,8 +7,8 @@
 #include <set>
 #include <utility>
 
-#include "client/models/gathered_weights.h"
-#include "client/models/weight_stash.h"
+#include "client/models/stages/gathered_weights.h"
+#include "client/models/stages/weight_stash.h"
 #include "core/error.h"
 #include "core/printable.h"
 #include "core/run_folder.h"

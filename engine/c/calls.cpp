@@ -6,10 +6,10 @@
 #include <new>
 #include <string_view>
 
-#include "core/config_file.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/printable.h"
+#include "core/settings/config_file.h"
 #include "engine/configuration.h"
 
 namespace gossamer {

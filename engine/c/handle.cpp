@@ -4,7 +4,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/mask.h"
+#include "core/tensors/mask.h"
 #include "engine/c/results.h"
 
 namespace gossamer {

@@ -3,9 +3,9 @@
 #include <cmath>
 #include <cstring>
 
-#include "core/metric_reductions.h"
-#include "core/reported_loss.h"
-#include "core/site_report.h"
+#include "core/metrics/metric_reductions.h"
+#include "core/metrics/reported_loss.h"
+#include "core/metrics/site_report.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 #include "server/cohort/cohort_sampler.h"

@@ -2,8 +2,8 @@
 
 #include "client/loop_state.h"
 #include "client/trainers/learning_rate.h"
+#include "core/metrics/site_report.h"
 #include "core/rng.h"
-#include "core/site_report.h"
 
 namespace gossamer {
 

@@ -7,7 +7,7 @@
 
 #include "client/loop_state.h"
 #include "core/error.h"
-#include "core/site_report.h"
+#include "core/metrics/site_report.h"
 #include "core/skip.h"
 #include "engine/c/hosting_role.h"
 #include "engine/c/loop_clients.h"

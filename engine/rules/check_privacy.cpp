@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "client/client_states.h"
-#include "client/datasets/content_split.h"
+#include "client/datasets/splits/content_split.h"
 #include "client/trainers/training_rules.h"
 #include "compression/compressor.h"
 #include "core/checkpoint.h"

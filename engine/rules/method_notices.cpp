@@ -11,7 +11,7 @@
 #include "core/kept_momentum.h"
 #include "core/line_search.h"
 #include "core/logging.h"
-#include "core/measures.h"
+#include "core/metrics/measures.h"
 #include "core/text.h"
 #include "engine/rules/combinations.h"
 #include "engine/rules/compression_notices.h"

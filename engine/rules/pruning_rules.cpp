@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "compression/compressor.h"
-#include "compression/prunable.h"
+#include "compression/pruning/prunable.h"
 #include "core/logging.h"
 #include "core/pruning_plan.h"
 #include "engine/rules/configuration_checks.h"

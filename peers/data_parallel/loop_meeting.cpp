@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
-#include "core/agreed_digest.h"
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/printable.h"
+#include "core/settings/agreed_digest.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "client/models/stage.h"
+#include "client/models/stages/stage.h"
 #include "comms/frame.h"
 #include "pipeline/split/plan.h"
 

@@ -3,7 +3,7 @@
 #include <memory>
 #include <span>
 
-#include "client/models/stage.h"
+#include "client/models/stages/stage.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/learning_rate.h"
 #include "pipeline/split/plan.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "core/error.h"
-#include "core/reported_loss.h"
+#include "core/metrics/reported_loss.h"
 #include "core/rng.h"
 #include "privacy/fixed_point/bounded_encoding.h"
 #include "privacy/fixed_point/random_rotation.h"

@@ -10,7 +10,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/pasted_text.h"
+#include "core/settings/pasted_text.h"
 
 namespace gossamer::secure_sum {
 namespace {

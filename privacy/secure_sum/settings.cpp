@@ -6,7 +6,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/pasted_text.h"
+#include "core/settings/pasted_text.h"
 #include "privacy/secure_sum/key_files.h"
 
 namespace gossamer::secure_sum {

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "comms/codec.h"
-#include "core/agreed_digest.h"
 #include "core/logging.h"
+#include "core/settings/agreed_digest.h"
 #include "server/intervals.h"
 
 namespace gossamer {

@@ -8,7 +8,7 @@
 
 #include "compression/model_codec.h"
 #include "core/error.h"
-#include "core/value_range.h"
+#include "core/tensors/value_range.h"
 #include "server/phases/evaluation.h"
 #include "server/server.h"
 

@@ -11,7 +11,7 @@ namespace gossamer {
 bool has_calibration(const Options& options);
 
 // Asks all clients for the extremes of the new model's values on their examples (WorkTerms::kCalibrate), and
-// writes the pooled ranges into the model's companions (core/value_range.h).
+// writes the pooled ranges into the model's companions (core/tensors/value_range.h).
 std::unique_ptr<RoundPhase> make_calibration_phase(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -8,9 +8,9 @@
 
 #include "compression/model_codec.h"
 #include "core/error.h"
+#include "core/metrics/site_report.h"
 #include "core/printable.h"
 #include "core/rng.h"
-#include "core/site_report.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/registry.h"
 #include "server/server.h"

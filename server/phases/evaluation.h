@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "compression/compressor.h"
-#include "core/metric_reductions.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/options.h"
 #include "server/phases/round_phase.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "compression/prunable.h"
+#include "compression/pruning/prunable.h"
 #include "core/error.h"
 #include "server/pruning/mask_choice.h"
 

@@ -5,7 +5,7 @@
 #include <limits>
 #include <vector>
 
-#include "compression/prunable.h"
+#include "compression/pruning/prunable.h"
 #include "server/pruning/mask_choice.h"
 
 namespace gossamer {

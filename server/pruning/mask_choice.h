@@ -4,8 +4,8 @@
 #include <span>
 
 #include "core/layout.h"
-#include "core/mask.h"
 #include "core/options.h"
+#include "core/tensors/mask.h"
 
 namespace gossamer {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "compression/mask_code.h"
-#include "compression/packing.h"
+#include "compression/pruning/mask_code.h"
+#include "compression/pruning/packing.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -5,8 +5,8 @@
 
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
-#include "core/agreed_digest.h"
 #include "core/error.h"
+#include "core/settings/agreed_digest.h"
 
 namespace gossamer {
 

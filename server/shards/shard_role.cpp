@@ -3,9 +3,9 @@
 #include <vector>
 
 #include "comms/codec.h"
-#include "core/agreed_digest.h"
 #include "core/overloaded.h"
 #include "core/run_ended.h"
+#include "core/settings/agreed_digest.h"
 #include "server/intervals.h"
 #include "server/remote_shards.h"
 

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "compression/packing.h"
+#include "compression/pruning/packing.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
 #include "core/line_search.h"

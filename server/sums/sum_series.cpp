@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "core/agreed_digest.h"
+#include "core/settings/agreed_digest.h"
 #include "privacy/sum_wire.h"
 
 namespace gossamer {

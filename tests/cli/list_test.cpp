@@ -8,7 +8,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/listing.h"
+#include "core/settings/listing.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "cli/seeds.h"
+#include "cli/run/seeds.h"
 
 #include <gtest/gtest.h>
 

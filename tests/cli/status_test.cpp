@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "cli/status_page.h"
+#include "cli/fleet/status_page.h"
 #include "core/error.h"
 
 namespace gossamer {

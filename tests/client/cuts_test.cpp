@@ -1,4 +1,4 @@
-#include "client/models/cuts.h"
+#include "client/models/stages/cuts.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -6,8 +6,8 @@
 
 #include "client/client_host.h"
 #include "client/site_sums.h"
-#include "core/agreed_digest.h"
 #include "core/files.h"
+#include "core/settings/agreed_digest.h"
 #include "privacy/secure_sum/key_files.h"
 #include "privacy/secure_sum/sum_server.h"
 #include "privacy/sum_wire.h"

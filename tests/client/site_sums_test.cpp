@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "core/error.h"
-#include "core/named_metrics.h"
+#include "core/metrics/named_metrics.h"
 #include "tests/client/lying_server.h"
 #include "tests/core/temporary_folder.h"
 

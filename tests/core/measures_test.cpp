@@ -1,13 +1,13 @@
 // Measures from sums and histograms, and the report in which a site sends these.
-#include "core/measures.h"
+#include "core/metrics/measures.h"
 
 #include <gtest/gtest.h>
 
 #include <cmath>
 #include <limits>
 
+#include "core/metrics/site_report.h"
 #include "core/rng.h"
-#include "core/site_report.h"
 
 namespace gossamer {
 namespace {

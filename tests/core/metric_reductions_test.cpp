@@ -1,10 +1,10 @@
-#include "core/metric_reductions.h"
+#include "core/metrics/metric_reductions.h"
 
 #include <gtest/gtest.h>
 
 #include <cmath>
 
-#include "core/site_value.h"
+#include "core/metrics/site_value.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "core/named_metrics.h"
+#include "core/metrics/named_metrics.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

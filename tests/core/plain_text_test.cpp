@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/pasted_text.h"
+#include "core/settings/pasted_text.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "core/tensor_type.h"
+#include "core/tensors/tensor_type.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "core/value_range.h"
+#include "core/tensors/value_range.h"
 
 #include <gtest/gtest.h>
 

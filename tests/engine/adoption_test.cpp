@@ -5,10 +5,10 @@
 
 #include <set>
 
-#include "core/agreed_digest.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/key_scope.h"
+#include "core/settings/agreed_digest.h"
 #include "engine/site_privacy.h"
 #include "tests/engine/configured.h"
 

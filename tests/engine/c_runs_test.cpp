@@ -11,7 +11,7 @@
 #include "core/checkpoint.h"
 #include "core/files.h"
 #include "core/metrics.h"
-#include "core/safetensors.h"
+#include "core/tensors/safetensors.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/c_loop.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/value_range.h"
+#include "core/tensors/value_range.h"
 #include "engine/configuration.h"
 #include "server/phases/registry.h"
 #include "tests/server/coordinator_support.h"

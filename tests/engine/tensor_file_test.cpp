@@ -7,7 +7,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/safetensors.h"
+#include "core/tensors/safetensors.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

@@ -14,7 +14,7 @@
 #include "comms/run_description.h"
 #include "comms/shard_codec.h"
 #include "core/feature_sums.h"
-#include "core/named_metrics.h"
+#include "core/metrics/named_metrics.h"
 #include "core/notes.h"
 #include "core/subtree_report.h"
 #include "server/filters/methods.h"

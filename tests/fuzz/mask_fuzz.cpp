@@ -4,8 +4,8 @@
 #include <span>
 
 #include "comms/final_model.h"
-#include "compression/mask_code.h"
-#include "compression/packing.h"
+#include "compression/pruning/mask_code.h"
+#include "compression/pruning/packing.h"
 #include "tests/fuzz/require.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,7 +1,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "client/datasets/picture_formats/raster.h"
+#include "client/datasets/pictures/formats/raster.h"
 #include "core/error.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -2,8 +2,8 @@
 // is pooled with itself.
 #include <cstdint>
 
-#include "core/measures.h"
-#include "core/site_report.h"
+#include "core/metrics/measures.h"
+#include "core/metrics/site_report.h"
 #include "server/phases/answer_bundle.h"
 #include "tests/fuzz/require.h"
 

@@ -6,7 +6,7 @@
 #include <cstring>
 
 #include "core/feature_sums.h"
-#include "core/site_report.h"
+#include "core/metrics/site_report.h"
 #include "core/work_terms.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/error.h"
-#include "core/site_report.h"
+#include "core/metrics/site_report.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {

@@ -3,7 +3,7 @@
 #include <deque>
 
 #include "coordinator_support.h"
-#include "core/named_metrics.h"
+#include "core/metrics/named_metrics.h"
 #include "server/tree_coordinator.h"
 
 namespace gossamer {

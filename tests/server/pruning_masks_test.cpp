@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "compression/mask_code.h"
-#include "compression/packing.h"
+#include "compression/pruning/mask_code.h"
+#include "compression/pruning/packing.h"
 #include "compression/structured_updates.h"
 #include "core/error.h"
 #include "core/pruning_plan.h"

@@ -8,8 +8,8 @@
 #include <cstdlib>
 
 #include "core/feature_sums.h"
+#include "core/metrics/site_report.h"
 #include "core/rng.h"
-#include "core/site_report.h"
 #include "tests/server/summed_fleet.h"
 
 namespace gossamer {

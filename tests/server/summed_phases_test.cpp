@@ -4,7 +4,7 @@
 #include <array>
 
 #include "core/feature_sums.h"
-#include "core/site_report.h"
+#include "core/metrics/site_report.h"
 #include "tests/server/summed_fleet.h"
 
 namespace gossamer {

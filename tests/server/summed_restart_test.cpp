@@ -4,7 +4,7 @@
 #include <sstream>
 
 #include "comms/codec.h"
-#include "core/agreed_digest.h"
+#include "core/settings/agreed_digest.h"
 #include "server/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/server/summed_fleet.h"

@@ -1,4 +1,4 @@
-#include "client/datasets/content_split.h"
+#include "client/datasets/splits/content_split.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/datasets/picture_formats/raster.h"
+#include "client/datasets/pictures/formats/raster.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "tests/support/folders.h"

@@ -4,7 +4,7 @@
 #include <bit>
 #include <set>
 
-#include "client/datasets/preparation.h"
+#include "client/datasets/preparation/preparation.h"
 #include "client/datasets/shared_scale.h"
 #include "tests/client/datasets/support.h"
 

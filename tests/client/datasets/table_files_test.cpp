@@ -2,10 +2,10 @@
 #include <gmock/gmock.h>
 
 #include "client/datasets/csv_files.h"
-#include "client/datasets/data_description.h"
 #include "client/datasets/data_kind.h"
-#include "client/datasets/merged_classes.h"
-#include "client/datasets/table_reading.h"
+#include "client/datasets/preparation/data_description.h"
+#include "client/datasets/preparation/merged_classes.h"
+#include "client/datasets/tables/table_reading.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
 // Values by hand. tests/oracles/pytorch/layers.py compares these operators with those of the current PyTorch.
-#include "client/models/newer_operators.h"
+#include "client/models/torchscript/newer_operators.h"
 
 #include <gtest/gtest.h>
 #include <torch/script.h>

@@ -6,15 +6,15 @@
 #include <functional>
 #include <thread>
 
-#include "client/models/attention.h"
-#include "client/models/attention_kernels.h"
-#include "client/models/channels_last.h"
-#include "client/models/fused_attention.h"
-#include "client/models/group_norm.h"
-#include "client/models/matrix_product.h"
-#include "client/models/product_kernels.h"
-#include "client/models/script_dropout.h"
-#include "client/models/tap_convolution.h"
+#include "client/models/kernels/attention.h"
+#include "client/models/kernels/attention_kernels.h"
+#include "client/models/kernels/channels_last.h"
+#include "client/models/kernels/fused_attention.h"
+#include "client/models/kernels/group_norm.h"
+#include "client/models/kernels/matrix_product.h"
+#include "client/models/kernels/product_kernels.h"
+#include "client/models/kernels/tap_convolution.h"
+#include "client/models/torchscript/script_dropout.h"
 #include "tests/client/models/same_results.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "client/models/script_lstm.h"
+#include "client/models/torchscript/script_lstm.h"
 
 #include <gtest/gtest.h>
 #include <torch/csrc/jit/api/function_impl.h>

@@ -4,12 +4,12 @@
 
 #include <cstdlib>
 
-#include "client/models/described_model.h"
-#include "client/models/joined_model.h"
+#include "client/models/files/described_model.h"
 #include "client/models/model_file.h"
-#include "client/models/module_checksum.h"
 #include "client/models/network_model.h"
-#include "client/models/stage_models.h"
+#include "client/models/stages/joined_model.h"
+#include "client/models/stages/stage_models.h"
+#include "client/models/torchscript/module_checksum.h"
 #include "core/error.h"
 #include "core/run_folder.h"
 #include "core/text.h"

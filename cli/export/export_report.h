@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cli/prediction/test_sets.h"
+#include "client/export/integer_network.h"
+#include "client/export/onnx_graph.h"
+
+namespace gossamer {
+
+// One column of the table that gossamer export prints.
+using ExportFigures = std::vector<std::pair<std::string, std::string>>;
+
+ExportFigures figures_of(const TrainedNetwork& trained, std::uintmax_t bytes);
+// Adds the model's measures on all these sets together, if they have examples.
+void add_measures(Model& model, const TestSets& tests, ExportFigures& figures);
+
+// A model that computes as the exported graph does, with the loss and the targets of `saved`.
+std::unique_ptr<Model> model_as_exported(const Options& given, const SavedModel& saved,
+                                         const TrainedNetwork& trained, const IntegerNetwork& integers);
+
+// The figures side by side, and the graph's inputs and outputs.
+std::string export_report(const ExportFigures& before, const ExportFigures& after, const OnnxGraph& graph);
+
+}  // namespace gossamer

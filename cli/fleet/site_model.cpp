@@ -1,0 +1,82 @@
+#include "cli/fleet/site_model.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "cli/run/model_files.h"
+#include "client/models/files/described_model.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/logging.h"
+
+namespace gossamer {
+namespace {
+
+std::filesystem::path default_site_file(const Options& options, ClientId client) {
+  if (const std::string& out = options.text("run.out"); !out.empty()) {
+    make_folder(out);
+    return RunFolder(out).client_model(client);
+  }
+  const RunFolder folder(new_run_folder(options.text("run.name") + "-client-" + std::to_string(client)));
+  return RunFolder::described(folder.model());
+}
+
+}  // namespace
+
+void check_model_out(const Options& options) {
+  const std::filesystem::path out = options.text("model.out");
+  if (out.empty()) return;
+  const auto fault = [&](const std::string& why) {
+    return ConfigError("model.out = " + out.string() + ": " + why);
+  };
+  if (out.extension() != ".safetensors") throw fault("expected a name that ends with .safetensors");
+  if (options.integer("client.processes") > 1)
+    throw fault("one file for several clients; give a folder in run.out instead");
+  const std::filesystem::path folder = out.has_parent_path() ? out.parent_path() : ".";
+  std::error_code ignored;
+  if (std::filesystem::is_directory(out, ignored)) throw fault("that is a folder; expected a file");
+  if (!std::filesystem::is_directory(folder, ignored) || ::access(folder.c_str(), W_OK) != 0)
+    throw fault("expected a file in a folder that exists and can be written");
+  if (std::filesystem::equivalent(std::filesystem::path(out).replace_extension(".pt"),
+                                  options.text("model.file"), ignored))
+    throw fault("the module beside it would replace model.file; give another name");
+}
+
+void keep_final_model(const Federation& federation, Model& model, const ModelInbox& inbox, ClientId client,
+                      const std::optional<FloatBuffer>& personal) {
+  const Options& options = federation.options;
+  std::filesystem::path path = options.text("model.out");
+  const bool is_asked_for = !path.empty();
+  if (!inbox.final_model()) {
+    if (is_asked_for)
+      log_warning(
+          "model.out = " + path.string() +
+          " is not written: the server has sent no model; it does so at the end of a whole run, by its "
+          "model.send");
+    return;
+  }
+  if (options.text("model.send") == "none" && !is_asked_for) return;
+  const auto received = decode_final_model(*inbox.final_model(), model.layout()->size());
+  if (!received) throw RunError("the server's final model is invalid: " + received.fault().reason);
+  if (client >= options.integer("data.clients")) {
+    log_warning("the run was over before this client had a number, so it keeps no model; give client.id");
+    return;
+  }
+  try {
+    if (!is_asked_for) path = default_site_file(options, client);
+    save_client_model(federation, model, received.value(), client, personal, path);
+  } catch (const RunError& error) {
+    if (is_asked_for) throw;
+    log_warning(std::string("the final model is not kept: ") + error.what() +
+                "; model.out names another file");
+    return;
+  }
+  log_info("the final model is in " + path.string());
+  announce_lacks(for_release(federation, describe_model(federation, client), {}), path);
+  if (!options.text("model.personal").empty() && !personal)
+    log_warning(path.string() +
+                ": this client has not trained its layers of model.personal, or has lost them");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,184 @@
+#include "cli/fleet/status_page.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "core/progress.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kStyle =
+    "body{font:15px system-ui,sans-serif;margin:2em auto;max-width:72em;padding:0 1em;color:#222}"
+    "table{border-collapse:collapse;width:100%}td,th{text-align:right;padding:.3em .6em;"
+    "border-bottom:1px solid "
+    "#ddd;white-space:nowrap}td:last-child,th:last-child{text-align:left;white-space:normal;overflow-wrap:"
+    "anywhere}"
+    ".figures{display:flex;flex-wrap:wrap;gap:2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
+    ".away{color:#999}svg{width:100%;height:12em;background:#f7f7f7}";
+
+std::string escaped(const std::string& text) {
+  std::string html;
+  for (const char c : text) {
+    switch (c) {
+      case '&':
+        html += "&amp;";
+        break;
+      case '<':
+        html += "&lt;";
+        break;
+      case '>':
+        html += "&gt;";
+        break;
+      case '"':
+        html += "&quot;";
+        break;
+      default:
+        html += c;
+    }
+  }
+  return html;
+}
+
+std::string figure(const std::string& name, const std::string& value) {
+  return "<div><b>" + value + "</b>" + name + "</div>\n";
+}
+
+// Accuracy over rounds, from 0 to 1.
+std::string curve(const StatusBoard::Status& status) {
+  if (status.accuracy.size() < 2) return "";
+  constexpr double kWidth = 1000, kHeight = 200;
+  const double last = static_cast<double>(std::max(status.rounds, status.accuracy.back().first));
+  std::string points;
+  for (const auto& [round, accuracy] : status.accuracy) {
+    char point[64];
+    std::snprintf(point, sizeof point, "%.1f,%.1f ", kWidth * static_cast<double>(round) / last,
+                  kHeight * (1 - std::clamp(accuracy, 0.0, 1.0)));
+    points += point;
+  }
+  return "<svg viewBox=\"0 0 1000 200\" preserveAspectRatio=\"none\"><polyline fill=\"none\" "
+         "stroke=\"#1f77b4\" stroke-width=\"2\" vector-effect=\"non-scaling-stroke\" points=\"" +
+         points + "\"/></svg>\n<p>Test " +
+         (status.measures.are_of_numbers() ? "R^2, 0 to 1" : "accuracy, 0 to 100%") + ", over rounds 0 to " +
+         std::to_string(static_cast<Round>(last)) + "</p>\n";
+}
+
+// A client may state any number.
+std::int64_t whole_number(double stated) { return std::llround(std::min(stated, 1e15)); }
+
+std::string client_row(ClientId id, const StatusBoard::Client& client) {
+  const auto if_known = [](double value) { return value > 0 ? std::to_string(whole_number(value)) : ""; };
+  const auto memory = static_cast<double>(client.capabilities.memory_bytes);
+  std::string row = client.is_here ? "<tr>" : "<tr class=\"away\">";
+  for (const std::string& cell :
+       {std::to_string(id), std::string(client.is_here ? "here" : "away"),
+        if_known(client.capabilities.examples), if_known(client.capabilities.processors),
+        memory > 0 ? readable_bytes(memory) : "", if_known(client.samples_per_s),
+        std::to_string(client.updates), std::to_string(client.refused), std::to_string(client.last_round),
+        readable_bytes(static_cast<double>(client.bytes_up)), client.last_word})
+    row += "<td>" + escaped(cell) + "</td>";
+  return row + "</tr>\n";
+}
+
+std::int64_t count_here(const StatusBoard::Status& status) {
+  return std::ranges::count_if(status.clients, [](const auto& entry) { return entry.second.is_here; });
+}
+
+}  // namespace
+
+std::string status_html(const std::string& run, const StatusBoard::Status& status) {
+  std::string page = "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>" +
+                     escaped(run) + "</title><meta http-equiv=\"refresh\" content=\"5\"><style>" + kStyle +
+                     "</style></head><body>\n<h1>" + escaped(run) + "</h1>\n<div class=\"figures\">\n";
+  const Round round = status.last ? status.last->round : 0;
+  page += figure("round", std::to_string(round) + " / " + std::to_string(status.rounds));
+  for (const Metric& metric : all_metrics()) {
+    const std::string text = to_text(metric, status.measures);
+    if (!text.empty())
+      page += figure("test " + std::string(metric.label), text.substr(metric.label.size() + 1));
+  }
+  if (status.last && status.last->epsilon) {
+    char epsilon[32];
+    std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.last->epsilon);
+    page += figure("epsilon spent", epsilon);
+  }
+  page +=
+      figure("clients here", std::to_string(count_here(status)) + " / " + std::to_string(status.population));
+  page += figure("received", readable_bytes(static_cast<double>(status.bytes_up)));
+  page += figure("sent", readable_bytes(static_cast<double>(status.bytes_down)));
+  if (status.dropped_frames > 0) page += figure("frames dropped", std::to_string(status.dropped_frames));
+  page += "</div>\n" + curve(status) +
+          "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
+          "<th>Samples/s</th><th>Updates</th><th>Refused</th><th>Last round</th>"
+          "<th>Received</th><th>Last message</th></tr>\n";
+  for (const auto& [id, client] : status.clients) page += client_row(id, client);
+  return page + "</table>\n</body></html>\n";
+}
+
+std::string status_json(const std::string& run, const StatusBoard::Status& status) {
+  nlohmann::ordered_json json{{"run", run},
+                              {"rounds", status.rounds},
+                              {"population", status.population},
+                              {"here", count_here(status)},
+                              {"bytes_up", status.bytes_up},
+                              {"bytes_down", status.bytes_down},
+                              {"dropped_frames", status.dropped_frames},
+                              {"last", nullptr},
+                              {"clients", nlohmann::ordered_json::array()}};
+  if (status.last) json["last"] = nlohmann::ordered_json::parse(to_json(*status.last));
+  for (const auto& [id, client] : status.clients) {
+    json["clients"].push_back({{"client", id},
+                               {"here", client.is_here},
+                               {"updates", client.updates},
+                               {"refused", client.refused},
+                               {"examples", whole_number(client.capabilities.examples)},
+                               {"processors", whole_number(client.capabilities.processors)},
+                               {"memory_bytes", client.capabilities.memory_bytes},
+                               {"samples_per_s", whole_number(client.samples_per_s)},
+                               {"last_round", client.last_round},
+                               {"bytes_up", client.bytes_up},
+                               {"last_word", client.last_word}});
+  }
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + '\n';
+}
+
+std::string status_metrics(const StatusBoard::Status& status) {
+  std::string text;
+  const auto add = [&](const std::string& name, const char* type, double value) {
+    char number[40];
+    std::snprintf(number, sizeof number, " %.17g\n", value);
+    text += "# TYPE gossamer_" + name + ' ' + type + "\ngossamer_" + name + number;
+  };
+  add("round", "gauge", static_cast<double>(status.last ? status.last->round : 0));
+  add("clients_here", "gauge", static_cast<double>(count_here(status)));
+  add("received_bytes_total", "counter", static_cast<double>(status.bytes_up));
+  add("sent_bytes_total", "counter", static_cast<double>(status.bytes_down));
+  std::int64_t updates = 0, refused = 0;
+  for (const auto& [id, client] : status.clients) {
+    updates += client.updates;
+    refused += client.refused;
+  }
+  add("updates_total", "counter", static_cast<double>(updates));
+  add("refused_updates_total", "counter", static_cast<double>(refused));
+  add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
+  if (!status.accuracy.empty()) add("test_accuracy", "gauge", status.accuracy.back().second);
+  for (const Metric& metric : all_metrics().subspan(1)) {
+    if (const auto value = status.measures.*metric.value)
+      add("test_" + std::string(metric.name), "gauge", *value);
+  }
+  if (status.last) add("train_loss", "gauge", status.last->train_loss);
+  if (status.last && status.last->epsilon) add("epsilon", "gauge", *status.last->epsilon);
+  return text;
+}
+
+std::optional<StatusResponse> status_page(std::string_view path, const std::string& run,
+                                          const StatusBoard::Status& status) {
+  if (path == "/") return StatusResponse{"text/html", status_html(run, status)};
+  if (path == "/status.json") return StatusResponse{"application/json", status_json(run, status)};
+  if (path == "/metrics") return StatusResponse{"text/plain; version=0.0.4", status_metrics(status)};
+  return std::nullopt;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,176 @@
+// gossamer predict: a saved model's classes for the examples of a file, as lines of a table.
+#include <unistd.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstdio>
+#include <utility>
+
+#include "cli/commands.h"
+#include "cli/prediction/array_predictions.h"
+#include "cli/prediction/csv_field.h"
+#include "cli/prediction/saved_model.h"
+#include "cli/stages/cut_prediction.h"
+#include "client/datasets/missing.h"
+#include "client/datasets/preparation/new_examples.h"
+#include "client/evaluator.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/logging.h"
+#include "core/printable.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+// The lines of the table, one per example.
+class PredictionTable {
+ public:
+  PredictionTable(const CommandLine& line, const SavedModel& saved, std::vector<std::string> files)
+      : data_(saved.description.data),
+        files_(std::move(files)),
+        // Scripts that read the predictions of an earlier release's run find the same text.
+        decimals_(saved.is_described ? 7 : 4),
+        has_all_classes_(line.extra.contains("probabilities")),
+        is_for_terminal_(!line.extra.contains("out") && ::isatty(STDOUT_FILENO) != 0) {
+    const bool numbers = data_.shape.has_numbers();
+    if (numbers && has_all_classes_)
+      throw ConfigError("--probabilities: the model predicts a number, not a class");
+    text_ = numbers ? "number" : "class,probability";
+    for (std::size_t label = 0; label < classes(); ++label) text_ += ',' + field("p_" + name_of(label));
+    text_ += files_.empty() ? "\n" : ",file\n";
+  }
+
+  // Returns false, and adds a line without a class, if the outputs are not finite.
+  bool add(std::span<const float> outputs) {
+    // The logarithm of a probability may be -inf.
+    const auto best = std::ranges::max_element(outputs);
+    if (!std::isfinite(*best) || std::ranges::any_of(outputs, [](float x) { return std::isnan(x); })) {
+      add_empty();
+      return false;
+    }
+    if (data_.shape.has_numbers()) {
+      text_ += shortest(data_.preparation.target.in_units(static_cast<double>(outputs[0])));
+    } else {
+      // The softmax, which leaves probabilities' logarithms as they are.
+      const auto share = [&](float output) { return std::exp(static_cast<double>(output - *best)); };
+      double sum = 0;
+      for (const float output : outputs) sum += share(output);
+      char probability[32];
+      std::snprintf(probability, sizeof probability, ",%.*f", decimals_, 1 / sum);
+      text_ += field(name_of(static_cast<std::size_t>(best - outputs.begin()))) + probability;
+      for (const float output : outputs.first(classes()))
+        text_ += ',' + shortest_float(static_cast<float>(share(output) / sum));
+    }
+    end_line();
+    return true;
+  }
+  void add_empty() {
+    if (!data_.shape.has_numbers()) text_.append(1 + classes(), ',');
+    end_line();
+  }
+
+  std::size_t lines() const noexcept { return lines_; }
+  const std::string& text() const noexcept { return text_; }
+
+ private:
+  // With a column of their own.
+  std::size_t classes() const { return has_all_classes_ ? static_cast<std::size_t>(data_.shape.classes) : 0; }
+  std::string name_of(std::size_t label) const {
+    return label < data_.shape.class_names.size() ? data_.shape.class_names[label] : std::to_string(label);
+  }
+  std::string field(const std::string& name) {
+    if (looks_like_formula(name) && !std::exchange(has_warned_, true))
+      log_warning(name + " would be a formula in a spreadsheet, so such names get an apostrophe before them");
+    return csv_field(is_for_terminal_ ? printable(name) : name);
+  }
+  void end_line() {
+    if (!files_.empty()) text_ += ',' + field(files_[lines_]);
+    text_ += '\n';
+    ++lines_;
+  }
+
+  const DataDescription& data_;
+  std::vector<std::string> files_;
+  int decimals_;
+  bool has_all_classes_, is_for_terminal_;
+  bool has_warned_ = false;
+  std::string text_;
+  std::size_t lines_ = 0;
+};
+
+template <class Table>
+void predict_into(Table& table, const SavedModel& saved, const NewExamples& found, const std::string& input) {
+  const auto examples = prepared(found.examples, saved.description.data.preparation);
+  const auto share_of = [&](std::size_t count) {
+    return input + ": " + std::to_string(count) + " of " + std::to_string(examples->size()) +
+           " examples have ";
+  };
+
+  const std::vector<std::uint32_t> incomplete = saved.description.data.preparation.fill.empty()
+                                                    ? count_missing(*found.examples).examples
+                                                    : std::vector<std::uint32_t>();
+  if (!incomplete.empty() && saved.description.data.missing == MissingRule::drop) {
+    log_info(share_of(incomplete.size()) + "missing values, and so an empty line");
+  } else if (!incomplete.empty()) {
+    log_warning(share_of(incomplete.size()) +
+                "missing values, and so an empty line: the model has no fill values; data.fill gives some");
+  }
+  std::vector<std::size_t> not_finite;
+  Evaluator evaluator(*saved.model, examples);
+  evaluator.watch([&](const at::Tensor& logits, const at::Tensor&) {
+    const at::Tensor rows = logits.contiguous();
+    const std::int64_t labels = examples->shape().labels;
+    const auto width = static_cast<std::size_t>(rows.size(1) * labels);
+    for (std::size_t i = 0; i < static_cast<std::size_t>(rows.size(0) / labels); ++i) {
+      if (std::ranges::binary_search(incomplete, static_cast<std::uint32_t>(table.lines()))) {
+        table.add_empty();
+      } else if (!table.add({rows.data_ptr<float>() + i * width, width})) {
+        not_finite.push_back(table.lines());
+      }
+    }
+  });
+  evaluator.evaluate();
+  if (!not_finite.empty())
+    log_warning(share_of(not_finite.size()) + "no finite output, and so an empty line; the first is number " +
+                std::to_string(not_finite.front()));
+}
+
+}  // namespace
+
+int predict_command(const CommandLine& line) {
+  for (const std::string flag : {"model", "input"}) {
+    if (const auto values = line.all_extra.find(flag);
+        values != line.all_extra.end() && values->second.size() > 1)
+      throw ConfigError("--" + flag + " is given more than once; gossamer predict takes one");
+  }
+  const SavedModel saved = open_model_or_device(line, line.extra.at("model"));
+  if (saved.lacks_personal_layers()) {
+    if (saved.is_safetensors) throw ConfigError(lack_of_personal_layers(saved));
+    log_warning(lack_of_personal_layers(saved));
+  }
+  const std::string& input = line.extra.at("input");
+  NewExamples found = read_new_examples(saved.description.data, input);
+  const auto out = line.extra.find("out");
+  std::string text;
+  if (saved.description.data.shape.has_label_array()) {
+    ArrayPredictions predictions(saved.description.data, line.extra.contains("probabilities"));
+    predict_into(predictions, saved, found, input);
+    const bool is_for_terminal = out == line.extra.end() && ::isatty(STDOUT_FILENO) != 0;
+    for (std::string& file : found.files) file = csv_field(is_for_terminal ? printable(file) : file);
+    text = out != line.extra.end() && out->second.ends_with(".npy") ? predictions.array()
+                                                                    : predictions.table(found.files);
+  } else {
+    PredictionTable table(line, saved, std::move(found.files));
+    predict_into(table, saved, found, input);
+    text = table.text();
+  }
+  if (out != line.extra.end()) {
+    write_atomically(out->second, text);
+  } else {
+    std::fwrite(text.data(), 1, text.size(), stdout);
+  }
+  return 0;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,196 @@
+#include "cli/prediction/saved_model.h"
+
+#include <ATen/Parallel.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "cli/run/model_files.h"
+#include "client/datasets/absent_data.h"
+#include "client/datasets/example_sets.h"
+#include "client/models/files/described_model.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+// The file of a TorchScript module's code.
+std::string module_of(const Options& given, const SavedModel& saved) {
+  if (!saved.is_safetensors) return saved.file;
+  const auto beside = std::filesystem::path(saved.file).replace_extension(".pt");
+  if (std::error_code ignored; std::filesystem::exists(beside, ignored)) return beside.string();
+  if (!given.text("model.file").empty()) return given.text("model.file");
+  throw FileError(saved.file + ": has the weights of a TorchScript module, but not its code; give " +
+                  beside.filename().string() + ", which has both, or model.file");
+}
+
+std::unique_ptr<Model> build_described(const Options& given, const SavedModel& saved) {
+  return make_described_model(given, saved.description, saved.file,
+                              saved.description.is_torchscript ? module_of(given, saved) : "");
+}
+
+// A state_dict has no description, but the run has written one beside it.
+bool describe_by_neighbour(const Options& given, SavedModel& saved) {
+  const std::filesystem::path beside = RunFolder::described(saved.file);
+  if (std::error_code ignored; !std::filesystem::exists(beside, ignored)) return false;
+  std::optional<ModelDescription> description = inspect_model_file(beside.string()).description;
+  if (!description) return false;
+  saved.description = std::move(*description);
+  try {
+    saved.model = build_described(given, saved);
+    if (weights_sha256(*saved.model->layout(), saved.model->values()) == saved.description.weights_sha256)
+      return true;
+  } catch (const FileError&) {
+    // The configuration's model may fit, or its refusal says what does not.
+  }
+  log_warning(beside.string() + " has other weights than " + saved.file +
+              ", so columns and scale come from the configuration and its training data");
+  return false;
+}
+
+bool names_no_data(const Options& options) {
+  return options.flag("data.own") && options.text("data.path").empty() &&
+         options.text("data.test_path").empty();
+}
+
+std::unique_ptr<Federation> federation_of(const CommandLine& line) {
+  CommandLine own = line;
+  own.options.set("model.initial", "");
+  return std::make_unique<Federation>(own, names_no_data(own.options) && needs_no_data(own.options)
+                                               ? DataUser::server
+                                               : reader_of_configuration(own.options));
+}
+
+[[noreturn]] void refuse_without_scale(const SavedModel& saved) {
+  throw ConfigError(saved.file + " has no scale of the features, " +
+                    (saved.description.privacy
+                         ? "which a private run leaves out; give a site's configuration with data.path"
+                         : "since each site has its own; give a site's model file, or its configuration with "
+                           "data.path"));
+}
+
+void tell_of_measuring(const Options& given, const SavedModel& saved) {
+  const Options& found = saved.federation->options;
+  if (!measures_own_scale(found)) return;
+  const std::string measured = "the scale is measured again on data.path = " + found.text("data.path");
+  const std::string &before = given.text("data.checksum"), &now = found.text("data.checksum");
+  if (!before.empty() && !now.empty() && before != now) {
+    log_warning(measured +
+                ", which has changed since the run; its model.safetensors has the run's own scale");
+  } else {
+    log_info(measured + ", which has to be as in the run");
+  }
+}
+
+void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
+  saved.federation = federation_of(line);
+  saved.description = describe_model(*saved.federation);
+  if (saved.description.lacks_scale) refuse_without_scale(saved);
+  tell_of_measuring(line.options, saved);
+  saved.model = std::move(saved.federation->model);
+  load_weights(*saved.model, saved.file);
+  for (const TensorSpec& tensor : saved.model->layout()->tensors()) {
+    if (tensor.personal) saved.description.personal.push_back(tensor.name);
+  }
+}
+
+// Without the keys of its run, several inputs or an array of targets could not be read.
+CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
+  const ExampleShape& shape = saved.description.data.shape;
+  if (!shape.has_label_array() && shape.arrays.size() < 2) return line;
+  for (const auto& [key, value] : saved.description.keys) {
+    if (!line.options.given(key)) line.options.set(key, value);
+  }
+  if (saved.description.is_torchscript) line.options.set("model.file", module_of(line.options, saved));
+  return line;
+}
+
+// The user has the last word on missing values.
+void complete_description(const CommandLine& line, SavedModel& saved) {
+  const Options& given = line.options;
+  ModelDescription& description = saved.description;
+  DataDescription& data = description.data;
+  if (given.changed("data.missing")) data.missing = missing_rule(given);
+  if (!given.text("data.fill").empty() && data.preparation.fill.empty()) {
+    data.missing = MissingRule::mean;
+    data.preparation.fill = fill_of(given, saved.file, RealExamples(data.shape, {}, {}));
+  }
+  if (data.missing != MissingRule::mean) data.preparation.fill.clear();
+  description.lacks_fill = data.missing == MissingRule::mean && data.preparation.fill.empty();
+  if (!description.lacks_scale && !description.lacks_fill) return;
+  if (given.text("data.path").empty()) {
+    if (description.lacks_scale) refuse_without_scale(saved);
+    return;
+  }
+  saved.federation = federation_of(with_keys_of_arrays(line, saved));
+  const DataDescription found = describe_model(*saved.federation).data;
+  if (found.shape.features != data.shape.features ||
+      (found.shape.names != data.shape.names && !data.shape.names.empty()))
+    throw ConfigError(
+        "data.path = " + given.text("data.path") + ": has other features than " + saved.file +
+        (data.shape.names.empty() ? "" : "; give data.columns = " + joined(data.shape.names, ",")));
+  if (description.lacks_scale) {
+    if (found.preparation.scales.empty() && found.preparation.target.is_identity())
+      refuse_without_scale(saved);
+    data.preparation.scales = found.preparation.scales;
+    data.preparation.target = found.preparation.target;
+    description.lacks_scale = false;
+  }
+  if (description.lacks_fill) data.preparation.fill = found.preparation.fill;
+  description.lacks_fill = description.lacks_fill && data.preparation.fill.empty();
+  if (data.form.fields == 0) data.form = found.form;
+}
+
+}  // namespace
+
+DataUser reader_of_configuration(const Options& options) {
+  std::error_code ignored;
+  const bool is_site = options.flag("data.own") && options.text("data.client_column").empty() &&
+                       std::filesystem::is_regular_file(options.text("data.path"), ignored);
+  return is_site ? DataUser::client : DataUser::all_clients;
+}
+
+SavedModel open_saved_model(const CommandLine& line, const std::string& file) {
+  at::set_num_threads(1);
+  ModelFileFacts facts = inspect_model_file(file);
+  SavedModel saved;
+  saved.file = file;
+  saved.is_safetensors = facts.is_safetensors;
+  if (facts.description) {
+    saved.description = std::move(*facts.description);
+    saved.model = build_described(line.options, saved);
+  }
+  saved.is_described = saved.model || (!facts.is_safetensors && describe_by_neighbour(line.options, saved));
+  if (saved.is_described) {
+    complete_description(line, saved);
+  } else {
+    describe_by_configuration(line, saved);
+  }
+  return saved;
+}
+
+SavedModel describe_saved_model(const CommandLine& line, const std::string& file, bool for_examples) {
+  at::set_num_threads(1);
+  ModelFileFacts facts = inspect_model_file(file);
+  if (!facts.description)
+    throw FileError(file + ": has no description of its model; give the model.safetensors of a run");
+  SavedModel saved{file, std::move(*facts.description), nullptr, true, facts.is_safetensors};
+  if (for_examples) complete_description(line, saved);
+  return saved;
+}
+
+Options options_of_saved_model(const Options& given, const SavedModel& saved) {
+  return options_of_described_model(given, saved.description, saved.file,
+                                    saved.description.is_torchscript ? module_of(given, saved) : "");
+}
+
+std::string lack_of_personal_layers(const SavedModel& saved) {
+  return saved.file + ": the layers of model.personal (" + saved.description.personal.front() +
+         (saved.description.personal.size() > 1 ? ", ..." : "") +
+         ") are untrained in this file; give the model of a client, such as client-0.safetensors";
+}
+
+}  // namespace gossamer

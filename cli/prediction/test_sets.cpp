@@ -1,0 +1,208 @@
+#include "cli/prediction/test_sets.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "client/datasets/arrays/array_inputs.h"
+#include "client/datasets/arrays/array_options.h"
+#include "client/datasets/data_changes.h"
+#include "client/datasets/example_sets.h"
+#include "client/datasets/pictures.h"
+#include "client/datasets/preparation/new_examples.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::int64_t kMostListedSites = 10'000;
+
+std::string dataset_of(const SavedModel& saved) {
+  const auto found = saved.description.keys.find("data.dataset");
+  return found == saved.description.keys.end() ? "" : found->second;
+}
+
+// A path without any other key of the data is no configuration, but a file of test examples.
+std::vector<std::string> inputs_of(const CommandLine& line, const SavedModel& saved) {
+  if (const auto inputs = line.all_extra.find("input"); inputs != line.all_extra.end()) return inputs->second;
+  if (!saved.is_described || (dataset_of(saved) != "csv" && dataset_of(saved) != "pictures")) return {};
+  std::vector<std::string> paths;
+  for (const OptionSpec& spec : line.options.schema().specs()) {
+    if (!spec.key.starts_with("data.") || !line.options.given(spec.key)) continue;
+    if (spec.key != "data.path" && spec.key != "data.test_path") return {};
+    paths = {line.options.text(spec.key)};
+  }
+  return paths;
+}
+
+// Those of the examples that have all their values after the model's fill values; `owner` -1: of anybody.
+TestSet test_set_of(const SavedModel& saved, std::string name, const LabelledExamples& raw,
+                    std::int32_t owner = -1) {
+  const Preparation& preparation = saved.description.data.preparation;
+  const ExampleShape& shape = raw.set->shape();
+  if (shape.kind == FeatureKind::tokens) return {std::move(name), raw.set, {}};
+  const std::vector<std::uint32_t> incomplete =
+      preparation.fill.empty() ? count_missing(*raw.set).examples : std::vector<std::uint32_t>();
+  std::vector<std::uint32_t> chosen;
+  std::size_t left_out = 0;
+  for (std::uint32_t i = 0; i < raw.set->size(); ++i) {
+    if (owner >= 0 && raw.owners[i] != owner) continue;
+    if (std::ranges::binary_search(incomplete, i)) {
+      ++left_out;
+    } else {
+      chosen.push_back(i);
+    }
+  }
+  if (left_out > 0)
+    log_warning(name + ": " + std::to_string(left_out) +
+                " examples with missing values are left out, since " + saved.file + " has no fill values");
+  return {std::move(name), prepared(pick(raw.set, std::move(chosen)), preparation), preparation.target};
+}
+
+void add_input(const SavedModel& saved, const std::string& input, bool by_site, std::vector<TestSet>& sets) {
+  const DataDescription& data = saved.description.data;
+  if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
+    throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
+  LabelledExamples raw;
+  if (dataset_of(saved) == "pictures") {
+    ExampleShape shape = data.shape;
+    shape.kind = FeatureKind::pixels;
+    raw.set = read_labelled_pictures(shape, input);
+  } else if (data.shape.features.size() == 1 && data.shape.kind == FeatureKind::reals &&
+             !input.ends_with(".npy") && !input.ends_with(".npz")) {
+    raw = read_test_rows(data, input);
+  } else {
+    throw ConfigError("--input = " + input + ": expected a table, or images for a model of data.dataset = " +
+                      "pictures; give other data as data.path, with data.dataset = " + dataset_of(saved));
+  }
+  if (!by_site || raw.owners.empty()) {
+    sets.push_back(test_set_of(saved, input, raw));
+    return;
+  }
+  for (std::size_t owner = 0; owner < raw.owner_names.size(); ++owner)
+    sets.push_back(test_set_of(saved, raw.owner_names[owner], raw, static_cast<std::int32_t>(owner)));
+}
+
+// The configuration, so that it gives the values of its files in the model's columns and classes.
+Options reading_plainly(Options options, const SavedModel& saved) {
+  const DataDescription& data = saved.description.data;
+  if (!options.given("data.dataset") ||
+      (options.text("data.dataset") == "npy" && dataset_of(saved) == "npy")) {
+    for (const auto& [key, value] : saved.description.keys) {
+      if (key.starts_with("data.") && !options.given(key)) options.set(key, value);
+    }
+  }
+  const std::string name = options.text("data.dataset");
+  const bool has_own_files = name == "csv" || name == "npy" || name == "pictures" || name == "leaf";
+  if (has_own_files && options.text("data.path").empty() && options.text("data.test_path").empty() &&
+      !std::filesystem::exists(data_path(options, name)))
+    throw ConfigError(
+        "--input is missing: give examples with their classes, or a configuration with data.path");
+  for (const char* key : {"data.standardize", "data.standardize_target", "data.shared_scale", "data.mean",
+                          "data.deviation", "data.client_test"})
+    options.set(key, options.schema().find(key)->default_value);
+  if (missing_rule(options) == MissingRule::mean && !data.preparation.fill.empty())
+    options.set("data.fill", fill_text(data.preparation.fill));
+  if (name == "csv" && options.text("data.columns").empty() && data.form.has_header)
+    options.set("data.columns", joined(data.shape.names, ","));
+  if (has_own_files && options.text("data.classes").empty() && options.text("data.merge_classes").empty() &&
+      !data.shape.has_numbers() && data.shape.kind != FeatureKind::tokens)
+    options.set("data.classes", data.shape.class_names.empty() ? std::to_string(data.shape.classes)
+                                                               : joined(data.shape.class_names, ","));
+  return options;
+}
+
+void check_fits(const SavedModel& saved, const ExampleShape& found) {
+  const ExampleShape& shape = saved.description.data.shape;
+  const auto differ = [](const std::vector<std::string>& one, const std::vector<std::string>& other) {
+    return !one.empty() && !other.empty() && one != other;
+  };
+  const std::string start = saved.file + ": the configuration's data has other ";
+  if (differ(found.names, shape.names))
+    throw ConfigError(start + "columns; the model has data.columns = " + joined(shape.names, ","));
+  if (differ(found.class_names, shape.class_names))
+    throw ConfigError(start + "classes; the model has data.classes = " + joined(shape.class_names, ","));
+  if (found.label_extents != shape.label_extents || found.is_multi_label != shape.is_multi_label)
+    throw ConfigError(start + "targets than the model; give the data.target and the arrays of its run");
+  if (shape.arrays.size() > 1 && !have_same_features(found, shape))
+    throw ConfigError(start + "inputs: " + features_setting(found) + " values, and the model " +
+                      features_setting(shape));
+  if (found.features != shape.features || found.labels != shape.labels || found.classes > shape.classes ||
+      found.has_numbers() != shape.has_numbers() ||
+      (found.kind == FeatureKind::tokens) != (shape.kind == FeatureKind::tokens))
+    throw ConfigError(start + "features or classes: " + std::to_string(found.feature_count()) + " and " +
+                      std::to_string(found.classes) + ", and the model " +
+                      std::to_string(shape.feature_count()) + " and " + std::to_string(shape.classes));
+}
+
+// No client stands for all test examples.
+std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const FederatedData& data) {
+  if (!line.extra.contains("by_site") || reader_of_configuration(line.options) == DataUser::client)
+    return {std::nullopt};
+  if (data.clients() > kMostListedSites)
+    throw ConfigError("--by_site: data.clients = " + std::to_string(data.clients()) + "; expected at most " +
+                      std::to_string(kMostListedSites));
+  std::vector<std::optional<ClientId>> sites;
+  sites.reserve(static_cast<std::size_t>(data.clients()));
+  for (ClientId client = 0; client < data.clients(); ++client) sites.emplace_back(client);
+  return sites;
+}
+
+}  // namespace
+
+TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
+  TestSets tests;
+  for (const std::string& input : inputs_of(line, saved))
+    add_input(saved, input, line.extra.contains("by_site"), tests.sets);
+  if (!tests.sets.empty()) return tests;
+
+  if (!saved.federation) {
+    Options options = reading_plainly(line.options, saved);
+    // The reader would advise to scale features that the model scales.
+    const Preparation& steps = saved.description.data.preparation;
+    const bool timestamps = options.flag("run.timestamps");
+    if (!steps.scales.empty() || !steps.target.is_identity()) set_up_logging(-2, timestamps);
+    tests.data = make_dataset(options, reader_of_configuration(options));
+    set_up_logging(line.verbosity, timestamps);
+    check_fits(saved, describe_data(options, *tests.data).shape);
+  } else if (!saved.federation->has_data) {
+    throw ConfigError("--input is missing: give examples with their classes, or a site's data.path");
+  }
+  const FederatedData& data = saved.federation ? *saved.federation->data : *tests.data;
+  warn_of_changed_data(line.options, data);
+  for (const std::optional<ClientId> site : tested_sites(line, data)) {
+    std::string name = site ? data.name_of(*site) : "all";
+    if (site && name.empty()) name = std::to_string(*site);
+    LabelledExamples examples;
+    examples.set = site ? data.test_of(*site) : data.test();
+    tests.sets.push_back(saved.federation ? TestSet{name, examples.set, data.preparation(site).target}
+                                          : test_set_of(saved, name, examples));
+  }
+  return tests;
+}
+
+std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedModel& saved,
+                                                                 const TestSets& tests,
+                                                                 std::int64_t most_clients) {
+  if (saved.federation ? !saved.federation->has_data : !tests.data) return {};
+  const FederatedData& data = saved.federation ? *saved.federation->data : *tests.data;
+  std::vector<std::shared_ptr<const ExampleSet>> sets;
+  const std::int64_t count = std::min(data.clients(), most_clients);
+  for (std::int64_t i = 0; i < count; ++i) {
+    LabelledExamples examples;
+    examples.set = data.client(static_cast<ClientId>(i * data.clients() / count));
+    if (!saved.federation) examples.set = test_set_of(saved, "the training data", examples).examples;
+    if (examples.set->size() > 0) sets.push_back(examples.set);
+  }
+  return sets;
+}
+
+std::shared_ptr<const ExampleSet> unlabelled_set_for(const SavedModel& saved, const std::string& file) {
+  LabelledExamples examples;
+  examples.set = read_new_examples(saved.description.data, file).examples;
+  return test_set_of(saved, file, examples).examples;
+}
+
+}  // namespace gossamer

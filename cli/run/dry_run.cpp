@@ -1,0 +1,48 @@
+#include "cli/run/dry_run.h"
+
+#include <algorithm>
+#include <iostream>
+
+#include "cli/peers.h"
+#include "cli/stages/pipelines.h"
+#include "cli/stages/split_run.h"
+#include "compression/model_codec.h"
+#include "engine/rules/compression_notices.h"
+#include "engine/rules/method_notices.h"
+#include "simulation/device_model.h"
+
+namespace gossamer {
+
+int print_plan(const Federation& federation, std::uint64_t state_budget) {
+  const Options& options = federation.options;
+  announce_choices(options);
+  if (is_pipelined(options)) return print_pipeline_plan(federation);
+  const DeviceModel devices(options);
+  if (is_split_learning(options)) {
+    std::cout << options.to_ini() << plan_of_split(federation);
+    return 0;
+  }
+  const ParameterLayout& layout = *federation.initial->layout;
+  announce_uncompressed(options, layout);
+  const std::int64_t clients = options.integer("data.clients");
+  Seconds slowest = 0;
+  for (ClientId client = 0; client < std::min<ClientId>(clients, 1000); ++client)
+    slowest = std::max(slowest, devices.training_seconds(federation.data->examples(client), client, 1));
+  if (!are_peers(options)) {
+    const std::string plan = plan_of_round(options, layout, slowest, state_budget);
+    std::cout << options.to_ini() << plan;
+    return 0;
+  }
+  const PeerPlan plan = plan_of_peers(options, *federation.model);
+  std::cout << options.to_ini() << "# a round: " << clients << " peers, " << layout.size()
+            << " floats a model\n"
+            << "# bytes_up " << (plan.known ? "" : "at most ") << plan.bytes << ", bytes_down "
+            << (plan.known ? "" : "at most ") << plan.bytes << '\n'
+            << (plan.form.empty() ? "" : "# compressed sums: " + plan.form + '\n') << "# virtual time about "
+            << slowest + plan.exchange << " s\n"
+            << "# memory: a model, an update and what comes in from neighbours for each peer of a process"
+            << (sends_differences(options) ? ", and a copy of its model and of each neighbour's\n" : "\n");
+  return 0;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,140 @@
+#include "cli/run/initial_model.h"
+
+#include <algorithm>
+
+#include "cli/run/initial_scale.h"
+#include "cli/run/model_files.h"
+#include "client/datasets/arrays/array_options.h"
+#include "client/datasets/shared_scale.h"
+#include "client/models/files/described_model.h"
+#include "client/models/files/weight_names.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+bool gives_any_of(const Options& options, std::initializer_list<const char*> keys) {
+  return std::ranges::any_of(keys, [&](const char* key) { return options.given(key); });
+}
+
+bool names_data(const Options& options) {
+  return gives_any_of(options,
+                      {"data.dataset", "data.path", "data.test_path", "data.columns", "data.features"});
+}
+
+void take_unless_given(Options& options, const std::string& key, const std::string& value) {
+  if (!options.given(key)) options.set(key, value);
+}
+
+void take_described_keys(const ModelDescription& description, std::string_view section, Options& options) {
+  for (const auto& [key, value] : description.keys) {
+    const OptionSpec* const spec = options.schema().find(key);
+    if (spec == nullptr || !is_key_of_model_file(*spec))
+      throw ConfigError(key + " is not a setting that this program accepts in a model file");
+    if (key.starts_with(section)) take_unless_given(options, key, value);
+  }
+}
+
+// The weights fit only examples that are scaled as in the file's run.
+void take_described_scale(const ModelDescription& description, Options& options) {
+  if (gives_any_of(options, {"data.standardize", "data.standardize_target", "data.mean", "data.deviation"}))
+    return;
+  if (description.lacks_scale)
+    throw ConfigError("its run scaled the features, but it has no scale; give that run's data.standardize");
+  const DataDescription& data = description.data;
+  if (!is_scaled_by_channel(data)) {
+    const bool scales_target = !data.preparation.target.is_identity();
+    if (scales_target) options.set("data.standardize_target", "true");
+    options.set("data.standardize", "shared");
+    take_unless_given(options, "data.shared_scale", scale_text(as_shared_scale(data, scales_target)));
+  } else if (!data.preparation.scales.empty()) {
+    set_mean_and_deviation(data, options);
+  }
+}
+
+// For a server whose sites have files of their own.
+void take_described_examples(const DataDescription& data, Options& options) {
+  take_unless_given(options, "data.own", "true");
+  take_unless_given(options, "server.evaluate", "never");
+  const bool is_table = options.text("data.dataset") == "csv";
+  if (is_table && !data.shape.names.empty()) {
+    options.set("data.columns", joined(data.shape.names, ","));
+  } else {
+    options.set("data.features", features_setting(data.shape));
+  }
+  if (data.shape.has_label_array())
+    take_unless_given(options, "data.target_shape", listed_extents(data.shape.label_extents));
+  if (is_table) take_unless_given(options, "data.label", data.label);
+  if (is_table && !data.merges.empty()) {
+    take_unless_given(options, "data.merge_classes", data.merges);
+  } else if (!data.shape.has_numbers()) {
+    const std::vector<std::string>& names = data.shape.class_names;
+    take_unless_given(options, "data.classes",
+                      names.empty() ? std::to_string(data.shape.classes) : joined(names, ","));
+  }
+  if (options.given("data.missing") || data.missing == MissingRule::refuse) return;
+  options.set("data.missing", data.missing == MissingRule::mean ? "mean" : "drop");
+  if (!data.preparation.fill.empty())
+    take_unless_given(options, "data.fill", fill_text(data.preparation.fill));
+}
+
+// Every process takes them from its own model.file.
+void check_frozen_values(const std::string& file, const Model& model) {
+  const ParameterLayout& layout = *model.layout();
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (tensor.role == TensorRole::frozen &&
+        !std::ranges::equal(
+            std::as_bytes(model.values().subspan(tensor.offset, tensor.size)),
+            std::as_bytes(layout.frozen().subspan(tensor.offset - layout.parameter_count(), tensor.size))))
+      throw FileError(file + ": " + differs_from_module_clause(tensor.name));
+  }
+}
+
+std::optional<ModelDescription> description_of_initial(const Options& options) {
+  const std::string& file = options.text("model.initial");
+  return file.empty() ? std::nullopt : inspect_model_file(file).description;
+}
+
+}  // namespace
+
+bool serves_bare_tensors(const Options& options) {
+  if (options.given("server.tensors_only")) return options.flag("server.tensors_only");
+  if (!options.text("model.initial").ends_with(".safetensors") || names_data(options) ||
+      gives_any_of(options, {"model.name", "model.file"}))
+    return false;
+  const std::optional<ModelDescription> description = description_of_initial(options);
+  return !description || description->is_torchscript;
+}
+
+void take_keys_of_initial_model(Options& options, DataUser user) {
+  if (options.flag("server.tensors_only") && user == DataUser::all_clients)
+    throw ConfigError("server.tensors_only = true: only gossamer server does without a module; leave it out");
+  const bool lacks_data = user == DataUser::server && !names_data(options);
+  if (options.given("model.name") && !lacks_data) return;
+  const std::optional<ModelDescription> description = description_of_initial(options);
+  if (!description) return;
+  try {
+    if (!options.given("model.name") && description->is_torchscript != options.text("model.file").empty())
+      take_described_keys(*description, "model.", options);
+    if (!lacks_data) return;
+    take_described_keys(*description, "data.", options);
+    take_described_scale(*description, options);
+    // The other data sets are found by their names.
+    if (const std::string& kind = options.text("data.dataset");
+        kind == "csv" || kind == "npy" || kind == "pictures")
+      take_described_examples(description->data, options);
+  } catch (const ConfigError& error) {
+    throw ConfigError("model.initial = " + options.text("model.initial") + ": " + error.what());
+  }
+}
+
+std::optional<FeatureKind> load_initial_model(const Options& options, Model& model) {
+  const std::string& file = options.text("model.initial");
+  load_weights(model, file);
+  check_frozen_values(file, model);
+  const std::optional<ModelDescription> description = inspect_model_file(file).description;
+  return description ? std::optional(description->data.shape.kind) : std::nullopt;
+}
+
+}  // namespace gossamer

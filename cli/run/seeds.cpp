@@ -1,0 +1,29 @@
+#include "cli/run/seeds.h"
+
+#include <algorithm>
+#include <string>
+
+namespace gossamer {
+
+std::vector<Options> runs_by_seed(const Options& options) {
+  const std::int64_t runs = options.integer("run.seeds");
+  if (runs == 1) return {options};
+  std::vector<Options> all;
+  for (std::int64_t run = 0; run < runs; ++run) {
+    Options one = options;
+    const std::string seed = std::to_string(options.integer("run.seed") + run);
+    one.set("run.seeds", "1");
+    one.set("run.seed", seed);
+    if (options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none")
+      one.set("privacy.repeats", std::to_string(std::max(runs, options.integer("privacy.repeats"))));
+    const std::string ending = "-seed" + seed;
+    std::string folder = options.text("run.out");
+    while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
+    if (!folder.empty()) one.set("run.out", folder + ending);
+    one.set("run.name", options.text("run.name") + ending);
+    all.push_back(std::move(one));
+  }
+  return all;
+}
+
+}  // namespace gossamer

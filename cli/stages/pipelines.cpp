@@ -1,0 +1,93 @@
+#include "cli/stages/pipelines.h"
+
+#include <iostream>
+
+#include "cli/stages/program_stages.h"
+#include "client/evaluator.h"
+#include "client/models/losses.h"
+#include "client/models/stages/stage_models.h"
+#include "client/trainers/training_data.h"
+#include "engine/emulated_network.h"
+#ifdef GOSSAMER_HAVE_MPI
+#include "comms/mpi_transport.h"
+#endif
+
+namespace gossamer {
+namespace {
+
+// A parameter server has the whole model, and evaluates it itself.
+template <class Run>
+void lead_run(Federation& federation, const Run& run) {
+  std::optional<Evaluator> evaluator;
+  if (PipelinePlan(federation.options).has_server) {
+    federation.make_whole_model();
+    evaluator.emplace(*federation.model, federation.data->test());
+    federation.evaluate_by([&](const Parameters& model) { return evaluator->evaluate(model.values); });
+  }
+  const std::optional<RunResult> result = run(*make_program_stages(federation));
+  if (!result) return;
+  federation.report(*result);
+  if (const auto picture = result->folder / "pipeline.svg";
+      federation.verbosity >= 0 && std::filesystem::exists(picture))
+    std::cout << "the stages' time lines: " << picture.string() << '\n';
+}
+
+}  // namespace
+
+void outline_pipelines(Federation& federation) {
+  const Options& options = federation.options;
+  const ExampleShape& shape = federation.data->shape();
+  const std::string chosen = "pipeline.stages = " + options.raw("pipeline.stages");
+  if (has_own_loss(options))
+    throw ConfigError("model.loss = module: not possible with " + chosen +
+                      "; use one of the built-in losses");
+  if (shape.has_label_array())
+    throw ConfigError(chosen + ": not possible with arrays as targets (data.path = " +
+                      options.text("data.path") + "); leave it out");
+  check_training_data(options, shape);
+  const ModelOutline model = outline_model(options, shape);
+  if (const std::string& cuts = options.text("pipeline.cuts"); cuts.empty()) {
+    check_stage_count(model, "pipeline.stages", stage_count(options));
+  } else {
+    static_cast<void>(cut_at(model, "pipeline.cuts", cuts));
+  }
+  if (options.integer("client.batch_size") == 1 && smallest_micro_batch(model) > 1)
+    throw ConfigError("client.batch_size = 1: the model has batch norm; expected 0, or 2 or more");
+  federation.initial = std::make_shared<Parameters>(
+      Parameters{std::make_shared<ParameterLayout>(model.tensors(model.whole())), {}});
+}
+
+int print_pipeline_plan(const Federation& federation) {
+  const Options& options = federation.options;
+  std::cout << options.to_ini()
+            << plan_of_pipelines(options, outline_model(options, federation.data->shape()));
+  return 0;
+}
+
+void simulate_stages(Federation& federation) {
+  lead_run(federation, [&](PipelineHost& host) { return simulate_pipelines(federation, host); });
+}
+
+#ifdef GOSSAMER_HAVE_MPI
+void train_stages(Federation& federation, MpiSession& session) {
+  const Options& options = federation.options;
+  check_pipeline_ranks(options, session.world_size());
+  const std::uint64_t most = most_pipeline_bytes(options, outline_model(options, federation.data->shape()));
+  const auto transport = at_a_distance(options, make_mpi_transport(session, most));
+  const auto run = [&](PipelineHost& host) { return train_pipelines(federation, host, *transport); };
+  if (session.rank() == 0) return lead_run(federation, run);
+  run(*make_program_stages(federation));
+}
+#endif
+
+#ifdef GOSSAMER_HAVE_ZMQ
+void serve_stages(Federation& federation) {
+  lead_run(federation, [&](PipelineHost& host) { return serve_pipelines(federation, host); });
+}
+
+void run_stage(Federation& federation) {
+  if (!join_pipelines(federation, *make_program_stages(federation))) note_stop();
+}
+#endif
+
+}  // namespace gossamer

@@ -1,0 +1,161 @@
+#include "cli/stages/split_run.h"
+
+#include <ATen/Parallel.h>
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+#include "cli/run/privacy_notices.h"
+#include "cli/stages/early_exit.h"
+#include "cli/stages/program_stages.h"
+#include "client/evaluator.h"
+#include "client/models/files/described_model.h"
+#include "client/models/stages/stage_models.h"
+#include "client/participant.h"
+#include "client/trainers/objective/class_weights.h"
+#include "client/trainers/training_data.h"
+#include "core/text.h"
+#include "engine/simulate.h"
+#include "pipeline/split/coordinator.h"
+#include "pipeline/split/simulated_devices.h"
+#include "server/tree_coordinator.h"
+#include "simulation/trainer_pool.h"
+
+namespace gossamer {
+namespace {
+
+SplitPlan split_plan_of(const Federation& federation) {
+  const ExampleShape& shape = federation.data->shape();
+  return {federation.options, outline_model(federation.options, shape), shape};
+}
+
+// Its values come with each round's model.
+std::unique_ptr<ModelStage> stage_of_split(const Federation& federation, BlockRange blocks) {
+  Options options = federation.options;
+  options.set("model.initial", "");
+  const ExampleShape& shape = federation.data->shape();
+  std::unique_ptr<ModelStage> stage = make_stage(options, shape, blocks);
+  if (!options.text("client.class_weights").empty())  // listed, and so the same for all examples
+    stage->set_class_weights(ClassWeights(options, shape).of(0, *federation.data->test()));
+  return stage;
+}
+
+// The exit travels as companions of the model, so the coordinator averages it and checkpoints have it.
+void add_exit(Federation& federation, const SplitPlan& plan) {
+  Model& model = *federation.model;
+  model.add_companions(exit_tensors(plan));
+  const std::unique_ptr<ModelStage> exit = make_exit_stage(federation.options, plan);
+  const TensorMap map(*exit->layout(), *model.layout());
+  map.to_whole(exit->values(), model.values());
+  const std::string cut = outline_model(federation.options, plan.shape).blocks[plan.lower.end - 1].name;
+  federation.save_model = [map, cut, layout = exit->layout(), save = std::move(federation.save_model)](
+                              const Parameters& version, const std::filesystem::path& path,
+                              SpentEpsilons spent) {
+    save(version, path, spent);
+    ExitFile file{
+        cut, weights_sha256(*version.layout, version.values), 0, {layout, FloatBuffer(layout->size())}};
+    map.to_part(version.values, file.tensors.values);
+    write_exit_file(exit_file_of(path), file);
+  };
+}
+
+}  // namespace
+
+void set_up_split(Federation& federation) {
+  const Options& options = federation.options;
+  const SplitPlan plan = split_plan_of(federation);
+  check_training_data(options, plan.shape);
+  announce_privacy(options, *federation.data, *plan.device_layout);
+  federation.initial = std::make_shared<Parameters>(
+      Parameters{plan.device_layout, FloatBuffer(plan.device_layout->size(), 0.0F)});
+  const std::int64_t batch = options.integer("client.batch_size");
+  if (batch == 1 && smallest_micro_batch(outline_model(options, plan.shape)) > 1)
+    throw ConfigError(
+        "client.batch_size = 1: the model has batch norm; expected 0 (all examples), or 2 or more");
+  // A last batch of one example may join the one before it.
+  federation.least_payload_bytes = plan.most_payload_bytes(
+      batch == 0 || batch >= SplitPlan::kMostExamples ? SplitPlan::kMostExamples : batch + 1);
+}
+
+std::shared_ptr<SplitEdge> become_edge(Federation& federation) {
+  const SplitPlan plan = split_plan_of(federation);
+  std::shared_ptr<const Parameters> of_device = federation.initial;
+  federation.make_whole_model();
+  federation.initial = std::move(of_device);
+  if (plan.exit) add_exit(federation, plan);
+  Model& model = *federation.model;
+  auto edge = std::make_shared<SplitEdge>(federation.options, plan, model.layout(), [&federation, plan] {
+    return stage_of_split(federation, plan.upper);
+  });
+  federation.listener = [edge](std::unique_ptr<Transport> transport) {
+    return make_edge_line(std::move(transport), edge);
+  };
+  federation.coordinator = [&federation, &model, edge] {
+    auto whole = std::make_shared<Parameters>(
+        Parameters{model.layout(), FloatBuffer(model.values().begin(), model.values().end())});
+    return make_split_coordinator(federation.options, make_coordinator(federation.options, std::move(whole)),
+                                  edge);
+  };
+  federation.evaluate_by([evaluator = std::make_shared<Evaluator>(model, federation.data->test())](
+                             const Parameters& version) { return evaluator->evaluate(version.values); });
+  return edge;
+}
+
+std::unique_ptr<SplitDevice> make_split_device(const Federation& federation) {
+  SplitPlan plan = split_plan_of(federation);
+  DeviceStages stages;
+  stages.lower = stage_of_split(federation, plan.lower);
+  if (plan.head) stages.head = stage_of_split(federation, *plan.head);
+  if (plan.exit) stages.exit = make_exit_stage(federation.options, plan);
+  const std::int64_t smallest = smallest_micro_batch(outline_model(federation.options, plan.shape));
+  const auto make_source = [&federation, smallest](ClientId client) {
+    if (at::get_num_threads() != 1) at::set_num_threads(1);  // the setting belongs to the calling thread
+    auto source = make_batch_source(federation.options, *federation.data, client, smallest);
+    if (source->examples() == 1 && smallest > 1)
+      throw RunError("it has one example, and the model's batch norm needs 2 or more to train on");
+    return source;
+  };
+  return std::make_unique<SplitDevice>(federation.options, std::move(plan), std::move(stages), make_source);
+}
+
+DeviceEnd run_devices(const Federation& federation, Transport& transport, SessionSettings settings,
+                      const std::function<bool()>& stop_requested) {
+  return serve_as_device(federation.options, *make_split_device(federation), transport, std::move(settings),
+                         hosted_data(federation.options, *federation.data), stop_requested);
+}
+
+void simulate_split(Federation& federation) {
+  const Options& options = federation.options;
+  std::shared_ptr<SplitEdge> edge = become_edge(federation);
+  std::vector<std::unique_ptr<SplitDevice>> devices(static_cast<std::size_t>(
+      std::min<std::int64_t>(trainer_threads(options), options.integer("data.clients"))));
+  for (auto& device : devices) device = make_split_device(federation);
+  RunFolder folder = RunFolder::create(options);
+  SimulatedDevices clients(options, std::move(edge), std::move(devices),
+                           [&](ClientId client) { return federation.data->examples(client); });
+  federation.report(simulate(federation, std::move(folder), clients));
+}
+
+std::string plan_of_split(const Federation& federation) {
+  const ModelOutline model = outline_model(federation.options, federation.data->shape());
+  const SplitPlan plan = split_plan_of(federation);
+  std::size_t floats = 0;
+  std::int64_t multiplications = 0;
+  for (const TensorSpec& tensor : model.tensors(model.whole())) floats += tensor.size;
+  for (const BlockOutline& block : model.blocks) multiplications += block.multiplications;
+  const std::size_t top = plan.head ? plan.upper_floats : 0;
+  std::ostringstream text;
+  text << "# split learning: " << floats << " floats a model, " << plan.device_layout->size()
+       << " on a device\n";
+  if (multiplications > 0)
+    text << "# multiplications of one example's forward pass: " << plan.device_multiplications
+         << " on the device, " << plan.edge_multiplications << " at the edge, " << multiplications
+         << " in the whole model\n";
+  text << "# floats across the cut per example and epoch, before compression: " << plan.cut_floats + top
+       << " up, " << (plan.is_frozen ? 0 : plan.cut_floats) + top << " down\n"
+       << "# possible cuts: " << joined(model.possible_cuts()) << '\n';
+  return text.str();
+}
+
+}  // namespace gossamer

@@ -1,0 +1,145 @@
+// Arrays x_train, y_train, x_test and y_test, in files of their own or in one archive; and client_train, if
+// there is one.
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/datasets/array_features.h"
+#include "client/datasets/arrays/array_inputs.h"
+#include "client/datasets/arrays/array_options.h"
+#include "client/datasets/data_file.h"
+#include "client/datasets/data_options.h"
+#include "client/datasets/example_sets.h"
+#include "client/datasets/labelled_data.h"
+#include "client/datasets/methods.h"
+#include "client/datasets/missing.h"
+#include "client/datasets/npy.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+struct Part {
+  ArrayFeatures features;
+  std::vector<std::int32_t> labels;
+};
+
+std::vector<std::int32_t> labels_among(const Options& options, const std::string& file,
+                                       std::span<const float> values) {
+  const bool is_multi_label = options.text("data.target") == "multi_label";
+  const auto ignored = static_cast<float>(options.integer("data.ignore_index"));
+  const std::int32_t most = is_multi_label ? 1 : kLargestExactInteger - 1;
+  std::vector<std::int32_t> labels;
+  labels.reserve(values.size());
+  for (const float value : values) {
+    if (value != ignored && (value < 0 || value > static_cast<float>(most) || value != std::floor(value)))
+      refuse_file(file, 0,
+                  "label " + shortest_float(value) + "; data.target = " + options.text("data.target") +
+                      " expects " +
+                      (is_multi_label ? "0, 1" : "a whole number from 0 to " + std::to_string(most)) +
+                      " or data.ignore_index = " + options.raw("data.ignore_index"));
+    labels.push_back(value == ignored ? kIgnoredLabel : static_cast<std::int32_t>(value));
+  }
+  if (std::ranges::max(labels) == kIgnoredLabel)
+    refuse_file(file, 0, "all labels are data.ignore_index = " + options.raw("data.ignore_index"));
+  return labels;
+}
+
+std::vector<std::int32_t> read_targets(const Options& options, const ArrayFile& file, ExampleShape& shape) {
+  if (options.text("data.target") == "class") {
+    const auto bytes = std::as_bytes(std::span(file.bytes));
+    return npy_labels(file.file, parse_npy(file.file, bytes), bytes);
+  }
+  std::vector<std::int64_t> extents;
+  const std::vector<float> values = read_ordered(file, extents);
+  set_target_extents(options, {extents.begin() + 1, extents.end()}, shape);
+  if (!has_numbers(options)) return labels_among(options, file.file, values);
+  std::vector<std::int32_t> bits(values.size());
+  std::ranges::transform(values, bits.begin(),
+                         [](float value) { return std::bit_cast<std::int32_t>(value); });
+  return bits;
+}
+
+// `suffixes`: those that the part's arrays may have.
+Part read_part(const Options& options, ArrayFiles& arrays, const std::vector<std::string>& suffixes) {
+  const std::vector<std::string> names = input_names(options);
+  Part part{read_inputs(arrays, names, suffixes, missing_rule(options) != MissingRule::refuse), {}};
+  const ArrayFile y_file = arrays.get({"y" + suffixes.front(), "y" + suffixes.back()});
+  part.labels = read_targets(options, y_file, part.features.shape);
+  if (const std::int64_t labelled = std::ssize(part.labels) / part.features.shape.labels;
+      labelled != part.features.examples)
+    refuse_file(y_file.file, 0,
+                std::to_string(labelled) + " labels for the " + std::to_string(part.features.examples) +
+                    " examples of " + names.front() + suffixes.front() + ".npy");
+  return part;
+}
+
+void check_alike(const std::filesystem::path& place, const ExampleShape& train, const ExampleShape& test) {
+  const std::string& name = train.arrays.front().name;
+  if (!have_same_features(train, test) || train.kind != test.kind)
+    refuse_file((place / (name + "_test.npy")).string(), 0,
+                "examples of another shape or kind than in " + name + "_train.npy" +
+                    (train.arrays.size() > 1 ? ", here or in a further array of data.inputs" : ""));
+  if (train.label_extents != test.label_extents)
+    refuse_file((place / "y_test.npy").string(), 0, "targets of another shape than in y_train.npy");
+}
+
+std::vector<std::int32_t> owners_of(const ArrayFile& file, std::size_t examples) {
+  const auto bytes = std::as_bytes(std::span(file.bytes));
+  auto owners = npy_owners(file.file, parse_npy(file.file, bytes), bytes);
+  if (owners.size() != examples)
+    refuse_file(file.file, 0,
+                std::to_string(owners.size()) + " numbers of clients for " + std::to_string(examples) +
+                    " training examples");
+  return owners;
+}
+
+}  // namespace
+
+bool npy_has_owners(const std::filesystem::path& place) {
+  try {
+    return ArrayFiles(place).has(std::string(kNpyOwners));
+  } catch (const FileError&) {
+    return false;  // make_npy() says why
+  }
+}
+
+std::unique_ptr<FederatedData> make_npy(const Options& options) {
+  const std::filesystem::path place = data_path(options, "npy");
+  ArrayFiles arrays(place);
+  Part train = read_part(options, arrays, {"_train", ""});
+  ExampleShape& shape = train.features.shape;
+  LabelledExamples examples;
+  if (const auto file = arrays.find({std::string(kNpyOwners)}))
+    examples.owners = owners_of(*file, static_cast<std::size_t>(train.features.examples));
+  std::int32_t highest = std::ranges::max(train.labels);
+  std::optional<Part> test;
+  if (const std::string first = shape.arrays.front().name + "_test"; arrays.has(first)) {
+    test = read_part(options, arrays, {"_test"});
+    check_alike(place, shape, test->features.shape);
+    highest = std::max(highest, std::ranges::max(test->labels));
+  } else {
+    log_info("no " + first + ".npy: data.test_fraction = " + options.raw("data.test_fraction") +
+             " of the examples are held out for testing");
+  }
+  shape.classes = has_numbers(options) ? 1 : count_classes(options, place.string(), highest);
+  std::shared_ptr<const ExampleSet> test_examples;
+  if (test) {
+    test->features.shape = shape;
+    test_examples = make_examples(std::move(test->features), std::move(test->labels));
+  }
+  if (!shape.has_label_array()) examples.labels = train.labels;
+  examples.set = make_examples(std::move(train.features), std::move(train.labels));
+  return divide_labelled(options, "npy", std::move(examples), test_examples);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,68 @@
+// The parts that decoders share.
+#include "client/datasets/pictures/formats/formats.h"
+
+#include <stb_image.h>
+
+#include <algorithm>
+#include <memory>
+
+#include "core/error.h"
+#include "core/system/input_memory.h"
+
+namespace gossamer {
+
+void PictureFile::refuse(std::string_view reason) const {
+  throw FileError(std::string(name) + ": cannot be read as " + std::string(format) + ": " +
+                  std::string(reason));
+}
+
+void PictureFile::refuse_as_cut() const {
+  refuse("the file is cut short after " + std::to_string(bytes.size()) + " bytes");
+}
+
+std::span<const std::uint8_t> PictureFile::part(std::uint64_t offset, std::uint64_t count) const {
+  if (offset > bytes.size() || count > bytes.size() - offset) refuse_as_cut();
+  return bytes.subspan(offset, count);
+}
+
+std::uint32_t PictureFile::little_endian(std::uint64_t offset, std::size_t count) const {
+  const std::span<const std::uint8_t> digits = part(offset, count);
+  std::uint32_t value = 0;
+  for (std::size_t i = 0; i < count; ++i) value |= std::uint32_t{digits[i]} << (8 * i);
+  return value;
+}
+
+void PictureFile::check_extents(std::int64_t width, std::int64_t height) const {
+  if (width < 1 || height < 1 || width > most_extent || height > most_extent) {
+    refuse(std::to_string(width) + " x " + std::to_string(height) + " pixels; expected 1 to " +
+           std::to_string(most_extent) + " each way");
+  }
+}
+
+Raster PictureFile::raster(std::int64_t width, std::int64_t height, int channels, bool is_deep) const {
+  check_extents(width, height);
+  constexpr std::int64_t kCopies = 3;  // decoders hold up to two more
+  require_memory(
+      std::string(name) + ", of " + std::to_string(width) + " x " + std::to_string(height) + " pixels",
+      static_cast<std::uint64_t>(kCopies * width * height * channels * (is_deep ? 2 : 1)));
+  return blank_raster(static_cast<int>(width), static_cast<int>(height), channels, is_deep);
+}
+
+void decode_with_stb(const PictureFile& file, Raster& raster) {
+  int width = 0, height = 0, stored_channels = 0;
+  const std::unique_ptr<stbi_uc, void (*)(void*)> pixels(
+      stbi_load_from_memory(file.bytes.data(), static_cast<int>(file.bytes.size()), &width, &height,
+                            &stored_channels, raster.channels),
+      stbi_image_free);
+  if (!pixels) file.refuse(stbi_failure_reason() == nullptr ? "it is damaged" : stbi_failure_reason());
+  if (width != raster.width || height != raster.height) file.refuse("an invalid header");
+  std::copy_n(pixels.get(), raster.bytes.size(), raster.bytes.begin());
+}
+
+bool ends_without_jump(std::jmp_buf& way_out, const std::function<void()>& calls) {
+  if (setjmp(way_out) != 0) return false;
+  calls();
+  return true;
+}
+
+}  // namespace gossamer

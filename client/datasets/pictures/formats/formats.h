@@ -1,0 +1,55 @@
+#pragma once
+
+#include <csetjmp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "client/datasets/pictures/formats/raster.h"
+
+namespace gossamer {
+
+// A file as its decoder sees it. All members throw FileError with its name.
+struct PictureFile {
+  std::string_view name;
+  std::string_view format;
+  std::span<const std::uint8_t> bytes;
+  int most_extent = kMostPictureExtent;
+
+  [[noreturn]] void refuse(std::string_view reason) const;
+  [[noreturn]] void refuse_as_cut() const;
+
+  // Refuses the file as cut short if it lacks these bytes.
+  std::span<const std::uint8_t> part(std::uint64_t offset, std::uint64_t count) const;
+  std::uint32_t little_endian(std::uint64_t offset, std::size_t count) const;
+
+  void check_extents(std::int64_t width, std::int64_t height) const;
+  // Checks the extents, and the memory for decoding, before it allocates.
+  Raster raster(std::int64_t width, std::int64_t height, int channels, bool is_deep = false) const;
+};
+
+// Each returns the first frame as it is stored.
+Raster decode_bmp(const PictureFile& file);
+Raster decode_gif(const PictureFile& file);
+Raster decode_jpeg(const PictureFile& file);
+Raster decode_png(const PictureFile& file);
+Raster decode_pnm(const PictureFile& file);
+Raster decode_tga(const PictureFile& file);
+Raster decode_tiff(const PictureFile& file);
+Raster decode_webp(const PictureFile& file);
+
+// stb_image takes missing bytes for zeros, so the caller checks the length first. Fills `raster`, which has
+// the extents of the file's header.
+void decode_with_stb(const PictureFile& file, Raster& raster);
+
+// The orientation in a block of EXIF data; 1 if it has none, or is damaged.
+int exif_orientation(std::span<const std::uint8_t> exif);
+
+// Runs calls into a C library whose error handler jumps to `way_out`, and returns false if it did. `calls`
+// must hold no object with a destructor while the library runs.
+bool ends_without_jump(std::jmp_buf& way_out, const std::function<void()>& calls);
+
+}  // namespace gossamer

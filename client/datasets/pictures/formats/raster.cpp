@@ -1,0 +1,102 @@
+#include "client/datasets/pictures/formats/raster.h"
+
+#include <stb_image_resize.h>
+
+#include <algorithm>
+#include <new>
+#include <utility>
+
+namespace gossamer {
+namespace {
+
+// 255 * 257 is the white of 16 bits.
+void drop_repeated_bytes(Raster& raster) {
+  const std::size_t samples = raster.samples();
+  for (std::size_t i = 0; i < samples; ++i) {
+    if (raster.bytes[2 * i] != raster.bytes[2 * i + 1]) return;
+  }
+  for (std::size_t i = 0; i < samples; ++i) raster.bytes[i] = raster.bytes[2 * i];
+  raster.bytes.resize(samples);
+  raster.is_deep = false;
+}
+
+void lay_on_white(Raster& raster) {
+  const auto colours = static_cast<std::size_t>(raster.channels) - 1;
+  const std::size_t pixels = raster.pixels();
+  const std::uint32_t white = raster.white(), first_alpha = raster.at(colours);
+  bool alpha_varies = false, is_all_white = true;
+  for (std::size_t pixel = 0; pixel < pixels; ++pixel) {
+    const std::size_t from = pixel * (colours + 1);
+    const std::uint32_t alpha = raster.at(from + colours);
+    raster.was_transparent |= alpha != white;
+    alpha_varies |= alpha != first_alpha;
+    for (std::size_t colour = 0; colour < colours; ++colour) {
+      std::uint32_t value = raster.at(from + colour);
+      if (alpha != white && !raster.is_premultiplied) value = (value * alpha + white / 2) / white;
+      value = std::min(white, value + white - alpha);
+      is_all_white &= value == white;
+      raster.set(pixel * colours + colour, value);
+    }
+  }
+  raster.vanished_on_white = alpha_varies && is_all_white;
+  --raster.channels;
+  raster.bytes.resize(pixels * raster.pixel_bytes());
+}
+
+void turn_upright(Raster& raster) {
+  const int orientation = std::exchange(raster.orientation, 1);
+  const bool transposes = orientation >= 5;
+  // The corner at which the stored picture begins.
+  const bool starts_right = orientation == 2 || orientation == 3 || orientation == 7 || orientation == 8;
+  const bool starts_below = orientation == 3 || orientation == 4 || orientation == 6 || orientation == 7;
+  const auto width = static_cast<std::size_t>(raster.width), height = static_cast<std::size_t>(raster.height);
+  const std::size_t size = raster.pixel_bytes();
+  std::vector<std::uint8_t> upright(raster.bytes.size());
+  for (std::size_t y = 0; y < height; ++y) {
+    const std::size_t row = starts_below ? height - 1 - y : y;
+    for (std::size_t x = 0; x < width; ++x) {
+      const std::size_t column = starts_right ? width - 1 - x : x;
+      const std::size_t to = transposes ? x * height + y : y * width + x;
+      std::memcpy(&upright[to * size], &raster.bytes[(row * width + column) * size], size);
+    }
+  }
+  raster.bytes = std::move(upright);
+  if (transposes) std::swap(raster.width, raster.height);
+  raster.was_turned = true;
+}
+
+}  // namespace
+
+Raster blank_raster(int width, int height, int channels, bool is_deep) {
+  Raster raster{.width = width, .height = height, .channels = channels, .is_deep = is_deep};
+  raster.bytes.resize(raster.pixels() * raster.pixel_bytes());
+  return raster;
+}
+
+Raster as_shown(Raster raster) {
+  if (raster.is_deep) drop_repeated_bytes(raster);
+  if (raster.channels % 2 == 0) lay_on_white(raster);
+  if (raster.orientation >= 2 && raster.orientation <= 8) turn_upright(raster);
+  return raster;
+}
+
+// The weights of ITU-R BT.601, in 256ths.
+Raster in_grey(const Raster& raster) {
+  if (raster.channels == 1) return raster;
+  Raster grey = blank_raster(raster.width, raster.height, 1, raster.is_deep);
+  for (std::size_t i = 0; i < grey.pixels(); ++i)
+    grey.set(i, (77 * raster.at(3 * i) + 150 * raster.at(3 * i + 1) + 29 * raster.at(3 * i + 2)) / 256);
+  return grey;
+}
+
+Raster scaled_to(const Raster& raster, int width, int height) {
+  Raster scaled = blank_raster(width, height, raster.channels, raster.is_deep);
+  if (stbir_resize(raster.bytes.data(), raster.width, raster.height, 0, scaled.bytes.data(), width, height, 0,
+                   raster.is_deep ? STBIR_TYPE_UINT16 : STBIR_TYPE_UINT8, raster.channels,
+                   STBIR_ALPHA_CHANNEL_NONE, 0, STBIR_EDGE_CLAMP, STBIR_EDGE_CLAMP, STBIR_FILTER_DEFAULT,
+                   STBIR_FILTER_DEFAULT, STBIR_COLORSPACE_LINEAR, nullptr) == 0)
+    throw std::bad_alloc();
+  return scaled;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,145 @@
+#include "client/datasets/pictures/picture_folders.h"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <string_view>
+
+#include "client/datasets/pictures/formats/raster.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+constexpr auto kTrainFolders = std::to_array<std::string_view>({"train", "training"});
+constexpr auto kTestFolders =
+    std::to_array<std::string_view>({"test", "val", "valid", "validation", "testing"});
+
+bool has_hidden_name(const std::filesystem::path& path) { return path.filename().string().starts_with('.'); }
+
+// Hidden files that are no pictures. macOS keeps the attributes of NAME.png in ._NAME.png.
+bool is_clutter(const std::filesystem::path& path) {
+  std::error_code ignored;
+  if (!has_hidden_name(path) || std::filesystem::is_directory(path, ignored)) return false;
+  return path.filename().string().starts_with("._") || !is_picture_file(path);
+}
+
+bool is_picture_folder(const std::filesystem::path& path) {
+  std::error_code ignored;
+  return std::filesystem::is_directory(path, ignored) && !has_hidden_name(path);
+}
+
+std::vector<std::filesystem::path> sorted_entries(const std::filesystem::path& folder) {
+  std::vector<std::filesystem::path> found;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry(folder, failed), end; !failed && entry != end;
+       entry.increment(failed))
+    found.push_back(entry->path());
+  if (failed) throw FileError(folder.string() + ": " + failed.message());
+  std::ranges::sort(found);
+  return found;
+}
+
+// `above` has the folders that lead here, since a link may lead back to one.
+void add_files(const std::filesystem::path& path, PictureList& list,
+               std::vector<std::filesystem::path>& above) {
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(path, ignored)) {
+    if (!is_clutter(path))
+      (!has_hidden_name(path) && is_picture_file(path) ? list.pictures : list.left_out).push_back(path);
+    return;
+  }
+  const auto is_this = [&](const auto& folder) { return std::filesystem::equivalent(folder, path, ignored); };
+  if (has_hidden_name(path) || std::ranges::any_of(above, is_this)) {
+    list.left_out.push_back(path);
+    return;
+  }
+  above.push_back(path);
+  for (const std::filesystem::path& entry : sorted_entries(path)) add_files(entry, list, above);
+  above.pop_back();
+}
+
+PictureList files_below(const std::filesystem::path& folder, std::vector<std::filesystem::path> above) {
+  PictureList list;
+  above.push_back(folder);
+  for (const std::filesystem::path& entry : sorted_entries(folder)) add_files(entry, list, above);
+  return list;
+}
+
+// Whether a folder is the part with this name. Under another spelling it may be a class, so it must then hold
+// folders.
+bool is_part(const std::filesystem::path& folder, std::string_view name) {
+  const std::string own = folder.filename().string();
+  if (in_lower_case(own) != name || !is_picture_folder(folder)) return false;
+  return (own == name && name != "testing") || std::ranges::any_of(sorted_entries(folder), is_picture_folder);
+}
+
+std::filesystem::path first_part(const std::vector<std::filesystem::path>& entries,
+                                 std::span<const std::string_view> names) {
+  for (const std::string_view name : names) {
+    for (const std::filesystem::path& entry : entries) {
+      if (is_part(entry, name)) return entry;
+    }
+  }
+  return {};
+}
+
+void leave_out(const std::filesystem::path& entry, PictureFolders& all) {
+  if (!is_clutter(entry)) all.left_out.push_back(entry);
+}
+
+std::vector<ClassFolder> class_folders(const std::vector<std::filesystem::path>& entries,
+                                       const std::filesystem::path& place, PictureFolders& all) {
+  std::vector<ClassFolder> classes;
+  for (const std::filesystem::path& entry : entries) {
+    if (!is_picture_folder(entry)) {
+      leave_out(entry, all);
+      continue;
+    }
+    PictureList list = files_below(entry, {place, entry.parent_path()});
+    all.left_out.insert(all.left_out.end(), list.left_out.begin(), list.left_out.end());
+    classes.push_back({entry, std::move(list.pictures)});
+  }
+  return classes;
+}
+
+}  // namespace
+
+PictureList list_pictures(const std::filesystem::path& folder) { return files_below(folder, {}); }
+
+PictureFolders find_picture_folders(const std::filesystem::path& place) {
+  const std::vector<std::filesystem::path> entries = sorted_entries(place);
+  const std::filesystem::path train_part = first_part(entries, kTrainFolders);
+  PictureFolders all;
+  all.train_place = train_part.empty() ? place : train_part;
+  all.test_place = first_part(entries, kTestFolders);
+  std::vector<std::filesystem::path> train_entries;
+  for (const std::filesystem::path& entry : entries) {
+    if (entry == train_part || entry == all.test_place) continue;
+    if (train_part.empty() && first_part({entry}, kTestFolders).empty()) {
+      train_entries.push_back(entry);
+    } else {
+      leave_out(entry, all);
+    }
+  }
+  all.train = class_folders(train_part.empty() ? train_entries : sorted_entries(train_part), place, all);
+  if (!all.test_place.empty()) all.test = class_folders(sorted_entries(all.test_place), place, all);
+  return all;
+}
+
+void warn_of_left_out(const std::vector<std::filesystem::path>& files) {
+  if (files.empty()) return;
+  // A picture or a folder matters more than a text.
+  const auto weighty = std::ranges::find_if(files, [](const std::filesystem::path& file) {
+    return is_picture_folder(file) || is_picture_file(file);
+  });
+  log_warning((weighty == files.end() ? files.front() : *weighty).string() +
+              (files.size() == 1
+                   ? " is"
+                   : " and " + std::to_string(files.size() - 1) + " more files or folders are") +
+              " left out: not an image, hidden, or outside the folders of the classes");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,183 @@
+// Pictures in a folder for each class.
+#include "client/datasets/pictures.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "client/datasets/data_options.h"
+#include "client/datasets/labelled_data.h"
+#include "client/datasets/methods.h"
+#include "client/datasets/pictures/picture_folders.h"
+#include "client/datasets/pictures/picture_reader.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/plain_text.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+PictureFolders folders_at(const std::filesystem::path& place, const std::string& key) {
+  if (std::error_code ignored; !std::filesystem::is_directory(place, ignored))
+    throw FileError(place.string() + ": no such folder; " + key + " names one with a folder for each class");
+  return find_picture_folders(place);
+}
+
+// The class of each folder: its place among the names that were given, otherwise among the folders.
+std::vector<std::string> class_names(const Options& options, const PictureFolders& folders) {
+  if (auto given = chosen_classes(options).names; !given.empty()) return given;
+  std::vector<std::string> names;
+  names.reserve(folders.train.size());
+  for (const ClassFolder& one : folders.train) {
+    names.push_back(one.folder.filename().string());
+    if (names.back().find(',') != std::string::npos)
+      throw FileError(one.folder.string() + ": the name has a comma, which separates the names of classes");
+  }
+  return names;
+}
+
+// macOS spells accents in the names of folders otherwise than editors do.
+std::int32_t class_of_folder(const std::filesystem::path& folder, const std::vector<std::string>& names) {
+  const std::string name = folder.filename().string();
+  auto found = std::ranges::find(names, name);
+  if (found == names.end()) found = std::ranges::find(names, plain_text(name), plain_text);
+  if (found == names.end())
+    throw FileError(folder.string() + ": no such class; expected one of " + joined(names));
+  return static_cast<std::int32_t>(found - names.begin());
+}
+
+struct LabelledFiles {
+  std::vector<std::filesystem::path> files;
+  std::vector<std::int32_t> labels;
+};
+
+LabelledFiles labelled_files(const std::vector<ClassFolder>& folders, const std::vector<std::string>& names) {
+  LabelledFiles all;
+  for (const ClassFolder& one : folders) {
+    std::ranges::copy(one.pictures, std::back_inserter(all.files));
+    all.labels.resize(all.files.size(), class_of_folder(one.folder, names));
+  }
+  return all;
+}
+
+// A data.path that is one folder too high would make classes of the wrong folders.
+void check_class_folders(const PictureFolders& folders) {
+  const ClassFolder* nested = nullptr;
+  bool has_direct = false;
+  for (const ClassFolder& one : folders.train) {
+    if (one.pictures.empty()) log_warning(one.folder.string() + ": a class without images");
+    for (const std::filesystem::path& file : one.pictures) {
+      if (file.parent_path() == one.folder) has_direct = true;
+      if (nested == nullptr) nested = &one;
+    }
+  }
+  if (has_direct || nested == nullptr) return;
+  log_warning(
+      nested->folder.string() +
+      " is taken for one class, with all its subfolders; if these are the classes, give data.path = " +
+      nested->folder.string());
+}
+
+PictureExtents extents_of_model(const ExampleShape& shape, const std::filesystem::path& place) {
+  if (shape.kind != FeatureKind::pixels || shape.features.size() != 3 ||
+      (shape.features[0] != 1 && shape.features[0] != 3))
+    throw FileError(place.string() + ": the model was not trained on grey or colour images");
+  return {static_cast<int>(shape.features[0]), static_cast<int>(shape.features[1]),
+          static_cast<int>(shape.features[2]), true};
+}
+
+std::shared_ptr<const ExampleSet> read_test_pictures(const PictureFolders& folders, const ExampleShape& shape,
+                                                     bool scales) {
+  const bool has_part = !folders.test_place.empty();
+  const std::filesystem::path& place = has_part ? folders.test_place : folders.train_place;
+  PictureExtents extents = extents_of_model(shape, place);
+  extents.scales = scales;
+  LabelledFiles test = labelled_files(has_part ? folders.test : folders.train, shape.class_names);
+  if (test.files.empty())
+    throw FileError(place.string() + ": no images; expected a folder for each class, with its images");
+  return read_picture_files(test.files, std::move(test.labels), extents, shape);
+}
+
+PictureExtents chosen_extents(const Options& options) {
+  const auto size = static_cast<int>(options.integer("data.pictures.size"));
+  const std::string& channels = options.text("data.pictures.channels");
+  return {channels == "auto" ? 0 : std::stoi(channels), size, size, size > 0};
+}
+
+// Null if there are none.
+std::shared_ptr<const ExampleSet> test_pictures(const Options& options, const PictureFolders& folders,
+                                                const ExampleShape& shape) {
+  const bool scales = chosen_extents(options).scales;
+  const std::string& path = options.text("data.test_path");
+  if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, scales);
+  const PictureFolders others = folders_at(path, "data.test_path");
+  const std::filesystem::path& place = others.test_place.empty() ? others.train_place : others.test_place;
+  const auto is_place = [&](const std::filesystem::path& folder) {
+    std::error_code ignored;
+    return std::filesystem::equivalent(place, folder, ignored);
+  };
+  if (is_place(folders.train_place) || std::ranges::any_of(folders.train, is_place, &ClassFolder::folder))
+    throw ConfigError("data.test_path = " + path + ": its images are trained on; expected a folder outside " +
+                      folders.train_place.string());
+  if (!folders.test_place.empty() && !is_place(folders.test_place)) warn_of_left_out({folders.test_place});
+  warn_of_left_out(others.left_out);
+  return read_test_pictures(others, shape, scales);
+}
+
+}  // namespace
+
+std::unique_ptr<FederatedData> make_pictures(const Options& options) {
+  const PictureFolders folders = folders_at(data_path(options, "pictures"), "data.path = DIR");
+  warn_of_left_out(folders.left_out);
+  ExampleShape shape;
+  shape.class_names = class_names(options, folders);
+  shape.classes = std::max<std::int64_t>(2, std::ssize(shape.class_names));
+  LabelledFiles train = labelled_files(folders.train, shape.class_names);
+  if (train.files.size() < 2)
+    throw FileError(folders.train_place.string() + ": " + (train.files.empty() ? "no images" : "one image") +
+                    "; expected a folder for each class, with its images");
+  check_class_folders(folders);
+  auto examples = read_picture_files(train.files, train.labels, chosen_extents(options), shape);
+  shape = examples->shape();
+  log_info(folders.train_place.string() + ": " + std::to_string(train.files.size()) + " images of " +
+           std::to_string(shape.features[2]) + " x " + std::to_string(shape.features[1]) + " pixels in " +
+           (shape.features[0] == 1 ? "grey, " : "colour, ") + std::to_string(shape.class_names.size()) +
+           " classes: " + joined(shape.class_names));
+  return divide_labelled(options, "pictures", {.set = std::move(examples), .labels = std::move(train.labels)},
+                         test_pictures(options, folders, shape));
+}
+
+NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place) {
+  const PictureExtents extents = extents_of_model(shape, place);
+  std::error_code ignored;
+  const bool is_folder = std::filesystem::is_directory(place, ignored);
+  const PictureList list = is_folder ? list_pictures(place) : PictureList{{place}, {}};
+  warn_of_left_out(list.left_out);
+  if (list.pictures.empty()) throw FileError(place.string() + ": no images");
+  NamedPictures named;
+  named.files.reserve(list.pictures.size());
+  named.examples =
+      read_picture_files(list.pictures, std::vector<std::int32_t>(list.pictures.size()), extents, shape);
+  for (const std::filesystem::path& file : list.pictures)
+    named.files.push_back((is_folder ? file.lexically_relative(place) : file.filename()).string());
+  return named;
+}
+
+std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
+                                                const std::filesystem::path& folder) {
+  return read_named_pictures(shape, folder).examples;
+}
+
+std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
+                                                         const std::filesystem::path& place) {
+  const PictureFolders folders = folders_at(place, "--input");
+  warn_of_left_out(folders.left_out);
+  ExampleShape named = shape;
+  // A model that was trained on arrays has numbers for classes.
+  for (std::int64_t i = 0; shape.class_names.empty() && i < shape.classes; ++i)
+    named.class_names.push_back(std::to_string(i));
+  return read_test_pictures(folders, named, true);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/datasets/preparation/data_description.h"
+
+namespace gossamer {
+
+struct NewExamples {
+  std::shared_ptr<const ExampleSet> examples;  // not yet prepared()
+  std::vector<std::string> files{};            // pictures only: one per example
+};
+
+// The examples of a table, arrays (.npy, .npz), a picture or a folder of pictures, whose targets are unknown.
+// Throws FileError if the file cannot be read or has other features, and ConfigError for a model of text.
+NewExamples read_new_examples(const DataDescription& description, const std::filesystem::path& file);
+
+}  // namespace gossamer

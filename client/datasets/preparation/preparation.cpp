@@ -1,0 +1,182 @@
+#include "client/datasets/preparation/preparation.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <span>
+#include <utility>
+
+#include "client/datasets/example_sets.h"
+#include "client/datasets/feature_columns.h"
+#include "client/datasets/missing.h"
+#include "client/datasets/normalised.h"
+#include "client/datasets/shared_scale.h"
+#include "client/datasets/splits/content_split.h"
+#include "core/error.h"
+#include "core/feature_sums.h"
+#include "core/logging.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+float number_in_label(std::int64_t label) { return std::bit_cast<float>(static_cast<std::int32_t>(label)); }
+
+class ScaledTargets final : public ExampleSet {
+ public:
+  ScaledTargets(std::shared_ptr<const ExampleSet> examples, TargetScale scale)
+      : examples_(std::move(examples)), scale_(scale) {}
+
+  std::int64_t size() const override { return examples_->size(); }
+  const ExampleShape& shape() const override { return examples_->shape(); }
+  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
+    examples_->gather(indices, features, labels);
+    scale_targets(scale_, indices.size() * static_cast<std::size_t>(shape().labels), labels);
+  }
+  using ExampleSet::gather;
+  std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override {
+    auto examples = examples_->copy(indices);
+    return examples ? std::make_shared<ScaledTargets>(std::move(examples), scale_) : nullptr;
+  }
+
+ private:
+  std::shared_ptr<const ExampleSet> examples_;
+  TargetScale scale_;
+};
+
+std::shared_ptr<const FeatureScale> scale_per_feature(const FeatureScale& scale, std::size_t features) {
+  auto wide = std::make_shared<FeatureScale>();
+  const std::size_t plane = features / scale.mean.size();
+  for (std::size_t f = 0; f < features; ++f) {
+    wide->mean.push_back(scale.mean[f / plane]);
+    wide->inverse_deviation.push_back(scale.inverse_deviation[f / plane]);
+  }
+  return wide;
+}
+
+FeatureSums sums_of_targets(const ExampleSet& examples) {
+  FeatureSums sums(1);
+  std::vector<float> features(static_cast<std::size_t>(examples.shape().feature_count()));
+  std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
+  for (std::int64_t i = 0; i < examples.size(); ++i) {
+    examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
+    for (const std::int64_t label : labels) {
+      const float number = number_in_label(label);
+      sums.add(std::span<const float>(&number, 1));
+    }
+  }
+  return sums;
+}
+
+std::shared_ptr<const ExampleSet> evenly_spaced(const std::shared_ptr<const ExampleSet>& examples) {
+  constexpr std::int64_t kEnough = 1000;
+  std::vector<std::uint32_t> indices;
+  for (std::int64_t i = 0; i < examples->size(); i += 1 + examples->size() / kEnough)
+    indices.push_back(static_cast<std::uint32_t>(i));
+  return pick(examples, std::move(indices));
+}
+
+// The root of the mean square.
+double typical_size(const FeatureSums& sums, std::size_t feature) {
+  return std::hypot(sums.mean(feature), sums.deviation(feature));
+}
+
+std::string in_two_digits(double value) {
+  if (!(value > 0)) return "0";
+  const double digits = 1 - std::floor(std::log10(value));
+  const double unit = std::pow(10.0, std::abs(digits));
+  if (digits > 0) return shortest(std::round(value * unit) / unit);
+  const double rounded = std::round(value / unit) * unit;
+  return rounded < 1e15 ? std::to_string(std::llround(rounded)) : shortest(rounded);
+}
+
+// The default learning rates are made for sizes near 1.
+bool is_far_from_one(double size) { return size > 20 || (size > 0 && size < 0.06); }
+
+}  // namespace
+
+void scale_targets(const TargetScale& scale, std::size_t examples, std::int64_t* labels) {
+  if (scale.is_identity()) return;
+  for (std::int64_t& label : std::span(labels, examples))
+    label = std::bit_cast<std::int32_t>((number_in_label(label) - scale.mean) / scale.deviation);
+}
+
+std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> examples,
+                                           const Preparation& preparation) {
+  const auto features = static_cast<std::size_t>(examples->shape().feature_count());
+  if (!preparation.fill.empty()) examples = filled(std::move(examples), preparation.fill);
+  for (const FeatureScale& scale : preparation.scales)
+    examples = standardized(std::move(examples), scale_per_feature(scale, features));
+  if (preparation.target.is_identity()) return examples;
+  return std::make_shared<ScaledTargets>(std::move(examples), preparation.target);
+}
+
+std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries) {
+  std::vector<float> combined(2 * entries);
+  for (std::size_t i = 0; i < entries; ++i) {
+    double mean = 0, factor = 1;
+    for (const FeatureScale& scale : preparation.scales) {
+      const std::size_t own = i / (entries / scale.mean.size());
+      if (factor != 0) mean += scale.mean[own] / factor;
+      factor *= scale.inverse_deviation[own];
+    }
+    combined[i] = static_cast<float>(mean);
+    combined[entries + i] = factor != 0 ? static_cast<float>(1 / factor) : 0;
+  }
+  return combined;
+}
+
+Preparation measure_preparation(const Options& options, const std::string& dataset,
+                                std::shared_ptr<const ExampleSet> training) {
+  Preparation steps;
+  if (missing_rule(options) == MissingRule::mean && !fills_together(options)) {
+    steps.fill = fill_of(options, dataset, *training);
+    training = filled(std::move(training), steps.fill);
+  }
+  if (options.flag("data.standardize")) {
+    if (training->shape().kind == FeatureKind::tokens)
+      throw ConfigError("data.standardize = true: " + dataset + " has texts, not numbers; leave it out");
+    steps.scales.push_back(measure_scale(*training));
+  }
+  if (options.flag("data.standardize_target") && !scales_together(options)) {
+    const std::vector<float> scale = sums_of_targets(*training).scale();
+    steps.target = {scale[0], scale[1] > 0 ? scale[1] : 1.0F};
+  }
+  return steps;
+}
+
+void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSet>& training) {
+  const ExampleShape& shape = training->shape();
+  // A private run may not measure its examples.
+  if (shape.kind != FeatureKind::reals || is_private_run(options)) return;
+  const auto sample = evenly_spaced(training);
+  // A module may take integers for tokens, which have no scale.
+  const bool may_be_tokens = std::ranges::any_of(shape.arrays, [&](const InputArray& array) {
+    return array.type == InputArray::Type::integers && options.schema().find("model.file") != nullptr &&
+           !options.text("model.file").empty();
+  });
+  if (options.raw("data.standardize") == "false" && Normalisation(options).is_identity() && !may_be_tokens) {
+    const auto width = static_cast<std::size_t>(shape.feature_count());
+    FeatureSums sums(width);
+    for_each_example(*sample, [&](std::span<const float> features) { sums.add(features); });
+    std::size_t largest = 0;
+    for (std::size_t f = 1; f < width; ++f) {
+      if (typical_size(sums, f) > typical_size(sums, largest)) largest = f;
+    }
+    if (const double size = typical_size(sums, largest); is_far_from_one(size)) {
+      const std::vector<std::string> names = feature_names(shape.names);
+      log_warning("data.standardize = false: the largest feature, " +
+                  (largest < names.size() ? names[largest] : "number " + std::to_string(largest + 1)) +
+                  ", has values around " + in_two_digits(size) +
+                  ", and training works best near 1; data.standardize = " +
+                  (options.flag("data.own") ? "shared" : "true") + " scales all features");
+    }
+  }
+  if (!shape.has_numbers() || options.flag("data.standardize_target")) return;
+  if (const double size = typical_size(sums_of_targets(*sample), 0); is_far_from_one(size))
+    log_warning("data.standardize_target = false: the number to learn has values around " +
+                in_two_digits(size) +
+                ", and training works best near 1; data.standardize_target = true scales it for training");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,203 @@
+#include "client/datasets/shared_scale.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "client/datasets/example_sets.h"
+#include "client/datasets/missing.h"
+#include "client/datasets/splits/content_split.h"
+#include "client/datasets/standardized.h"
+#include "client/datasets/wrapped_data.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+const char* const kScale = "data.shared_scale";
+
+struct AgreedScale {
+  FeatureScale features;
+  TargetScale target;
+};
+
+// The scale that is settled by now, if any.
+class ScaleHolder {
+ public:
+  std::shared_ptr<const AgreedScale> get() const {
+    const std::lock_guard lock(mutex_);
+    return scale_;
+  }
+  void set(std::shared_ptr<const AgreedScale> scale) {
+    const std::lock_guard lock(mutex_);
+    scale_ = std::move(scale);
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::shared_ptr<const AgreedScale> scale_;
+};
+
+class SharedlyScaledExamples final : public ExampleSet {
+ public:
+  SharedlyScaledExamples(std::shared_ptr<const ExampleSet> examples,
+                         std::shared_ptr<const ScaleHolder> holder, bool fills)
+      : examples_(std::move(examples)),
+        holder_(std::move(holder)),
+        shape_(examples_->shape()),
+        fills_(fills) {
+    shape_.kind = FeatureKind::reals;
+  }
+
+  std::int64_t size() const override { return examples_->size(); }
+  const ExampleShape& shape() const override { return shape_; }
+  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
+    examples_->gather(indices, features, labels);
+    if (const auto scale = holder_->get()) {
+      standardize(scale->features, indices.size(), features);
+      scale_targets(scale->target, indices.size(), labels);
+    }
+    if (!fills_) return;
+    // The mean is 0 by now.
+    const std::span all(features, indices.size() * static_cast<std::size_t>(shape_.feature_count()));
+    std::ranges::replace_if(
+        all, [](float value) { return std::isnan(value); }, 0.0F);
+  }
+  using ExampleSet::gather;
+
+ private:
+  std::shared_ptr<const ExampleSet> examples_;
+  std::shared_ptr<const ScaleHolder> holder_;
+  ExampleShape shape_;
+  bool fills_;
+};
+
+class SharedlyScaledData final : public WrappedData, public SharedScale {
+ public:
+  SharedlyScaledData(std::unique_ptr<FederatedData> data, const Options& options)
+      : WrappedData(std::move(data)),
+        shape_(data_->shape()),
+        features_(static_cast<std::size_t>(shape_.feature_count())),
+        width_(shared_width(options, shape_)),
+        fills_(fills_together(options)),
+        holder_(std::make_shared<ScaleHolder>()) {
+    shape_.kind = FeatureKind::reals;
+  }
+
+  const ExampleShape& shape() const override { return shape_; }
+  std::shared_ptr<const ExampleSet> client(ClientId client) const override {
+    return scaled(data_->client(client));
+  }
+  std::shared_ptr<const ExampleSet> test() const override { return scaled(data_->test()); }
+  std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
+    return scaled(data_->test_of(client));
+  }
+  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
+    return scaled(data_->scaled_alike(std::move(others)));
+  }
+  const SharedScale* shared_scale() const override { return this; }
+
+  Preparation preparation(std::optional<ClientId> client) const override {
+    Preparation steps = data_->preparation(client);
+    const auto agreed = holder_->get();
+    if (!agreed) return steps;
+    if (fills_) {
+      // The means were measured after data.mean and data.deviation, the only possible step before.
+      steps.fill = agreed->features.mean;
+      for (const FeatureScale& before : steps.scales) {
+        for (std::size_t f = 0; f < features_; ++f) {
+          const std::size_t channel = f / (features_ / before.mean.size());
+          steps.fill[f] = steps.fill[f] / before.inverse_deviation[channel] + before.mean[channel];
+        }
+      }
+    }
+    steps.scales.push_back(agreed->features);
+    steps.target = agreed->target;
+    return steps;
+  }
+
+  FeatureSums measure(ClientId client) const override {
+    const auto examples = data_->client(client);
+    FeatureSums sums(width_);
+    std::vector<float> values(width_);
+    std::vector<std::int64_t> labels(static_cast<std::size_t>(shape_.labels));
+    for (std::int64_t i = 0; i < examples->size(); ++i) {
+      examples->gather(std::span<const std::int64_t>(&i, 1), values.data(), labels.data());
+      if (width_ > features_) values.back() = std::bit_cast<float>(static_cast<std::int32_t>(labels[0]));
+      sums.add(values);
+    }
+    return sums;
+  }
+  bool settle(std::span<const float> scale) const override {
+    if (scale.size() != 2 * width_ || !std::ranges::all_of(scale, [](float x) { return std::isfinite(x); }))
+      return false;
+    auto settled = std::make_shared<AgreedScale>();
+    settled->features.mean.assign(scale.begin(), scale.begin() + static_cast<std::ptrdiff_t>(features_));
+    for (const float deviation : scale.subspan(width_, features_))
+      settled->features.inverse_deviation.push_back(deviation > 0 ? 1 / deviation : 0.0F);
+    if (width_ > features_) settled->target = {scale[features_], scale.back() > 0 ? scale.back() : 1.0F};
+    holder_->set(std::move(settled));
+    return true;
+  }
+
+ private:
+  std::shared_ptr<const ExampleSet> scaled(std::shared_ptr<const ExampleSet> examples) const {
+    return std::make_shared<SharedlyScaledExamples>(std::move(examples), holder_, fills_);
+  }
+
+  ExampleShape shape_;
+  std::size_t features_;
+  std::size_t width_;  // with the number to learn, if that is scaled too
+  bool fills_;
+  std::shared_ptr<ScaleHolder> holder_;
+};
+
+}  // namespace
+
+bool fills_together(const Options& options) {
+  return scales_together(options) && splits_by_site(options) && missing_rule(options) == MissingRule::mean &&
+         options.text("data.fill").empty();
+}
+
+std::size_t shared_width(const Options& options, const ExampleShape& shape) {
+  return static_cast<std::size_t>(shape.feature_count()) + (options.flag("data.standardize_target") ? 1 : 0);
+}
+
+void check_settled(const Options& options) {
+  if (scales_together(options) && options.text(kScale).empty())
+    throw ConfigError(std::string("data.standardize = shared: ") + kScale +
+                      " is not set; use the config.ini of a run, which has it from the first round on");
+}
+
+std::unique_ptr<FederatedData> with_shared_scale(const Options& options,
+                                                 std::unique_ptr<FederatedData> data) {
+  const std::vector<float> scale = given_scale(options);
+  if (!scales_together(options)) {
+    if (!scale.empty())
+      throw ConfigError(std::string(kScale) + " = " + options.text(kScale) +
+                        ": only used with data.standardize = shared");
+    return data;
+  }
+  if (data->shape().kind == FeatureKind::tokens)
+    throw ConfigError("data.standardize = shared: data.dataset = " + options.text("data.dataset") +
+                      " has texts, not numbers; leave it out");
+  if (data->shape().has_label_array() && options.flag("data.standardize_target"))
+    throw ConfigError(
+        "data.standardize_target = true: data.standardize = shared agrees on the scale of a single number, "
+        "and "
+        "an example has " +
+        std::to_string(data->shape().labels) + "; scale them beforehand, or use data.standardize = true");
+  auto together = std::make_unique<SharedlyScaledData>(std::move(data), options);
+  if (!scale.empty() && !together->settle(scale))
+    throw ConfigError(std::string(kScale) + " = " + options.text(kScale) +
+                      ": expected one MEAN/DEVIATION for each of " +
+                      std::to_string(together->shape().feature_count()) + " features" +
+                      (options.flag("data.standardize_target") ? ", and one for the number" : ""));
+  return together;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,47 @@
+#pragma once
+
+#include <ATen/core/function_schema.h>
+#include <ATen/core/stack.h>
+
+#include <string_view>
+
+#include "client/models/batching/batched_values.h"
+
+namespace gossamer {
+
+// A call of an operator with an argument that is not a constant. Methods throw NotBatchable.
+struct BatchedCall {
+  BatchedValues& values;
+  const c10::FunctionSchema& schema;
+  torch::jit::Operation& operation;
+  torch::jit::Stack& stack;  // the arguments, then the results
+
+  // Null if the operator has no such argument.
+  c10::IValue* find(std::string_view name) const;
+  c10::IValue& argument(std::string_view name) const;
+  // Undefined for None, and if there is no such argument.
+  at::Tensor tensor(std::string_view name) const;
+  // Refuses this use of the operator unless the condition holds.
+  void require(bool condition) const;
+  // Requires that the arguments from this position on are constants.
+  void require_constants(std::size_t first) const;
+  // Runs the operator on the stack; all results are batched.
+  void run() const;
+  // The same with the examples merged into the first axis of the first argument.
+  void run_merged() const;
+  void give(const at::Tensor& result) const;
+};
+
+// Computes for each example the results that the operator gives for that example alone. No rule lets an
+// operator work along the axis of the examples, and none has a result that is not batched if it depends on
+// them.
+using BatchingRule = void (*)(const BatchedCall& call);
+
+// By the qualified name. Null for any operator that is not listed.
+BatchingRule batching_rule(std::string_view name);
+
+// Returns whether an operator only moves values in and out of containers, or reads the type of a tensor. It
+// then needs no rule.
+bool ignores_contents(std::string_view name, const torch::jit::Stack& arguments);
+
+}  // namespace gossamer

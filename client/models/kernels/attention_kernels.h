@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "client/models/kernels/product_kernels.h"
+
+namespace gossamer {
+
+// Dropout whose decision about a value follows from the key and the value's index, on any processor. So the
+// backward pass draws it again instead of reading a mask. The probability counts to the nearest 2^-16.
+struct DropoutMask {
+  std::uint64_t key = 0;
+  double probability = 0;
+  std::size_t first = 0;  // the index of x[0]
+};
+// y = x times 0 or 1 / (1 - probability); they may be the same floats.
+void drop_values(const DropoutMask& mask, const float* x, std::size_t count, float* y);
+
+// One head of one example: y = dropout(softmax(scale * query key^T + addend)) value. A query without a
+// visible key gives zeros. NaN stays.
+struct AttentionHead {
+  std::size_t queries, keys, width, value_width;
+  MatrixLines<const float> query, key, value;
+  float scale;
+  DropoutMask dropout;
+  float* weights;  // [queries, keys], before dropout: written by the forward pass for the backward pass
+};
+// `addend` has no values if there is none.
+void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLines<float> y);
+
+struct AttentionGradients {
+  MatrixLines<float> of_query, of_key, of_value;
+};
+void attend_back(const AttentionHead& head, MatrixLines<const float> of_y,
+                 const AttentionGradients& gradients);
+
+}  // namespace gossamer

@@ -1,0 +1,57 @@
+#include "client/models/kernels/channels_last.h"
+
+#include <torch/torch.h>
+
+#include "client/models/kernels/product_kernels.h"
+
+namespace gossamer {
+namespace {
+
+// From one of the two layouts to the other.
+struct LayoutNode : torch::autograd::Function<LayoutNode> {
+  static at::Tensor forward(torch::autograd::AutogradContext* /*context*/, const at::Tensor& x) {
+    const bool to_last = x.is_contiguous();
+    at::Tensor y = to_last ? empty_channels_last(x.sizes()) : at::empty(x.sizes(), at::kFloat);
+    const auto all = static_cast<std::size_t>(x.numel()), size = all / static_cast<std::size_t>(x.size(0));
+    const auto channels = static_cast<std::size_t>(x.size(1));
+    const std::size_t rows = to_last ? channels : size / channels, columns = size / rows;
+    for (std::size_t at = 0; at < all; at += size)
+      transpose_matrix({x.data_ptr<float>() + at, columns}, rows, columns, {y.data_ptr<float>() + at, rows});
+    return y;
+  }
+
+  static torch::autograd::variable_list backward(torch::autograd::AutogradContext* /*context*/,
+                                                 const torch::autograd::variable_list& gradients) {
+    return gradients;
+  }
+};
+
+bool has_floats_in_order(const at::Tensor& x, bool channels_are_last) {
+  if (!x.is_cpu() || x.scalar_type() != at::kFloat || x.layout() != at::kStrided || x.is_nested() ||
+      (x.dim() != 3 && x.dim() != 4) || x.numel() == 0)
+    return false;
+  const bool are_last =
+      x.dim() == 4 ? x.is_contiguous(at::MemoryFormat::ChannelsLast) : x.transpose(1, 2).is_contiguous();
+  return are_last == channels_are_last && x.is_contiguous() != channels_are_last;
+}
+
+}  // namespace
+
+at::Tensor channels_last(const at::Tensor& x) {
+  return x.dim() == 4 && has_floats_in_order(x, false) ? LayoutNode::apply(x)
+                                                       : x.contiguous(at::MemoryFormat::ChannelsLast);
+}
+
+at::Tensor channels_first(const at::Tensor& x) {
+  return has_floats_in_order(x, true) ? LayoutNode::apply(x) : x.contiguous();
+}
+
+at::Tensor empty_channels_last(at::IntArrayRef sizes) {
+  return at::empty(sizes, at::kFloat, at::MemoryFormat::ChannelsLast);
+}
+
+at::Tensor pixel_rows(const at::Tensor& x) {
+  return x.as_strided({x.numel() / x.size(1), x.size(1)}, {x.size(1), 1});
+}
+
+}  // namespace gossamer

@@ -1,0 +1,103 @@
+#include "client/models/kernels/matrix_product.h"
+
+#include <torch/torch.h>
+
+#include <optional>
+
+#include "client/models/kernels/product_kernels.h"
+
+namespace gossamer {
+namespace {
+
+std::size_t matrix_extent(const at::Tensor& matrix, int axis) {
+  return static_cast<std::size_t>(matrix.size(axis));
+}
+
+// Null unless its rows or its columns are dense floats in host memory.
+std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
+  if (!matrix.is_cpu() || matrix.scalar_type() != at::kFloat || matrix.dim() != 2 || matrix.numel() == 0)
+    return std::nullopt;
+  const bool transposed = matrix.stride(1) != 1;
+  if (transposed && matrix.stride(0) != 1) return std::nullopt;
+  const auto step = static_cast<std::size_t>(matrix.stride(transposed ? 1 : 0));
+  return ProductFactor{{matrix.data_ptr<float>(), step}, transposed};
+}
+
+// Null if the product is better left to ATen, which also reports shapes that do not fit.
+std::optional<MatrixProduct> own_product(const at::Tensor& out, const at::Tensor& a, const at::Tensor& b) {
+  const auto left = as_factor(a), right = as_factor(b), result = as_factor(out);
+  if (!products_beat_blas() || !left || !right || !result || result->transposed ||
+      result->lines.step < matrix_extent(out, 1) || a.size(1) != b.size(0) || out.size(0) != a.size(0) ||
+      out.size(1) != b.size(1))
+    return std::nullopt;
+  return MatrixProduct{matrix_extent(a, 0),
+                       matrix_extent(b, 1),
+                       matrix_extent(a, 1),
+                       *left,
+                       *right,
+                       {out.data_ptr<float>(), result->lines.step}};
+}
+
+at::Tensor last_axis_rows(const at::Tensor& x) { return x.reshape({-1, x.size(-1)}); }
+
+struct LinearNode : torch::autograd::Function<LinearNode> {
+  static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
+                            const at::Tensor& weight, const c10::optional<at::Tensor>& bias) {
+    std::vector<std::int64_t> sizes = x.sizes().vec();
+    sizes.back() = weight.size(0);
+    at::Tensor y = at::empty(sizes, at::kFloat), y_rows = last_axis_rows(y);
+    const at::Tensor x_rows = last_axis_rows(x);
+    if (auto product = own_product(y_rows, x_rows, weight.t())) {
+      if (bias) product->bias = bias->data_ptr<float>();
+      multiply_matrices(*product);
+    } else if (bias) {
+      at::addmm_out(y_rows, *bias, x_rows, weight.t());
+    } else {
+      at::mm_out(y_rows, x_rows, weight.t());
+    }
+    // As in linear(), the module may write to a tensor that no gradient needs.
+    context->save_for_backward(
+        {weight.requires_grad() ? x_rows : at::Tensor(), x.requires_grad() ? weight : at::Tensor()});
+    context->saved_data["bias"] = bias && bias->requires_grad();
+    return y;
+  }
+
+  static torch::autograd::variable_list backward(torch::autograd::AutogradContext* context,
+                                                 const torch::autograd::variable_list& gradients) {
+    const torch::autograd::variable_list saved = context->get_saved_variables();
+    const at::Tensor &x_rows = saved[0], &weight = saved[1], of_y = last_axis_rows(gradients[0]);
+    at::Tensor of_x, of_weight;
+    if (weight.defined()) {
+      std::vector<std::int64_t> sizes = gradients[0].sizes().vec();
+      sizes.back() = weight.size(1);
+      of_x = at::empty(sizes, at::kFloat);
+      multiply_into(last_axis_rows(of_x), of_y, weight);
+    }
+    if (x_rows.defined()) {
+      of_weight = at::empty({of_y.size(1), x_rows.size(1)}, at::kFloat);
+      multiply_into(of_weight, of_y.t(), x_rows);
+    }
+    return {of_x, of_weight, context->saved_data["bias"].toBool() ? of_y.sum(0) : at::Tensor()};
+  }
+};
+
+}  // namespace
+
+void multiply_into(const at::Tensor& out, const at::Tensor& a, const at::Tensor& b, float keep,
+                   float factor) {
+  if (auto product = own_product(out, a, b)) {
+    product->keep = keep;
+    product->factor = factor;
+    multiply_matrices(*product);
+  } else {
+    const at::NoGradGuard no_grad;
+    out.addmm_(a, b, keep, factor);
+  }
+}
+
+at::Tensor linear_layer(const at::Tensor& x, const at::Tensor& weight,
+                        const c10::optional<at::Tensor>& bias) {
+  return LinearNode::apply(x, weight, bias);
+}
+
+}  // namespace gossamer

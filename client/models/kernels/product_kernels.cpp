@@ -1,0 +1,301 @@
+// Blocked as in Goto, van de Geijn: "Anatomy of high-performance matrix multiplication", TOMS 2008. A block
+// of the right factor is packed and stays in the second cache; rows of the left factor are read in place.
+#include "client/models/kernels/product_kernels.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "core/buffers.h"
+
+#undef HWY_TARGET_INCLUDE
+#define HWY_TARGET_INCLUDE "client/models/kernels/product_kernels.cpp"
+#include <hwy/cache_control.h>
+#include <hwy/foreach_target.h>
+#include <hwy/highway.h>
+
+#include "client/models/kernels/row_products-inl.h"
+
+HWY_BEFORE_NAMESPACE();
+namespace gossamer::HWY_NAMESPACE {
+
+// The sums of a strip and a panel fill the registers.
+inline constexpr std::size_t kStripRows = HWY_TARGET <= HWY_AVX3 ? 8 : 6;
+inline constexpr std::size_t kProductLanes = hn::MaxLanes(RowFloats()), kProductPanel = 2 * kProductLanes;
+inline constexpr std::size_t kBlockDepth = 256, kBlockFloats = 53'248, kBlockRows = 48;
+
+HWY_INLINE std::size_t parts_of(std::size_t whole, std::size_t part) { return (whole + part - 1) / part; }
+
+// Rows of the left factor and of the result. Rows beyond `count` repeat the last one.
+struct Strip {
+  std::array<const float*, kStripRows> left;
+  std::array<float*, kStripRows> result;
+  std::size_t count, step, depth;
+  float keep, factor;
+  const float* bias;  // only with keep = 0
+};
+
+// The end of a row that does not fill a vector.
+HWY_NOINLINE void finish_part(const Strip& strip, RowVector sums, std::size_t column, std::size_t width,
+                              float* to) {
+  const RowFloats d;
+  float lanes[kProductLanes] = {};
+  if (strip.keep != 0 || strip.bias != nullptr) {
+    for (std::size_t i = 0; i < width; ++i)
+      lanes[i] = strip.keep != 0 ? strip.keep * to[column + i] : strip.bias[column + i];
+  }
+  hn::StoreU(hn::MulAdd(hn::Set(d, strip.factor), sums, hn::LoadU(d, lanes)), d, lanes);
+  for (std::size_t i = 0; i < width; ++i) to[column + i] = lanes[i];
+}
+
+template <std::size_t kRows, std::size_t kVectors, bool kWhole>
+HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_t column,
+                              std::size_t columns) {
+  const RowFloats d;
+  RowVector sums[kRows][kVectors];
+  const std::size_t ahead = std::min(column + 3 * kProductPanel, columns) - 1;
+  for (std::size_t r = 0; r < kRows; ++r) {
+    hwy::Prefetch(strip.result[r] + ahead);
+    for (std::size_t v = 0; v < kVectors; ++v) sums[r][v] = hn::Zero(d);
+  }
+  const std::size_t step = strip.step, end = strip.depth * step;
+#pragma GCC unroll 2
+  for (std::size_t k = 0; k != end; k += step, panel += kProductPanel) {
+    RowVector right[kVectors];
+    for (std::size_t v = 0; v < kVectors; ++v) right[v] = hn::Load(d, panel + v * kProductLanes);
+    for (std::size_t r = 0; r < kRows; ++r) {
+      const auto left = hn::Set(d, strip.left[r][k]);
+      for (std::size_t v = 0; v < kVectors; ++v) sums[r][v] = hn::MulAdd(left, right[v], sums[r][v]);
+    }
+  }
+  const auto factor = hn::Set(d, strip.factor);
+  // The last row may be one too many.
+  const auto finish = [&](std::size_t vectors, const auto& start) HWY_ATTR {
+#pragma GCC unroll 8
+    for (std::size_t r = 0; r < kRows; ++r) {
+      if (r + 1 == kRows && r == strip.count) break;
+      float* const to = strip.result[r] + column;
+      for (std::size_t v = 0; v < kVectors; ++v) {
+        if (v < vectors)
+          hn::StoreU(hn::MulAdd(factor, sums[r][v], start(to, v * kProductLanes)), d, to + v * kProductLanes);
+      }
+    }
+  };
+  const std::size_t whole = kWhole ? kVectors : kVectors - 1;
+  if (strip.keep != 0) {
+    const auto keep = hn::Set(d, strip.keep);
+    finish(whole,
+           [&](const float* to, std::size_t at) HWY_ATTR { return hn::Mul(keep, hn::LoadU(d, to + at)); });
+  } else if (const float* const bias = strip.bias; bias != nullptr) {
+    finish(whole, [&](const float*, std::size_t at) HWY_ATTR { return hn::LoadU(d, bias + column + at); });
+  } else {
+    finish(whole, [&](const float*, std::size_t) HWY_ATTR { return hn::Zero(d); });
+  }
+  if constexpr (!kWhole) {
+    RowVector last[kRows];
+    for (std::size_t r = 0; r < kRows; ++r) last[r] = sums[r][whole];
+    for (std::size_t r = 0; r < strip.count; ++r)
+      finish_part(strip, last[r], column + whole * kProductLanes, columns - column - whole * kProductLanes,
+                  strip.result[r]);
+  }
+}
+
+// A line between panels keeps them from competing for the same sets of the cache.
+HWY_INLINE std::size_t panel_step(std::size_t depth) { return (depth + 1) * kProductPanel; }
+
+template <std::size_t kRows = kStripRows>
+HWY_NOINLINE void multiply_strip(const Strip& strip, const float* panels, std::size_t columns) {
+  if constexpr (kRows > 2) {
+    if (strip.count <= kRows - 2) return multiply_strip<kRows - 2>(strip, panels, columns);
+  }
+  std::size_t column = 0;
+  for (; column + kProductPanel <= columns; column += kProductPanel, panels += panel_step(strip.depth))
+    multiply_tile<kRows, 2, true>(strip, panels, column, columns);
+  const std::size_t rest = columns - column;
+  if (rest > kProductLanes) {
+    multiply_tile<kRows, 2, false>(strip, panels, column, columns);
+  } else if (rest == kProductLanes) {
+    multiply_tile<kRows, 1, true>(strip, panels, column, columns);
+  } else if (rest > 0) {
+    multiply_tile<kRows, 1, false>(strip, panels, column, columns);
+  }
+}
+
+// Four lines of `length` floats become the first four floats of to[0] .. to[length - 1].
+HWY_INLINE void transpose_four(const std::array<const float*, 4>& from, std::size_t length,
+                               MatrixLines<float> to) {
+  const hn::Full128<float> d;
+  const hn::Full128<std::uint64_t> pairs;
+  std::size_t i = 0;
+  for (; i + 4 <= length; i += 4) {
+    const auto a = hn::LoadU(d, from[0] + i), b = hn::LoadU(d, from[1] + i);
+    const auto c = hn::LoadU(d, from[2] + i), e = hn::LoadU(d, from[3] + i);
+    const auto low_ab = hn::BitCast(pairs, hn::InterleaveLower(d, a, b));
+    const auto low_ce = hn::BitCast(pairs, hn::InterleaveLower(d, c, e));
+    const auto high_ab = hn::BitCast(pairs, hn::InterleaveUpper(d, a, b));
+    const auto high_ce = hn::BitCast(pairs, hn::InterleaveUpper(d, c, e));
+    hn::StoreU(hn::BitCast(d, hn::InterleaveLower(pairs, low_ab, low_ce)), d, to[i]);
+    hn::StoreU(hn::BitCast(d, hn::InterleaveUpper(pairs, low_ab, low_ce)), d, to[i + 1]);
+    hn::StoreU(hn::BitCast(d, hn::InterleaveLower(pairs, high_ab, high_ce)), d, to[i + 2]);
+    hn::StoreU(hn::BitCast(d, hn::InterleaveUpper(pairs, high_ab, high_ce)), d, to[i + 3]);
+  }
+  for (; i < length; ++i) {
+    for (std::size_t j = 0; j < 4; ++j) to[i][j] = from[j][i];
+  }
+}
+
+// The part of a matrix from this line and this float of each line on.
+template <class Float>
+HWY_INLINE MatrixLines<Float> lines_from(MatrixLines<Float> all, std::size_t line, std::size_t offset) {
+  if (all.picked == nullptr) return {all[line] + offset, all.step};
+  return {all.values + offset, all.step, all.picked + line};
+}
+
+HWY_INLINE void transpose_block(MatrixLines<const float> from, std::size_t rows, std::size_t columns,
+                                MatrixLines<float> to) {
+  std::size_t row = 0;
+  for (; row + 4 <= rows; row += 4)
+    transpose_four({from[row], from[row + 1], from[row + 2], from[row + 3]}, columns, lines_from(to, 0, row));
+  for (; row < rows; ++row) {
+    for (std::size_t column = 0; column < columns; ++column) to[column][row] = from[row][column];
+  }
+}
+
+void transpose_lines(MatrixLines<const float> from, std::size_t rows, std::size_t columns,
+                     MatrixLines<float> to) {
+  constexpr std::size_t kSide = 64;
+  for (std::size_t row = 0; row < rows; row += kSide) {
+    for (std::size_t column = 0; column < columns; column += kSide) {
+      transpose_block(lines_from(from, row, column), std::min(kSide, rows - row),
+                      std::min(kSide, columns - column), lines_from(to, column, row));
+    }
+  }
+}
+
+// Lines that are far apart are too short for the processor's own prefetching.
+inline constexpr std::size_t kLinesAhead = 8;
+HWY_INLINE void prefetch_floats(const float* from, std::size_t count) {
+  for (std::size_t i = 0; i < count; i += 16) hwy::Prefetch(from + i);
+  hwy::Prefetch(from + count - 1);
+}
+
+struct Block {
+  std::size_t first, depth;  // along the sum
+  std::size_t column, columns;
+};
+
+// `panels` becomes [panel][depth][kProductPanel], with zeros beyond the last column.
+void pack_right(const ProductFactor& right, const Block& block, float* panels) {
+  const std::size_t step = panel_step(block.depth), whole = block.columns / kProductPanel;
+  const std::size_t rest = block.columns % kProductPanel;
+  if (rest != 0) std::fill_n(panels + whole * step, step, 0.0F);
+  if (right.transposed) {
+    for (std::size_t column = 0; column < block.columns; column += kProductPanel, panels += step) {
+      transpose_block(lines_from(right.lines, block.column + column, block.first),
+                      std::min(kProductPanel, block.columns - column), block.depth, {panels, kProductPanel});
+    }
+    return;
+  }
+  const RowFloats d;
+  for (std::size_t k = 0; k < block.depth; ++k) {
+    const float* from = right.lines[block.first + k] + block.column;
+    prefetch_floats(right.lines[block.first + std::min(k + kLinesAhead, block.depth - 1)] + block.column,
+                    std::min<std::size_t>(block.columns, 64));
+    float* to = panels + k * kProductPanel;
+    for (std::size_t panel = 0; panel < whole; ++panel, from += kProductPanel, to += step) {
+      hn::Store(hn::LoadU(d, from), d, to);
+      hn::Store(hn::LoadU(d, from + kProductLanes), d, to + kProductLanes);
+    }
+    if (rest != 0) std::copy_n(from, rest, to);
+  }
+}
+
+// `strips` becomes [strip][depth][kStripRows], from the lines of a transposed factor.
+void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t depth, float* strips) {
+  for (std::size_t k = 0; k < depth; ++k) {
+    const float* const from = lines[k];
+    prefetch_floats(lines[std::min(k + kLinesAhead, depth - 1)], rows);
+    float* to = strips + k * kStripRows;
+    std::size_t row = 0;
+    for (; row + kStripRows <= rows; row += kStripRows, to += depth * kStripRows)
+      std::memcpy(to, from + row, kStripRows * sizeof(float));
+    for (; row < rows; ++row) *to++ = from[row];
+  }
+}
+
+void multiply_block(const MatrixProduct& product, const Block& block, const float* panels, float* strips) {
+  const ProductFactor& left = product.left;
+  const bool adds_bias = block.first == 0 && product.bias != nullptr;
+  Strip strip{};
+  strip.step = left.transposed ? kStripRows : 1;
+  strip.depth = block.depth;
+  strip.keep = block.first > 0 ? 1 : adds_bias ? 0 : product.keep;
+  strip.bias = adds_bias ? product.bias + block.column : nullptr;
+  strip.factor = product.factor;
+  for (std::size_t row = 0; row < product.rows; row += kStripRows) {
+    const std::size_t packed = row % kBlockRows;
+    if (left.transposed && packed == 0) {
+      pack_left(lines_from(left.lines, block.first, row), std::min(kBlockRows, product.rows - row),
+                block.depth, strips);
+    }
+    strip.count = std::min(kStripRows, product.rows - row);
+    for (std::size_t r = 0; r < kStripRows; ++r) {
+      const std::size_t i = std::min(r, strip.count - 1);
+      strip.left[r] = left.transposed ? strips + packed * block.depth + i : left.lines[row + i] + block.first;
+      strip.result[r] = product.result[row + i] + block.column;
+    }
+    multiply_strip(strip, panels, block.columns);
+  }
+}
+
+void multiply_blocks(const MatrixProduct& product) {
+  // Blocks of about one size.
+  const std::size_t depth = parts_of(product.depth, parts_of(product.depth, kBlockDepth));
+  const std::size_t all_panels = parts_of(product.columns, kProductPanel);
+  const std::size_t panels = parts_of(all_panels, parts_of(all_panels, kBlockFloats / kProductPanel / depth));
+  const std::size_t right_size = panels * panel_step(depth), columns = panels * kProductPanel;
+  FloatBuffer packed(right_size + (product.left.transposed ? kBlockRows * depth : 0));
+  for (std::size_t column = 0; column < product.columns; column += columns) {
+    for (std::size_t first = 0; first < product.depth; first += depth) {
+      const Block block{first, std::min(depth, product.depth - first), column,
+                        std::min(columns, product.columns - column)};
+      pack_right(product.right, block, packed.data());
+      multiply_block(product, block, packed.data(), packed.data() + right_size);
+    }
+  }
+}
+
+// OpenBLAS has kernels for small matrices with AVX-512, and other processors were not measured.
+bool is_avx2() { return HWY_TARGET == HWY_AVX2; }
+
+}  // namespace gossamer::HWY_NAMESPACE
+HWY_AFTER_NAMESPACE();
+
+#if HWY_ONCE
+namespace gossamer {
+
+HWY_EXPORT(multiply_blocks);
+HWY_EXPORT(is_avx2);
+HWY_EXPORT(transpose_lines);
+
+void multiply_matrices(const MatrixProduct& product) {
+  const auto& [rows, columns, depth, left, right, result, keep, factor, bias] = product;
+  // A dense layer on a small batch: packing the batch takes less time than packing the weights.
+  if (!left.transposed && right.transposed && keep == 0 && bias == nullptr && rows % 16 == 0 &&
+      2 * rows <= std::min(columns, depth)) {
+    FloatBuffer turned(columns * rows);
+    HWY_DYNAMIC_DISPATCH(multiply_blocks)
+    ({columns, rows, depth, {right.lines}, {left.lines, true}, {turned.data(), rows}, 0, factor});
+    transpose_matrix({turned.data(), rows}, columns, rows, result);
+  } else {
+    HWY_DYNAMIC_DISPATCH(multiply_blocks)(product);
+  }
+}
+bool products_beat_blas() { return HWY_DYNAMIC_DISPATCH(is_avx2)(); }
+void transpose_matrix(MatrixLines<const float> from, std::size_t rows, std::size_t columns,
+                      MatrixLines<float> to) {
+  HWY_DYNAMIC_DISPATCH(transpose_lines)(from, rows, columns, to);
+}
+
+}  // namespace gossamer
+#endif

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "client/models/stages/cuts.h"
+#include "client/models/stages/stage.h"
+
+// Stages of model.name or model.file. This header needs no libtorch, but its functions do.
+namespace gossamer {
+
+class Model;
+
+// Allocates no weights of a built-in model. Throws ConfigError or FileError, in one line, for a model that
+// cannot read the examples or is no sequence of modules.
+ModelOutline outline_model(const Options& options, const ExampleShape& shape);
+
+// These blocks as a model whose forward() leads from their input to their output. Reads model.initial.
+std::unique_ptr<Model> make_blocks_model(const Options& options, const ExampleShape& shape,
+                                         BlockRange blocks);
+std::unique_ptr<ModelStage> make_stage(const Options& options, const ExampleShape& shape, BlockRange blocks);
+// A stage over any model, such as the NetworkModel of an early exit.
+std::unique_ptr<ModelStage> make_stage(std::unique_ptr<Model> model, StageShape shape);
+
+// CutCosts::block_seconds in this thread's processor time. Holds one block at a time.
+std::vector<double> measure_blocks(const Options& options, const ExampleShape& shape, std::int64_t examples);
+
+}  // namespace gossamer

@@ -1,0 +1,91 @@
+#include "client/models/torchscript/script_file.h"
+
+#include <torch/csrc/jit/serialization/import.h>
+#include <torch/version.h>
+
+#include <algorithm>
+#include <fstream>
+#include <set>
+#include <sstream>
+#include <string_view>
+
+#include "client/datasets/zip_file.h"
+#include "client/models/model_file.h"
+#include "client/models/torch_reason.h"
+#include "client/models/torchscript/newer_operators.h"
+#include "core/error.h"
+
+namespace gossamer {
+namespace {
+
+// Each stub costs another attempt to load.
+constexpr std::size_t kMostStubs = 32;
+
+bool archive_has_record(const std::string& path, std::string_view ending) {
+  std::ifstream archive(path, std::ios::binary);
+  try {
+    return std::ranges::any_of(list_zip(path, archive),
+                               [&](const ZipMember& record) { return record.name.ends_with(ending); });
+  } catch (const FileError&) {
+    return false;
+  }
+}
+
+// The operator's name that follows `lead` in a message of the compiler, or nothing.
+std::string operator_behind(std::string_view message, std::string_view lead) {
+  const std::size_t found = message.find(lead);
+  if (found == std::string_view::npos) return {};
+  message.remove_prefix(found + lead.size());
+  return std::string(message.substr(
+      0, message.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_:")));
+}
+
+std::string why_module_fails(const std::string& path, const std::exception& error) {
+  const std::string_view message = error.what();
+  if (archive_has_record(path, "/archive_format"))
+    return "is a file of torch.export; a TorchScript module is accepted, as docs/modules.md saves it";
+  if (archive_has_record(path, "/data.pkl") && !is_module_file(path))
+    return "is a file of torch.save(), not a TorchScript module; a state_dict belongs in model.initial";
+  if (const std::string unknown = operator_behind(message, "Unknown builtin op: "); !unknown.empty())
+    return lacks_operator_clause(unknown);
+  // A stub has no keywords, and one result. The message quotes the lines around the call.
+  for (const std::string& stub : operator_stubs()) {
+    if (message.find('.' + stub.substr(stub.find("::") + 2) + '(') != std::string_view::npos)
+      return lacks_operator_clause(stub);
+  }
+  // The compiler begins with the schemas that it has tried.
+  const std::string reason = torch_reason(error);
+  if (reason.starts_with("Arguments for call are not valid") || reason.starts_with("aten::")) {
+    if (const std::string changed = operator_behind(message, "aten::"); !changed.empty())
+      return lacks_operator_clause("aten::" + changed + " in a newer form");
+  }
+  return "is not a TorchScript module of torch.jit.save() that libtorch " TORCH_VERSION " can load: " +
+         reason;
+}
+
+}  // namespace
+
+torch::jit::Module load_module(const std::string& path) {
+  std::istringstream bytes(read_file(path));
+  check_records(path, bytes);
+  return load_module(path, bytes);
+}
+
+torch::jit::Module load_module(const std::string& path, std::istream& bytes) {
+  supply_newer_operators();
+  for (std::set<std::string> stubs;; bytes.clear(), bytes.seekg(0)) {
+    try {
+      return torch::jit::load(bytes, at::Device(at::kCPU));
+    } catch (const std::exception& error) {
+      const std::string unknown = operator_behind(error.what(), "Unknown builtin op: aten::");
+      if (unknown.empty() || unknown.find(':') != std::string::npos || stubs.size() == kMostStubs ||
+          !stubs.insert(unknown).second)
+        throw FileError(path + ": " + why_module_fails(path, error));
+      add_operator_stub("aten::" + unknown);
+    }
+  }
+}
+
+bool is_module_file(const std::string& path) { return archive_has_record(path, "/constants.pkl"); }
+
+}  // namespace gossamer

@@ -1,0 +1,80 @@
+#include "client/models/torchscript/script_input_choice.h"
+
+#include <ATen/CPUGeneratorImpl.h>
+#include <torch/torch.h>
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "client/models/torch_reason.h"
+#include "client/models/torchscript/newer_operators.h"
+
+namespace gossamer {
+namespace {
+
+struct Misfit {
+  std::string reason;
+  bool has_run = false;  // on some batch
+};
+
+// Two batch sizes, since torch.jit.trace() can write the one that it saw into the module.
+std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outputs,
+                                const InputTrial& predict) {
+  for (const std::int64_t examples : {2, 3}) {
+    at::Tensor prediction;
+    try {
+      prediction = predict(inputs, inputs.zeros(examples));
+    } catch (const std::exception& error) {
+      if (const auto clause = lacking_operator_in(error)) return Misfit{*clause, true};
+      const std::string reason =
+          "forward() fails on a batch of " + inputs.text(examples) + ": " + torch_reason(error);
+      if (examples == 2) return Misfit{reason};
+      return Misfit{
+          reason +
+              "; it takes 2 examples, and batches have other sizes too: a scripted module takes all of them, "
+              "unlike a trace",
+          true};
+    }
+    if (const auto objection = outputs.learn(prediction, examples)) return Misfit{*objection, true};
+  }
+  return std::nullopt;
+}
+
+// Nothing but the user can tell which of two different predictions is meant.
+bool predicts_otherwise(const ScriptInputs& chosen, const ScriptInputs& other, const InputTrial& predict) {
+  constexpr double kRounding = 1e-4;
+  const at::Tensor features = other.random(2, at::detail::createCPUGenerator(1));
+  try {
+    const at::Tensor first = predict(chosen, features), second = predict(other, features);
+    return first.squeeze().sizes() == second.squeeze().sizes() &&
+           !at::allclose(first.squeeze(), second.squeeze(), kRounding, kRounding, /*equal_nan=*/true);
+  } catch (const std::exception&) {
+    return false;
+  }
+}
+
+}  // namespace
+
+InputChoice choose_input_form(std::span<const ScriptInputs> candidates, ScriptOutputs& outputs,
+                              const InputTrial& predict) {
+  std::vector<Misfit> misfits;
+  for (const ScriptInputs& inputs : candidates) {
+    if (const auto misfit = misfit_of(inputs, outputs, predict)) {
+      misfits.push_back(*misfit);
+      continue;
+    }
+    if (!misfits.empty() || inputs.is_unchanged() || candidates.size() < 2 ||
+        !predicts_otherwise(inputs, candidates[1], predict))
+      return {&inputs, ""};
+    return {&inputs,
+            "gets batches of " + inputs.text(2) + " floats, but also takes " + candidates[1].text(2) +
+                " and then predicts otherwise; say which with model.arrays = converted or unchanged"};
+  }
+  if (const auto ran = std::ranges::find_if(misfits, &Misfit::has_run); ran != misfits.end())
+    return {nullptr, ran->reason};
+  const bool has_second = misfits.size() > 1 && !candidates.front().is_unchanged();
+  return {nullptr, misfits.front().reason + (has_second ? "; and " + misfits[1].reason : "")};
+}
+
+}  // namespace gossamer

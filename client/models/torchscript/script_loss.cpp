@@ -1,0 +1,53 @@
+#include "client/models/torchscript/script_loss.h"
+
+#include <torch/csrc/jit/passes/inliner.h>
+#include <torch/csrc/jit/runtime/graph_executor.h>
+
+#include <stdexcept>
+
+#include "core/error.h"
+
+namespace gossamer {
+namespace {
+
+torch::jit::Method loss_method_of(const torch::jit::Module& module, const std::string& path) {
+  const auto method = module.find_method("loss");
+  if (!method)
+    throw ConfigError("model.loss = module: " + path +
+                      " has no method loss(output, target); mark it with @torch.jit.export, or name it in "
+                      "trace_module()");
+  return *method;
+}
+
+void check_loss_node(const torch::jit::Node* node, const ScriptEffects& effects, const std::string& path) {
+  if (node->isNondeterministic() || drops_out(node))
+    throw FileError(path + ": loss() draws random numbers; draw them in forward(), which may return a tuple");
+  const bool assigns = node->kind() == c10::prim::SetAttr;
+  if (!assigns && node->kind() != c10::prim::GetAttr) return;
+  const std::string& name = node->s(c10::attr::name);
+  if (assigns) throw FileError(path + ": loss() assigns the attribute " + name + "; only forward() may");
+  // Its gradient would be lost between the two calls.
+  if (effects.assigned.contains({node->input(0)->type().get(), name}))
+    throw FileError(path + ": loss() reads the attribute " + name +
+                    ", which forward() assigns; return the value in a tuple, behind the prediction");
+}
+
+}  // namespace
+
+ScriptLoss::ScriptLoss(const torch::jit::Module& module, const ScriptEffects& effects,
+                       const std::string& path)
+    : method_(loss_method_of(module, path)) {
+  const auto graph = method_.graph()->copy();
+  torch::jit::Inline(*graph);
+  for (const torch::jit::Node* node : nodes_in(graph->block())) check_loss_node(node, effects, path);
+}
+
+at::Tensor ScriptLoss::operator()(const c10::IValue& output, const at::Tensor& target) const {
+  const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);  // as for forward()
+  const c10::IValue result = method_({output, c10::IValue(target)});
+  if (!result.isTensor() || result.toTensor().numel() != 1 || !result.toTensor().is_floating_point())
+    throw std::runtime_error("it has to return a tensor with one number, the mean loss of the batch");
+  return result.toTensor().reshape({});
+}
+
+}  // namespace gossamer

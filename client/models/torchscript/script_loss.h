@@ -1,0 +1,25 @@
+#pragma once
+
+#include <torch/csrc/jit/api/module.h>
+
+#include <string>
+
+#include "client/models/torchscript/script_graph.h"
+
+namespace gossamer {
+
+// model.loss = module: the method loss(output, target) of a module.
+class ScriptLoss {
+ public:
+  // `effects`: those of forward(). Throws ConfigError if the module has no such method, and FileError for one
+  // with effects of its own, or that reads those of forward().
+  ScriptLoss(const torch::jit::Module& module, const ScriptEffects& effects, const std::string& path);
+
+  // `output`: all that forward() has returned. Throws std::runtime_error unless the result is a single float.
+  at::Tensor operator()(const c10::IValue& output, const at::Tensor& target) const;
+
+ private:
+  torch::jit::Method method_;
+};
+
+}  // namespace gossamer

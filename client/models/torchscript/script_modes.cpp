@@ -1,0 +1,92 @@
+#include "client/models/torchscript/script_modes.h"
+
+#include <torch/csrc/jit/ir/constants.h>
+#include <torch/csrc/jit/ir/ir.h>
+
+#include "client/models/torchscript/script_graph.h"
+
+namespace gossamer {
+namespace {
+
+bool depends_on_mode(const torch::jit::Node* node) {
+  if (const auto mean = input_named(node, {"running_mean"})) {
+    // A norm without statistics of its own takes the batch's in both modes.
+    const c10::Symbol source = node->input(*mean)->node()->kind();
+    return source != c10::prim::Constant && !source.is_aten();
+  }
+  return drops_out(node) || std::string_view(node->kind().toQualString()).starts_with("aten::rrelu");
+}
+
+// Attention has no mode, only a probability, which a trace records as it was in training.
+void unfix_attention_dropout(torch::jit::Node* node) {
+  const auto position = input_named(node, {"dropout_p"});
+  if (!position || !drops_out(node) || node->input(*position)->node()->kind() != c10::prim::Constant) return;
+  torch::jit::Graph& graph = *node->owningGraph();
+  const torch::jit::WithInsertPoint before(node);
+  torch::jit::Value* const mode = graph.insertGetAttr(graph.inputs().front(), "training");
+  node->replaceInput(*position, graph.insert(c10::aten::mul, {node->input(*position),
+                                                              graph.insert(c10::aten::Float, {mode})}));
+}
+
+// Only a trace has a constant mode in a part's own methods: scripted code hands the mode, constant or not, to
+// a function of torch.nn.functional. Returns whether an operator is left in evaluation mode for good.
+bool unfix_traced_modes(const torch::jit::Module& part) {
+  bool never_trains = false;
+  for (const torch::jit::Method& method : part.get_methods()) {
+    const auto graph = method.graph();
+    for (torch::jit::Node* node : nodes_in(graph->block())) {
+      unfix_attention_dropout(node);
+      const auto flag = input_named(node, {"train", "training", "use_input_stats"});
+      if (!flag || !depends_on_mode(node)) continue;
+      const auto constant = torch::jit::toIValue(node->input(*flag));
+      if (!constant || !constant->isBool()) continue;
+      if (constant->toBool()) {
+        const torch::jit::WithInsertPoint before(node);
+        node->replaceInput(*flag, graph->insertGetAttr(graph->inputs().front(), "training"));
+      } else {
+        never_trains = true;
+      }
+    }
+  }
+  return never_trains;
+}
+
+bool has_trained_parameter(const torch::jit::Module& part) {
+  for (const at::Tensor& parameter : part.parameters()) {
+    if (parameter.requires_grad()) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+ScriptModes::ScriptModes(const torch::jit::Module& module) {
+  const bool whole_trains = module.hasattr("training") && module.attr("training").toBool();
+  bool never_trains = false;
+  std::string trained_in_evaluation;
+  for (const auto& part : module.named_modules()) {
+    if (!part.value.hasattr("training")) continue;
+    const bool training = part.value.attr("training").toBool(), trains = training || !whole_trains;
+    parts_.push_back({part.value, training, trains});
+    if (unfix_traced_modes(part.value) && trains) never_trains = true;
+    if (!trains && trained_in_evaluation.empty() && has_trained_parameter(part.value))
+      trained_in_evaluation = part.name;
+  }
+  if (never_trains)
+    warnings_.emplace_back(
+        "was traced in evaluation mode, so its dropout is always off and its norms keep their statistics "
+        "(trace it in training mode, or script it)");
+  if (!trained_in_evaluation.empty())
+    warnings_.push_back("trains its part '" + trained_in_evaluation +
+                        "' in evaluation mode, as that part was saved (train() before saving changes this)");
+}
+
+void ScriptModes::set(bool training) const {
+  for (const Part& part : parts_) part.module._ivalue()->setAttr("training", training && part.trains);
+}
+
+void ScriptModes::set_as_saved() const {
+  for (const Part& part : parts_) part.module._ivalue()->setAttr("training", part.saved_training);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,112 @@
+#include "core/metrics/followed_metric.h"
+
+#include <cmath>
+#include <string_view>
+
+#include "core/error.h"
+#include "core/metrics/metric_reductions.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::string_view kOfTraining = "train_", kOfTest = "test_";
+// The first list decides for a name such as dice_loss.
+constexpr std::string_view kWordsOfFalling = "loss error errors mse rmse mae mape nll perplexity ppl wer cer";
+constexpr std::string_view kWordsOfRising =
+    "accuracy acc auc auroc auprc precision recall f1 dice iou miou jaccard map r2 bleu rouge psnr ssim "
+    "reward";
+
+std::string without_prefix(const std::string& name, std::string_view prefix) {
+  return name.starts_with(prefix) ? name.substr(prefix.size()) : name;
+}
+
+bool has_value_of(const Options& options, const char* key, std::string_view value) {
+  return options.schema().find(key) == nullptr || options.text(key) == value;
+}
+
+[[noreturn]] void refuse_setting(const Options& options, const std::string& key, const std::string& why) {
+  throw ConfigError(key + " = " + options.raw(key) + ": " + why);
+}
+
+void check_summed_metrics(const Options& options, bool is_of_loop) {
+  const MetricReductions reductions(options);
+  if (has_value_of(options, "privacy.secure_aggregation", "none")) return;
+  const std::string with = "with privacy.secure_aggregation = " + options.text("privacy.secure_aggregation");
+  for (const auto& given : reductions.given()) {
+    if (!reductions.is_summable(given.first))
+      refuse_setting(options, "run.reduce", with + " the server sees only sums; use mean or sum");
+  }
+  const std::string& name = options.text("run.metric");
+  if (!is_of_loop && options.text("server.evaluate") == "clients" &&
+      (name == "auc" || name == "average_precision"))
+    refuse_setting(options, "run.metric",
+                   with +
+                       " clients send counts and no scores; use run.metric = balanced_accuracy, or "
+                       "server.evaluate = server");
+}
+
+}  // namespace
+
+const Metric* FollowedMetric::measure() const {
+  return is_of_training ? nullptr : find_metric(without_prefix(name, kOfTest));
+}
+
+std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) const {
+  if (const Metric* known = measure()) {
+    if (known->value == &Measures::accuracy && metrics.measures.r2) return metrics.measures.r2;
+    const auto value =
+        known->value == &Measures::accuracy ? metrics.test_accuracy : measures_of(metrics).*known->value;
+    if (value) return value;
+  }
+  if (is_of_training && without_prefix(name, kOfTraining) == "loss" && !std::isnan(metrics.train_loss))
+    return metrics.train_loss;
+  const NamedMetrics& named = is_of_training ? metrics.named : metrics.test_named;
+  for (const std::string& own : {name, without_prefix(name, is_of_training ? kOfTraining : kOfTest)}) {
+    if (const auto found = named.find(own); found != named.end()) return found->second.mean();
+  }
+  return std::nullopt;
+}
+
+FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
+  if (options.schema().find("run.metric") == nullptr) return {};
+  FollowedMetric metric{options.text("run.metric")};
+  const bool is_of_test = metric.name == "accuracy" || metric.name.starts_with(kOfTest);
+  metric.is_of_training = is_of_loop && (metric.name.starts_with(kOfTraining) ||
+                                         (!is_of_test && options.text("server.evaluate") == "never"));
+  if (has_value_of(options, "run.metric_direction", "auto")) {
+    metric.lower_is_better = has_word_of(metric.name, kWordsOfFalling);
+    // neg_log_loss rises, and neg_log_likelihood falls.
+    if (has_word_of(metric.name, "neg negative minus inverse") ||
+        (!metric.lower_is_better && !has_word_of(metric.name, kWordsOfRising)))
+      refuse_setting(
+          options, "run.metric",
+          "the name does not tell which values are better; give run.metric_direction = max or min");
+  } else {
+    metric.lower_is_better = options.text("run.metric_direction") == "min";
+  }
+  if (options.schema().find("run.target_metric") != nullptr &&
+      std::isfinite(options.real("run.target_metric")))
+    metric.target = options.real("run.target_metric");
+  return metric;
+}
+
+void check_metric_settings(const Options& options, bool is_of_loop) {
+  const std::string& name = options.text("run.metric");
+  if (!is_of_loop && find_metric(name) == nullptr)
+    refuse_setting(options, "run.metric", "expected one of " + joined(metric_names()));
+  check_summed_metrics(options, is_of_loop);
+  const FollowedMetric metric = followed_metric(options, is_of_loop);
+  const bool is_concealed = metric.is_of_training && !has_value_of(options, "privacy.mechanism", "none");
+  if (is_concealed && find_metric(name) == nullptr)
+    refuse_setting(options, "run.metric",
+                   "the clients of a private run send no metrics; use one of the server's evaluation");
+  if (options.text("server.evaluate") != "never" || (metric.is_of_training && !is_concealed)) return;
+  const std::string why =
+      " run.metric, which server.evaluate = never does not look at; use server.evaluate = server";
+  if (options.integer("run.patience") > 0)
+    refuse_setting(options, "run.patience", "waits for a better" + why);
+  if (metric.target) refuse_setting(options, "run.target_metric", "is a value of" + why);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,138 @@
+#include "core/metrics/measures.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <cstdio>
+
+#include "core/metrics/class_scores.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::array<Metric, 10> kMetricTable{{
+    {"accuracy", "accuracy", &Measures::accuracy},
+    {"loss", "loss", &Measures::loss, Metric::Target::any, true},
+    {"auc", "AUC", &Measures::auc, Metric::Target::classes},
+    {"average_precision", "average precision", &Measures::average_precision, Metric::Target::classes},
+    {"balanced_accuracy", "balanced accuracy", &Measures::balanced_accuracy, Metric::Target::classes},
+    {"f1", "F1", &Measures::f1, Metric::Target::classes},
+    {"r2", "R^2", &Measures::r2, Metric::Target::numbers},
+    {"rmse", "RMSE", &Measures::rmse, Metric::Target::numbers, true},
+    {"mae", "MAE", &Measures::mae, Metric::Target::numbers, true},
+    {"iou", "IoU", &Measures::iou, Metric::Target::classes},
+}};
+
+class MacroAverage {
+ public:
+  void add(double value) noexcept {
+    sum_ += value;
+    ++classes_;
+  }
+  std::optional<double> value() const noexcept {
+    if (classes_ == 0) return std::nullopt;
+    return sum_ / classes_;
+  }
+
+ private:
+  double sum_ = 0;
+  int classes_ = 0;
+};
+
+void measure_classes(const Evaluation& evaluation, Measures& measures) {
+  std::int64_t counted = 0;
+  for (const ClassCounts& counts : evaluation.classes) counted += counts.examples;
+  if (counted != evaluation.count) return;
+  const bool has_scores = evaluation.has_all_scores();
+  MacroAverage recall, f1, iou, auc, average_precision;
+  for (std::size_t c = 0; c < evaluation.classes.size(); ++c) {
+    const auto [examples, predicted, correct] = evaluation.classes[c];
+    if (examples > 0) {
+      ++measures.classes;
+      recall.add(static_cast<double>(correct) / static_cast<double>(examples));
+    }
+    if (c == 0 && evaluation.classes.size() == 2) continue;  // the negative class
+    if (examples + predicted > 0) {
+      f1.add(2 * static_cast<double>(correct) / static_cast<double>(examples + predicted));
+      iou.add(static_cast<double>(correct) / static_cast<double>(examples + predicted - correct));
+    }
+    if (!has_scores || examples == 0 || examples == evaluation.count) continue;
+    const CurveAreas areas = areas_of(evaluation.scores[c]);
+    auc.add(areas.auc);
+    average_precision.add(areas.average_precision);
+  }
+  measures.balanced_accuracy = recall.value();
+  measures.f1 = f1.value();
+  measures.iou = iou.value();
+  measures.auc = auc.value();
+  measures.average_precision = average_precision.value();
+}
+
+void measure_numbers(const NumberSums& sums, Measures& measures) {
+  if (sums.squares > 0) measures.r2 = 1 - sums.squared_errors / sums.squares;
+  measures.rmse = std::sqrt(sums.squared_errors / sums.count);
+  measures.mae = sums.absolute_errors / sums.count;
+}
+
+}  // namespace
+
+Measures measures_of(const Evaluation& evaluation) {
+  Measures measures;
+  measures.examples = evaluation.has_count ? evaluation.count : 0;
+  if (evaluation.count == 0) return measures;
+  if (evaluation.has_loss) measures.loss = evaluation.loss();
+  if (evaluation.numbers.count == static_cast<double>(evaluation.count)) {
+    measure_numbers(evaluation.numbers, measures);
+  } else if (evaluation.has_accuracy) {
+    measures.accuracy = evaluation.accuracy();
+    measure_classes(with_scores(evaluation), measures);
+  }
+  return measures;
+}
+
+std::span<const Metric> all_metrics() { return kMetricTable; }
+
+std::vector<std::string> metric_names() {
+  std::vector<std::string> names;
+  names.reserve(kMetricTable.size());
+  for (const Metric& metric : kMetricTable) names.emplace_back(metric.name);
+  return names;
+}
+
+const Metric* find_metric(std::string_view name) {
+  const auto found = std::ranges::find(kMetricTable, name, &Metric::name);
+  return found == kMetricTable.end() ? nullptr : &*found;
+}
+
+std::string to_text(const Metric& metric, const Measures& measures) {
+  const std::optional<double>& value = measures.*metric.value;
+  if (!value) return {};
+  constexpr double kLarge = 1e4, kHuge = 1e9;
+  const double size = std::abs(*value);
+  const bool has_unit = metric.value == &Measures::rmse || metric.value == &Measures::mae;
+  std::array<char, 40> text{};
+  if (std::isnan(*value)) {
+    text = {"nan"};
+  } else if (metric.value == &Measures::accuracy || metric.value == &Measures::balanced_accuracy) {
+    std::snprintf(text.data(), text.size(), "%.2f%%", 100 * *value);
+  } else if (size >= kHuge || (has_unit && size < kLarge)) {
+    std::snprintf(text.data(), text.size(), "%.4g", *value);
+  } else {
+    std::snprintf(text.data(), text.size(), "%.*f", size < kLarge ? 4 : 0, *value);
+  }
+  return std::string(metric.label) + ' ' + text.data();
+}
+
+std::string headline(const Measures& measures, const Metric* chosen, std::string_view between) {
+  std::vector<std::string> parts;
+  for (const Metric& metric : kMetricTable) {
+    const bool is_main = metric.value == &Measures::accuracy || metric.target == Metric::Target::numbers ||
+                         (metric.value == &Measures::auc && measures.classes == 2);
+    if ((is_main || &metric == chosen) && (measures.*metric.value).has_value())
+      parts.push_back(to_text(metric, measures));
+  }
+  return joined(parts, between);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,188 @@
+#include "core/metrics/site_report.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <cstring>
+#include <string_view>
+
+#include "core/metrics/class_scores.h"
+
+namespace gossamer {
+namespace {
+
+enum class ReportKind : std::uint8_t { totals, numbers, classes, scores, partial };
+
+constexpr std::uint64_t kAboveAllScores = std::uint64_t{1} << 32U;
+constexpr std::uint64_t kLebMore = 0x80;
+constexpr std::size_t kMostLebBytes = 5;
+
+void put_leb(ByteBuffer& bytes, std::uint64_t value) {
+  for (; value >= kLebMore; value /= kLebMore)
+    bytes.push_back(static_cast<std::byte>(value % kLebMore + kLebMore));
+  bytes.push_back(static_cast<std::byte>(value));
+}
+
+void put_raw(ByteBuffer& bytes, std::span<const std::byte> more) {
+  for (const std::byte byte : more) bytes.push_back(byte);
+}
+
+void put_histogram(ByteBuffer& bytes, const ScoreHistogram& bins) {
+  put_leb(bytes, bins.size());
+  std::uint64_t previous = kAboveAllScores;
+  for (const ScoreBin& bin : bins) {
+    const std::uint64_t key = key_of_score(bin.score);
+    put_leb(bytes, 2 * (previous - key) + (bin.count > 1 ? 1 : 0));
+    if (bin.count > 1) put_leb(bytes, bin.count);
+    previous = key;
+  }
+}
+
+// Once a read or a requirement has failed, everything reads as 0 or empty.
+class ReportReader {
+ public:
+  explicit ReportReader(std::span<const std::byte> bytes) : rest_(bytes) {}
+
+  void require(bool holds) noexcept { is_valid_ = is_valid_ && holds; }
+  bool is_valid_and_done() const noexcept { return is_valid_ && rest_.empty(); }
+
+  std::span<const std::byte> bytes(std::size_t count) {
+    require(count <= rest_.size());
+    if (!is_valid_) return {};
+    const auto taken = rest_.first(count);
+    rest_ = rest_.subspan(count);
+    return taken;
+  }
+  std::int64_t integer(std::int64_t most) {
+    std::uint64_t value = 0;
+    for (std::size_t i = 0; i < kMostLebBytes; ++i) {
+      const auto next = bytes(1);
+      if (next.empty()) break;
+      const auto byte = static_cast<std::uint64_t>(next[0]);
+      value |= (byte % kLebMore) << (7 * i);
+      if (byte >= kLebMore) continue;
+      if (value > static_cast<std::uint64_t>(most)) break;
+      return static_cast<std::int64_t>(value);
+    }
+    require(false);
+    return 0;
+  }
+  double real() {
+    double value = 0;
+    if (const auto read = bytes(sizeof value); !read.empty()) std::memcpy(&value, read.data(), sizeof value);
+    return value;
+  }
+  ScoreHistogram histogram() {
+    const auto room = static_cast<std::int64_t>(std::min(kMostScoreBins, rest_.size()));
+    ScoreHistogram bins(static_cast<std::size_t>(integer(room)));
+    auto key = static_cast<std::int64_t>(kAboveAllScores);
+    for (ScoreBin& bin : bins) {
+      const std::int64_t step = integer(2 * key + 1);
+      key -= step / 2;
+      bin.score = score_of_key(static_cast<std::uint32_t>(key));
+      bin.count = static_cast<std::uint32_t>(step % 2 == 0 ? 1 : integer(SiteReport::kMostExamples));
+      require(step > 1 && bin.count > 0 && std::isfinite(bin.score));
+    }
+    return bins;
+  }
+
+ private:
+  std::span<const std::byte> rest_;
+  bool is_valid_ = true;
+};
+
+void read_number_sums(ReportReader& reader, Evaluation& evaluation) {
+  NumberSums& sums = evaluation.numbers;
+  sums = {static_cast<double>(evaluation.count), reader.real(), reader.real(), reader.real(), reader.real()};
+  // Errors that are not finite come from a model that diverged, which is not its client's fault.
+  reader.require(std::isfinite(sums.mean) && std::isfinite(sums.squares) && sums.squares >= 0 &&
+                 !(sums.squared_errors < 0) && !(sums.absolute_errors < 0));
+}
+
+void read_class_counts(ReportReader& reader, Evaluation& evaluation, std::int64_t most_classes) {
+  evaluation.classes.resize(static_cast<std::size_t>(reader.integer(most_classes)));
+  ClassCounts all;
+  for (ClassCounts& counts : evaluation.classes) {
+    counts.examples = reader.integer(evaluation.count - all.examples);
+    counts.predicted = reader.integer(evaluation.count - all.predicted);
+    counts.correct = reader.integer(std::min(counts.examples, counts.predicted));
+    all = {all.examples + counts.examples, all.predicted + counts.predicted, all.correct + counts.correct};
+  }
+  reader.require(evaluation.classes.size() >= 2 && all.examples == evaluation.count &&
+                 static_cast<double>(all.correct) == evaluation.correct);
+}
+
+ReportKind report_kind(const Evaluation& evaluation) {
+  if (!evaluation.has_loss || !evaluation.has_accuracy) return ReportKind::partial;
+  if (evaluation.numbers.count > 0) return ReportKind::numbers;
+  if (evaluation.classes.empty()) return ReportKind::totals;
+  return evaluation.has_all_scores() ? ReportKind::scores : ReportKind::classes;
+}
+
+}  // namespace
+
+ByteBuffer SiteReport::encode() const {
+  ByteBuffer bytes;
+  const std::string_view cut = std::string_view(name).substr(0, kMostNameBytes);
+  put_leb(bytes, cut.size());
+  put_raw(bytes, std::as_bytes(std::span(cut.data(), cut.size())));
+  const Evaluation scored = with_scores(evaluation);
+  const ReportKind kind = report_kind(scored);
+  put_leb(bytes, static_cast<std::uint64_t>(kind));
+  if (kind == ReportKind::partial)
+    put_leb(bytes, (evaluation.has_loss ? 1U : 0U) + (evaluation.has_accuracy ? 2U : 0U));
+  if (kind == ReportKind::totals || kind == ReportKind::partial) return bytes;
+  if (kind == ReportKind::numbers) {
+    const NumberSums& sums = evaluation.numbers;
+    const std::array values{sums.mean, sums.squares, sums.squared_errors, sums.absolute_errors};
+    put_raw(bytes, std::as_bytes(std::span(values)));
+    return bytes;
+  }
+  put_leb(bytes, evaluation.classes.size());
+  for (const ClassCounts& counts : evaluation.classes) {
+    for (const std::int64_t count : {counts.examples, counts.predicted, counts.correct})
+      put_leb(bytes, static_cast<std::uint64_t>(count));
+  }
+  if (kind == ReportKind::classes) return bytes;
+  for (const ClassScores& scores : scored.scores) {
+    put_histogram(bytes, condensed(scores.positives));
+    put_histogram(bytes, condensed(scores.negatives));
+  }
+  return bytes;
+}
+
+Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<const std::byte> payload) {
+  SiteReport report{{}, totals.evaluation()};
+  Evaluation& sums = report.evaluation;
+  if (sums.count > kMostExamples)
+    return malformed("an evaluation of " + std::to_string(sums.count) + " examples");
+  if (payload.empty()) return report;
+  ReportReader reader(payload);
+  for (const std::byte letter : reader.bytes(static_cast<std::size_t>(reader.integer(kMostNameBytes))))
+    report.name += static_cast<char>(letter);
+  const auto kind = static_cast<ReportKind>(reader.integer(static_cast<std::int64_t>(ReportKind::partial)));
+  if (kind == ReportKind::partial) {
+    const std::int64_t measured = reader.integer(2);
+    sums.has_loss = measured == 1;
+    sums.has_accuracy = measured == 2;
+  }
+  if (kind == ReportKind::numbers) read_number_sums(reader, sums);
+  if (kind == ReportKind::classes) read_class_counts(reader, sums, Evaluation::kMostCountedClasses);
+  if (kind == ReportKind::scores) {
+    read_class_counts(reader, sums, Evaluation::kMostScoredClasses);
+    sums.scores.resize(sums.classes.size());
+    for (ClassScores& scores : sums.scores) scores = {reader.histogram(), reader.histogram()};
+    reader.require(sums.has_all_scores() && (sums.scores.size() != 2 || sums.scores[0] == ClassScores{}));
+  }
+  if (!reader.is_valid_and_done()) return malformed("an evaluation whose sums are invalid");
+  return report;
+}
+
+std::size_t SiteReport::most_bytes(std::int64_t classes) noexcept {
+  const auto counted = static_cast<std::size_t>(classes <= Evaluation::kMostCountedClasses ? classes : 0);
+  const auto scored = static_cast<std::size_t>(classes <= Evaluation::kMostScoredClasses ? classes : 0);
+  const std::size_t integers = 3 + 3 * counted + 2 * scored * (1 + 2 * kMostScoreBins);
+  return kMostNameBytes + sizeof(NumberSums) + integers * kMostLebBytes;
+}
+
+}  // namespace gossamer

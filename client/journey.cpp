@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "client/journey_masks.h"
-#include "client/secure_sum_encoder.h"
+#include "client/update_encoder.h"
 #include "comms/codec.h"
 #include "comms/topologies/topology.h"
 #include "core/error.h"

@@ -3,7 +3,7 @@
 
 #include "client/journey.h"
 #include "client/journey_masks.h"
-#include "client/secure_sum_encoder.h"
+#include "client/update_encoder.h"
 #include "core/pruning_plan.h"
 
 namespace gossamer {

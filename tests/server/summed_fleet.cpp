@@ -4,8 +4,8 @@
 #include <cstring>
 #include <stdexcept>
 
-#include "client/secure_sum_encoder.h"
 #include "client/site_sums.h"
+#include "client/update_encoder.h"
 #include "comms/codec.h"
 #include "core/files.h"
 #include "engine/configuration.h"

@@ -1,4 +1,4 @@
-#include "client/secure_sum_encoder.h"
+#include "client/update_encoder.h"
 
 #include <string>
 #include <utility>

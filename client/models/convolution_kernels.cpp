@@ -249,13 +249,13 @@ void filter_forward(const ConvolutionShape& shape, const float* x, const float* 
 }
 
 // The gradient of x is that of y, convolved with the turned weights.
-void filter_back(const ConvolutionShape& shape, const float* of_y, const float* weight, float* of_x) {
+void filter_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
   const ConvolutionShape back{shape.examples, shape.height, shape.width, shape.out, shape.in};
-  filter_images(back, of_y, {weight, shape.in * kTaps, kTaps, true}, of_x);
+  filter_images(back, grad_y, {weight, shape.in * kTaps, kTaps, true}, grad_x);
 }
 
-void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const float* of_y,
-                            float* of_weight) {
+void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
+                            float* grad_weight) {
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
   const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
@@ -268,7 +268,7 @@ void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const
   for (std::size_t first = 0; first < tiles; first += kTilesAtOnce) {
     const std::size_t count = std::min(kTilesAtOnce, tiles - first);
     inputs.load_inputs(x, first, count, transformed.data());
-    outputs.load_output_gradients(of_y, first, count, deltas.data());
+    outputs.load_output_gradients(grad_y, first, count, deltas.data());
     for (std::size_t column = 0; column < shape.in; column += width) {
       float* const panel = panels.data() + (once ? 0 : column / width) * panel_size;
       for (std::size_t place = 0; place < kPlaces; ++place) {
@@ -276,7 +276,7 @@ void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const
                      {transformed.data() + place * count * in_step + column, in_step}, count,
                      {panel + place * shape.out * width, width, first == 0});
       }
-      if (first + count == tiles) read_panel(panel, shape.out, shape.in, column, of_weight);
+      if (first + count == tiles) read_panel(panel, shape.out, shape.in, column, grad_weight);
     }
   }
 }
@@ -294,12 +294,12 @@ HWY_EXPORT(filter_weight_gradient);
 void convolve(const ConvolutionShape& shape, const float* x, const float* weight, float* y) {
   HWY_DYNAMIC_DISPATCH(filter_forward)(shape, x, weight, y);
 }
-void convolve_back(const ConvolutionShape& shape, const float* of_y, const float* weight, float* of_x) {
-  HWY_DYNAMIC_DISPATCH(filter_back)(shape, of_y, weight, of_x);
+void convolve_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
+  HWY_DYNAMIC_DISPATCH(filter_back)(shape, grad_y, weight, grad_x);
 }
-void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* of_y,
-                                 float* of_weight) {
-  HWY_DYNAMIC_DISPATCH(filter_weight_gradient)(shape, x, of_y, of_weight);
+void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
+                                 float* grad_weight) {
+  HWY_DYNAMIC_DISPATCH(filter_weight_gradient)(shape, x, grad_y, grad_weight);
 }
 
 }  // namespace gossamer

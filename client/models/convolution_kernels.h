@@ -14,8 +14,8 @@ struct ConvolutionShape {
 
 void convolve(const ConvolutionShape& shape, const float* x, const float* weight, float* y);
 // From the gradient of y, those of x and of the weight.
-void convolve_back(const ConvolutionShape& shape, const float* of_y, const float* weight, float* of_x);
-void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* of_y,
-                                 float* of_weight);
+void convolve_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x);
+void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
+                                 float* grad_weight);
 
 }  // namespace gossamer

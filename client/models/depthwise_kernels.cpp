@@ -48,7 +48,7 @@ void forward_row(DepthwiseShape shape, std::size_t row, const float* x, const fl
 }
 
 void backward_row(DepthwiseShape shape, std::size_t row, const float* x, const float* weight,
-                  const float* of_y, float* of_x, float* of_weight) {
+                  const float* grad_y, float* grad_x, float* grad_weight) {
   const Floats d;
   const std::size_t columns = shape.columns();
   for (std::size_t channel = 0; channel < shape.channels; channel += hn::Lanes(d)) {
@@ -58,18 +58,18 @@ void backward_row(DepthwiseShape shape, std::size_t row, const float* x, const f
       sums[tap] = hn::Zero(d);
     }
     for (std::size_t column = 0; column < columns; ++column) {
-      const auto gradient = hn::LoadU(d, of_y + column * shape.channels + channel);
+      const auto gradient = hn::LoadU(d, grad_y + column * shape.channels + channel);
 #pragma GCC unroll 9
       for (std::size_t tap = 0; tap < kTaps; ++tap) {
         const Pixel pixel = under(shape, row, column, tap);
         if (!pixel.is_in(shape)) continue;
         const std::size_t at = pixel.offset(shape) + channel;
         sums[tap] = hn::MulAdd(gradient, hn::LoadU(d, x + at), sums[tap]);
-        hn::StoreU(hn::MulAdd(gradient, taps[tap], hn::LoadU(d, of_x + at)), d, of_x + at);
+        hn::StoreU(hn::MulAdd(gradient, taps[tap], hn::LoadU(d, grad_x + at)), d, grad_x + at);
       }
     }
     for (std::size_t tap = 0; tap < kTaps; ++tap) {
-      float* const sum = of_weight + tap * shape.channels + channel;
+      float* const sum = grad_weight + tap * shape.channels + channel;
       hn::StoreU(hn::Add(hn::LoadU(d, sum), sums[tap]), d, sum);
     }
   }
@@ -93,12 +93,12 @@ void depthwise_forward(const DepthwiseShape& shape, const float* x, const float*
   }
 }
 
-void depthwise_backward(const DepthwiseShape& shape, const float* x, const float* weight, const float* of_y,
-                        float* of_x, float* of_weight) {
+void depthwise_backward(const DepthwiseShape& shape, const float* x, const float* weight, const float* grad_y,
+                        float* grad_x, float* grad_weight) {
   const std::size_t image = shape.height * shape.width * shape.channels;
   for (std::size_t at = 0; at < shape.examples * image; at += image) {
-    for (std::size_t row = 0; row < shape.rows(); ++row, of_y += shape.columns() * shape.channels)
-      HWY_DYNAMIC_DISPATCH(backward_row)(shape, row, x + at, weight, of_y, of_x + at, of_weight);
+    for (std::size_t row = 0; row < shape.rows(); ++row, grad_y += shape.columns() * shape.channels)
+      HWY_DYNAMIC_DISPATCH(backward_row)(shape, row, x + at, weight, grad_y, grad_x + at, grad_weight);
   }
 }
 

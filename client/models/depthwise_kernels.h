@@ -17,8 +17,8 @@ struct DepthwiseShape {
 };
 
 void depthwise_forward(const DepthwiseShape& shape, const float* x, const float* weight, float* y);
-// Adds to `of_x` and `of_weight`.
-void depthwise_backward(const DepthwiseShape& shape, const float* x, const float* weight, const float* of_y,
-                        float* of_x, float* of_weight);
+// Adds to `grad_x` and `grad_weight`.
+void depthwise_backward(const DepthwiseShape& shape, const float* x, const float* weight, const float* grad_y,
+                        float* grad_x, float* grad_weight);
 
 }  // namespace gossamer

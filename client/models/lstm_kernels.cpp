@@ -75,8 +75,8 @@ void step_forward(const LstmStep& step) {
 void step_backward(const LstmStepBack& step) {
   const RowFloats d;
   const auto one = hn::Set(d, 1.0F);
-  const auto of_sigmoid = [&](RowVector y) { return hn::Mul(y, hn::Sub(one, y)); };
-  const auto of_tanh = [&](RowVector y) { return hn::NegMulAdd(y, y, one); };
+  const auto sigmoid_derivative = [&](RowVector y) { return hn::Mul(y, hn::Sub(one, y)); };
+  const auto tanh_derivative = [&](RowVector y) { return hn::NegMulAdd(y, y, one); };
   for (std::size_t row = 0; row < step.count; ++row) {
     const float* const gates = step.gates + row * 4 * step.width;
     float* const sums = step.sums_gradient + row * 4 * step.width;
@@ -88,12 +88,12 @@ void step_backward(const LstmStepBack& step) {
       const auto squashed = hn::LoadU(d, step.cell_tanh + at);
       const auto hidden = hn::LoadU(d, step.hidden_gradient + at);
       const auto cell =
-          hn::MulAdd(hn::Mul(hidden, out), of_tanh(squashed), hn::LoadU(d, step.cell_gradient + at));
-      hn::StoreU(hn::Mul(hn::Mul(cell, fresh), of_sigmoid(in)), d, sums + j);
-      hn::StoreU(hn::Mul(hn::Mul(cell, hn::LoadU(d, step.cell_before + at)), of_sigmoid(forget)), d,
+          hn::MulAdd(hn::Mul(hidden, out), tanh_derivative(squashed), hn::LoadU(d, step.cell_gradient + at));
+      hn::StoreU(hn::Mul(hn::Mul(cell, fresh), sigmoid_derivative(in)), d, sums + j);
+      hn::StoreU(hn::Mul(hn::Mul(cell, hn::LoadU(d, step.cell_before + at)), sigmoid_derivative(forget)), d,
                  sums + step.width + j);
-      hn::StoreU(hn::Mul(hn::Mul(cell, in), of_tanh(fresh)), d, sums + 2 * step.width + j);
-      hn::StoreU(hn::Mul(hn::Mul(hidden, squashed), of_sigmoid(out)), d, sums + 3 * step.width + j);
+      hn::StoreU(hn::Mul(hn::Mul(cell, in), tanh_derivative(fresh)), d, sums + 2 * step.width + j);
+      hn::StoreU(hn::Mul(hn::Mul(hidden, squashed), sigmoid_derivative(out)), d, sums + 3 * step.width + j);
       hn::StoreU(hn::Mul(cell, forget), d, step.cell_gradient + at);
     }
   }

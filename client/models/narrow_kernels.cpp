@@ -21,23 +21,23 @@ void compute_outputs(NarrowShape shape, const float* x, const float* weight, con
   const std::size_t whole = shape.inputs - shape.inputs % hn::Lanes(d);
   for (std::size_t upper = 0; upper < shape.rows; upper += 2) {
     const std::size_t lower = std::min(upper + 1, shape.rows - 1);
-    hn::Vec<Floats> of_upper[kOutputs], of_lower[kOutputs];
+    hn::Vec<Floats> upper_sums[kOutputs], lower_sums[kOutputs];
 #pragma GCC unroll 5
-    for (std::size_t j = 0; j < kOutputs; ++j) of_upper[j] = of_lower[j] = hn::Zero(d);
+    for (std::size_t j = 0; j < kOutputs; ++j) upper_sums[j] = lower_sums[j] = hn::Zero(d);
     for (std::size_t i = 0; i < whole; i += hn::Lanes(d)) {
       const auto a = hn::LoadU(d, x + upper * shape.inputs + i),
                  b = hn::LoadU(d, x + lower * shape.inputs + i);
 #pragma GCC unroll 5
       for (std::size_t j = 0; j < kOutputs; ++j) {
         const auto w = hn::LoadU(d, weight + j * shape.inputs + i);
-        of_upper[j] = hn::MulAdd(a, w, of_upper[j]);
-        of_lower[j] = hn::MulAdd(b, w, of_lower[j]);
+        upper_sums[j] = hn::MulAdd(a, w, upper_sums[j]);
+        lower_sums[j] = hn::MulAdd(b, w, lower_sums[j]);
       }
     }
 #pragma GCC unroll 5
     for (std::size_t j = 0; j < kOutputs; ++j) {
-      y[upper * shape.outputs + j] = bias[j] + hn::GetLane(hn::SumOfLanes(d, of_upper[j]));
-      y[lower * shape.outputs + j] = bias[j] + hn::GetLane(hn::SumOfLanes(d, of_lower[j]));
+      y[upper * shape.outputs + j] = bias[j] + hn::GetLane(hn::SumOfLanes(d, upper_sums[j]));
+      y[lower * shape.outputs + j] = bias[j] + hn::GetLane(hn::SumOfLanes(d, lower_sums[j]));
     }
   }
   for (std::size_t i = whole; i < shape.inputs; ++i) {

@@ -74,9 +74,9 @@ void scale_rows_of_channels(const NormOutput& norm, const float* x, const float*
 
 HWY_INLINE RowVector gradient_at(const NormGradient& gradient, std::size_t at) {
   const RowFloats d;
-  const auto of_y = hn::LoadU(d, gradient.of_y + at);
-  if (gradient.y == nullptr) return of_y;
-  return hn::IfThenZeroElse(hn::Le(hn::LoadU(d, gradient.y + at), hn::Zero(d)), of_y);
+  const auto grad_y = hn::LoadU(d, gradient.of_y + at);
+  if (gradient.y == nullptr) return grad_y;
+  return hn::IfThenZeroElse(hn::Le(hn::LoadU(d, gradient.y + at), hn::Zero(d)), grad_y);
 }
 
 void gradient_sums(const NormGradient& gradient, std::span<float> sum, std::span<float> product,
@@ -110,7 +110,7 @@ void gradient_sums(const NormGradient& gradient, std::span<float> sum, std::span
   }
 }
 
-void input_gradient(const NormGradient& gradient, const ChannelFactors& factors, float* of_x) {
+void input_gradient(const NormGradient& gradient, const ChannelFactors& factors, float* grad_x) {
   const RowFloats d;
   const std::size_t channels = gradient.mean.size();
   for (std::size_t row = 0; row < gradient.rows; ++row) {
@@ -121,7 +121,8 @@ void input_gradient(const NormGradient& gradient, const ChannelFactors& factors,
       };
       const auto distance = hn::Sub(hn::LoadU(d, gradient.x + at), of_channel(gradient.mean));
       const auto rest = hn::MulAdd(distance, of_channel(factors.of_distance), of_channel(factors.constant));
-      hn::StoreU(hn::MulAdd(gradient_at(gradient, at), of_channel(factors.of_gradient), rest), d, of_x + at);
+      hn::StoreU(hn::MulAdd(gradient_at(gradient, at), of_channel(factors.of_gradient), rest), d,
+                 grad_x + at);
     }
   }
 }
@@ -147,8 +148,8 @@ void sum_gradients(const NormGradient& gradient, std::span<float> sum, std::span
                    float* behind_relu) {
   HWY_DYNAMIC_DISPATCH(gradient_sums)(gradient, sum, product, behind_relu);
 }
-void norm_input_gradient(const NormGradient& gradient, const ChannelFactors& factors, float* of_x) {
-  HWY_DYNAMIC_DISPATCH(input_gradient)(gradient, factors, of_x);
+void norm_input_gradient(const NormGradient& gradient, const ChannelFactors& factors, float* grad_x) {
+  HWY_DYNAMIC_DISPATCH(input_gradient)(gradient, factors, grad_x);
 }
 
 }  // namespace gossamer

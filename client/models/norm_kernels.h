@@ -32,10 +32,10 @@ struct NormGradient {
 // gradient, unless null.
 void sum_gradients(const NormGradient& gradient, std::span<float> sum, std::span<float> product,
                    float* behind_relu);
-// of_x = gradient * factors[0] + (x - mean) * factors[1] + factors[2].
+// grad_x = gradient * factors[0] + (x - mean) * factors[1] + factors[2].
 struct ChannelFactors {
   std::span<const float> of_gradient, of_distance, constant;
 };
-void norm_input_gradient(const NormGradient& gradient, const ChannelFactors& factors, float* of_x);
+void norm_input_gradient(const NormGradient& gradient, const ChannelFactors& factors, float* grad_x);
 
 }  // namespace gossamer

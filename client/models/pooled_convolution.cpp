@@ -31,10 +31,10 @@ struct PooledNode : torch::autograd::Function<PooledNode> {
                                                  const torch::autograd::variable_list& gradients) {
     const auto saved = context->get_saved_variables();
     const PooledConvolution layer{saved[0], saved[1], context->saved_data["padding"].toInt()};
-    const auto [of_weight, of_bias] = layer.weight_and_bias_gradients(gradients[0], saved[2]);
-    at::Tensor of_x;
-    if (context->saved_data["input_gradient"].toBool()) of_x = layer.input_gradient(gradients[0], saved[2]);
-    return {of_x, of_weight, of_bias, at::Tensor()};
+    const auto [grad_weight, grad_bias] = layer.weight_and_bias_gradients(gradients[0], saved[2]);
+    at::Tensor grad_x;
+    if (context->saved_data["input_gradient"].toBool()) grad_x = layer.input_gradient(gradients[0], saved[2]);
+    return {grad_x, grad_weight, grad_bias, at::Tensor()};
   }
 };
 
@@ -60,21 +60,22 @@ at::Tensor PooledConvolution::forward(const at::Tensor& bias, at::Tensor* winner
 
 std::pair<at::Tensor, at::Tensor> PooledConvolution::weight_and_bias_gradients(
     const at::Tensor& gradient, const at::Tensor& winners) const {
-  const at::Tensor of_y = gradient.contiguous();
-  const at::Tensor of_weight = at::empty(weight.sizes(), at::kFloat);
-  const at::Tensor of_bias = at::empty({weight.size(0)}, at::kFloat);
+  const at::Tensor grad_y = gradient.contiguous();
+  const at::Tensor grad_weight = at::empty(weight.sizes(), at::kFloat);
+  const at::Tensor grad_bias = at::empty({weight.size(0)}, at::kFloat);
   pooled_weight_gradient(pooled_shape(*this), x.data_ptr<float>(),
-                         {of_y.data_ptr<float>(), winners.data_ptr<std::int32_t>()},
-                         of_weight.data_ptr<float>(), of_bias.data_ptr<float>());
-  return {of_weight, of_bias};
+                         {grad_y.data_ptr<float>(), winners.data_ptr<std::int32_t>()},
+                         grad_weight.data_ptr<float>(), grad_bias.data_ptr<float>());
+  return {grad_weight, grad_bias};
 }
 
 at::Tensor PooledConvolution::input_gradient(const at::Tensor& gradient, const at::Tensor& winners) const {
-  const at::Tensor of_y = gradient.contiguous();
-  at::Tensor of_x = at::empty(x.sizes(), at::kFloat);
+  const at::Tensor grad_y = gradient.contiguous();
+  at::Tensor grad_x = at::empty(x.sizes(), at::kFloat);
   pooled_input_gradient(pooled_shape(*this), weight.data_ptr<float>(),
-                        {of_y.data_ptr<float>(), winners.data_ptr<std::int32_t>()}, of_x.data_ptr<float>());
-  return of_x;
+                        {grad_y.data_ptr<float>(), winners.data_ptr<std::int32_t>()},
+                        grad_x.data_ptr<float>());
+  return grad_x;
 }
 
 at::Tensor pooled_convolution(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,

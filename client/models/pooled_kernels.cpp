@@ -256,61 +256,61 @@ struct ChannelsLast {
   FloatBuffer image, filters;
 };
 
-float sum_of_winners(PooledGradient of_y, std::size_t count) {
+float sum_of_winners(PooledGradient grad_y, std::size_t count) {
   const Floats d;
   const hn::RebindToSigned<Floats> whole;
   Vector sums = hn::Zero(d);
   std::size_t i = 0;
   for (; i + hn::Lanes(d) <= count; i += hn::Lanes(d)) {
-    const auto stopped = hn::Eq(hn::LoadU(whole, of_y.winners + i), hn::Set(whole, kNoWinner));
-    sums = hn::Add(sums, hn::IfThenZeroElse(hn::RebindMask(d, stopped), hn::LoadU(d, of_y.values + i)));
+    const auto stopped = hn::Eq(hn::LoadU(whole, grad_y.winners + i), hn::Set(whole, kNoWinner));
+    sums = hn::Add(sums, hn::IfThenZeroElse(hn::RebindMask(d, stopped), hn::LoadU(d, grad_y.values + i)));
   }
   float sum = hn::GetLane(hn::SumOfLanes(d, sums));
-  for (; i < count; ++i) sum += of_y.winners[i] == kNoWinner ? 0 : of_y.values[i];
+  for (; i < count; ++i) sum += grad_y.winners[i] == kNoWinner ? 0 : grad_y.values[i];
   return sum;
 }
 
-void weight_pass(const PooledShape& shape, const float* x, PooledGradient of_y, float* of_weight,
-                 float* of_bias) {
+void weight_pass(const PooledShape& shape, const float* x, PooledGradient grad_y, float* grad_weight,
+                 float* grad_bias) {
   ChannelsLast last(shape);
   const std::size_t windows = shape.windows();
   std::vector<Term> terms(windows);
-  std::fill_n(of_bias, shape.outputs, 0.0F);
+  std::fill_n(grad_bias, shape.outputs, 0.0F);
   for (std::size_t example = 0; example < shape.examples; ++example, x += shape.image_floats()) {
     last.each_pixel([x](std::size_t index, float& pixel) { pixel = x[index]; });
     for (std::size_t output = 0; output < shape.outputs; ++output) {
       // Without a branch, which the processor could not predict.
       std::size_t count = 0;
       for (std::size_t i = 0; i < windows; ++i) {
-        const std::int32_t winner = of_y.winners[i];
-        terms[count] = {last.image_patch(i, static_cast<std::size_t>(winner)), of_y.values[i]};
+        const std::int32_t winner = grad_y.winners[i];
+        terms[count] = {last.image_patch(i, static_cast<std::size_t>(winner)), grad_y.values[i]};
         count += static_cast<std::size_t>(winner != kNoWinner);
       }
       add_patches({terms.data(), count}, last.length, {last.image.data(), last.image_step},
                   {&last.filters[last.filter_patch(output)], last.filter_step});
-      of_bias[output] += sum_of_winners(of_y, windows);
-      of_y = {of_y.values + windows, of_y.winners + windows};
+      grad_bias[output] += sum_of_winners(grad_y, windows);
+      grad_y = {grad_y.values + windows, grad_y.winners + windows};
     }
   }
-  last.each_weight([of_weight](std::size_t index, float sum) { of_weight[index] = sum; });
+  last.each_weight([grad_weight](std::size_t index, float sum) { grad_weight[index] = sum; });
 }
 
-void input_pass(const PooledShape& shape, const float* weight, PooledGradient of_y, float* of_x) {
+void input_pass(const PooledShape& shape, const float* weight, PooledGradient grad_y, float* grad_x) {
   constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;  // per window; the last one is not read
   ChannelsLast last(shape);
   last.each_weight([weight](std::size_t index, float& tap) { tap = weight[index]; });
   const std::size_t windows = shape.windows(), room = shape.outputs + 1;  // no power of two, for the cache
   std::vector<Term, BufferAllocator<Term>> terms(windows * kLists * room);
   std::vector<std::uint32_t> counts(windows * kLists);
-  for (std::size_t example = 0; example < shape.examples; ++example, of_x += shape.image_floats()) {
+  for (std::size_t example = 0; example < shape.examples; ++example, grad_x += shape.image_floats()) {
     std::ranges::fill(counts, 0U);
     std::ranges::fill(last.image, 0.0F);
     for (std::size_t output = 0; output < shape.outputs; ++output) {
       for (std::size_t i = 0; i < windows; ++i) {
-        const std::size_t list = i * kLists + static_cast<std::size_t>(of_y.winners[i]);
-        terms[list * room + counts[list]++] = {last.filter_patch(output), of_y.values[i]};
+        const std::size_t list = i * kLists + static_cast<std::size_t>(grad_y.winners[i]);
+        terms[list * room + counts[list]++] = {last.filter_patch(output), grad_y.values[i]};
       }
-      of_y = {of_y.values + windows, of_y.winners + windows};
+      grad_y = {grad_y.values + windows, grad_y.winners + windows};
     }
     for (std::size_t i = 0; i < windows; ++i) {
       for (std::size_t place = 0; place < kPlaces; ++place) {
@@ -319,7 +319,7 @@ void input_pass(const PooledShape& shape, const float* weight, PooledGradient of
                     {&last.image[last.image_patch(i, place)], last.image_step});
       }
     }
-    last.each_pixel([of_x](std::size_t index, float sum) { of_x[index] = sum; });
+    last.each_pixel([grad_x](std::size_t index, float sum) { grad_x[index] = sum; });
   }
 }
 
@@ -338,12 +338,13 @@ void pooled_forward(const PooledShape& shape, const float* x, const float* weigh
                     PooledOutput y) {
   HWY_DYNAMIC_DISPATCH(forward_pass)(shape, x, weight, bias, y);
 }
-void pooled_weight_gradient(const PooledShape& shape, const float* x, PooledGradient of_y, float* of_weight,
-                            float* of_bias) {
-  HWY_DYNAMIC_DISPATCH(weight_pass)(shape, x, of_y, of_weight, of_bias);
+void pooled_weight_gradient(const PooledShape& shape, const float* x, PooledGradient grad_y,
+                            float* grad_weight, float* grad_bias) {
+  HWY_DYNAMIC_DISPATCH(weight_pass)(shape, x, grad_y, grad_weight, grad_bias);
 }
-void pooled_input_gradient(const PooledShape& shape, const float* weight, PooledGradient of_y, float* of_x) {
-  HWY_DYNAMIC_DISPATCH(input_pass)(shape, weight, of_y, of_x);
+void pooled_input_gradient(const PooledShape& shape, const float* weight, PooledGradient grad_y,
+                           float* grad_x) {
+  HWY_DYNAMIC_DISPATCH(input_pass)(shape, weight, grad_y, grad_x);
 }
 
 }  // namespace gossamer

@@ -36,8 +36,9 @@ struct PooledGradient {
 
 void pooled_forward(const PooledShape& shape, const float* x, const float* weight, const float* bias,
                     PooledOutput y);
-void pooled_weight_gradient(const PooledShape& shape, const float* x, PooledGradient of_y, float* of_weight,
-                            float* of_bias);
-void pooled_input_gradient(const PooledShape& shape, const float* weight, PooledGradient of_y, float* of_x);
+void pooled_weight_gradient(const PooledShape& shape, const float* x, PooledGradient grad_y,
+                            float* grad_weight, float* grad_bias);
+void pooled_input_gradient(const PooledShape& shape, const float* weight, PooledGradient grad_y,
+                           float* grad_x);
 
 }  // namespace gossamer

@@ -32,11 +32,11 @@ struct DepthwiseNode : torch::autograd::Function<DepthwiseNode> {
   static variable_list backward(AutogradContext* context, const variable_list& gradients) {
     const variable_list saved = context->get_saved_variables();
     const at::Tensor &x = saved[0], &taps = saved[1];
-    const at::Tensor of_x = empty_channels_last(x.sizes()).zero_(), of_taps = at::zeros_like(taps);
+    const at::Tensor grad_x = empty_channels_last(x.sizes()).zero_(), grad_taps = at::zeros_like(taps);
     depthwise_backward(shape_of(x, context->saved_data["stride"].toInt()), x.data_ptr<float>(),
                        taps.data_ptr<float>(), channels_last(gradients[0]).data_ptr<float>(),
-                       of_x.data_ptr<float>(), of_taps.data_ptr<float>());
-    return {of_x, of_taps, at::Tensor()};
+                       grad_x.data_ptr<float>(), grad_taps.data_ptr<float>());
+    return {grad_x, grad_taps, at::Tensor()};
   }
 };
 
@@ -54,9 +54,9 @@ struct PointwiseNode : torch::autograd::Function<PointwiseNode> {
 
   static variable_list backward(AutogradContext* context, const variable_list& gradients) {
     const variable_list saved = context->get_saved_variables();
-    const at::Tensor &x = saved[0], &matrix = saved[1], of_y = channels_last(gradients[0]);
-    return {x.requires_grad() ? product(of_y, matrix) : at::Tensor(),
-            matrix.requires_grad() ? at::mm(pixel_rows(of_y).t(), pixel_rows(x)) : at::Tensor()};
+    const at::Tensor &x = saved[0], &matrix = saved[1], grad_y = channels_last(gradients[0]);
+    return {x.requires_grad() ? product(grad_y, matrix) : at::Tensor(),
+            matrix.requires_grad() ? at::mm(pixel_rows(grad_y).t(), pixel_rows(x)) : at::Tensor()};
   }
 };
 

@@ -35,9 +35,9 @@ struct TappedLinear : torch::autograd::Function<TappedLinear> {
     if (ctx->saved_data.empty()) return {at::Tensor(), delta, at::Tensor()};
     const at::Tensor weight = ctx->saved_data["weight"].toTensor();
     sizes.back() = weight.size(1);
-    const at::Tensor of_rows = at::empty({delta.size(0), sizes.back()}, at::kFloat);
-    multiply_into(of_rows, delta, weight);
-    return {of_rows.view(sizes), delta, at::Tensor()};
+    const at::Tensor grad_rows = at::empty({delta.size(0), sizes.back()}, at::kFloat);
+    multiply_into(grad_rows, delta, weight);
+    return {grad_rows.view(sizes), delta, at::Tensor()};
   }
 };
 
@@ -50,11 +50,11 @@ struct Sliding {
     return at::convolution(x, weight, {}, stride, padding, dilation, transposed, output_padding, groups);
   }
   at::Tensor gradient(const at::Tensor& delta, const at::Tensor& x, const at::Tensor& weight,
-                      bool of_weight) const {
+                      bool for_weight) const {
     const auto gradients =
         at::convolution_backward(delta, x, weight, c10::OptionalIntArrayRef{}, stride, padding, dilation,
-                                 transposed, output_padding, groups, {!of_weight, of_weight, false});
-    return of_weight ? std::get<1>(gradients) : std::get<0>(gradients);
+                                 transposed, output_padding, groups, {!for_weight, for_weight, false});
+    return for_weight ? std::get<1>(gradients) : std::get<0>(gradients);
   }
 };
 
@@ -81,11 +81,11 @@ struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
                           data["transposed"].toBool(),    data["groups"].toInt()};
     const at::Tensor &x = saved[0], weight = saved[1][0], delta = gradients[0].contiguous();
     const std::int64_t each = x.size(0) / saved[1].size(0);
-    const at::Tensor of_weights = at::empty(saved[1].sizes(), at::kFloat);
-    for (std::int64_t i = 0; i < of_weights.size(0); ++i)
-      of_weights[i].copy_(
+    const at::Tensor grad_weights = at::empty(saved[1].sizes(), at::kFloat);
+    for (std::int64_t i = 0; i < grad_weights.size(0); ++i)
+      grad_weights[i].copy_(
           sliding.gradient(delta.narrow(0, i * each, each), x.narrow(0, i * each, each), weight, true));
-    return {x.requires_grad() ? sliding.gradient(delta, x, weight, false) : at::Tensor(), of_weights,
+    return {x.requires_grad() ? sliding.gradient(delta, x, weight, false) : at::Tensor(), grad_weights,
             at::Tensor()};
   }
 };

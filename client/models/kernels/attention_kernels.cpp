@@ -133,24 +133,29 @@ void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLi
   multiply_matrices({head.queries, head.value_width, head.keys, {kept}, {head.value}, y});
 }
 
-void attend_back(const AttentionHead& head, MatrixLines<const float> of_y,
+void attend_back(const AttentionHead& head, MatrixLines<const float> grad_y,
                  const AttentionGradients& gradients) {
   FloatBuffer room, gradient(head.queries * head.keys);
   const MatrixLines<const float> kept{kept_weights(head, room), head.keys},
-      of_scores{gradient.data(), head.keys};
-  multiply_matrices({head.keys, head.value_width, head.queries, {kept, true}, {of_y}, gradients.of_value});
+      grad_scores{gradient.data(), head.keys};
   multiply_matrices(
-      {head.queries, head.keys, head.value_width, {of_y}, {head.value, true}, {gradient.data(), head.keys}});
+      {head.keys, head.value_width, head.queries, {kept, true}, {grad_y}, gradients.grad_value});
+  multiply_matrices({head.queries,
+                     head.keys,
+                     head.value_width,
+                     {grad_y},
+                     {head.value, true},
+                     {gradient.data(), head.keys}});
   HWY_DYNAMIC_DISPATCH(softmax_rows_back)
   (head.weights, kept.values, head.queries, head.keys, gradient.data());
   multiply_matrices(
-      {head.queries, head.width, head.keys, {of_scores}, {head.key}, gradients.of_query, 0, head.scale});
+      {head.queries, head.width, head.keys, {grad_scores}, {head.key}, gradients.grad_query, 0, head.scale});
   multiply_matrices({head.keys,
                      head.width,
                      head.queries,
-                     {of_scores, true},
+                     {grad_scores, true},
                      {head.query},
-                     gradients.of_key,
+                     gradients.grad_key,
                      0,
                      head.scale});
 }

@@ -30,9 +30,9 @@ struct AttentionHead {
 void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLines<float> y);
 
 struct AttentionGradients {
-  MatrixLines<float> of_query, of_key, of_value;
+  MatrixLines<float> grad_query, grad_key, grad_value;
 };
-void attend_back(const AttentionHead& head, MatrixLines<const float> of_y,
+void attend_back(const AttentionHead& head, MatrixLines<const float> grad_y,
                  const AttentionGradients& gradients);
 
 }  // namespace gossamer

@@ -78,14 +78,14 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
                               context->saved_data["p"].toDouble()};
     const AttentionCall call{saved[0], saved[1], saved[2], saved[3], context->saved_data["scale"].toDouble(),
                              dropout};
-    const at::Tensor of_y = with_dense_rows(gradients[0]), of_query = gradient_room(call.query);
-    const at::Tensor of_key = gradient_room(call.key), of_value = gradient_room(call.value);
+    const at::Tensor grad_y = with_dense_rows(gradients[0]), grad_query = gradient_room(call.query);
+    const at::Tensor grad_key = gradient_room(call.key), grad_value = gradient_room(call.value);
     for (std::int64_t i = 0; i < call.heads(); ++i) {
-      attend_back(call.head(i), lines_of_head<const float>(of_y, i),
-                  {lines_of_head<float>(of_query, i), lines_of_head<float>(of_key, i),
-                   lines_of_head<float>(of_value, i)});
+      attend_back(call.head(i), lines_of_head<const float>(grad_y, i),
+                  {lines_of_head<float>(grad_query, i), lines_of_head<float>(grad_key, i),
+                   lines_of_head<float>(grad_value, i)});
     }
-    return {of_query, of_key, of_value, at::Tensor(), at::Tensor()};
+    return {grad_query, grad_key, grad_value, at::Tensor(), at::Tensor()};
   }
 };
 

@@ -82,12 +82,13 @@ struct GroupNormNode : torch::autograd::Function<GroupNormNode> {
     const at::Tensor &x = saved[0], &y = saved[1], &means = saved[3], &inverses = saved[4];
     const GroupShape shape(x, context->saved_data["groups"].toInt());
     const float* const scales = saved[2].data_ptr<float>();
-    const at::Tensor of_y = channels_last(gradients[0]), of_x = empty_channels_last(x.sizes());
+    const at::Tensor grad_y = channels_last(gradients[0]), grad_x = empty_channels_last(x.sizes());
     const at::Tensor sums = at::empty_like(means), products = at::empty_like(means);
     const auto count = static_cast<float>(shape.pixels * shape.group);
-    std::vector<float> of_gradient(shape.channels), of_distance(shape.channels), constant(shape.channels);
+    std::vector<float> gradient_factor(shape.channels), distance_factor(shape.channels),
+        constant(shape.channels);
     for (std::size_t example = 0; example < shape.examples; ++example) {
-      const NormGradient gradient{shape.pixels, shape.image(of_y, example), shape.image(y, example),
+      const NormGradient gradient{shape.pixels, shape.image(grad_y, example), shape.image(y, example),
                                   shape.image(x, example), shape.row(means, example)};
       const std::span<float> sum = shape.row(sums, example), product = shape.row(products, example);
       sum_gradients(gradient, sum, product, nullptr);
@@ -96,14 +97,15 @@ struct GroupNormNode : torch::autograd::Function<GroupNormNode> {
         const float mean_sum = weighted_sum(scales + first, &sum[first], shape.group) / count;
         const float mean_product = weighted_sum(scales + first, &product[first], shape.group) / count;
         for (std::size_t i = first; i < first + shape.group; ++i) {
-          of_gradient[i] = scales[i] * inverse;
-          of_distance[i] = -mean_product * inverse * inverse * inverse;
+          gradient_factor[i] = scales[i] * inverse;
+          distance_factor[i] = -mean_product * inverse * inverse * inverse;
           constant[i] = -mean_sum * inverse;
         }
       }
-      norm_input_gradient(gradient, {of_gradient, of_distance, constant}, shape.image(of_x, example));
+      norm_input_gradient(gradient, {gradient_factor, distance_factor, constant},
+                          shape.image(grad_x, example));
     }
-    return {of_x, (products * inverses).sum(0), sums.sum(0), at::Tensor()};
+    return {grad_x, (products * inverses).sum(0), sums.sum(0), at::Tensor()};
   }
 };
 

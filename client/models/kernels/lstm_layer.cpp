@@ -54,39 +54,39 @@ struct LstmRecurrence : torch::autograd::Function<LstmRecurrence> {
                      &gates = saved[3], &cells = saved[4], &squashed = saved[5], &hidden = saved[6];
     const std::int64_t steps = gates.size(0), n = gates.size(1), width = of_hidden.size(1);
     const auto w = static_cast<std::size_t>(width), count = static_cast<std::size_t>(n);
-    const at::Tensor of_outputs = gradients[0].contiguous();
+    const at::Tensor grad_outputs = gradients[0].contiguous();
     const at::Tensor cell_gradient = gradients[1].clone(at::MemoryFormat::Contiguous);
     const at::Tensor hidden_gradient = at::empty({n, width}, at::kFloat);
     const at::Tensor sums = at::empty(gates.sizes(), at::kFloat);
     PackedMatrix recurrent;
     recurrent.pack(of_hidden.data_ptr<float>(), 4 * w, w, false);
-    float* const of_hidden_now = hidden_gradient.data_ptr<float>();
+    float* const grad_hidden = hidden_gradient.data_ptr<float>();
     for (auto step = static_cast<std::size_t>(steps); step-- > 0;) {
       const std::size_t at = step * count * w;
-      std::copy_n(of_outputs.data_ptr<float>() + at, count * w, of_hidden_now);
-      float* const of_sums = sums.data_ptr<float>() + 4 * at;
+      std::copy_n(grad_outputs.data_ptr<float>() + at, count * w, grad_hidden);
+      float* const grad_sums = sums.data_ptr<float>() + 4 * at;
       if (step + 1 < static_cast<std::size_t>(steps))
-        recurrent.add_product(of_sums + 4 * count * w, count, of_hidden_now);
+        recurrent.add_product(grad_sums + 4 * count * w, count, grad_hidden);
       lstm_backward({count, w, gates.data_ptr<float>() + 4 * at,
                      step > 0 ? cells.data_ptr<float>() + at - count * w : first_cell.data_ptr<float>(),
-                     squashed.data_ptr<float>() + at, of_hidden_now, cell_gradient.data_ptr<float>(),
-                     of_sums});
+                     squashed.data_ptr<float>() + at, grad_hidden, cell_gradient.data_ptr<float>(),
+                     grad_sums});
     }
-    at::Tensor of_weight, of_start;
+    at::Tensor grad_weight, grad_start;
     if (of_hidden.requires_grad()) {
-      of_weight =
+      grad_weight =
           steps > 1 ? at::empty(of_hidden.sizes(), at::kFloat) : at::zeros(of_hidden.sizes(), at::kFloat);
       if (steps > 1) {
-        multiply_into(of_weight, sums.narrow(0, 1, steps - 1).flatten(0, 1).t(),
+        multiply_into(grad_weight, sums.narrow(0, 1, steps - 1).flatten(0, 1).t(),
                       hidden.narrow(0, 0, steps - 1).flatten(0, 1));
       }
-      if (!ctx->saved_data["from_zero"].toBool()) multiply_into(of_weight, sums[0].t(), first_hidden, 1);
+      if (!ctx->saved_data["from_zero"].toBool()) multiply_into(grad_weight, sums[0].t(), first_hidden, 1);
     }
     if (first_hidden.requires_grad()) {
-      of_start = at::zeros({n, width}, at::kFloat);
-      recurrent.add_product(sums.data_ptr<float>(), count, of_start.data_ptr<float>());
+      grad_start = at::zeros({n, width}, at::kFloat);
+      recurrent.add_product(sums.data_ptr<float>(), count, grad_start.data_ptr<float>());
     }
-    return {sums, of_weight, of_start, cell_gradient};
+    return {sums, grad_weight, grad_start, cell_gradient};
   }
 };
 

@@ -65,19 +65,19 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
   static torch::autograd::variable_list backward(torch::autograd::AutogradContext* context,
                                                  const torch::autograd::variable_list& gradients) {
     const torch::autograd::variable_list saved = context->get_saved_variables();
-    const at::Tensor &x_rows = saved[0], &weight = saved[1], of_y = last_axis_rows(gradients[0]);
-    at::Tensor of_x, of_weight;
+    const at::Tensor &x_rows = saved[0], &weight = saved[1], grad_y = last_axis_rows(gradients[0]);
+    at::Tensor grad_x, grad_weight;
     if (weight.defined()) {
       std::vector<std::int64_t> sizes = gradients[0].sizes().vec();
       sizes.back() = weight.size(1);
-      of_x = at::empty(sizes, at::kFloat);
-      multiply_into(last_axis_rows(of_x), of_y, weight);
+      grad_x = at::empty(sizes, at::kFloat);
+      multiply_into(last_axis_rows(grad_x), grad_y, weight);
     }
     if (x_rows.defined()) {
-      of_weight = at::empty({of_y.size(1), x_rows.size(1)}, at::kFloat);
-      multiply_into(of_weight, of_y.t(), x_rows);
+      grad_weight = at::empty({grad_y.size(1), x_rows.size(1)}, at::kFloat);
+      multiply_into(grad_weight, grad_y.t(), x_rows);
     }
-    return {of_x, of_weight, context->saved_data["bias"].toBool() ? of_y.sum(0) : at::Tensor()};
+    return {grad_x, grad_weight, context->saved_data["bias"].toBool() ? grad_y.sum(0) : at::Tensor()};
   }
 };
 

@@ -56,20 +56,22 @@ struct TapNode : torch::autograd::Function<TapNode> {
                                                  const torch::autograd::variable_list& gradients) {
     const torch::autograd::variable_list saved = context->get_saved_variables();
     const at::Tensor &x = saved[0], &weight = saved[1], &arranged = saved[2],
-                     of_y = channels_last(gradients[0]);
+                     grad_y = channels_last(gradients[0]);
     const auto list = [&](const char* name) { return context->saved_data[name].toIntVector(); };
     const TapShape shape = tap_shape(x, weight, list("stride"), list("padding"), list("dilation")).value();
-    at::Tensor of_x, of_weight;
+    at::Tensor grad_x, grad_weight;
     if (arranged.defined()) {
-      of_x = empty_channels_last(x.sizes());
-      convolve_taps_back(shape, of_y.data_ptr<float>(), arranged.data_ptr<float>(), of_x.data_ptr<float>());
+      grad_x = empty_channels_last(x.sizes());
+      convolve_taps_back(shape, grad_y.data_ptr<float>(), arranged.data_ptr<float>(),
+                         grad_x.data_ptr<float>());
     }
     if (weight.requires_grad()) {
-      of_weight = at::empty(weight.sizes(), at::kFloat);
-      tap_weight_gradient(shape, x.data_ptr<float>(), of_y.data_ptr<float>(), of_weight.data_ptr<float>());
+      grad_weight = at::empty(weight.sizes(), at::kFloat);
+      tap_weight_gradient(shape, x.data_ptr<float>(), grad_y.data_ptr<float>(),
+                          grad_weight.data_ptr<float>());
     }
-    return {of_x, of_weight, context->saved_data["bias"].toBool() ? pixel_rows(of_y).sum(0) : at::Tensor(),
-            at::Tensor()};
+    return {grad_x, grad_weight,
+            context->saved_data["bias"].toBool() ? pixel_rows(grad_y).sum(0) : at::Tensor(), at::Tensor()};
   }
 };
 

@@ -235,35 +235,35 @@ void convolve_taps(const TapShape& shape, const float* x, const float* arranged,
   }
 }
 
-void convolve_taps_back(const TapShape& shape, const float* of_y, const float* arranged, float* of_x) {
+void convolve_taps_back(const TapShape& shape, const float* grad_y, const float* arranged, float* grad_x) {
   const std::size_t length = arranged_size(shape) / shape.out;
-  std::fill_n(of_x, shape.examples * input_pixels(shape) * shape.in, 0.0F);
+  std::fill_n(grad_x, shape.examples * input_pixels(shape) * shape.in, 0.0F);
   if (uses_patches(shape)) {
     for (PatchRows patches(shape); patches.next();) {
-      const ProductFactor outputs{{of_y + patches.first() * shape.out, shape.out}};
+      const ProductFactor outputs{{grad_y + patches.first() * shape.out, shape.out}};
       multiply_matrices({patches.rows(), length, shape.out, outputs, {{arranged, length}}, patches.room()});
-      patches.add_to(of_x);
+      patches.add_to(grad_x);
     }
     return;
   }
   const std::vector<TapPixels> taps = tap_pixels(shape);
   for (const ExampleGroup& group : example_groups(shape)) {
     for (const TapPixels& tap : taps) {
-      const ProductFactor outputs{{of_y + group.y, shape.out, tap.outputs.data()}};
+      const ProductFactor outputs{{grad_y + group.y, shape.out, tap.outputs.data()}};
       const ProductFactor weight{{arranged + tap.weight, length}};
-      const MatrixLines<float> inputs{of_x + group.x, shape.in, tap.inputs.data()};
+      const MatrixLines<float> inputs{grad_x + group.x, shape.in, tap.inputs.data()};
       multiply_matrices({group.examples * tap.per_example, shape.in, shape.out, outputs, weight, inputs, 1});
     }
   }
 }
 
-void tap_weight_gradient(const TapShape& shape, const float* x, const float* of_y, float* of_weight) {
+void tap_weight_gradient(const TapShape& shape, const float* x, const float* grad_y, float* grad_weight) {
   FloatBuffer sums(arranged_size(shape));
   const std::size_t length = sums.size() / shape.out;
   float keep = 0;
   if (uses_patches(shape)) {
     for (PatchRows patches(shape); patches.next(); keep = 1) {
-      const ProductFactor outputs{{of_y + patches.first() * shape.out, shape.out}, true};
+      const ProductFactor outputs{{grad_y + patches.first() * shape.out, shape.out}, true};
       multiply_matrices({shape.out,
                          length,
                          patches.rows(),
@@ -276,7 +276,7 @@ void tap_weight_gradient(const TapShape& shape, const float* x, const float* of_
     const std::vector<TapPixels> taps = tap_pixels(shape);
     for (const ExampleGroup& group : example_groups(shape)) {
       for (const TapPixels& tap : taps) {
-        const ProductFactor outputs{{of_y + group.y, shape.out, tap.outputs.data()}, true};
+        const ProductFactor outputs{{grad_y + group.y, shape.out, tap.outputs.data()}, true};
         const ProductFactor inputs{{x + group.x, shape.in, tap.inputs.data()}};
         const MatrixLines<float> weight{sums.data() + tap.weight, length};
         multiply_matrices(
@@ -285,7 +285,7 @@ void tap_weight_gradient(const TapShape& shape, const float* x, const float* of_
       keep = 1;
     }
   }
-  restore_weight(shape, sums.data(), of_weight);
+  restore_weight(shape, sums.data(), grad_weight);
 }
 
 }  // namespace gossamer

@@ -28,7 +28,7 @@ void arrange_weight(const TapShape& shape, const float* weight, float* arranged)
 // `bias` is null or [out].
 void convolve_taps(const TapShape& shape, const float* x, const float* arranged, const float* bias, float* y);
 // From the gradient of y, those of x and of the weight, the latter in the weight's own order.
-void convolve_taps_back(const TapShape& shape, const float* of_y, const float* arranged, float* of_x);
-void tap_weight_gradient(const TapShape& shape, const float* x, const float* of_y, float* of_weight);
+void convolve_taps_back(const TapShape& shape, const float* grad_y, const float* arranged, float* grad_x);
+void tap_weight_gradient(const TapShape& shape, const float* x, const float* grad_y, float* grad_weight);
 
 }  // namespace gossamer

@@ -73,15 +73,15 @@ class AutogradStage final : public ModelStage {
     return loss.item<float>();
   }
 
-  std::span<const float> backward(std::uint64_t id, std::span<const float> of_output) override {
+  std::span<const float> backward(std::uint64_t id, std::span<const float> grad_output) override {
     const Pass pass = std::move(pass_of(id));
     passes_.erase(id);
     const at::Tensor& root = pass.loss.defined() ? pass.loss : pass.output;
-    const at::Tensor of_root = pass.loss.defined() ? at::Tensor() : copied_as(of_output, root.sizes());
+    const at::Tensor grad_root = pass.loss.defined() ? at::Tensor() : copied_as(grad_output, root.sizes());
     gradient();
     if (root.requires_grad()) {
       const StashedPass stashed(values(), pass.weights.get());
-      root.backward(of_root);
+      root.backward(grad_root);
     }
     if (shape_.is_first) return {};
     return hand_out(pass.input.grad().defined() ? pass.input.grad() : at::zeros_like(pass.input));

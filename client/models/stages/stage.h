@@ -60,9 +60,9 @@ class ModelStage {
   // Last stage, after forward(): returns the mean loss of the micro-batch. backward() differentiates
   // `share` times this loss.
   virtual float loss(std::uint64_t id, std::span<const std::int64_t> labels, float share) = 0;
-  // Adds to gradient() and forgets the micro-batch. `of_output` is empty after loss(). Returns the gradient
+  // Adds to gradient() and forgets the micro-batch. `grad_output` is empty after loss(). Returns the gradient
   // of the input, valid until the next call of this stage; empty at the first stage.
-  virtual std::span<const float> backward(std::uint64_t id, std::span<const float> of_output) = 0;
+  virtual std::span<const float> backward(std::uint64_t id, std::span<const float> grad_output) = 0;
   // Forgets all micro-batches in flight.
   virtual void abandon() = 0;
 

@@ -93,11 +93,6 @@ ModelOutline outline_model(const Options& options, const ExampleShape& shape) {
   return make_block_source(options, shape)->outline();
 }
 
-std::unique_ptr<Model> make_blocks_model(const Options& options, const ExampleShape& shape,
-                                         BlockRange blocks) {
-  return make_initial(*make_block_source(options, shape), options, blocks);
-}
-
 std::unique_ptr<ModelStage> make_stage(const Options& options, const ExampleShape& shape, BlockRange blocks) {
   const std::unique_ptr<BlockSource> source = make_block_source(options, shape);
   return make_stage(make_initial(*source, options, blocks), shape_of_stage(source->outline(), blocks));

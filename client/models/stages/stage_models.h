@@ -15,9 +15,7 @@ class Model;
 // cannot read the examples or is no sequence of modules.
 ModelOutline outline_model(const Options& options, const ExampleShape& shape);
 
-// These blocks as a model whose forward() leads from their input to their output. Reads model.initial.
-std::unique_ptr<Model> make_blocks_model(const Options& options, const ExampleShape& shape,
-                                         BlockRange blocks);
+// These blocks as a stage. Reads model.initial.
 std::unique_ptr<ModelStage> make_stage(const Options& options, const ExampleShape& shape, BlockRange blocks);
 // A stage over any model, such as the NetworkModel of an early exit.
 std::unique_ptr<ModelStage> make_stage(std::unique_ptr<Model> model, StageShape shape);

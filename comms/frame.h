@@ -58,12 +58,12 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
   // Across a cut of the model:
   activation = 29,  // device <-> edge: the values at the cut
   gradient = 30,    // their gradient
-  stage = 31,       // within a pipeline, and between it and its leader (pipeline/messages.h)
+  stage = 31,       // a tensor within a pipeline, or between it and its leader (pipeline/messages.h)
 
   // Each carries the control messages of one protocol (control_message.h):
   membership = 32,  // between elastic peers and their leader
   copies = 33,      // between shard 0 and the replicas of a shard
-  pipeline = 34,    // between a pipeline's stages and its server
+  pipeline = 34,    // between a pipeline's stages and its leader
 };
 inline constexpr FrameType kLastFrameType = FrameType::pipeline;
 

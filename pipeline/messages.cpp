@@ -4,13 +4,15 @@
 #include <cmath>
 #include <utility>
 
-#include "comms/codec.h"
+#include "comms/control_message.h"
 #include "core/error.h"
 
 namespace gossamer {
 namespace {
 
 constexpr unsigned kSubjectBits = 8;
+constexpr std::size_t kMostControlBytes = 128 + StageReport::kMostSpans * sizeof(WorkSpan);
+static_assert(std::variant_size_v<StageControl> == static_cast<std::size_t>(Subject::report) + 1);
 
 bool is_duration(Seconds seconds) { return std::isfinite(seconds) && seconds >= 0; }
 
@@ -21,7 +23,28 @@ bool is_valid_span(const WorkSpan& span) {
 
 }  // namespace
 
+bool StageReport::is_valid() const {
+  return is_duration(totals.busy) && is_duration(totals.end) && spans.size() <= kMostSpans &&
+         std::ranges::all_of(spans, is_valid_span) && std::isfinite(weight) && weight >= 0 &&
+         std::isfinite(train_loss) && samples >= 0;
+}
+
+std::size_t StageMessage::counted_bytes() const {
+  if (const auto* const report = std::get_if<StageReport>(&control))
+    return kFrameHeaderBytes + sizeof report->totals + report->spans.size() * sizeof(WorkSpan);
+  return kFrameHeaderBytes + (subject == Subject::set_up ? sizeof(BlockRange) : content.payload.size());
+}
+
+StageMessage control_message(StageControl control, Round round) {
+  return {.subject = static_cast<Subject>(control.index()), .round = round, .control = std::move(control)};
+}
+
 Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message) {
+  if (message.is_control()) {
+    Frame frame = encode_control(FrameType::pipeline, run_id, message.from, message.control);
+    frame.header.round = message.round;
+    return frame;
+  }
   return make_frame({.type = FrameType::stage,
                      .run_id = run_id,
                      .round = message.round,
@@ -29,59 +52,45 @@ Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message) {
                      .sequence = static_cast<std::uint64_t>(message.index) << kSubjectBits |
                                  static_cast<std::uint64_t>(message.subject),
                      .weight = message.weight,
-                     .train_loss = message.loss,
-                     .samples = message.count,
+                     .samples = message.samples,
                      .elements = message.content.elements},
                     message.content.payload);
 }
 
 Result<StageMessage> decode_stage_message(Frame frame) {
   const FrameHeader& header = frame.header;
-  if (header.type != FrameType::stage) return unexpected(header.type);
+  if (header.type != FrameType::stage) {
+    auto control = decode_control<StageControl>(frame, FrameType::pipeline, kMostControlBytes);
+    if (!control) return control.fault();
+    StageMessage message = control_message(std::move(control).value(), header.round);
+    message.from = header.client;
+    return message;
+  }
   const std::uint64_t subject = header.sequence & ((1U << kSubjectBits) - 1);
-  if (subject >= kSubjects) return malformed("unknown subject " + std::to_string(subject));
+  if (subject < std::variant_size_v<StageControl> || subject >= kSubjects)
+    return malformed("unknown subject " + std::to_string(subject));
   return StageMessage{.subject = static_cast<Subject>(subject),
                       .from = header.client,
                       .round = header.round,
                       .index = static_cast<std::int64_t>(header.sequence >> kSubjectBits),
-                      .count = header.samples,
+                      .samples = header.samples,
                       .weight = header.weight,
-                      .loss = header.train_loss,
                       .content = {header.elements, std::move(frame.payload)}};
 }
 
 bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to) {
   const Subject subject = message.subject;
   const Node from = message.from;
+  const bool is_answer =
+      subject == Subject::ready || subject == Subject::report || subject == Subject::update;
   if (to == plan.leader())
-    return subject >= Subject::ready && subject <= Subject::report && from >= 0 && from < plan.nodes();
-  if (subject < Subject::predict || (subject == Subject::predict && plan.is_first(to)))
-    return from == plan.leader();
+    return (is_answer || subject == Subject::floats) && from >= 0 && from < plan.nodes();
+  if (subject == Subject::tokens || subject == Subject::features)
+    return plan.is_first(to) ? from == plan.leader() : subject == Subject::features && from == to - 1;
   if (subject == Subject::gradient) return !plan.is_last(to) && from == to + 1;
   if (subject == Subject::segment) return plan.has_ring() && from == plan.ring_previous(to);
-  return (subject == Subject::predict || subject >= Subject::batches) && !plan.is_first(to) && from == to - 1;
-}
-
-Compressed encode_stage_report(const StageReport& report) {
-  const auto totals = std::as_bytes(std::span(&report.totals, 1));
-  const auto spans = std::as_bytes(std::span(report.spans));
-  ByteBuffer bytes(totals.size() + spans.size());
-  std::ranges::copy(spans, std::ranges::copy(totals, bytes.begin()).out);
-  return {0, SharedBytes::of(std::move(bytes))};
-}
-
-Result<StageReport> decode_stage_report(const Compressed& content) {
-  StageReport report;
-  const std::span<const std::byte> bytes = content.payload.bytes;
-  constexpr std::size_t kHead = sizeof report.totals;
-  if (bytes.size() < kHead || bytes.size() > kHead + StageReport::kMostSpans * sizeof(WorkSpan) ||
-      !unpack_all({0, {nullptr, bytes.subspan(kHead)}}, report.spans))
-    return malformed("a report of " + std::to_string(bytes.size()) + " bytes");
-  std::memcpy(static_cast<void*>(&report.totals), bytes.data(), kHead);
-  if (!is_duration(report.totals.busy) || !is_duration(report.totals.end) ||
-      !std::ranges::all_of(report.spans, is_valid_span))
-    return malformed("a report with invalid times");
-  return report;
+  if (subject >= Subject::batches) return !plan.is_first(to) && from == to - 1;
+  return !is_answer && from == plan.leader();
 }
 
 void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason) {

@@ -4,29 +4,108 @@
 #include <cstring>
 #include <span>
 #include <type_traits>
+#include <variant>
 #include <vector>
 
 #include "comms/frame.h"
 #include "core/update.h"
 #include "pipeline/plan.h"
 
-// The frames of FrameType::stage (docs/internals/wire_format.md). `client` is the sender's node.
+// The messages of a run of pipelines (docs/internals/wire_format.md). A frame's `client` is the sender's
+// node.
 namespace gossamer {
 
+// A stage's vectors. The state is the optimizer's and the residual, if they outlast a round.
+enum class StageVector : std::uint8_t { values, state };
+// The most floats of one CopyFloats.
+inline constexpr std::size_t kChunkFloats = std::size_t{1} << 20U;
+
+struct SetUpStage {
+  BlockRange blocks{};
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(blocks.first, blocks.end);
+  }
+};
+
+struct CopyFloats {
+  bool to_stage = false;  // then the floats precede it
+  StageVector vector{};
+  std::uint64_t offset = 0, size = 0;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(to_stage, vector, offset, size);
+  }
+};
+
+// A server's weights precede it.
+struct TrainStage {
+  std::int64_t steps = 0;  // 0: as configured
+  Round rate_round = 0;    // selects the learning rate
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(steps, rate_round);
+  }
+};
+
+// Answers SetUpStage, and CopyFloats to the stage.
+struct StageReady {
+  std::uint64_t state_floats = 0;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(state_floats);
+  }
+};
+
+// One step on a stage's time line, in seconds since its round began.
+struct WorkSpan {
+  std::int32_t kind;  // StageStep::Kind
+  std::int32_t micro_batch;
+  Seconds begin, end;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(kind, micro_batch, begin, end);
+  }
+};
+
+// Answers TrainStage.
+struct StageReport {
+  static constexpr std::size_t kMostSpans = 512;
+
+  struct Totals {
+    std::uint64_t bytes_up = 0, bytes_down = 0;  // sent to other stages
+    Seconds busy = 0, end = 0;
+    double peak_rss_mb = 0;
+  };
+  Totals totals{};
+  std::vector<WorkSpan> spans{};      // the first ones of the round
+  double weight = 0, train_loss = 0;  // as in UpdateInfo; only the last stage knows the loss
+  std::int64_t samples = 0;
+
+  bool is_valid() const;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(totals.bytes_up, totals.bytes_down, totals.busy, totals.end, totals.peak_rss_mb, spans, weight,
+            train_loss, samples);
+  }
+};
+
+using StageControl = std::variant<SetUpStage, CopyFloats, TrainStage, StageReady, StageReport>;
+
 enum class Subject : std::uint8_t {
-  // Leader to stage:
-  set_up,   // payload: the first block and the end of its stage
-  put,      // payload: floats of the vector `index`, from float `count` on
-  get,      // `elements` floats of the vector `index`, from float `count` on
-  train,    // `count` steps, at the rate of round `index`; payload: its weights, if there is a server
-  predict,  // to the first stage, and on from there; payload: `count` examples, tokens if `index` is 1
-  // Stage to leader:
-  ready,   // answers set_up and put; `elements`: the floats of its state
-  floats,  // answers get, and predict at the last stage
-  update,  // payload: the compressed change of its weights, for a server
-  report,  // its round is over; payload: a StageReport
-  // Between stages:
-  batches,     // payload: the sizes of the round's batches; `weight`: the pipeline's examples
+  // Control messages, in the order of StageControl:
+  set_up,
+  copy,
+  train,
+  ready,
+  report,
+  // Tensors:
+  weights,     // from a server
+  update,      // to it: their compressed change
+  tokens,      // to the first stage, for a prediction
+  features,    // likewise, and on from there
+  floats,      // for CopyFloats in either direction, or the last stage's prediction
+  batches,     // the sizes of the round's batches; `weight`: the pipeline's examples
   labels,      // for micro-batch `index`
   activation,  // for micro-batch `index`
   gradient,    // for that activation
@@ -34,27 +113,28 @@ enum class Subject : std::uint8_t {
 };
 inline constexpr std::size_t kSubjects = static_cast<std::size_t>(Subject::segment) + 1;
 
-// The vectors of put and get. The state is the optimizer's and the residual, if they outlast a round.
-enum class StageVector : std::uint8_t { values, state };
-// The most floats of one put or get.
-inline constexpr std::size_t kChunkFloats = std::size_t{1} << 20U;
-
 struct StageMessage {
   Subject subject{};
   Node from = 0;
   Round round = 0;
+  StageControl control{};
+  // For a tensor:
   std::int64_t index = 0;
-  std::int64_t count = 0;
+  std::int64_t samples = 0;  // in a prediction
   double weight = 0;
-  double loss = 0;
   Compressed content{};
   // In virtual time; these two do not travel.
   Seconds sent = 0, arrives = 0;
 
-  std::size_t wire_bytes() const noexcept { return kFrameHeaderBytes + content.payload.size(); }
+  bool is_control() const noexcept { return subject <= Subject::report; }
+  // A tensor's whole frame. A control message counts its header and any blocks, totals and spans.
+  std::size_t counted_bytes() const;
 };
+StageMessage control_message(StageControl control, Round round = 0);
 
+inline bool is_stage_frame(FrameType type) { return type == FrameType::stage || type == FrameType::pipeline; }
 Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message);
+// The receiver checks the values in a control message.
 Result<StageMessage> decode_stage_message(Frame frame);
 // Returns whether `to` takes this subject from this sender.
 bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to);
@@ -78,27 +158,6 @@ bool unpack_all(const Compressed& content, std::vector<T>& values) {
   values.resize(content.payload.size() / sizeof(T));
   return unpack(content, std::span(values));
 }
-
-// One step on a stage's time line, in seconds since its round began.
-struct WorkSpan {
-  std::int32_t kind;  // StageStep::Kind
-  std::int32_t micro_batch;
-  Seconds begin, end;
-};
-
-struct StageReport {
-  static constexpr std::size_t kMostSpans = 512;
-
-  struct Totals {
-    std::uint64_t bytes_up = 0, bytes_down = 0;  // sent to other stages
-    Seconds busy = 0, end = 0;
-    double peak_rss_mb = 0;
-  };
-  Totals totals{};
-  std::vector<WorkSpan> spans{};  // the first ones of the round
-};
-Compressed encode_stage_report(const StageReport& report);
-Result<StageReport> decode_stage_report(const Compressed& content);
 
 // Throws RunError: the run cannot go on without any of its stages.
 [[noreturn]] void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason);

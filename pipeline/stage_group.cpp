@@ -1,7 +1,6 @@
 #include "pipeline/stage_group.h"
 
 #include <algorithm>
-#include <array>
 #include <stdexcept>
 #include <tuple>
 #include <utility>
@@ -34,22 +33,24 @@ void StageGroup::set_up(std::vector<BlockRange> stages) {
     std::string names = model_.blocks[blocks.first].name;
     if (blocks.end - blocks.first > 1) names.append(" to ").append(model_.blocks[blocks.end - 1].name);
     timeline_.rows.push_back({plan_.name_of(node), std::move(names), layout_of(plan_.stage_of(node)).size()});
-    const std::array<std::uint64_t, 2> bounds{blocks.first, blocks.end};
-    command(node, {.subject = Subject::set_up, .content = pack<std::uint64_t>(bounds)});
+    control_bytes_ += send(node, control_message(SetUpStage{blocks}));
   }
   for (Node node = 0; node < plan_.nodes(); ++node) {
     constexpr std::size_t kMostVectors = 8;
     const StageMessage ready = answer(node, Subject::ready);
-    if (ready.content.elements > kMostVectors * (layout_of(plan_.stage_of(node)).size() + kChunkFloats))
+    const std::uint64_t floats = std::get<StageReady>(ready.control).state_floats;
+    if (floats > kMostVectors * (layout_of(plan_.stage_of(node)).size() + kChunkFloats))
       reject(plan_, ready, "a state that is far larger than its weights");
-    state_floats_.push_back(ready.content.elements);
+    state_floats_.push_back(floats);
   }
 }
 
-void StageGroup::command(Node to, StageMessage message) {
+std::uint64_t StageGroup::send(Node to, StageMessage message, Seconds since) {
+  const std::uint64_t bytes = message.counted_bytes();
   message.from = plan_.leader();
-  if (message.subject != Subject::train || !plan_.has_server) control_bytes_ += message.wire_bytes();
+  message.sent = since;
   router_.send(to, std::move(message));
+  return bytes;
 }
 
 StageMessage StageGroup::answer(Node from, Subject subject) {
@@ -59,7 +60,7 @@ StageMessage StageGroup::answer(Node from, Subject subject) {
       if (messages[seen].from != from || messages[seen].subject != subject) continue;
       StageMessage message = std::move(messages[seen]);
       messages.erase(messages.begin() + static_cast<std::ptrdiff_t>(seen));
-      control_bytes_ += message.wire_bytes();
+      control_bytes_ += message.counted_bytes();
       return message;
     }
     if (!router_.turn()) throw std::logic_error("pipeline: a command has no answer");
@@ -73,21 +74,18 @@ std::uint64_t StageGroup::train(ClientId pipeline, Round round, const WorkTerms&
   Work& work = entry->second;
   work.outcome.info = {pipeline, round, static_cast<std::uint64_t>(round)};
   work.outcome.updates.resize(weights.size());
+  const TrainStage command{terms.steps, terms.model_round > 0 ? terms.model_round : round};
   std::uint64_t bytes = 0;
   for (std::int64_t stage = 0; stage < plan_.stages; ++stage) {
     const Node node = plan_.node(pipeline, stage);
-    StageMessage message{.subject = Subject::train,
-                         .round = round,
-                         .index = terms.model_round > 0 ? terms.model_round : round,
-                         .count = terms.steps,
-                         .sent = since};
     work.awaited.emplace(node, Subject::report);
     if (plan_.has_server) {
-      message.content = weights[static_cast<std::size_t>(stage)];
-      bytes += message.wire_bytes();
+      const Compressed& content = weights[static_cast<std::size_t>(stage)];
+      bytes += send(node, {.subject = Subject::weights, .round = round, .content = content}, since);
       work.awaited.emplace(node, Subject::update);
     }
-    command(node, std::move(message));
+    const std::uint64_t command_bytes = send(node, control_message(command, round), since);
+    if (!plan_.has_server) control_bytes_ += command_bytes;
   }
   return bytes;
 }
@@ -119,7 +117,7 @@ std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool
     if (message->subject == Subject::report) {
       note_report(*message, outcome);
     } else {
-      outcome.bytes_up += message->wire_bytes();
+      outcome.bytes_up += message->counted_bytes();
       outcome.updates[static_cast<std::size_t>(plan_.stage_of(message->from))] = message->content;
     }
     if (!work->second.awaited.empty()) continue;
@@ -130,16 +128,16 @@ std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool
 }
 
 void StageGroup::note_report(const StageMessage& message, PipelineOutcome& outcome) {
-  auto report = decode_stage_report(message.content);
-  if (!report) reject(plan_, message, report.fault().reason);
-  control_bytes_ += message.wire_bytes();
-  outcome.bytes_up += report.value().totals.bytes_up;
-  outcome.bytes_down += report.value().totals.bytes_down;
-  timeline_.rows[static_cast<std::size_t>(message.from)].report = std::move(report).value();
+  const auto& report = std::get<StageReport>(message.control);
+  if (!report.is_valid()) reject(plan_, message, "a report with invalid times or counts");
+  control_bytes_ += message.counted_bytes();
+  outcome.bytes_up += report.totals.bytes_up;
+  outcome.bytes_down += report.totals.bytes_down;
+  timeline_.rows[static_cast<std::size_t>(message.from)].report = report;
   if (!plan_.is_last(message.from)) return;
-  outcome.info.weight = message.weight;
-  outcome.info.samples = message.count;
-  outcome.info.train_loss = message.loss;
+  outcome.info.weight = report.weight;
+  outcome.info.samples = report.samples;
+  outcome.info.train_loss = report.train_loss;
 }
 
 void StageGroup::settle_idle_shares(ClientId pipeline) {
@@ -153,10 +151,9 @@ void StageGroup::settle_idle_shares(ClientId pipeline) {
 
 FloatBuffer StageGroup::predict(const StageInput& input) {
   const bool has_tokens = !input.tokens.empty();
-  command(0, {.subject = Subject::predict,
-              .index = has_tokens ? 1 : 0,
-              .count = input.examples,
-              .content = has_tokens ? pack(input.tokens) : pack(input.floats)});
+  control_bytes_ += send(0, {.subject = has_tokens ? Subject::tokens : Subject::features,
+                             .samples = input.examples,
+                             .content = has_tokens ? pack(input.tokens) : pack(input.floats)});
   const StageMessage message = answer(plan_.stages - 1, Subject::floats);
   FloatBuffer logits(static_cast<std::size_t>(input.examples) * floats_in(model_.blocks.back().output));
   if (!unpack(message.content, std::span(logits))) reject(plan_, message, "logits of another size");
@@ -164,23 +161,18 @@ FloatBuffer StageGroup::predict(const StageInput& input) {
 }
 
 void StageGroup::get(Node node, StageVector vector, std::size_t offset, std::span<float> into) {
-  command(node, {.subject = Subject::get,
-                 .index = static_cast<std::int64_t>(vector),
-                 .count = static_cast<std::int64_t>(offset),
-                 .content = {into.size(), {}}});
+  control_bytes_ += send(node, control_message(CopyFloats{false, vector, offset, into.size()}));
   const StageMessage message = answer(node, Subject::floats);
   if (!unpack(message.content, into)) reject(plan_, message, "another number of floats");
 }
 
 // Weights go to this stage of all pipelines.
 void StageGroup::put(Node node, StageVector vector, std::size_t offset, std::span<const float> values) {
-  const StageMessage message{.subject = Subject::put,
-                             .index = static_cast<std::int64_t>(vector),
-                             .count = static_cast<std::int64_t>(offset),
-                             .content = pack(values)};
+  const StageMessage floats{.subject = Subject::floats, .content = pack(values)};
   const Node end = vector == StageVector::values ? plan_.nodes() : node + 1;
   for (; node < end; node += plan_.stages) {
-    command(node, message);
+    control_bytes_ += send(node, floats);
+    send(node, control_message(CopyFloats{true, vector, offset, values.size()}));
     answer(node, Subject::ready);
   }
 }

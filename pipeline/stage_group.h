@@ -81,7 +81,8 @@ class StageGroup {
     std::size_t offset, size;
   };
 
-  void command(Node to, StageMessage message);
+  // Returns its counted bytes. A command that follows its tensor is not counted as a frame of its own.
+  std::uint64_t send(Node to, StageMessage message, Seconds since = 0);
   StageMessage answer(Node from, Subject subject);
   void get(Node node, StageVector vector, std::size_t offset, std::span<float> into);
   void put(Node node, StageVector vector, std::size_t offset, std::span<const float> values);

@@ -22,7 +22,7 @@ class StageInbox {
   bool has(Subject subject) const { return !queue_of(subject).empty(); }
   // The oldest message of that subject, which has() one.
   StageMessage take(Subject subject);
-  // The oldest message of the leader, or a prediction.
+  // The oldest control message or input of a prediction.
   std::optional<StageMessage> take_command();
   // Sets `from` and `sent`.
   void send(Node to, StageMessage message);
@@ -36,7 +36,9 @@ class StageInbox {
  private:
   // Commands keep their order, so they share a queue.
   static std::size_t place_of(Subject subject) noexcept {
-    return subject <= Subject::predict ? 0 : static_cast<std::size_t>(subject);
+    const bool is_command =
+        subject <= Subject::train || subject == Subject::tokens || subject == Subject::features;
+    return is_command ? 0 : static_cast<std::size_t>(subject);
   }
   const std::deque<StageMessage>& queue_of(Subject subject) const { return queues_[place_of(subject)]; }
 

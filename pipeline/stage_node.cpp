@@ -1,7 +1,6 @@
 #include "pipeline/stage_node.h"
 
 #include <algorithm>
-#include <array>
 #include <new>
 #include <string_view>
 #include <utility>
@@ -55,19 +54,23 @@ void StageNode::execute(const StageMessage& command) {
     reject(inbox_.plan, command, "a command out of turn");
   if (command.subject == Subject::set_up) return set_up(command);
   if (command.subject == Subject::train) return begin_round(command);
-  if (command.subject == Subject::predict) return predict(command);
-  copy(command);
+  if (command.subject == Subject::copy) return copy(command);
+  predict(command);
+}
+
+void StageNode::take_floats(const StageMessage& command, Subject subject, std::span<float> into) {
+  if (!inbox_.has(subject) || !unpack(inbox_.take(subject).content, into))
+    reject(inbox_.plan, command, "a command without its " + std::to_string(into.size()) + " floats");
 }
 
 void StageNode::set_up(const StageMessage& command) {
   const PipelinePlan& plan = inbox_.plan;
   const ModelOutline& model = host_.outline();
-  std::array<std::uint64_t, 2> bounds{};
-  if (!unpack(command.content, std::span<std::uint64_t>(bounds)) || bounds[0] >= bounds[1] ||
-      bounds[1] > model.blocks.size() || (bounds[0] == 0) != plan.is_first(inbox_.self) ||
-      (bounds[1] == model.blocks.size()) != plan.is_last(inbox_.self))
+  const BlockRange blocks = std::get<SetUpStage>(command.control).blocks;
+  if (blocks.first >= blocks.end || blocks.end > model.blocks.size() ||
+      (blocks.first == 0) != plan.is_first(inbox_.self) ||
+      (blocks.end == model.blocks.size()) != plan.is_last(inbox_.self))
     reject(plan, command, "blocks that are not a stage of this model");
-  const BlockRange blocks{bounds[0], bounds[1]};
   const ClientId pipeline = plan.pipeline_of(inbox_.self);
   auto source = plan.is_first(inbox_.self) ? host_.make_source(pipeline) : nullptr;
   if (source && source->examples() < smallest_micro_batch(model))
@@ -93,7 +96,7 @@ void StageNode::set_up(const StageMessage& command) {
 void StageNode::send_ready() {
   std::size_t state = 0;
   for (const std::span<float> part : parts_of(StageVector::state)) state += part.size();
-  inbox_.send(inbox_.plan.leader(), {.subject = Subject::ready, .content = {state, {}}});
+  inbox_.send(inbox_.plan.leader(), control_message(StageReady{state}));
 }
 
 std::vector<std::span<float>> StageNode::parts_of(StageVector vector) {
@@ -108,15 +111,14 @@ std::vector<std::span<float>> StageNode::parts_of(StageVector vector) {
 }
 
 void StageNode::copy(const StageMessage& command) {
-  const bool puts = command.subject == Subject::put;
-  if (command.index > static_cast<std::int64_t>(StageVector::state) ||
-      command.content.elements > kChunkFloats)
+  const auto [puts, vector, offset, size] = std::get<CopyFloats>(command.control);
+  if (vector > StageVector::state || size > kChunkFloats)
     reject(inbox_.plan, command, "an invalid range of floats");
-  FloatBuffer chunk(command.content.elements);
-  if (puts && !unpack(command.content, std::span(chunk))) reject(inbox_.plan, command, "too few floats");
+  FloatBuffer chunk(size);
+  if (puts) take_floats(command, Subject::floats, chunk);
   std::span<float> left = chunk;
-  auto skipped = static_cast<std::size_t>(command.count);
-  for (std::span<float> part : parts_of(static_cast<StageVector>(command.index))) {
+  std::size_t skipped = offset;
+  for (std::span<float> part : parts_of(vector)) {
     const std::size_t begin = std::min(skipped, part.size());
     skipped -= begin;
     part = part.subspan(begin, std::min(left.size(), part.size() - begin));
@@ -132,29 +134,31 @@ void StageNode::copy(const StageMessage& command) {
 void StageNode::predict(const StageMessage& command) {
   const PipelinePlan& plan = inbox_.plan;
   ModelStage& stage = *context_->stage;
-  if (command.count < 1 || command.count > kLargestMicroBatch) reject(plan, command, "too many examples");
-  const std::size_t size = static_cast<std::size_t>(command.count) * floats_in(stage.shape().input);
+  if (command.samples < 1 || command.samples > kLargestMicroBatch) reject(plan, command, "too many examples");
+  const std::size_t size = static_cast<std::size_t>(command.samples) * floats_in(stage.shape().input);
   std::vector<float> floats;
   std::vector<std::int64_t> tokens;
-  const bool has_tokens = plan.is_first(inbox_.self) && command.index == 1;
+  const bool has_tokens = command.subject == Subject::tokens;
   if (!(has_tokens ? unpack_all(command.content, tokens) : unpack_all(command.content, floats)) ||
       floats.size() + tokens.size() != size)
     reject(plan, command, "examples of another size");
   const bool is_last = plan.is_last(inbox_.self);
   inbox_.send(is_last ? plan.leader() : inbox_.self + 1,
-              {.subject = is_last ? Subject::floats : Subject::predict,
-               .count = command.count,
-               .content = pack(stage.evaluate({command.count, floats, tokens}))});
+              {.subject = is_last ? Subject::floats : Subject::features,
+               .samples = command.samples,
+               .content = pack(stage.evaluate({command.samples, floats, tokens}))});
 }
 
 void StageNode::begin_round(const StageMessage& command) {
+  const auto& train = std::get<TrainStage>(command.control);
+  if (train.steps < 0 || train.rate_round < 0) reject(inbox_.plan, command, "negative steps or rounds");
   if (inbox_.plan.has_server) {
     const std::span<float> values = context_->stage->values();
-    if (!unpack(command.content, values)) reject(inbox_.plan, command, "weights of another size");
+    take_floats(command, Subject::weights, values);
     received_.assign(values.begin(), values.end());
   }
   round_ = command.round;
-  rate_round_ = std::max<Round>(1, command.index);
+  rate_round_ = std::max<Round>(1, train.rate_round);
   ClientOptimizer& optimizer = *context_->optimizer;
   if (keeps_optimizer_) {
     if (!(optimizer_steps_ >= 0 && optimizer_steps_ < 1e18F))
@@ -168,7 +172,7 @@ void StageNode::begin_round(const StageMessage& command) {
 }
 
 void StageNode::end_round() {
-  StageMessage report = work_->report();
+  StageMessage report = control_message(work_->report(), round_);
   optimizer_steps_ = static_cast<float>(context_->optimizer->steps());
   if (inbox_.plan.has_server) {
     StageMessage update{.subject = Subject::update, .round = round_};

@@ -24,6 +24,7 @@ class StageNode {
  private:
   bool step();
   void execute(const StageMessage& command);
+  void take_floats(const StageMessage& command, Subject subject, std::span<float> into);
   void set_up(const StageMessage& command);
   void copy(const StageMessage& command);
   void predict(const StageMessage& command);

@@ -29,7 +29,7 @@ StageRound::StageRound(StageInbox& inbox, StageContext& context, const StageMess
       context_(context),
       stage_(*context.stage),
       round_(command.round),
-      asked_steps_(command.count),
+      asked_steps_(std::get<TrainStage>(command.control).steps),
       origin_(context.virtual_time != nullptr ? command.sent : inbox.now()),
       rounding_(context.seed, Purpose::compression, kCutStreams + static_cast<std::uint64_t>(inbox.self),
                 static_cast<std::uint64_t>(round_)) {
@@ -149,7 +149,7 @@ void StageRound::forward(std::int64_t number, Seconds modelled) {
   if (inbox_.plan.schedule == Schedule::pipedream && !is_last) micro_batch.stash_version = updates_;
   const std::span<const float> output = stage_.forward(micro_batch, batch.input);
   inbox_.pass(modelled);
-  samples_ += work.examples;
+  report_.samples += work.examples;
   if (!is_last) return send(Subject::activation, number, context_.activations.encode(output, rounding_));
   const float share = static_cast<float>(work.examples) / static_cast<float>(work.batch_examples);
   const float loss = stage_.loss(micro_batch.id, batch.labels, share);
@@ -229,19 +229,16 @@ SharedFloats StageRound::floats_of(const StageMessage& message, CutCodec& codec,
 void StageRound::send(Subject subject, std::int64_t number, Compressed content) {
   const bool goes_back = subject == Subject::gradient;
   StageMessage message{.subject = subject, .round = round_, .index = number, .content = std::move(content)};
-  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += message.wire_bytes();
+  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += message.counted_bytes();
   inbox_.send(inbox_.self + (goes_back ? -1 : 1), std::move(message));
 }
 
-StageMessage StageRound::report() {
+StageReport StageRound::report() {
   report_.totals.end = inbox_.now() - origin_;
   report_.totals.peak_rss_mb = peak_rss_mb();
-  return {.subject = Subject::report,
-          .round = round_,
-          .count = samples_,
-          .weight = examples_,
-          .loss = samples_ == 0 ? 0 : loss_sum_ / static_cast<double>(samples_),
-          .content = encode_stage_report(report_)};
+  report_.weight = examples_;
+  if (report_.samples > 0) report_.train_loss = loss_sum_ / static_cast<double>(report_.samples);
+  return report_;
 }
 
 }  // namespace gossamer

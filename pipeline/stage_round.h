@@ -36,8 +36,8 @@ class StageRound {
 
   // Throws RunError for invalid data of a neighbour and for numbers that are not finite.
   Progress advance();
-  // Once it is done. The loss is known at the last stage alone.
-  StageMessage report();
+  // Once it is done.
+  StageReport report();
 
  private:
   struct Piece {
@@ -78,7 +78,6 @@ class StageRound {
   std::optional<RingMean> mean_;
   bool has_mixed_parameters_ = false;
   std::vector<std::int64_t> labels_;
-  std::int64_t samples_ = 0;
   double loss_sum_ = 0;
   StageReport report_;
 };

@@ -101,7 +101,7 @@ void StageRouter::take(Frame frame) {
     is_over_ = true;
     if (is_failure(frame)) throw RunEnded(decode_text(frame).value_or("no reason"));
   }
-  if (header.type != FrameType::stage) return;
+  if (!is_stage_frame(header.type)) return;
   auto message = decode_stage_message(std::move(frame));
   if (!message) reject(plan_, {.from = header.client}, message.fault().reason);
   if (has_leader_ && is_expected(plan_, message.value(), plan_.leader()))

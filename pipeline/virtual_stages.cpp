@@ -9,7 +9,7 @@ namespace {
 bool takes_time(const StageMessage& message) {
   const Subject subject = message.subject;
   return subject > Subject::batches || subject == Subject::update ||
-         (subject == Subject::train && message.content.elements > 0);
+         (subject == Subject::weights && message.content.elements > 0);
 }
 
 }  // namespace
@@ -41,7 +41,7 @@ Seconds VirtualStages::example_seconds(Node node, BlockRange blocks, Round round
 
 Seconds VirtualStages::arrival(const StageMessage& message, Node to) {
   if (!takes_time(message)) return message.sent;
-  const std::size_t bytes = message.wire_bytes();
+  const std::size_t bytes = message.counted_bytes();
   if (message.from == plan_.leader())
     return message.sent + devices_.download_seconds(bytes, to, message.round);
   if (to == plan_.leader()) return message.sent + devices_.upload_seconds(bytes, message.from, message.round);

@@ -24,7 +24,7 @@ class LeaderLinks final : public StageNetwork {
         run_id_(agreed_digest(options)),
         listener_(listener),
         connections_(agreed_, layout, listener,
-                     {.population = plan_.nodes(), .answers = {FrameType::stage}}) {}
+                     {.population = plan_.nodes(), .answers = {FrameType::stage, FrameType::pipeline}}) {}
 
   // Returns whether all have come.
   bool gather(const std::function<bool()>& stop_requested) {
@@ -49,8 +49,8 @@ class LeaderLinks final : public StageNetwork {
 
   void send(Node to, const Frame& frame) override {
     // A round has two answers, and a prediction is answered by the last stage.
-    connections_.ask(to, 2);
-    if (to == 0) connections_.ask(plan_.stages - 1, 1);
+    if (frame.header.type == FrameType::pipeline) connections_.ask(to, 2);
+    if (frame.header.type == FrameType::stage && to == 0) connections_.ask(plan_.stages - 1, 1);
     connections_.send(to, frame);
   }
 
@@ -137,7 +137,7 @@ class StageLinks final : public StageNetwork {
     if (from == 0) return std::move(message.value().frame);
     if (header.run_id != run_id_ || header.client >= plan_.nodes()) return std::nullopt;
     senders_[from] = header.client;
-    if (header.type != FrameType::stage) return std::nullopt;
+    if (!is_stage_frame(header.type)) return std::nullopt;
     return std::move(message.value().frame);
   }
 

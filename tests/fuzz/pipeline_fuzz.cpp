@@ -32,15 +32,16 @@ std::uint8_t take_below(std::span<const std::byte>& input, unsigned bound) {
 
 Result<StageMessage> next_message(std::span<const std::byte>& input) {
   const auto small = [&] { return take_below(input, 8); };
+  const FrameType type = take_below(input, 2) == 0 ? FrameType::stage : FrameType::pipeline;
   const std::uint64_t index = small();
-  const FrameHeader header{.type = FrameType::stage,
+  const FrameHeader header{.type = type,
                            .round = small(),
                            .client = small(),
                            .sequence = index << 8U | take_below(input, 16),
                            .weight = static_cast<double>(small()),
                            .samples = small(),
                            .elements = small()};
-  const std::size_t wanted = take_below(input, 73);
+  const std::size_t wanted = take_below(input, 129);
   const auto bytes = input.first(std::min(wanted, input.size()));
   input = input.subspan(bytes.size());
   return decode_stage_message(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))));
@@ -59,14 +60,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   ScalarHost host({1, 1, 1}, {2, 1});
   StageNode node(options, host, self, nullptr,
                  [&](Node to, const StageMessage& message) { require(is_expected(plan, message, to)); });
-  const std::array blocks{static_cast<std::uint64_t>(self), static_cast<std::uint64_t>(self + 1)};
-  if (take_below(input, 2) == 1)
-    node.deliver({.subject = Subject::set_up, .from = plan.leader(), .content = pack<std::uint64_t>(blocks)});
+  const auto block = static_cast<std::size_t>(self);
+  StageMessage set_up = control_message(SetUpStage{{block, block + 1}});
+  set_up.from = plan.leader();
+  if (take_below(input, 2) == 1) node.deliver(set_up);
   try {
     while (!input.empty()) {
       auto message = next_message(input);
       if (!message) continue;
-      static_cast<void>(decode_stage_report(message.value().content));
+      if (const auto* const report = std::get_if<StageReport>(&message.value().control))
+        static_cast<void>(report->is_valid());
       node.deliver(std::move(message).value());
       while (node.advance()) {
       }

@@ -181,9 +181,42 @@ TEST(PipelineKeys, AreRefusedByName) {
               ThrowsMessage<ConfigError>(HasSubstr("only used with pipeline.stages")));
 }
 
+StageMessage command_of(Node from, StageControl control) {
+  StageMessage message = control_message(std::move(control), 1);
+  message.from = from;
+  return message;
+}
+
+TEST(StageNode, RejectsInvalidCommands) {
+  const Options options = staged_options("pipeline.stages 3 data.clients 2");
+  const Node leader = PipelinePlan(options).leader();
+  const SetUpStage middle{{1, 2}};
+  const std::vector<std::pair<std::vector<StageControl>, std::string>> cases{
+      {{TrainStage{}}, "out of turn"},
+      {{middle, middle}, "out of turn"},
+      {{SetUpStage{{0, 2}}}, "not a stage"},
+      {{SetUpStage{{1, 4}}}, "not a stage"},
+      {{middle, TrainStage{-1, 1}}, "negative"},
+      {{middle, TrainStage{1, -1}}, "negative"},
+      {{middle, TrainStage{}}, "without its 1 floats"},
+      {{middle, CopyFloats{true, StageVector::values, 0, 1}}, "without its 1 floats"},
+      {{middle, CopyFloats{false, StageVector::values, 1, 1}}, "beyond its floats"},
+      {{middle, CopyFloats{false, StageVector::values, 0, kChunkFloats + 1}}, "an invalid range"},
+      {{middle, CopyFloats{false, StageVector{2}, 0, 1}}, "an invalid range"}};
+  for (const auto& [commands, reason] : cases) {
+    ScalarHost host({1, 1, 1}, {1});
+    StageNode node(options, host, 1, nullptr, [](Node, const StageMessage&) {});
+    for (const StageControl& command : commands) node.deliver(command_of(leader, command));
+    const auto run = [&] {
+      while (node.advance()) {
+      }
+    };
+    EXPECT_THAT(run, ThrowsMessage<RunError>(HasSubstr(reason)));
+  }
+}
+
 TEST(StageNode, RejectsMessagesThatItDoesNotExpect) {
   const Options options = staged_options("pipeline.stages 3");
-  const std::vector<std::uint64_t> blocks{1, 2};
   const std::vector<std::int64_t> one{1};
   const std::vector<float> two{1, 2};
   const StageMessage batches{
@@ -191,15 +224,18 @@ TEST(StageNode, RejectsMessagesThatItDoesNotExpect) {
   const StageMessage labels{.subject = Subject::labels, .round = 1, .content = pack<std::int64_t>(one)};
   const std::vector<std::vector<StageMessage>> sequences{
       {{.subject = Subject::gradient, .from = 0}},
-      {{.subject = Subject::put, .from = 2}},
+      {command_of(2, CopyFloats{})},
+      {{.subject = Subject::weights, .from = 2}},
+      {{.subject = Subject::tokens, .from = 0}},
+      {command_of(0, StageReady{})},
       {{.subject = Subject::batches, .round = 2, .weight = 1}},
       {batches, {.subject = Subject::activation, .round = 1}},
       {batches, labels, {.subject = Subject::activation, .round = 1, .content = pack<float>(two)}}};
   for (const std::vector<StageMessage>& sequence : sequences) {
     ScalarHost host({1, 1, 1}, {1});
     StageNode node(options, host, 1, nullptr, [](Node, const StageMessage&) {});
-    node.deliver({.subject = Subject::set_up, .from = 3, .content = pack<std::uint64_t>(blocks)});
-    node.deliver({.subject = Subject::train, .from = 3, .round = 1});
+    node.deliver(command_of(3, SetUpStage{{1, 2}}));
+    node.deliver(command_of(3, TrainStage{}));
     const auto tell = [&] {
       for (const StageMessage& message : sequence) node.deliver(message);
       while (node.advance()) {

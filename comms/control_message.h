@@ -113,3 +113,6 @@ Result<Message> decode_control(const Frame& frame, FrameType type, std::size_t m
 }
 
 }  // namespace gossamer
+
+// cereal needs the pair for enumerations.
+CEREAL_SETUP_ARCHIVE_TRAITS(gossamer::ControlReader, gossamer::ControlWriter)

@@ -145,7 +145,8 @@ Result<std::monostate> check_header(const FrameHeader& header, std::uint64_t max
   }
   if (!std::isfinite(header.train_loss)) return malformed("train_loss is not finite");
   const bool is_model = header.type == FrameType::model;
-  if (header.shard != 0 && (!is_model || header.shard >= kMostShards))
+  const bool has_range = is_model || header.type == FrameType::section || header.type == FrameType::state;
+  if (header.shard != 0 && (!has_range || header.shard >= kMostShards))
     return malformed("a shard that the frame cannot have");
   if (!header.notes.bytes().empty() && !is_model && header.type != FrameType::update)
     return malformed("notes that the frame cannot have");

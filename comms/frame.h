@@ -62,7 +62,7 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
 
   // Each carries the control messages of one protocol (control_message.h):
   membership = 32,  // between elastic peers and their leader
-  copies = 33,      // between shard 0 and the replicas of a shard
+  copies = 33,      // between a shard 0 with copies and its shards and clients
   pipeline = 34,    // between a pipeline's stages and its leader
 };
 inline constexpr FrameType kLastFrameType = FrameType::pipeline;
@@ -84,7 +84,7 @@ struct FrameHeader {
   std::uint64_t elements = 0;          // floats that the payload stands for
   std::uint64_t payload_bytes = 0;     // set by make_frame()
   std::uint64_t payload_checksum = 0;  // XXH3-64 of the payload; set by make_frame()
-  std::uint8_t shard = 0;              // of a model: whose range it is
+  std::uint8_t shard = 0;              // of a model, section or state: whose range it is
   Notes notes{};                       // of a model or an update
 
   bool operator==(const FrameHeader&) const = default;

@@ -26,6 +26,14 @@ struct WireOrder {
 
 }  // namespace
 
+Result<std::monostate> check_order(const ShardOrder& order) {
+  if (order.kind < ShardOrder::Kind::begin || order.kind > ShardOrder::kLast)
+    return malformed("unknown order " + std::to_string(static_cast<int>(order.kind)));
+  if (order.client < 0 || order.round < 0) return malformed("order about a negative client or round");
+  if (!std::isfinite(order.value)) return malformed("order whose value is not finite");
+  return std::monostate{};
+}
+
 Frame encode_orders(std::uint64_t run_id, std::span<const ShardOrder> orders) {
   if (orders.size() > kOrdersPerFrame) throw std::logic_error("encode_orders: too many for a frame");
   ByteBuffer bytes(orders.size() * kShardOrderBytes);
@@ -49,11 +57,8 @@ Result<std::vector<ShardOrder>> decode_orders(const Frame& frame) {
   orders.reserve(bytes / kShardOrderBytes);
   for (std::size_t at = 0; at < bytes; at += kShardOrderBytes) {
     const auto wire = read_fields<WireOrder>(frame.payload.bytes.subspan(at, kShardOrderBytes));
-    if (wire.kind < 1 || wire.kind > static_cast<std::uint8_t>(ShardOrder::kLast))
-      return malformed("unknown order " + std::to_string(wire.kind));
-    if (wire.client < 0 || wire.round < 0) return malformed("order about a negative client or round");
-    if (!std::isfinite(wire.value)) return malformed("order whose value is not finite");
     orders.push_back({static_cast<ShardOrder::Kind>(wire.kind), wire.client, wire.round, wire.value});
+    if (const auto checked = check_order(orders.back()); !checked) return checked.fault();
   }
   return orders;
 }

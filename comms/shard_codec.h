@@ -43,6 +43,8 @@ struct ShardOrder {
 inline constexpr std::size_t kShardOrderBytes = 25;
 // So many go into one frame at most, which any receiver accepts.
 inline constexpr std::size_t kOrdersPerFrame = 2048;
+// `malformed` unless its kind and numbers are in range.
+Result<std::monostate> check_order(const ShardOrder& order);
 Frame encode_orders(std::uint64_t run_id, std::span<const ShardOrder> orders);
 Result<std::vector<ShardOrder>> decode_orders(const Frame& frame);
 

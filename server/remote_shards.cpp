@@ -3,10 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "comms/codec.h"
 #include "core/error.h"
-#include "core/logging.h"
-#include "server/admission.h"
 #include "server/intervals.h"
 
 namespace gossamer {
@@ -30,58 +27,30 @@ std::shared_ptr<RemoteShards> make_remote_shards(const Options& options,
 
 RemoteShards::RemoteShards(const Options& options, const ParameterLayout& layout, Transport& transport,
                            std::optional<std::chrono::duration<double>> farewell)
-    : options_(options),
-      layout_(layout),
-      transport_(transport),
-      farewell_(farewell),
+    : transport_(transport),
       run_id_(options.digest()),
-      first_id_(id_of_shard(options, 0)),
+      registry_(options, layout, transport, false, farewell),
       shards_(static_cast<std::size_t>(options.integer("server.shards") - 1)) {}
 
-RemoteShards::~RemoteShards() {
-  try {
-    say_goodbye();
-  } catch (const std::exception& error) {
-    log_warning(std::string("the shards may not know that the run is over: ") + error.what());
+ShardRegistry::News RemoteShards::hear(const Result<Message>& received) {
+  ShardRegistry::News news = registry_.take(received);
+  if (const auto* const loss = std::get_if<ShardRegistry::Lost>(&news))
+    throw RunError(lost(loss->shard, loss->reason));
+  if (const auto shard = received ? shard_at(received.value().from) : std::nullopt) {
+    for (const Frame& frame : std::exchange(shards_[*shard - 1].waiting, {})) post(*shard, frame);
   }
-}
-
-// Reads on until they have gone, as TransportDriver does with the clients.
-void RemoteShards::say_goodbye() {
-  std::size_t here = 0;
-  for (const Place& shard : shards_) {
-    if (shard.rank < 0) continue;
-    ++here;
-    static_cast<void>(transport_.send(shard.rank, encode_finish(run_id_, 0, end_.reason, end_.success)));
-  }
-  if (!farewell_) {
-    static_cast<void>(transport_.flush(Transport::Clock::now() + kDriverFlush));
-    return;
-  }
-  const auto deadline = Transport::Clock::now() + std::chrono::ceil<Transport::Clock::duration>(*farewell_);
-  while (here > 0) {
-    const auto message = transport_.receive(deadline);
-    if (message) continue;
-    if (message.fault().kind == FaultKind::timeout) return;
-    if (message.fault().kind == FaultKind::disconnected && shard_at(message.fault().peer)) --here;
-  }
+  return news;
 }
 
 void RemoteShards::post(std::size_t shard, const Frame& frame) {
-  Place& place = shards_[shard - 1];
-  if (place.rank < 0) {
-    place.waiting.push_back(frame);
-    return;
-  }
-  if (const auto sent = transport_.send(place.rank, frame); !sent)
+  if (rank_of(shard) < 0) return shards_[shard - 1].waiting.push_back(frame);
+  if (const auto sent = transport_.send(rank_of(shard), frame); !sent)
     throw RunError(lost(shard, sent.fault().reason));
 }
 
 void RemoteShards::tell(const std::vector<ShardOrder>& orders) {
-  for (std::span<const ShardOrder> rest = orders; !rest.empty();) {
-    const auto now = rest.first(std::min(rest.size(), kOrdersPerFrame));
-    rest = rest.subspan(now.size());
-    const Frame frame = encode_orders(run_id_, now);
+  for (const auto some : per_frame(orders)) {
+    const Frame frame = encode_orders(run_id_, some);
     for (std::size_t s = 1; s <= shards_.size(); ++s) post(s, frame);
   }
 }
@@ -99,25 +68,18 @@ bool RemoteShards::is_current(const PartNotice& notice) const {
 
 std::vector<std::vector<ShardSection>> RemoteShards::show(std::vector<ShardOrder> orders) {
   for (std::size_t s = 1; s <= shards_.size(); ++s) {
-    if (shards_[s - 1].rank < 0) throw RunError("shard " + std::to_string(s) + " has not come yet");
+    if (rank_of(s) < 0) throw RunError("shard " + std::to_string(s) + " has not come yet");
   }
   orders.push_back({ShardOrder::Kind::show_end});
   tell(orders);
   std::vector<std::vector<ShardSection>> shown(shards_.size());
   for (std::size_t open = shards_.size(); open > 0;) {
     auto message = transport_.receive(Transport::Clock::now() + kDriverPoll);
-    if (!message) {
-      const Fault& fault = message.fault();
-      if (fault.kind == FaultKind::timeout) continue;
-      if (const auto shard = shard_at(fault.peer); shard && fault.kind == FaultKind::disconnected)
-        throw RunError(lost(*shard, fault.reason));
-      set_aside_.push_back(std::move(message));
-      continue;
-    }
-    const auto shard = shard_at(message.value().from);
-    const FrameType type = message.value().frame.header.type;
-    if (shard && type == FrameType::leave) throw RunError(lost(*shard, "it was stopped"));
-    if (!shard || type != FrameType::section) {
+    if (!message && message.fault().kind == FaultKind::timeout) continue;
+    const auto shard = shard_at(message ? message.value().from : message.fault().peer);
+    // hear() throws if the shard is lost. Whatever else it says is for the driver.
+    if (shard && (!message || message.value().frame.header.type == FrameType::leave)) hear(message);
+    if (!shard || !message || message.value().frame.header.type != FrameType::section) {
       set_aside_.push_back(std::move(message));
       continue;
     }
@@ -146,55 +108,10 @@ Result<Message> RemoteShards::receive(Transport::Clock::time_point deadline) {
   return first;
 }
 
-bool RemoteShards::is_id(ClientId id) const noexcept {
-  return id > first_id_ && id <= first_id_ + std::ssize(shards_);
-}
-
 bool RemoteShards::admit(const Message& message) {
-  const auto shard = static_cast<std::size_t>(message.frame.header.client - first_id_);
-  Place& place = shards_[shard - 1];
-  const auto refuse = [&](const std::string& reason) {
-    log_warning("refused shard " + std::to_string(shard) + ": " + reason);
-    static_cast<void>(transport_.send(message.from, encode_text(FrameType::refuse, run_id_, 0, reason)));
-    return false;
-  };
-  const auto hello = decode_hello(message.frame);
-  if (!hello) return refuse(hello.fault().reason);
-  if (broken_) return refuse("the run has lost a shard");
-  if (const auto reason = refusal_of(hello.value(), options_, layout_)) return refuse(*reason);
-  if (place.rank >= 0 && place.rank != message.from)
-    return refuse("server.id = " + std::to_string(shard) + " is taken by another shard");
-  static_cast<void>(transport_.send(
-      message.from, encode_text(FrameType::welcome, run_id_, message.frame.header.client, "")));
-  if (place.rank >= 0) return false;
-  place.rank = message.from;
-  log_info("shard " + std::to_string(shard) + " has joined");
-  while (!place.waiting.empty()) {
-    const Frame frame = std::move(place.waiting.front());
-    place.waiting.pop_front();
-    post(shard, frame);
-  }
-  return true;
-}
-
-std::optional<std::size_t> RemoteShards::shard_at(Rank rank) const {
-  const auto found = std::ranges::find(shards_, rank, &Place::rank);
-  if (rank < 0 || found == shards_.end()) return std::nullopt;
-  return static_cast<std::size_t>(found - shards_.begin()) + 1;
-}
-
-void RemoteShards::meet(std::size_t shard, const std::string& address) {
-  shards_[shard - 1].address = address;
-}
-
-bool RemoteShards::are_complete() const {
-  return std::ranges::all_of(shards_, [](const Place& shard) { return shard.address.has_value(); });
-}
-
-std::vector<std::string> RemoteShards::addresses() const {
-  std::vector<std::string> all{""};
-  for (const Place& shard : shards_) all.push_back(shard.address.value_or(""));
-  return all;
+  const bool was_here = shard_at(message.from).has_value();
+  hear(message);
+  return !was_here && shard_at(message.from);
 }
 
 RemoteShards::Moved RemoteShards::count(std::size_t shard, const PartNotice& notice) {
@@ -205,9 +122,8 @@ RemoteShards::Moved RemoteShards::count(std::size_t shard, const PartNotice& not
 }
 
 std::string RemoteShards::lost(std::size_t shard, const std::string& reason) {
-  broken_ = true;
-  shards_[shard - 1].rank = -1;
-  const std::string address = shards_[shard - 1].address.value_or("");
+  registry_.vacate(shard, reason);
+  const std::string address = addresses()[shard];
   return "shard " + std::to_string(shard) + (address.empty() ? "" : " at " + address) + " is lost (" +
          reason + "), and its part of the model with it";
 }

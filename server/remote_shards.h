@@ -11,6 +11,7 @@
 #include "comms/transport.h"
 #include "core/layout.h"
 #include "server/shard_port.h"
+#include "server/shards/shard_registry.h"
 
 namespace gossamer {
 
@@ -22,7 +23,7 @@ class RemoteShards final : public ShardPort {
   RemoteShards(const Options& options, const ParameterLayout& layout, Transport& transport,
                std::optional<std::chrono::duration<double>> farewell);
   // Tells them that the run is over: as it has ended(), otherwise that it failed.
-  ~RemoteShards() override;
+  ~RemoteShards() override = default;
   RemoteShards(const RemoteShards&) = delete;
   RemoteShards& operator=(const RemoteShards&) = delete;
 
@@ -33,22 +34,22 @@ class RemoteShards final : public ShardPort {
   bool take(const CompressedUpdate&) override { return true; }
   std::vector<std::vector<ShardSection>> show(std::vector<ShardOrder> orders) override;
   void restore(std::size_t shard, std::vector<ShardSection> sections) override;
-  bool is_broken() const noexcept override { return broken_; }
+  bool is_broken() const noexcept override { return registry_.is_closed(); }
 
   // What came in while shards were waited for, then what comes in.
   Result<Message> receive(Transport::Clock::time_point deadline);
 
-  bool is_id(ClientId id) const noexcept;
+  bool is_id(ClientId id) const noexcept { return registry_.is_id(id); }
   // A hello with such an id. True where the shard is here now and was not before.
   bool admit(const Message& hello);
   // Who speaks from this rank, if it is a shard.
-  std::optional<std::size_t> shard_at(Rank rank) const;
-  Rank rank_of(std::size_t shard) const { return shards_[shard - 1].rank; }
-  void meet(std::size_t shard, const std::string& address);
+  std::optional<std::size_t> shard_at(Rank rank) const { return registry_.shard_at(rank); }
+  Rank rank_of(std::size_t shard) const { return registry_.rank_of(shard); }
+  void meet(std::size_t shard, const std::string& address) { registry_.meet(shard, address); }
   // Whether all are here and have said where clients find them.
-  bool are_complete() const;
+  bool are_complete() const { return registry_.present() == CopyPlan(shards_.size() + 1).all(); }
   // Where clients find them, shard 0's place being empty.
-  std::vector<std::string> addresses() const;
+  std::vector<std::string> addresses() const { return registry_.addresses(); }
 
   // Bytes that this shard has moved since its last notice.
   struct Moved {
@@ -57,32 +58,28 @@ class RemoteShards final : public ShardPort {
   Moved count(std::size_t shard, const PartNotice& notice);
   // Whether the notice is of what the client was served last, or of nothing that is kept.
   bool is_current(const PartNotice& notice) const;
-  void ended(const Finish& end) { end_ = end; }
+  void ended(const Finish& end) { registry_.ended(end); }
   // From now on there is no whole model. Returns what to say of it.
   std::string lost(std::size_t shard, const std::string& reason);
 
  private:
+  friend class ShardRelay;
+
   struct Place {
-    Rank rank = -1;
-    std::optional<std::string> address;
-    std::deque<Frame> waiting;
+    std::vector<Frame> waiting;
     std::uint64_t bytes_down = 0, bytes_up = 0;
   };
 
+  // As ShardRegistry::take(), but throws RunError if a shard is lost.
+  ShardRegistry::News hear(const Result<Message>& received);
   void post(std::size_t shard, const Frame& frame);
-  void say_goodbye();
 
-  const Options& options_;
-  const ParameterLayout& layout_;
   Transport& transport_;
-  const std::optional<std::chrono::duration<double>> farewell_;
   const std::uint64_t run_id_;
-  const ClientId first_id_;    // of shard 0, which nobody uses
+  ShardRegistry registry_;
   std::vector<Place> shards_;  // from shard 1 on
   std::deque<Result<Message>> set_aside_;
   std::map<ClientId, double> servings_;
-  bool broken_ = false;
-  Finish end_{false, "shard 0 has failed"};
 };
 
 // Null where the server has one shard.

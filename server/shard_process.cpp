@@ -12,7 +12,9 @@ ShardProcess::ShardProcess(const Options& options, const Parameters& initial, st
     : ShardRole(options, *initial.layout, shard, transport),
       shard_(options, ShardPlan(*initial.layout, options.integer("server.shards")).part(initial, shard)) {}
 
-void ShardProcess::registered(const FrameHeader&, Frame address) { tell(address); }
+void ShardProcess::registered(const std::string& address) {
+  tell(encode_text(FrameType::address, run_id_, id_, address));
+}
 
 // Orders may have been lost with the connection.
 void ShardProcess::first_shard_lost(const std::string& reason) {

@@ -16,7 +16,7 @@ class ShardProcess : public ShardRole {
   ShardProcess(const Options& options, const Parameters& initial, std::size_t shard, Transport& transport);
 
  private:
-  void registered(const FrameHeader& welcome, Frame address) override;
+  void registered(const std::string& address) override;
   void first_shard_lost(const std::string& reason) override;
   void obey(const Frame& frame) override;
   void link(ClientId client) override;

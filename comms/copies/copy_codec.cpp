@@ -1,9 +1,9 @@
 #include "comms/copies/copy_codec.h"
 
-#include <utility>
+#include <algorithm>
 
-#include "comms/codec.h"
-#include "comms/memory_archive.h"
+#include "comms/control_message.h"
+#include "comms/peer_codec.h"
 
 namespace gossamer {
 
@@ -21,44 +21,70 @@ std::optional<std::size_t> CopyPlan::lost_range(ShardSet holders) const noexcept
   return std::nullopt;
 }
 
-Frame encode_command(std::uint64_t run_id, const CopyCommand& command) {
-  Frame frame = for_range(encode_orders(run_id, command.orders), command.range);
-  frame.header.samples = static_cast<std::int64_t>(command.kind);
-  frame.header.sequence = command.position;
-  frame.header.elements = command.holders;
-  return frame;
+template <class Archive>
+void serialize(Archive& archive, CopyRegistration& registration) {
+  archive(registration.address, registration.position);
+}
+template <class Archive>
+void serialize(Archive& archive, CopyRoster& roster) {
+  archive(roster.addresses);
+}
+template <class Archive>
+void serialize(Archive& archive, ShardOrder& order) {
+  archive(order.kind, order.client, order.round, order.value);
+}
+template <class Archive>
+void serialize(Archive& archive, CopyCommand& command) {
+  archive(command.kind, command.position, command.holders, command.range, command.orders);
+}
+template <class Archive>
+void serialize(Archive&, CopyDone&) {}
+template <class Archive>
+void serialize(Archive& archive, CopyNotice& notice) {
+  archive(notice.client, notice.range, notice.serving, notice.checksum, notice.well, notice.traffic.down,
+          notice.traffic.up, notice.traffic.copies);
 }
 
-Result<CopyCommand> decode_command(const Frame& frame) {
-  const FrameHeader& header = frame.header;
-  auto orders = decode_orders(frame);
-  if (!orders) return orders.fault();
-  if (header.samples < 1 || header.samples > static_cast<std::int64_t>(CopyCommand::kLast))
-    return malformed("unknown command " + std::to_string(header.samples));
-  return CopyCommand{static_cast<CopyCommand::Kind>(header.samples), header.sequence, header.elements,
-                     static_cast<std::size_t>(header.client), std::move(orders).value()};
+bool fits_roster(std::string_view address) {
+  return address.size() <= kMaxAddressBytes &&
+         std::ranges::all_of(address, [](char c) { return c > ' ' && c < 0x7F; });
 }
 
-Frame encode_notice(std::uint64_t run_id, const CopyNotice& notice) {
-  ByteBuffer bytes(sizeof(ShardTraffic));
-  write_fields(bytes, notice.traffic);
-  return make_frame({.type = FrameType::part,
-                     .run_id = run_id,
-                     .client = notice.client,
-                     .sequence = notice.serving,
-                     .weight = notice.well ? 1.0 : 0.0,
-                     .samples = static_cast<std::int64_t>(notice.range),
-                     .elements = notice.checksum},
-                    SharedBytes::of(std::move(bytes)));
+Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId client) {
+  return encode_control(FrameType::copies, run_id, client, message);
 }
 
-Result<CopyNotice> decode_notice(const Frame& frame) {
-  const FrameHeader& header = frame.header;
-  if (header.type != FrameType::part) return unexpected(header.type);
-  if (frame.payload.size() != sizeof(ShardTraffic)) return malformed("invalid notice of a part");
-  return CopyNotice{header.client,      static_cast<std::size_t>(header.samples),
-                    header.sequence,    header.elements,
-                    header.weight == 1, read_fields<ShardTraffic>(frame.payload.bytes)};
+Result<CopyMessage> decode_copies(const Frame& frame) {
+  constexpr std::size_t kMostBytes = 1U << 16U;  // which every connection takes
+  auto message = decode_control<CopyMessage>(frame, FrameType::copies, kMostBytes);
+  if (!message) return message;
+  if (const auto* const roster = std::get_if<CopyRoster>(&message.value())) {
+    if (!std::ranges::all_of(roster->addresses, fits_roster)) return malformed("an invalid address");
+  } else if (const auto* const notice = std::get_if<CopyNotice>(&message.value())) {
+    if (notice->client < 0) return malformed("a notice about a negative client");
+  } else if (const auto* const command = std::get_if<CopyCommand>(&message.value())) {
+    if (command->kind < CopyCommand::Kind::carry_out || command->kind > CopyCommand::kLast)
+      return malformed("an unknown command");
+    if (command->orders.size() > kOrdersPerFrame) return malformed("too many orders");
+    for (const ShardOrder& order : command->orders) {
+      if (const auto checked = check_order(order); !checked) return checked.fault();
+    }
+  }
+  return message;
+}
+
+Result<std::vector<std::string>> decode_shard_addresses(const Frame& frame) {
+  if (frame.header.type == FrameType::roster) return decode_roster(frame);
+  auto roster = decode_copies_as<CopyRoster>(frame);
+  if (!roster) return roster.fault();
+  return std::move(roster).value().addresses;
+}
+
+std::vector<std::span<const ShardOrder>> per_frame(std::span<const ShardOrder> orders) {
+  std::vector<std::span<const ShardOrder>> pieces;
+  for (; !orders.empty(); orders = orders.subspan(pieces.back().size()))
+    pieces.push_back(orders.first(std::min(orders.size(), kOrdersPerFrame)));
+  return pieces;
 }
 
 }  // namespace gossamer

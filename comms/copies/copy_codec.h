@@ -4,8 +4,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
 #include <vector>
 
+#include "comms/codec.h"
 #include "comms/shard_codec.h"
 
 namespace gossamer {
@@ -43,14 +49,27 @@ class CopyPlan {
   std::size_t shards_;
 };
 
+// A further shard's answer to the welcome of shard 0. Without copies it is an `address` frame.
+struct CopyRegistration {
+  std::string address;         // where clients find it
+  std::uint64_t position = 0;  // the number of its next order; 0: it has no ranges
+};
+
+// From shard 0 to a client: an address per shard, empty for shard 0 and for a lost one.
+struct CopyRoster {
+  std::vector<std::string> addresses;
+};
+// Returns whether a client accepts this entry of a roster.
+bool fits_roster(std::string_view address);
+
 // From shard 0 to another shard. Orders are numbered, and the number of a `serve` is its serving.
 struct CopyCommand {
   enum class Kind : std::uint8_t {  // numbered without gaps, up to kLast
     carry_out = 1,                  // the orders, on both ranges
-    show,                           // answer these unnumbered orders for the served ranges, then say ready
+    show,                           // answer these unnumbered orders for the served ranges, then CopyDone
     reset,                          // forget both ranges; sections or pieces of snapshots follow
-    start,                          // the ranges are complete; say ready
-    snapshot,                       // send `range` in pieces, then say ready
+    start,                          // the ranges are complete at `position`; answer with CopyDone
+    snapshot,                       // send `range` in pieces, then CopyDone
   };
   static constexpr Kind kLast = Kind::snapshot;
 
@@ -60,17 +79,11 @@ struct CopyCommand {
   std::size_t range = 0;
   std::vector<ShardOrder> orders{};  // at most kOrdersPerFrame
 };
-Frame encode_command(std::uint64_t run_id, const CopyCommand& command);
-Result<CopyCommand> decode_command(const Frame& frame);
+struct CopyDone {};
 
 // Bytes of models that a shard has sent, and of parts that it has received for a served range or for a copy.
 struct ShardTraffic {
   std::uint64_t down = 0, up = 0, copies = 0;
-
-  template <class Archive>
-  void serialize(Archive& archive) {
-    archive(down, up, copies);
-  }
 };
 
 // A shard has a client's part for one range. Not `well`: the part is no change of this range.
@@ -82,8 +95,24 @@ struct CopyNotice {
   bool well = true;
   ShardTraffic traffic{};  // since the shard's last notice
 };
-Frame encode_notice(std::uint64_t run_id, const CopyNotice& notice);
-Result<CopyNotice> decode_notice(const Frame& frame);
+
+using CopyMessage = std::variant<CopyRegistration, CopyRoster, CopyCommand, CopyDone, CopyNotice>;
+// `client`: the receiver of a roster.
+Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId client = 0);
+Result<CopyMessage> decode_copies(const Frame& frame);
+// `malformed` also if the frame has another message.
+template <class Wanted>
+Result<Wanted> decode_copies_as(const Frame& frame) {
+  auto message = decode_copies(frame);
+  if (!message) return message.fault();
+  if (auto* const wanted = std::get_if<Wanted>(&message.value())) return std::move(*wanted);
+  return malformed("an unexpected message about copies");
+}
+// The addresses in a CopyRoster, or in the `roster` frame of a server without copies.
+Result<std::vector<std::string>> decode_shard_addresses(const Frame& frame);
+
+// The orders in pieces of at most kOrdersPerFrame.
+std::vector<std::span<const ShardOrder>> per_frame(std::span<const ShardOrder> orders);
 
 // A model has its serving in `samples`.
 inline std::uint64_t serving_of_model(const FrameHeader& model) noexcept {
@@ -106,16 +135,10 @@ inline Frame as_part(Frame update, std::size_t range, std::uint64_t serving) {
   return update;
 }
 
-// Sections and pieces of snapshots name their range in `client`; welcome, address and roster have
-// server.replicas in `samples`.
+// For a section, or for a `state` frame with a piece of a snapshot.
 inline Frame for_range(Frame frame, std::size_t range) {
-  frame.header.client = static_cast<ClientId>(range);
+  frame.header.shard = static_cast<std::uint8_t>(range);
   return frame;
 }
-inline Frame with_copies(Frame frame) {
-  frame.header.samples = 1;
-  return frame;
-}
-inline bool has_copies(const FrameHeader& header) noexcept { return header.samples == 1; }
 
 }  // namespace gossamer

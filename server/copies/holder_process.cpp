@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "server/remote_shards.h"
 
 namespace gossamer {
 
@@ -23,11 +21,8 @@ HolderProcess::HolderProcess(const Options& options, const Parameters& initial, 
     ranges_.emplace_back(options, range, ranges.part(initial, range), answers);
 }
 
-void HolderProcess::registered(const FrameHeader& welcome, Frame address) {
-  if (!has_copies(welcome))
-    throw ConfigError("server.replicas = 1: shard 0 has server.replicas = 0; start both with the same");
-  address.header.sequence = position_;
-  tell(with_copies(std::move(address)));
+void HolderProcess::registered(const std::string& address) {
+  tell(encode_copies(run_id_, CopyRegistration{address, position_}));
 }
 
 void HolderProcess::first_shard_lost(const std::string& reason) {
@@ -37,10 +32,13 @@ void HolderProcess::first_shard_lost(const std::string& reason) {
 void HolderProcess::obey(const Frame& frame) {
   const FrameType type = frame.header.type;
   if (!is_registered()) return;  // a late frame of a lost connection
-  if (type == FrameType::order) return carry_out(understood(decode_command(frame)));
+  if (type == FrameType::copies) return carry_out(understood(decode_copies_as<CopyCommand>(frame)));
+  // Without copies shard 0 may send these before it refuses the registration.
+  if (type == FrameType::order || (type == FrameType::section && frame.header.shard == 0))
+    throw ConfigError("server.replicas = 1: shard 0 has server.replicas = 0; start both with the same");
   if (type != FrameType::section && type != FrameType::state) return;
   if (!is_loading_) throw RunError("shard 0 sends a range that is here already");
-  HeldRange& range = range_at(static_cast<std::size_t>(frame.header.client));
+  HeldRange& range = range_at(frame.header.shard);
   if (type == FrameType::state) return range.append(frame.payload.bytes);
   range.restore(understood(decode_section(frame)));
 }
@@ -69,7 +67,7 @@ void HolderProcess::carry_out(const CopyCommand& command) {
   }
   if (command.kind == Kind::show) show(command.orders);
   if (command.kind == Kind::snapshot) send_snapshot(range_at(command.range));
-  tell(encode_signal(FrameType::ready, run_id_, id_of_shard(options_, number_)));
+  tell(encode_copies(run_id_, CopyDone{}));
 }
 
 // The other holder may not have sent all models before it was lost.
@@ -125,7 +123,7 @@ void HolderProcess::send_model(const Frame& model, bool is_repeated) {
 void HolderProcess::notify(CopyNotice notice) {
   if (!is_registered()) return;
   notice.traffic = std::exchange(traffic_, {});
-  tell(encode_notice(run_id_, notice));
+  tell(encode_copies(run_id_, notice));
 }
 
 HeldRange* HolderProcess::find(std::size_t range) {

@@ -20,7 +20,7 @@ class HolderProcess final : public ShardRole {
   HolderProcess& operator=(const HolderProcess&) = delete;
 
  private:
-  void registered(const FrameHeader& welcome, Frame address) override;
+  void registered(const std::string& address) override;
   void first_shard_lost(const std::string& reason) override;
   void obey(const Frame& frame) override;
   void link(ClientId client) override;

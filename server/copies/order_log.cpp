@@ -109,11 +109,9 @@ void OrderLog::drop_recorded() {
 void OrderLog::write(ShardSet holders) {
   std::string record(sizeof(RecordHead), '\0');
   write_fields(std::as_writable_bytes(std::span(record)), RecordHead{first_ + written_, holders});
-  while (written_ < unsent_.size()) {
-    const std::size_t count = std::min(unsent_.size() - written_, kOrdersPerFrame);
-    const Frame frame = encode_orders(0, std::span(unsent_).subspan(written_, count));
+  for (const auto some : per_frame(std::span(unsent_).subspan(std::exchange(written_, unsent_.size())))) {
+    const Frame frame = encode_orders(0, some);
     record.append(reinterpret_cast<const char*>(frame.payload.bytes.data()), frame.payload.size());
-    written_ += count;
   }
   journal_->add_orders(record);
 }

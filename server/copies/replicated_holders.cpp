@@ -34,11 +34,11 @@ std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
   keeper_ = &keeper;
   try {
     std::string reason = gather(journal, stop_requested) ? drive() : "signal";
-    end_ = Finish{true, reason};
-    if (reason == "signal" && !ends_at_signal_) end_.reset();
+    registry_.ended(Finish{true, reason});
+    if (reason == "signal" && !ends_at_signal_) registry_.ended(std::nullopt);
     return reason;
   } catch (const Error& error) {
-    end_ = Finish{false, error.what()};
+    registry_.ended(Finish{false, error.what()});
     throw;
   }
 }

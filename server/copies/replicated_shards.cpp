@@ -4,11 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "comms/codec.h"
-#include "comms/peer_codec.h"
 #include "core/error.h"
-#include "core/logging.h"
-#include "core/overloaded.h"
 #include "server/intervals.h"
 
 namespace gossamer {
@@ -29,16 +25,8 @@ ReplicatedShards::ReplicatedShards(const Options& options, const ParameterLayout
       ends_at_signal_(options.flag("server.end_clients")),
       waits_(waits),
       plan_(static_cast<std::size_t>(options.integer("server.shards"))),
-      registry_(options, layout, transport),
+      registry_(options, layout, transport, true, waits.farewell),
       gate_(plan_) {}
-
-ReplicatedShards::~ReplicatedShards() {
-  try {
-    if (end_) registry_.say_goodbye(*end_, waits_.farewell);
-  } catch (const std::exception& error) {
-    log_warning(std::string("the shards may not know that the run is over: ") + error.what());
-  }
-}
 
 void ReplicatedShards::tell(const std::vector<ShardOrder>& orders) {
   using Kind = ShardOrder::Kind;
@@ -65,7 +53,7 @@ std::vector<std::vector<ShardSection>> ReplicatedShards::show(std::vector<ShardO
     std::vector<std::vector<ShardSection>> shown(plan_.shards() - 1);
     const auto keep = [&](const Frame& frame) {
       auto section = decode_section(frame);
-      const auto index = static_cast<std::size_t>(frame.header.client) - 1;
+      const auto index = std::size_t{frame.header.shard} - 1;
       if (!section || index >= shown.size() || shown[index].size() > 2 * orders.size() + kSectionsOfState) {
         is_broken_ = true;
         throw RunError("a shard shows something that it was not asked for");
@@ -73,10 +61,8 @@ std::vector<std::vector<ShardSection>> ReplicatedShards::show(std::vector<ShardO
       shown[index].push_back(std::move(section).value());
     };
     const ShardSet asked = holders_;
-    for (std::size_t at = 0; at < orders.size(); at += kOrdersPerFrame) {
-      const auto some = std::span(orders).subspan(at, std::min(kOrdersPerFrame, orders.size() - at));
+    for (const auto some : per_frame(orders))
       ask(holders_, {CopyCommand::Kind::show, position_, holders_, 0, {some.begin(), some.end()}}, keep);
-    }
     if (holders_ == asked) return shown;
   }
 }
@@ -120,25 +106,23 @@ bool ReplicatedShards::is_held_back(const Result<Message>& received) {
 bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answer) {
   auto received = ForwardingTransport::receive(deadline);
   if (!received && received.fault().kind == FaultKind::timeout) return false;
-  std::visit(Overloaded{
-                 [](std::monostate) {},
-                 [&](ShardRegistry::Other) { set_aside_.push_back(std::move(received)); },
-                 [&](const ShardRegistry::Heard& heard) { hear(heard.shard, heard.frame, on_answer); },
-                 [&](const ShardRegistry::Lost& lost) { lose(lost); },
-             },
-             registry_.take(received));
+  const ShardRegistry::News news = registry_.take(received);
+  if (std::holds_alternative<ShardRegistry::Other>(news)) set_aside_.push_back(std::move(received));
+  if (const auto* const heard = std::get_if<ShardRegistry::Heard>(&news))
+    hear(heard->shard, heard->frame, on_answer);
+  if (const auto* const lost = std::get_if<ShardRegistry::Lost>(&news)) lose(*lost);
   return true;
 }
 
 void ReplicatedShards::hear(std::size_t shard, const Frame& frame, const OnFrame& on_answer) {
   keeper_->count_control(frame.wire_bytes());
-  if (const auto notice = decode_notice(frame)) {
+  if (const auto notice = decode_copies_as<CopyNotice>(frame)) {
     const ShardTraffic& traffic = notice.value().traffic;
     keeper_->count_down(traffic.down);
     keeper_->count_up(traffic.up);
     keeper_->count_control(traffic.copies);
     gate_.note(shard, notice.value());
-  } else if (frame.header.type == FrameType::ready) {
+  } else if (decode_copies_as<CopyDone>(frame)) {
     awaited_ &= ~only_shard(shard);
   } else if (on_answer && (awaited_ & only_shard(shard)) != 0) {
     on_answer(frame);
@@ -167,17 +151,15 @@ void ReplicatedShards::send_orders() {
 // Returns the position after these orders.
 std::uint64_t ReplicatedShards::send_from(ShardSet shards, std::uint64_t position,
                                           std::span<const ShardOrder> orders) {
-  while (!orders.empty()) {
-    const auto some = orders.first(std::min(orders.size(), kOrdersPerFrame));
+  for (const auto some : per_frame(orders)) {
     send_to(shards, {CopyCommand::Kind::carry_out, position, holders_, 0, {some.begin(), some.end()}});
     position += some.size();
-    orders = orders.subspan(some.size());
   }
   return position;
 }
 
 void ReplicatedShards::send_to(ShardSet shards, const CopyCommand& command) {
-  const Frame frame = encode_command(run_id_, command);
+  const Frame frame = encode_copies(run_id_, command);
   for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
     if ((shards & only_shard(shard)) != 0) registry_.send(shard, frame);
   }
@@ -202,11 +184,7 @@ Result<std::monostate> ReplicatedShards::send_frame(Rank to, const Frame& frame)
 }
 
 void ReplicatedShards::send_roster(ClientId client, Rank rank) {
-  std::vector<std::string> addresses(plan_.shards());
-  for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
-    if ((holders_ & only_shard(shard)) != 0) addresses[shard] = registry_.address_of(shard);
-  }
-  static_cast<void>(forward(rank, with_copies(encode_roster(run_id_, client, addresses))));
+  static_cast<void>(forward(rank, encode_copies(run_id_, CopyRoster{registry_.addresses(holders_)}, client)));
 }
 
 }  // namespace gossamer

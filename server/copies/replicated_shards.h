@@ -4,7 +4,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -30,12 +29,9 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
     std::chrono::duration<double> farewell;
   };
 
-  // All references outlive it.
+  // All references outlive it. Its end tells the shards how the run has ended; after a signal with
+  // server.end_clients = false they wait instead.
   ReplicatedShards(const Options& options, const ParameterLayout& layout, Transport& transport, Waits waits);
-  // Tells the shards how the run has ended. After a signal with server.end_clients = false they wait instead.
-  ~ReplicatedShards() override;
-  ReplicatedShards(const ReplicatedShards&) = delete;
-  ReplicatedShards& operator=(const ReplicatedShards&) = delete;
 
   // After the coordinator's restore(). Waits for the shards; if they have not kept their ranges, gives them
   // those of the checkpoint and empties the journal. Then calls `drive`, which replays the journal, and
@@ -99,7 +95,6 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   std::map<std::size_t, std::vector<Frame>> checkpoint_;  // sections by range, until gather()
   std::map<ClientId, Rank> clients_;                      // that have been welcomed
   std::deque<Result<Message>> set_aside_;                 // for the driver
-  std::optional<Finish> end_ = Finish{false, "shard 0 has failed"};
 };
 
 }  // namespace gossamer

@@ -4,54 +4,66 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/peer_codec.h"
 #include "core/logging.h"
 #include "server/admission.h"
+#include "server/intervals.h"
 #include "server/remote_shards.h"
 #include "server/shards/shard_role.h"
 
 namespace gossamer {
 
-ShardRegistry::ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport)
+ShardRegistry::ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport,
+                             bool has_copies, std::optional<std::chrono::duration<double>> farewell)
     : options_(options),
       layout_(layout),
       transport_(transport),
+      has_copies_(has_copies),
+      farewell_(farewell),
       run_id_(options.digest()),
       first_id_(id_of_shard(options, 0)),
       claims_(transport),
       entries_(static_cast<std::size_t>(options.integer("server.shards"))) {}
 
+ShardRegistry::~ShardRegistry() {
+  try {
+    if (end_) say_goodbye(*end_);
+  } catch (const std::exception& error) {
+    log_warning(std::string("the shards may not know that the run is over: ") + error.what());
+  }
+}
+
 ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   if (!received) {
     const auto shard = shard_at(received.fault().peer);
-    if (!shard) return Other{};
+    const bool is_gone = received.fault().kind == FaultKind::disconnected;
+    if (!shard || !(is_gone || has_copies_)) return Other{};
     // After a dropped frame nobody knows what the shard has done.
-    if (received.fault().kind != FaultKind::disconnected) transport_.disconnect(received.fault().peer);
+    if (!is_gone) transport_.disconnect(received.fault().peer);
     return vacate(*shard, received.fault().reason);
   }
-  const Message& message = received.value();
-  const FrameHeader& header = message.frame.header;
-  const ClientId named = header.client - first_id_;
-  if (header.type == FrameType::hello && named > 0 && named < std::ssize(entries_))
-    return admit(static_cast<std::size_t>(named), message);
-  const auto shard = shard_at(message.from);
+  const Frame& frame = received.value().frame;
+  const FrameType type = frame.header.type;
+  if (type == FrameType::hello && is_id(frame.header.client))
+    return admit(static_cast<std::size_t>(frame.header.client - first_id_), received.value());
+  const auto shard = shard_at(received.value().from);
   if (!shard) return Other{};
-  if (header.type == FrameType::address) return meet(*shard, message.frame);
-  if (header.type == FrameType::leave)
-    return vacate(*shard, decode_text(message.frame).value_or("no reason given"));
-  return Heard{*shard, message.frame};
+  if (type == FrameType::leave) return vacate(*shard, decode_text(frame).value_or("no reason given"));
+  if (type == FrameType::address) return enrol(*shard, {decode_text(frame).value_or("")}, false);
+  if (const auto registration = decode_copies_as<CopyRegistration>(frame))
+    return enrol(*shard, registration.value(), true);
+  return Heard{*shard, frame};
 }
 
 ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello) {
   const auto content = decode_hello(hello.frame);
   const auto reason = content ? refusal_of(content.value(), options_, layout_) : content.fault().reason;
-  if (reason) {
-    refuse(shard, hello.from, *reason);
+  if (reason || is_closed_) {
+    refuse(shard, hello.from, reason.value_or("the run has lost a shard"));
     return {};
   }
   News news;
   if (const Claims::Holder holder = entries_[shard].holder; holder.rank >= 0 && holder.rank != hello.from) {
-    const Claims::Answer answer = claims_.judge(holder, hello);
+    const Claims::Answer answer = has_copies_ ? claims_.judge(holder, hello) : Claims::Answer::is_refused;
     if (answer == Claims::Answer::is_refused)
       refuse(shard, hello.from, "server.id = " + std::to_string(shard) + " is taken by another shard");
     if (answer != Claims::Answer::takes_over) return {};
@@ -59,25 +71,31 @@ ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello
     news = vacate(shard, "its connection broke");
   }
   entries_[shard].holder = {hello.from, hello.frame.header.sequence};
-  send(shard, with_copies(encode_text(FrameType::welcome, run_id_, hello.frame.header.client, "")));
+  send(shard, encode_text(FrameType::welcome, run_id_, hello.frame.header.client, ""));
   return news;
 }
 
-ShardRegistry::News ShardRegistry::meet(std::size_t shard, const Frame& address) {
-  const std::string text = decode_text(address).value_or("");
-  const bool is_address = !text.empty() && text.size() <= kMaxAddressBytes;
-  if (!has_copies(address.header) || !is_address) {
-    const char* const reason = is_address
-                                   ? "it has server.replicas = 0, and shard 0 has 1; start both with the same"
-                                   : "its address is invalid";
-    refuse(shard, rank_of(shard), reason);
-    return vacate(shard, reason);
+ShardRegistry::News ShardRegistry::enrol(std::size_t shard, const CopyRegistration& registration,
+                                         bool has_copies) {
+  // A rank of mpirun has no address.
+  const bool is_address = fits_roster(registration.address) && !(has_copies && registration.address.empty());
+  if (is_address && has_copies == has_copies_) {
+    meet(shard, registration.address, registration.position);
+    return Joined{};
   }
-  entries_[shard].address = text;
-  entries_[shard].position = address.header.sequence;
+  const char* const reason = is_address
+                                 ? "it has another server.replicas than shard 0; start both with the same"
+                                 : "its address is invalid";
+  refuse(shard, rank_of(shard), reason);
+  // Without copies its loss ends the run, and it has to hear why before that.
+  return has_copies_ ? vacate(shard, reason) : News{};
+}
+
+void ShardRegistry::meet(std::size_t shard, const std::string& address, std::uint64_t position) {
+  entries_[shard].address = address;
+  entries_[shard].position = position;
   present_ |= only_shard(shard);
   log_info("shard " + std::to_string(shard) + " has joined");
-  return {};
 }
 
 void ShardRegistry::refuse(std::size_t shard, Rank rank, const std::string& reason) {
@@ -86,7 +104,8 @@ void ShardRegistry::refuse(std::size_t shard, Rank rank, const std::string& reas
 }
 
 ShardRegistry::Lost ShardRegistry::vacate(std::size_t shard, std::string reason) {
-  entries_[shard] = {};
+  entries_[shard].holder.rank = -1;
+  is_closed_ = !has_copies_;
   present_ &= ~only_shard(shard);
   return {shard, std::move(reason)};
 }
@@ -103,11 +122,24 @@ std::optional<std::size_t> ShardRegistry::shard_at(Rank rank) const {
   return std::nullopt;
 }
 
-void ShardRegistry::say_goodbye(const Finish& end, std::chrono::duration<double> patience) {
+std::vector<std::string> ShardRegistry::addresses(ShardSet shards) const {
+  std::vector<std::string> all(entries_.size());
+  for (std::size_t shard = 1; shard < all.size(); ++shard) {
+    if ((shards & only_shard(shard)) != 0) all[shard] = entries_[shard].address;
+  }
+  return all;
+}
+
+// Reads on until they have gone, as send_off() does with the clients.
+void ShardRegistry::say_goodbye(const Finish& end) {
   using Clock = Transport::Clock;
   const Frame finish = encode_finish(run_id_, 0, end.reason, end.success);
   for (std::size_t shard = 1; shard < entries_.size(); ++shard) send(shard, finish);
-  const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(patience);
+  if (!farewell_) {
+    static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
+    return;
+  }
+  const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(*farewell_);
   while (std::ranges::any_of(entries_, [](const Entry& entry) { return entry.holder.rank >= 0; })) {
     const auto received = transport_.receive(deadline);
     if (received) continue;

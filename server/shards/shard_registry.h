@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -15,7 +16,8 @@
 
 namespace gossamer {
 
-// The connections of shard 0 to further shards that may be lost and come again. One thread.
+// The connections of shard 0 to the further shards: it admits them, notices their loss, and tells them the
+// end. With copies a lost shard may come again; without, nobody is admitted after a loss. One thread.
 class ShardRegistry {
  public:
   struct Heard {
@@ -26,25 +28,37 @@ class ShardRegistry {
     std::size_t shard;
     std::string reason;
   };
-  struct Other {};  // the message is not from a shard
-  using News = std::variant<std::monostate, Other, Heard, Lost>;
+  struct Joined {};  // a shard has said where clients find it
+  struct Other {};   // the message is not from a shard
+  using News = std::variant<std::monostate, Other, Joined, Heard, Lost>;
 
-  // All references outlive it.
-  ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport);
+  // All references outlive it. `farewell`: as TransportDriverSettings::farewell.
+  ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport, bool has_copies,
+                std::optional<std::chrono::duration<double>> farewell);
+  // Tells the shards that the run is over: as it has ended(), otherwise that it has failed.
+  ~ShardRegistry();
+  ShardRegistry(const ShardRegistry&) = delete;
+  ShardRegistry& operator=(const ShardRegistry&) = delete;
 
-  // Takes any result of Transport::receive() but a timeout.
+  // Takes any result of Transport::receive().
   News take(const Result<Message>& received);
+  void meet(std::size_t shard, const std::string& address, std::uint64_t position = 0);
+  Lost vacate(std::size_t shard, std::string reason);
   // A failure ends the connection, and take() reports the loss.
   void send(std::size_t shard, const Frame& frame);
-  // Tells the shards, and reads on until they have gone, or until `patience` is over.
-  void say_goodbye(const Finish& end, std::chrono::duration<double> patience);
+  // Not set: the shards are told nothing, and wait for the next shard 0.
+  void ended(std::optional<Finish> end) { end_ = std::move(end); }
 
-  // Those that have registered.
+  bool is_id(ClientId id) const noexcept { return id > first_id_ && id < first_id_ + std::ssize(entries_); }
+  std::optional<std::size_t> shard_at(Rank rank) const;
+  // Those that have joined.
   ShardSet present() const noexcept { return present_; }
-  // No rank is given twice, so it tells one process from the next.
+  bool is_closed() const noexcept { return is_closed_; }
+  // Negative unless it is admitted. With copies no rank is given twice, so it tells a process from the next.
   Rank rank_of(std::size_t shard) const { return entries_[shard].holder.rank; }
-  const std::string& address_of(std::size_t shard) const { return entries_[shard].address; }
-  // The number of its next order when it registered; 0: it had no ranges.
+  // By shard: the last address of each of these, and an empty one for the others.
+  std::vector<std::string> addresses(ShardSet shards = ~ShardSet{0}) const;
+  // As in its CopyRegistration.
   std::uint64_t position_of(std::size_t shard) const { return entries_[shard].position; }
 
  private:
@@ -54,20 +68,23 @@ class ShardRegistry {
     std::uint64_t position = 0;
   };
 
-  std::optional<std::size_t> shard_at(Rank rank) const;
   News admit(std::size_t shard, const Message& hello);
-  News meet(std::size_t shard, const Frame& address);
+  News enrol(std::size_t shard, const CopyRegistration& registration, bool has_copies);
   void refuse(std::size_t shard, Rank rank, const std::string& reason);
-  Lost vacate(std::size_t shard, std::string reason);
+  void say_goodbye(const Finish& end);
 
   const Options& options_;
   const ParameterLayout& layout_;
   Transport& transport_;
-  std::uint64_t run_id_;
-  ClientId first_id_;  // shard 0's
+  const bool has_copies_;
+  const std::optional<std::chrono::duration<double>> farewell_;
+  const std::uint64_t run_id_;
+  const ClientId first_id_;  // shard 0's
   Claims claims_;
   std::vector<Entry> entries_;  // by shard; the first stays empty
   ShardSet present_ = 0;
+  bool is_closed_ = false;
+  std::optional<Finish> end_ = Finish{false, "shard 0 has failed"};
 };
 
 }  // namespace gossamer

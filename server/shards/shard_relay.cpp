@@ -5,7 +5,6 @@
 
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
-#include "core/error.h"
 #include "core/settings/agreed_digest.h"
 
 namespace gossamer {
@@ -23,41 +22,25 @@ ShardRelay::ShardRelay(const Options& options, Transport& transport, RemoteShard
 
 std::optional<std::vector<Event>> ShardRelay::take(const Result<Message>& received) {
   if (shards_ == nullptr) return std::nullopt;
-  if (!received) {
-    const Fault& fault = received.fault();
-    const auto shard = shards_->shard_at(fault.peer);
-    if (shard && fault.kind == FaultKind::disconnected) throw RunError(shards_->lost(*shard, fault.reason));
-    return std::nullopt;
-  }
-  const Message& message = received.value();
-  const FrameHeader& header = message.frame.header;
-  if (header.type == FrameType::hello && shards_->is_id(header.client)) {
-    shards_->admit(message);
-    return std::vector<Event>();
-  }
-  const auto shard = shards_->shard_at(message.from);
-  if (!shard) return std::nullopt;
-  return take_from(*shard, message);
+  const ShardRegistry::News news = shards_->hear(received);
+  if (std::holds_alternative<ShardRegistry::Other>(news)) return std::nullopt;
+  if (const auto* const heard = std::get_if<ShardRegistry::Heard>(&news))
+    return take_from(heard->shard, heard->frame);
+  if (std::holds_alternative<ShardRegistry::Joined>(news) && shards_->are_complete()) introduce();
+  return std::vector<Event>();
 }
 
-// What a shard says of itself and of the clients; or its range of a model, for a client of this process.
-std::vector<Event> ShardRelay::take_from(std::size_t shard, const Message& message) {
-  const FrameType type = message.frame.header.type;
-  const ClientId client = message.frame.header.client;
-  if (type == FrameType::leave)
-    throw RunError(shards_->lost(shard, decode_text(message.frame).value_or("no reason given")));
-  if (type == FrameType::address) {
-    shards_->meet(shard, decode_text(message.frame).value_or(""));
-    if (shards_->are_complete()) introduce();
-    return {};
-  }
+// What a shard says of the clients; or its range of a model, for a client of this process.
+std::vector<Event> ShardRelay::take_from(std::size_t shard, const Frame& frame) {
+  const FrameType type = frame.header.type;
+  const ClientId client = frame.header.client;
   if (client >= run_.coordinator().population()) return {};
   if (type == FrameType::linked && gate_.link(client, shard)) return begin(client);
   if (type == FrameType::lost && gate_.unlink(client, shard))
     return {Left{client, "shard " + std::to_string(shard) + " has lost it"}};
-  if (type == FrameType::part) return take_notice(shard, message.frame);
+  if (type == FrameType::part) return take_notice(shard, frame);
   if (type == FrameType::model && std::ranges::find(local_.clients(), client) != local_.clients().end())
-    local_.add(shard, message.frame);
+    local_.add(shard, frame);
   return {};
 }
 

@@ -36,7 +36,7 @@ class ShardRelay {
   void pass_on(const Parcel& update);
 
  private:
-  std::vector<Event> take_from(std::size_t shard, const Message& message);
+  std::vector<Event> take_from(std::size_t shard, const Frame& frame);
   std::vector<Event> take_notice(std::size_t shard, const Frame& frame);
   std::vector<Event> begin(ClientId client);
   std::vector<Event> arrive(std::optional<CompressedUpdate> whole);

@@ -16,14 +16,14 @@ ShardRole::ShardRole(const Options& options, const ParameterLayout& layout, std:
     : options_(options),
       run_id_(options.digest()),
       number_(shard),
+      id_(id_of_shard(options, shard)),
       transport_(transport),
       connections_(options, layout, transport,
                    {.population = options.integer("data.clients"),
                     .assigns_ids = false,
                     .guards_floods = !transport.endpoint().empty(),  // a rank of mpirun has no address
                     .answers = {FrameType::update}}),
-      layout_(layout),
-      id_(id_of_shard(options, shard)) {}
+      layout_(layout) {}
 
 std::string ShardRole::run(const std::string& address, std::chrono::duration<double> patience,
                            const std::function<bool()>& stop_requested) {
@@ -46,8 +46,7 @@ std::string ShardRole::run(const std::string& address, std::chrono::duration<dou
     auto received = transport_.receive(now + kDriverPoll);
     const bool was_welcome = is_registered();
     const Handshake::News news = handshake_->hear(received, Clock::now());
-    if (news == Handshake::News::welcome)
-      registered(received.value().frame.header, encode_text(FrameType::address, run_id_, id_, address));
+    if (news == Handshake::News::welcome) registered(address);
     if (news == Handshake::News::lost) handshake_->greet_again(0);
     if (news == Handshake::News::lost && was_welcome) first_shard_lost(received.fault().reason);
     take(std::move(received));

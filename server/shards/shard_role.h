@@ -29,8 +29,8 @@ class ShardRole {
   // All references outlive it.
   ShardRole(const Options& options, const ParameterLayout& layout, std::size_t shard, Transport& transport);
 
-  // Shard 0 has welcomed this process. `address` is the frame that answers.
-  virtual void registered(const FrameHeader& welcome, Frame address) = 0;
+  // Shard 0 has welcomed this process, and waits for its address.
+  virtual void registered(const std::string& address) = 0;
   virtual void first_shard_lost(const std::string& reason) = 0;
   virtual void obey(const Frame& frame) = 0;
   // The client has a new connection, or has lost it.
@@ -51,6 +51,7 @@ class ShardRole {
   const Options& options_;
   const std::uint64_t run_id_;
   const std::size_t number_;
+  const ClientId id_;
   Transport& transport_;
   Connections connections_;
 
@@ -62,8 +63,7 @@ class ShardRole {
   void admit(const Connections::Applicant& applicant);
   void lose(const std::vector<ClientId>& clients);
 
-  const ParameterLayout& layout_;  // the whole model's
-  const ClientId id_;
+  const ParameterLayout& layout_;       // the whole model's
   std::optional<Handshake> handshake_;  // with shard 0; from the first run() on
   std::optional<std::string> end_;
 };

@@ -2,7 +2,7 @@ gossamer_test(comms_tests THREADS LABELS unit
   SOURCES all_reduce_test.cpp codec_test.cpp frame_test.cpp gossip_test.cpp latency_transport_test.cpp long_payloads_test.cpp message_exchange_test.cpp peer_codec_test.cpp routes_test.cpp
           segment_header_test.cpp shard_codec_test.cpp shared_memory_test.cpp split_transport_test.cpp tree_test.cpp
           spare_buffer_test.cpp flood_guard_test.cpp
-          control_message_test.cpp describing_test.cpp handshake_test.cpp reduction_tree_test.cpp
+          control_message_test.cpp copy_codec_test.cpp describing_test.cpp handshake_test.cpp reduction_tree_test.cpp
   LINKS gossamer_comms UNSANITIZED InProcess/AllReduceOf.*_8)
 
 if(GOSSAMER_HAVE_ZMQ)

@@ -23,13 +23,10 @@ Frame frame_of(const FrameHeader& header, Bytes payload) {
   return make_frame(header, SharedBytes::of(ByteBuffer(payload.begin(), payload.end())));
 }
 
-void read_frames(const Options& options, std::uint8_t first, Bytes bytes) {
-  const Frame order = frame_of({.type = FrameType::order, .samples = first % 8}, bytes);
-  if (const auto command = decode_command(order))
-    require(encode_command(0, command.value()).header == order.header);
-  const Frame part = frame_of({.type = FrameType::part, .samples = first}, bytes);
-  if (const auto notice = decode_notice(part))
-    require(encode_notice(0, notice.value()).header == part.header);
+void read_frames(const Options& options, Bytes bytes) {
+  const Frame frame = frame_of({.type = FrameType::copies}, bytes);
+  if (const auto message = decode_copies(frame))
+    require(encode_copies(0, message.value()).header == frame.header);
 
   CopyRoutes routes(3);
   for (const std::byte byte : bytes) {
@@ -116,7 +113,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       {{"sync.mode", "async"}, {"sync.correction", "delay_compensation"}, {"server.optimizer", "momentum"}});
   if (size == 0) return 0;
   const Bytes bytes = std::as_bytes(std::span(data + 1, size - 1));
-  read_frames(options, data[0], bytes);
+  read_frames(options, bytes);
   if (data[0] == 0) read_record(bytes);
   hold_range(options, bytes);
   return 0;

@@ -5,7 +5,7 @@ gossamer_test(server_tests LABELS unit TIMEOUT 600
           effective_steps_test.cpp round_outcome_test.cpp value_staleness_test.cpp site_wait_test.cpp stale_statistics_test.cpp
   LINKS gossamer_server gossamer_compat SLOW Ssp.TheBoundHoldsUnderEverySchedule)
 gossamer_test(driver_parts_tests LABELS unit
-  SOURCES client_traffic_test.cpp connections_test.cpp journaled_run_test.cpp shard_relay_test.cpp
+  SOURCES client_traffic_test.cpp connections_test.cpp journaled_run_test.cpp shard_registry_test.cpp shard_relay_test.cpp
   LINKS gossamer_server)
 gossamer_test(phases_tests LABELS unit
   SOURCES line_search_test.cpp named_metrics_rounds_test.cpp phases_test.cpp search_directions_test.cpp

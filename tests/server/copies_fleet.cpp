@@ -49,12 +49,14 @@ std::shared_ptr<const Parameters> first_model() {
 
 std::string role_of(int node) { return node == 0 ? "first" : node < kFirstSite ? "shard" : "client"; }
 
-std::string name_of_type(FrameType type) {
+std::string name_of_frame(const Frame& frame) {
   static const std::map<FrameType, std::string> names{
-      {FrameType::hello, "hello"},   {FrameType::welcome, "welcome"}, {FrameType::model, "model"},
-      {FrameType::update, "update"}, {FrameType::ready, "ready"},     {FrameType::state, "state"},
-      {FrameType::roster, "roster"}, {FrameType::address, "address"}, {FrameType::order, "order"},
-      {FrameType::part, "part"},     {FrameType::section, "section"}};
+      {FrameType::hello, "hello"},    {FrameType::welcome, "welcome"}, {FrameType::model, "model"},
+      {FrameType::update, "update"},  {FrameType::ready, "ready"},     {FrameType::state, "state"},
+      {FrameType::section, "section"}};
+  static const std::vector<std::string> messages{"registration", "roster", "order", "done", "notice"};
+  const FrameType type = frame.header.type;
+  if (type == FrameType::copies) return messages.at(decode_copies(frame).value().index());
   return names.contains(type) ? names.at(type) : "other";
 }
 
@@ -194,7 +196,7 @@ void Fleet::advance() {
   }
 }
 
-// A new process whose predecessor still has its seat would have to wait for its next hello.
+// A new process whose predecessor is still registered would have to wait for its next hello.
 bool Fleet::start_the_dead() {
   for (int shard = 1; shard < shards_ && !is_ending_; ++shard) {
     const Network::Port& port = *holders_[static_cast<std::size_t>(shard)].port;
@@ -249,9 +251,9 @@ void Fleet::hear(Network::Wire& wire, const Network::Port& from, const Network::
   if (is_ending_) return;
   if (tamper && type == FrameType::update && to.node > 0)
     tamper(to.node, wire.listener.coming.back().value().frame);
-  std::string kind = role_of(from.node) + ' ' + name_of_type(type) + ' ';
-  if (type == FrameType::order) {
-    const auto command = decode_command(frame).value().kind;
+  std::string kind = role_of(from.node) + ' ' + name_of_frame(frame) + ' ';
+  if (const auto decoded = decode_copies_as<CopyCommand>(frame)) {
+    const auto command = decoded.value().kind;
     if (command == CopyCommand::Kind::carry_out) holders_[static_cast<std::size_t>(to.node)].is_whole = true;
     if (command == CopyCommand::Kind::snapshot) ++snapshots;
     kind += std::to_string(static_cast<int>(command)) + ' ';

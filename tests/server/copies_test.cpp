@@ -138,7 +138,7 @@ TEST_F(Copies, SurviveEachLossAtEachKindOfFrame) {
   EXPECT_THAT(spared[0], IsEmpty());
   EXPECT_THAT(spared[1], IsEmpty());
   // Until shard 1 has taken up its ranges, shard 2 has the only copy. A cut at shard 0 would lose a client.
-  EXPECT_THAT(spared[2], IsSubsetOf({"shard hello first", "first welcome shard", "shard address first",
+  EXPECT_THAT(spared[2], IsSubsetOf({"shard hello first", "first welcome shard", "shard registration first",
                                      "first order 3 shard", "first order 5 shard", "shard state first",
                                      "first state shard", "first order 4 shard"}));
   EXPECT_THAT(spared[kCut], IsSubsetOf({"first order 5 shard", "shard state first", "first roster client",

@@ -29,7 +29,7 @@ gossamer_library(gossamer_server
     optimizers/search_directions.cpp optimizers/step_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
     phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp
-    lockstep_sums.cpp sums/second_server_turn.cpp sums/secure_sums.cpp sums/sum_exchange.cpp sums/sum_series.cpp
+    sums/plain_sum.cpp sums/second_server_turn.cpp sums/secure_sums.cpp sums/sum_exchange.cpp sums/sum_series.cpp
     sums/summed_phase.cpp sums/used_digests.cpp phases/calibration.cpp
     pruning/filters.cpp pruning/magnitude.cpp pruning/mask_choice.cpp pruning/pruner.cpp
     shards/shard_role.cpp copies/copy_gate.cpp copies/held_range.cpp copies/holder_process.cpp copies/order_log.cpp

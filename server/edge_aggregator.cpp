@@ -182,8 +182,7 @@ Actions EdgeAggregator::go_on(Seconds now) {
   while (working_ && !held_.empty()) {
     Event event = std::move(held_.front());
     held_.pop_front();
-    std::ranges::move(digested(coordinator_->handle(std::move(event), now), now),
-                      std::back_inserter(actions));
+    append(actions, digested(coordinator_->handle(std::move(event), now), now));
   }
   return actions;
 }

@@ -1,11 +1,11 @@
 #include "server/flow_coordinator.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "core/error.h"
 #include "core/rng.h"
+#include "server/phases/append.h"
 #include "server/staleness/value_staleness.h"
 #include "server/terms/model_round.h"
 
@@ -64,8 +64,7 @@ Actions FlowCoordinator::hear(const Begin&, Seconds now) {
   for (std::size_t i = 0; i < tasks_.size(); ++i)
     task_index_[members_.index_of(tasks_[i].client)] = static_cast<std::uint32_t>(i);
   for (std::size_t i = 0, count = tasks_.size(); i < count; ++i) give(tasks_[i].client, now, actions);
-  Actions more = start_work(now);
-  std::ranges::move(more, std::back_inserter(actions));
+  append(actions, start_work(now));
   return actions;
 }
 
@@ -129,7 +128,7 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
   if (auto commit = advance(now)) {
     actions.emplace_back(std::move(*commit));
   } else {
-    std::ranges::move(start_work(now), std::back_inserter(actions));
+    append(actions, start_work(now));
   }
   return actions;
 }
@@ -334,12 +333,7 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
   for (const SavedTask& saved : reader.array<SavedTask>("tasks")) {
     auto& base = bases[saved.base];
     if (!base) {
-      const auto values = reader.floats("base " + std::to_string(saved.base));
-      if (values.size() != model()->values.size())
-        throw FileError("checkpoint: a version in it does not fit the model");
-      auto version = std::make_shared<Parameters>(*model());
-      version->values.assign(values.begin(), values.end());
-      base = std::move(version);
+      base = read_version(reader, "base " + std::to_string(saved.base), *model());
       const std::string touches = "touches " + std::to_string(saved.base);
       if (value_staleness_) {
         value_staleness_->watch(base);

@@ -1,13 +1,10 @@
 #include "server/lockstep_coordinator.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include "core/straggler.h"
-#include "core/text.h"
 #include "server/phases/append.h"
-#include "server/pruning/pruner.h"
 #include "server/sums/secure_sums.h"
 
 namespace gossamer {
@@ -18,6 +15,12 @@ double dropped_stragglers(const Options& options) {
   const bool slow = options.real("devices.straggler_slowdown") > 1;
   const bool kept = options.text("devices.partial_work") == "keep";
   return slow || kept ? 0 : options.real("devices.straggler_fraction");
+}
+
+std::vector<std::unique_ptr<RoundTerms>> terms_with_pruning(const Options& options, Server& server) {
+  auto terms = make_round_terms(options, server);
+  if (auto pruner = make_pruning_terms(options, server)) terms.insert(terms.begin(), std::move(pruner));
+  return terms;
 }
 
 }  // namespace
@@ -38,29 +41,25 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       sampler_(cohort_samplers().make(options)),
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
-      chosen_(make_round_terms(options, server_)),
-      examples_per_step_(examples_per_step(options)),
-      sums_(std::move(sums)),
-      pruner_(make_pruner(options, server_)),
-      phases_(sums_ ? sums_->around(std::move(phases)) : std::move(phases), members_) {
-  if (const double factor = outlier_factor(options); factor > 0 && !sums_) guard_.emplace(factor);
-}
-
-LockstepCoordinator::~LockstepCoordinator() = default;
+      chosen_(terms_with_pruning(options, server_)),
+      sum_(sums ? std::move(sums) : make_plain_sum(options, sync_->backups() > 0)),
+      phases_(sum_->around(std::move(phases)), members_) {}
 
 // Not re-entrant: from within, one event leads to another by hear().
 Actions LockstepCoordinator::handle(Event event, Seconds now) {
   if (phases_.empty()) return ServerCoordinator::handle(std::move(event), now);
   // A late client gives up its training, which an open poll of that round would take for the poll's answer.
-  if (const auto* dropped = std::get_if<Dropped>(&event); dropped != nullptr && !sync_->cancels_late_work()) {
-    const auto late = late_.find(dropped->client);
-    if (late != late_.end() && late->second == dropped->round) return hear(*dropped, now);
-  }
+  const auto* dropped = std::get_if<Dropped>(&event);
+  if (dropped != nullptr && !sync_->cancels_late_work() && end_late_work(dropped->client, dropped->round))
+    return hear(*dropped, now);
   Actions actions = phases_.queue(std::move(event), now);
   while (auto next = phases_.next()) {
     auto taken = phases_.intercept(*next, now);
     Actions more = taken ? std::move(*taken) : ServerCoordinator::handle(std::move(*next), now);
-    if (sums_) follow_members();
+    for (const Event& change : phases_.take_comings_and_goings()) {
+      if (const auto* joined = std::get_if<Joined>(&change)) note_presence(*joined);
+      if (const auto* left = std::get_if<Left>(&change)) note_absence(*left);
+    }
     if (phases_.is_due()) append(more, continue_phases(now));
     append(actions, phases_.pass(std::move(more), now));
   }
@@ -72,7 +71,7 @@ void LockstepCoordinator::note_presence(const Joined& event) {
   late_.erase(event.client);
   if (event.busy_with > 0) late_[event.client] = event.busy_with;
   up_to_date_.erase(event.client);  // it may have lost what it held
-  if (pruner_) pruner_->forget(event.client);
+  for (const auto& chosen : chosen_) chosen->forget(event.client);
 }
 
 bool LockstepCoordinator::note_absence(const Left& event) {
@@ -82,22 +81,26 @@ bool LockstepCoordinator::note_absence(const Left& event) {
   return true;
 }
 
+bool LockstepCoordinator::end_late_work(ClientId client, Round round) {
+  const auto late = late_.find(client);
+  if (late == late_.end() || late->second != round) return false;
+  late_.erase(late);
+  return true;
+}
+
 Actions LockstepCoordinator::hear(const Joined& event, Seconds now) {
   const ClientId client = event.client;
   note_presence(event);
-  if (!running_) {
-    return members_.complete() ? hear(Begin{}, now) : Actions{};
-  }
+  if (!running_) return members_.complete() ? hear(Begin{}, now) : Actions{};
   // A participant of the open round that comes back is given its model again.
   const auto found = participants_.find(client);
-  if (found == participants_.end() || found->second.slot == Slot::held || found->second.slot == Slot::added)
-    return {};
+  if (found == participants_.end() || found->second.slot == Slot::answered) return {};
   if (found->second.slot == Slot::lost) {
     found->second.slot = Slot::waiting;
     --progress_.lost;
     --metrics_.dropped;
   }
-  return addressed({progress_.round, {client}, broadcast_.whole, std::nullopt, now, false, terms_});
+  return addressed({SendModel{progress_.round, {client}, broadcast_.whole, {}, now, false, terms_}});
 }
 
 Actions LockstepCoordinator::hear(const Begin&, Seconds now) {
@@ -111,8 +114,7 @@ Actions LockstepCoordinator::hear(const Left& event, Seconds now) {
 
 Actions LockstepCoordinator::hear(const Dropped& event, Seconds now) {
   const auto [client, round] = event;
-  const auto late = late_.find(client);
-  if (late != late_.end() && late->second == round) late_.erase(late);
+  end_late_work(client, round);
   const auto found = participants_.find(client);
   if (round != progress_.round || found == participants_.end() || found->second.slot != Slot::waiting)
     return {};
@@ -123,11 +125,7 @@ Actions LockstepCoordinator::hear(const Dropped& event, Seconds now) {
 Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
   CompressedUpdate& update = event.update;
   const ClientId client = update.info.client;
-  const auto late = late_.find(client);
-  if (late != late_.end() && late->second == update.info.round) {
-    late_.erase(late);  // counted as dropped when its round ended
-    return {};
-  }
+  if (end_late_work(client, update.info.round)) return {};  // counted as dropped when its round ended
   const auto found = participants_.find(client);
   if (update.info.round != progress_.round || found == participants_.end() ||
       found->second.slot == Slot::lost) {
@@ -135,22 +133,12 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
     return {};
   }
   if (found->second.slot != Slot::waiting) return {};  // a duplicate: applied at most once
-  if (sums_) {
-    take_masked(update, found->second);
-    return commit_if_ready(now);
-  }
-  found->second.slot = Slot::held;
-  if (guard_ && guard_->compares()) {
-    // One that cannot be read is refused in its turn.
-    found->second.norm = server_.norm_of(update).value_or(0);
-    guard_->note(found->second.norm, steps_of(update.info));
-  }
-  found->second.update = std::move(update);
-  found->second.seconds = now - since_;
-  note_answer(client);
+  found->second = {Slot::answered, now - since_};
   ++progress_.arrived;
-  // With backup workers nobody knows yet who will be among the first.
-  if (sync_->backups() == 0) add_in_client_order(false);
+  if (sum_->add(std::move(update))) {
+    up_to_date_.insert(client);
+    for (const auto& chosen : chosen_) chosen->note_answer(client);
+  }
   return commit_if_ready(now);
 }
 
@@ -166,7 +154,7 @@ Actions LockstepCoordinator::hear(const Ready&, Seconds) { return {}; }
 Actions LockstepCoordinator::hear(const Keyed& event, Seconds) {
   server_.use_key(event.key);
   sampler_->use_key(event.key);
-  if (sums_) sums_->use_key(event.key);
+  sum_->use_key(event.key);
   return {};
 }
 
@@ -186,7 +174,6 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   progress_ = {};
   open_round();
   participants_.clear();
-  first_open_ = 0;
   server_.begin(progress_.round);
   terms_ = {.model_round = model_round_};
   for (const auto& chosen : chosen_) chosen->propose(terms_, metrics_);
@@ -199,12 +186,11 @@ Actions LockstepCoordinator::start_round(Seconds now) {
     }));
   }
   for (const ClientId client : cohort) participants_[client];
-  if (guard_) guard_->begin(cohort.size());
   progress_.started = static_cast<std::int64_t>(cohort.size());
   progress_.needed = sampler_->fixed_size() ? std::min(progress_.started, cohort_size_) : progress_.started;
   phases_.open_round({progress_.round, server_, metrics_, std::move(cohort)});
   phases_.view().present = [this] { return members_.here(); };
-  if (sums_) sums_->open_round(phases_.view(), std::min(min_size_, cohort_size_));
+  sum_->open(phases_.view(), std::min(min_size_, cohort_size_), *this);
   return run_phases(Moment::prepare, now);
 }
 
@@ -218,8 +204,8 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
   const std::optional<Verdict> verdict = phases_.advance(members_, now, actions);
   if (!verdict) return actions;
   RoundView& view = phases_.view();
-  if (sums_ && phases_.moment() == Moment::prepare) keep_only(view.cohort);
-  if (sums_ && verdict == Verdict::give_up) note_lost_round(view.note);
+  if (phases_.moment() == Moment::prepare) keep_only(view.cohort);
+  if (verdict == Verdict::give_up) note_lost_round(view.note);
   if (verdict == Verdict::fail) {
     append(actions, finish(false, view.note));
   } else if (phases_.moment() == Moment::review) {
@@ -229,8 +215,7 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
   } else if (phases_.moment() == Moment::settle || verdict == Verdict::give_up) {
     append(actions, make_model(verdict == Verdict::give_up, now));
   } else if (phases_.moment() == Moment::unmask) {
-    take_sum();
-    append(actions, run_phases(Moment::settle, now));
+    append(actions, has_enough_updates() ? run_phases(Moment::settle, now) : make_model(false, now));
   } else {
     if (!phases_.empty()) not_before_ = deadline_s_ > 0 ? now + deadline_s_ : Phase::kNoDeadline;
     append(actions, view.cohort.empty() ? commit_if_ready(now) : send_model(view.cohort, now));
@@ -238,14 +223,21 @@ Actions LockstepCoordinator::continue_phases(Seconds now) {
   return actions;
 }
 
-Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Seconds now) {
-  if (sums_) {
-    SecureSums::Requests requests = sums_->requests(server_, progress_.round, terms_);
-    broadcast_ = std::move(requests.broadcast);
-    if (requests.has_skipped) up_to_date_.clear();
-  } else {
-    broadcast_ = server_.broadcast(progress_.round);
+// Only those whom the prepare phases have kept, and who are still here, get the model.
+void LockstepCoordinator::keep_only(std::vector<ClientId>& cohort) {
+  std::erase_if(cohort, [&](ClientId client) { return !members_.is_present(client); });
+  for (auto next = participants_.begin(); next != participants_.end();) {
+    if (std::ranges::binary_search(cohort, next->first)) {
+      ++next;
+    } else {
+      lose(next->second);
+      next = participants_.erase(next);
+    }
   }
+}
+
+Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Seconds now) {
+  broadcast_ = sum_->requests(terms_, up_to_date_);
   const std::set<ClientId> holders = std::exchange(up_to_date_, {});
   SendModel differences{progress_.round, {}, {}, std::nullopt, now, false, terms_};
   SendModel models = differences;
@@ -258,19 +250,16 @@ Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Sec
     (broadcast_.difference && holders.contains(client) ? differences : models).clients.push_back(client);
   Actions actions;
   for (SendModel* send : {&differences, &models}) {
-    if (!send->clients.empty()) append(actions, addressed(std::move(*send)));
+    if (!send->clients.empty()) actions.emplace_back(std::move(*send));
   }
+  actions = addressed(std::move(actions));
   if (deadline_s_ > 0) std::get<SendModel>(actions.front()).deadline = now + deadline_s_;
   return actions;
 }
 
-Actions LockstepCoordinator::addressed(SendModel send) const {
-  return pruner_ ? pruner_->address(std::move(send)) : Actions{std::move(send)};
-}
-
-void LockstepCoordinator::note_answer(ClientId client) {
-  up_to_date_.insert(client);
-  if (pruner_) pruner_->note_answer(client);
+Actions LockstepCoordinator::addressed(Actions sends) const {
+  for (const auto& chosen : chosen_) chosen->address(sends);
+  return sends;
 }
 
 Actions LockstepCoordinator::commit_if_ready(Seconds now) {
@@ -282,14 +271,10 @@ Actions LockstepCoordinator::commit_if_ready(Seconds now) {
     late_[client] = progress_.round;
     if (sync_->cancels_late_work()) abandon.clients.push_back(client);
   }
-  add_in_client_order(true);
+  sum_->close();
   Actions actions = refusals();
   if (!abandon.clients.empty()) actions.emplace_back(std::move(abandon));
-  if (sums_) {
-    append(actions, run_phases(Moment::unmask, now));
-  } else {
-    append(actions, has_enough_updates() ? run_phases(Moment::settle, now) : make_model(false, now));
-  }
+  append(actions, run_phases(Moment::unmask, now));
   return actions;
 }
 
@@ -305,7 +290,7 @@ Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
   } else if (enough && !end.discards_updates) {
     server_.commit(end.denominator);
   }
-  if (pruner_) pruner_->close_round(progress_.round, metrics_);
+  for (const auto& chosen : chosen_) chosen->revise_model(metrics_);
   participants_.clear();
   broadcast_ = {};
   commit_ = close_round(now);
@@ -343,65 +328,42 @@ bool LockstepCoordinator::can_save() const noexcept {
 
 void LockstepCoordinator::save(CheckpointWriter& writer) {
   ServerCoordinator::save(writer);
-  if (pruner_) pruner_->save(writer);
   sampler_->save(writer);
   for (const auto& chosen : chosen_) chosen->save(writer);
   phases_.save(writer);
-  if (sums_) sums_->save(writer, version_);
+  sum_->save(writer, version_);
 }
 
 void LockstepCoordinator::restore(const CheckpointReader& reader) {
-  if (pruner_) pruner_->restore(reader);
+  // First, since the server's state belongs to the mask of a pruned model.
+  for (const auto& chosen : chosen_) chosen->restore(reader, *model());
   ServerCoordinator::restore(reader);
   sampler_->restore(reader);
-  for (const auto& chosen : chosen_) chosen->restore(reader, *model());
   phases_.restore(reader);
-  if (sums_) sums_->restore(reader);
+  sum_->restore(reader);
 }
 
-// Floating-point sums depend on their order, so updates are added in client order whatever the order of
-// arrival: each waits until those before it have been added, or until nobody is waited for any more.
-void LockstepCoordinator::add_in_client_order(bool skip_waiting) {
-  for (auto next = participants_.lower_bound(first_open_); next != participants_.end(); ++next) {
-    auto& [client, participant] = *next;
-    first_open_ = client;
-    if (participant.slot == Slot::added) continue;
-    if (participant.slot != Slot::held) {
-      if (skip_waiting) continue;
-      return;
-    }
-    // Whether it is far from the others may be known only when all are here.
-    if (guard_ && !skip_waiting && !guard_->is_safe(participant.norm)) return;
-    const CompressedUpdate update = std::move(*participant.update);
-    participant.update.reset();
-    participant.slot = Slot::added;
-    if (const auto reason = take_in(update, participant)) refuse(update.info, *reason);
-  }
-}
-
-std::optional<std::string> LockstepCoordinator::take_in(const CompressedUpdate& update,
-                                                        const Participant& participant) {
+std::optional<std::string> LockstepCoordinator::objection_to(const CompressedUpdate& update) const {
   for (const auto& chosen : chosen_) {
     if (auto reason = chosen->refuse(update)) return reason;
   }
   // An aggregator that made no model reports zeros, which would count if weights are uniform.
   if (members_.children().are_aggregators && update.info.weight <= 0) return "an update without weight";
-  if (guard_ && guard_->is_outlier(participant.norm) &&
-      guard_->is_outlier(participant.norm / guard_->allowance(steps_of(update.info))))
-    return "its norm is " + shortest(participant.norm) + ", the median of its round " +
-           shortest(guard_->median()) + " (server.outlier_factor)";
-  if (const auto received = server_.receive(update); !received) return received.fault().reason;
+  return std::nullopt;
+}
+
+void LockstepCoordinator::note_added(const CompressedUpdate& update) {
   count_update(update.info, 0);
   for (const auto& chosen : chosen_) chosen->observe(update);
   phases_.observe(update);
   sampler_->hear({update.info.client, update.info.round, update.info.train_loss,
-                  static_cast<double>(update.info.samples), participant.seconds});
-  return std::nullopt;
+                  static_cast<double>(update.info.samples), participants_.at(update.info.client).seconds});
 }
 
-double LockstepCoordinator::steps_of(const UpdateInfo& info) const {
-  if (examples_per_step_ == 0 || terms_.steps > 0) return 1;
-  return std::ceil(static_cast<double>(info.samples) / static_cast<double>(examples_per_step_));
+void LockstepCoordinator::note_sum(const AnswerSum& sum, double weight, std::optional<double> denominator) {
+  count_sum(sum.pooled.info, std::ssize(sum.clients), weight);
+  phases_.observe_sum(sum);
+  denominator_ = denominator;
 }
 
 void LockstepCoordinator::lose(Participant& participant) {

@@ -4,17 +4,15 @@
 #include <set>
 
 #include "server/cohort/cohort_sampler.h"
-#include "server/outlier_guard.h"
 #include "server/phases/phase_runner.h"
 #include "server/server_coordinator.h"
+#include "server/sums/round_sum.h"
 #include "server/terms/round_terms.h"
 
 namespace gossamer {
 
-class Pruner;
-
 // Rounds in lockstep: a cohort starts together, and its updates become a model when the policy is ready.
-class LockstepCoordinator final : public ServerCoordinator {
+class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Listener {
  public:
   LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                       Children children = {});
@@ -23,7 +21,6 @@ class LockstepCoordinator final : public ServerCoordinator {
   // `sums`: null for plain sums. The other constructors follow privacy.secure_aggregation.
   LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children,
                       RoundPhases phases, std::unique_ptr<SecureSums> sums);
-  ~LockstepCoordinator() override;
 
   Actions handle(Event event, Seconds now) override;
   std::vector<Event> take_held_events() override { return phases_.take_held_events(); }
@@ -34,12 +31,10 @@ class LockstepCoordinator final : public ServerCoordinator {
   void restore(const CheckpointReader& reader) override;
 
  private:
-  enum class Slot { waiting, held, added, lost };
+  enum class Slot { waiting, answered, lost };
   struct Participant {
     Slot slot = Slot::waiting;
-    std::optional<CompressedUpdate> update;  // held until its turn in client order
-    double norm = 0;                         // of it, where there is a guard
-    Seconds seconds = 0;                     // that it took
+    Seconds seconds = 0;  // that it took
   };
 
   Actions hear(const Joined& event, Seconds now) override;
@@ -54,28 +49,24 @@ class LockstepCoordinator final : public ServerCoordinator {
   void note_presence(const Joined& event);
   // Returns false if the client was away already.
   bool note_absence(const Left& event);
+  // Returns whether the client was late with this round.
+  bool end_late_work(ClientId client, Round round);
   Actions start_round(Seconds now);
   // Runs the phases of a moment, or goes on with them, and then does what follows that moment.
   Actions run_phases(Moment moment, Seconds now);
   Actions continue_phases(Seconds now);
+  void keep_only(std::vector<ClientId>& cohort);
   // The round's model to its cohort, as each needs it.
   Actions send_model(const std::vector<ClientId>& cohort, Seconds now);
-  // With the mask of a pruned model, for those who lack it.
-  Actions addressed(SendModel send) const;
-  void note_answer(ClientId client);
+  Actions addressed(Actions sends) const;
   Actions commit_if_ready(Seconds now);
-  // With secure sums (lockstep_sums.cpp).
-  void follow_members();
-  void keep_only(std::vector<ClientId>& cohort);
-  void take_masked(const CompressedUpdate& update, Participant& participant);
-  void take_sum();
   // Makes the next model of what was added, unless the round's terms say otherwise.
   Actions make_model(bool gives_up, Seconds now);
   bool has_enough_updates() const;
-  void add_in_client_order(bool skip_waiting);
-  // Why this update does not count; none where it has been taken in.
-  std::optional<std::string> take_in(const CompressedUpdate& update, const Participant& participant);
-  double steps_of(const UpdateInfo& info) const;
+  std::optional<std::string> objection_to(const CompressedUpdate& update) const override;
+  void note_refused(const UpdateInfo& info, const std::string& reason) override { refuse(info, reason); }
+  void note_added(const CompressedUpdate& update) override;
+  void note_sum(const AnswerSum& sum, double weight, std::optional<double> denominator) override;
   void lose(Participant& participant);
   std::vector<ClientId> sample_cohort() const;
 
@@ -83,20 +74,16 @@ class LockstepCoordinator final : public ServerCoordinator {
   const Seconds deadline_s_;
   const double straggler_fraction_;                        // whose partial work is dropped
   const std::vector<std::unique_ptr<RoundTerms>> chosen_;  // anew for each round
-  const std::int64_t examples_per_step_;                   // 0: all clients make as many steps
   WorkTerms terms_;                                        // what they are in this one
-  std::optional<OutlierGuard> guard_;
   Seconds since_ = 0;   // when the round began
   Seconds not_before_ = 0;  // an earlier Deadline is that of a prepare phase
-  const std::unique_ptr<SecureSums> sums_;  // null: updates are not masked
-  std::optional<double> denominator_;       // of the round's secure sum
-  std::shared_ptr<Pruner> pruner_;          // null: the model stays dense
+  const std::unique_ptr<RoundSum> sum_;
+  std::optional<double> denominator_;  // if the round's sum has one
   PhaseRunner phases_;
   Commit commit_;  // during the review
   ModelStream::Broadcast broadcast_;
   std::set<ClientId> up_to_date_;  // whose update of the newest round came in: they hold its model
   std::map<ClientId, Participant> participants_;
-  ClientId first_open_ = 0;         // the updates of all participants before it have been added
   std::map<ClientId, Round> late_;  // who had not answered when that round was over, and has not since
 };
 

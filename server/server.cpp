@@ -226,14 +226,7 @@ void Server::save(CheckpointWriter& writer) {
 }
 
 void Server::restore(const CheckpointReader& reader) {
-  const auto values = reader.floats("model");
-  if (values.size() != model_->values.size()) {
-    throw FileError("checkpoint: its model has " + std::to_string(values.size()) + " floats, this one has " +
-                    std::to_string(model_->values.size()));
-  }
-  auto restored = std::make_shared<Parameters>(*model_);
-  restored->values.assign(values.begin(), values.end());
-  model_ = std::move(restored);
+  model_ = read_version(reader, "model", *model_);
   auto& moments = optimizer_->state();
   moments.clear();
   const auto count = reader.pod<std::uint64_t>("moments");
@@ -249,7 +242,7 @@ void Server::restore(const CheckpointReader& reader) {
     kept->clear();
     if (reader.has("aggregator")) {
       const auto state = reader.floats("aggregator");
-      if (state.size() != values.size())
+      if (state.size() != model_->values.size())
         throw FileError("checkpoint: the aggregator's state does not fit the model");
       kept->assign(state.begin(), state.end());
     }
@@ -259,5 +252,15 @@ void Server::restore(const CheckpointReader& reader) {
 }
 
 double Server::weight_of(const UpdateInfo& info) const { return uniform_weights_ ? 1.0 : info.weight; }
+
+std::shared_ptr<const Parameters> read_version(const CheckpointReader& reader, const std::string& section,
+                                               const Parameters& model) {
+  const auto values = reader.floats(section);
+  if (values.size() != model.values.size()) {
+    throw FileError("checkpoint: its " + section + " has " + std::to_string(values.size()) +
+                    " floats, this one has " + std::to_string(model.values.size()));
+  }
+  return std::make_shared<Parameters>(Parameters{model.layout, FloatBuffer(values.begin(), values.end())});
+}
 
 }  // namespace gossamer

@@ -132,4 +132,8 @@ class Server {
   std::vector<ShardOrder> notes_;
 };
 
+// A version of `model` with the floats of a checkpoint's section. Throws FileError if they do not fit.
+std::shared_ptr<const Parameters> read_version(const CheckpointReader& reader, const std::string& section,
+                                               const Parameters& model);
+
 }  // namespace gossamer

@@ -152,6 +152,7 @@ void PhaseRunner::complete(std::vector<Event>& roll_call) const {
 }
 
 std::vector<Event> PhaseRunner::take_comings_and_goings() {
+  if (std::ranges::none_of(phases_, &RoundPhase::needs_current_members)) return {};
   std::vector<Event> taken;
   std::ranges::copy_if(held_, std::back_inserter(taken), is_coming_or_going);
   std::erase_if(held_, is_coming_or_going);

@@ -43,7 +43,7 @@ class PhaseRunner {
   // Adds the held events, and who has the brief.
   void complete(std::vector<Event>& roll_call) const;
   std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
-  // Only the held Joined and Left.
+  // Only the held Joined and Left, and only if a phase needs_current_members().
   std::vector<Event> take_comings_and_goings();
   void save(CheckpointWriter& writer) const;
   void restore(const CheckpointReader& reader);

@@ -19,7 +19,7 @@ class Server;
 // A round in lockstep: prepare* -> training -> unmask* -> settle* -> the model changes -> review* -> Commit.
 enum class Moment : std::uint8_t {
   prepare,  // the cohort is drawn, and has no model yet
-  unmask,   // the server holds the masked sum of the round's updates
+  unmask,   // no further update comes; the sum may still be masked
   settle,   // the server holds the round's updates; skipped if they are too few
   review,   // the new model is there, and is not recorded yet
 };
@@ -101,6 +101,9 @@ class RoundPhase {
   virtual Verdict close_sum(const AnswerSum& /*sum*/, RoundView& /*view*/) { return Verdict::next; }
   virtual Verdict miss_sum(bool /*is_spent*/, RoundView& /*view*/) { return Verdict::next; }
 
+  // Whether its polls take up most of a round. If the members lagged behind those, the next cohort would
+  // begin with losses.
+  virtual bool needs_current_members() const { return false; }
   // A round begins; the earlier one may have ended without this phase.
   virtual void open_round() {}
   // An update counts in the round. Called in client order, before the settle phases.

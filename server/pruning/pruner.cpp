@@ -1,12 +1,16 @@
-#include "server/pruning/pruner.h"
-
+// Prunes a server's model by the schedule, and knows which clients have the mask. The mask changes at the end
+// of a round, so each recorded or saved model is zero outside its own.
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "compression/pruning/mask_code.h"
 #include "compression/pruning/packing.h"
 #include "core/error.h"
+#include "core/pruning_plan.h"
+#include "server/pruning/mask_choice.h"
+#include "server/terms/round_terms.h"
 
 namespace gossamer {
 namespace {
@@ -23,91 +27,110 @@ void mirror_in_companions(const std::string& algorithm, const ParameterLayout& l
   }
 }
 
+class Pruner final : public RoundTerms {
+ public:
+  Pruner(Options options, Server& server)
+      : options_(std::move(options)),
+        plan_(pruning_plan(options_)),
+        server_(server),
+        choice_(make_mask_choice(options_, *server.model()->layout)) {
+    if (plan_.end_round == 0) cut(plan_.sparsity);
+  }
+
+  void note_answer(ClientId client) override {
+    holders_.insert(client);
+    answered_.push_back(client);
+  }
+
+  void forget(ClientId client) override { holders_.erase(client); }
+
+  void address(Actions& sends) const override {
+    if (!server_.packing()) return;
+    for (Action& send : std::exchange(sends, {})) address_one(std::get<SendModel>(std::move(send)), sends);
+  }
+
+  void revise_model(RoundMetrics& metrics) override {
+    told_.insert(answered_.begin(), answered_.end());
+    answered_.clear();
+    const double sparsity = plan_.sparsity_after(metrics.round);
+    if (sparsity > plan_.sparsity_after(metrics.round - 1)) cut(sparsity);
+    const auto all = static_cast<double>(server_.model()->layout->parameter_count());
+    const auto& packing = server_.packing();
+    metrics.sparsity = packing ? 1 - static_cast<double>(packing->layout()->parameter_count()) / all : 0;
+  }
+
+  void save(CheckpointWriter& writer) const override {
+    if (!server_.packing()) return;
+    writer.add(kMaskSection, server_.packing()->bytes());
+    const std::vector<ClientId> told(told_.begin(), told_.end());
+    writer.add_text(kToldSection,
+                    std::string(reinterpret_cast<const char*>(told.data()), told.size() * sizeof(ClientId)));
+  }
+
+  void restore(const CheckpointReader& reader, const Parameters&) override {
+    if (!reader.has(kMaskSection)) return;
+    auto mask = decode_mask(*server_.model()->layout, reader.section(kMaskSection));
+    if (!mask) throw FileError("checkpoint: " + mask.fault().reason);
+    use(std::move(mask).value());
+    const auto told = reader.array<ClientId>(kToldSection);
+    told_.insert(told.begin(), told.end());
+  }
+
+ private:
+  // With the mask for those who lack it.
+  void address_one(SendModel send, Actions& actions) const {
+    const Packing& packing = *server_.packing();
+    const Compressed with_mask = packing.with_mask(send.model), with_id = packing.with_id(send.model);
+    const std::vector<ClientId> clients = std::exchange(send.clients, {});
+    SendModel first_time = send;
+    first_time.model = with_mask;
+    // The others keep their order, whoever of them has lost the mask: on a shared line it decides the times.
+    std::vector<SendModel> others;
+    for (const ClientId client : clients) {
+      if (!told_.contains(client)) {
+        first_time.clients.push_back(client);
+        continue;
+      }
+      send.repeated_bytes = holders_.contains(client) ? 0 : packing.bytes().size();
+      send.model = send.repeated_bytes > 0 ? with_mask : with_id;
+      if (others.empty() || others.back().repeated_bytes != send.repeated_bytes) others.push_back(send);
+      others.back().clients.push_back(client);
+    }
+    if (!first_time.clients.empty()) actions.emplace_back(std::move(first_time));
+    std::ranges::move(others, std::back_inserter(actions));
+  }
+
+  void cut(double sparsity) {
+    const Parameters& model = *server_.model();
+    const auto& before = server_.packing();
+    Mask::Flags flags = before ? before->mask()->flags() : Mask::Flags(model.values.size(), 1);
+    choice_->cut(model.values, sparsity, flags);
+    mirror_in_companions(options_.text("algorithm.name"), *model.layout, flags);
+    Mask mask(std::move(flags));
+    if (mask.kept() < (before ? before->mask()->kept() : model.values.size())) use(std::move(mask));
+  }
+
+  void use(Mask mask) {
+    server_.prune(options_, std::make_shared<const Packing>(*server_.model()->layout,
+                                                            std::make_shared<const Mask>(std::move(mask))));
+    holders_.clear();
+    told_.clear();
+  }
+
+  const Options options_;
+  const PruningPlan plan_;
+  Server& server_;
+  const std::unique_ptr<MaskChoice> choice_;
+  std::set<ClientId> holders_;
+  // Those who have had the mask in a closed round. Unlike holders_ they outlast a restart, so that the run's
+  // bytes_down does not depend on it.
+  std::set<ClientId> told_;
+  std::vector<ClientId> answered_;  // in the open round
+};
+
 }  // namespace
 
-Pruner::Pruner(Options options, Server& server)
-    : options_(std::move(options)),
-      plan_(pruning_plan(options_)),
-      server_(server),
-      choice_(make_mask_choice(options_, *server.model()->layout)) {
-  if (plan_.end_round == 0) cut(plan_.sparsity);
-}
-
-void Pruner::note_answer(ClientId client) {
-  holders_.insert(client);
-  answered_.push_back(client);
-}
-
-Actions Pruner::address(SendModel send) const {
-  if (!server_.packing()) return {std::move(send)};
-  const Packing& packing = *server_.packing();
-  const Compressed with_mask = packing.with_mask(send.model), with_id = packing.with_id(send.model);
-  const std::vector<ClientId> clients = std::exchange(send.clients, {});
-  SendModel first_time = send;
-  first_time.model = with_mask;
-  // The others keep their order, whoever of them has lost the mask: on a shared line it decides the times.
-  std::vector<SendModel> others;
-  for (const ClientId client : clients) {
-    if (!told_.contains(client)) {
-      first_time.clients.push_back(client);
-      continue;
-    }
-    send.repeated_bytes = holders_.contains(client) ? 0 : packing.bytes().size();
-    send.model = send.repeated_bytes > 0 ? with_mask : with_id;
-    if (others.empty() || others.back().repeated_bytes != send.repeated_bytes) others.push_back(send);
-    others.back().clients.push_back(client);
-  }
-  Actions actions;
-  if (!first_time.clients.empty()) actions.emplace_back(std::move(first_time));
-  std::ranges::move(others, std::back_inserter(actions));
-  return actions;
-}
-
-void Pruner::close_round(Round round, RoundMetrics& metrics) {
-  told_.insert(answered_.begin(), answered_.end());
-  answered_.clear();
-  const double sparsity = plan_.sparsity_after(round);
-  if (sparsity > plan_.sparsity_after(round - 1)) cut(sparsity);
-  const auto all = static_cast<double>(server_.model()->layout->parameter_count());
-  const auto& packing = server_.packing();
-  metrics.sparsity = packing ? 1 - static_cast<double>(packing->layout()->parameter_count()) / all : 0;
-}
-
-void Pruner::cut(double sparsity) {
-  const Parameters& model = *server_.model();
-  const auto& before = server_.packing();
-  Mask::Flags flags = before ? before->mask()->flags() : Mask::Flags(model.values.size(), 1);
-  choice_->cut(model.values, sparsity, flags);
-  mirror_in_companions(options_.text("algorithm.name"), *model.layout, flags);
-  Mask mask(std::move(flags));
-  if (mask.kept() < (before ? before->mask()->kept() : model.values.size())) use(std::move(mask));
-}
-
-void Pruner::use(Mask mask) {
-  server_.prune(options_, std::make_shared<const Packing>(*server_.model()->layout,
-                                                          std::make_shared<const Mask>(std::move(mask))));
-  holders_.clear();
-  told_.clear();
-}
-
-void Pruner::save(CheckpointWriter& writer) const {
-  if (!server_.packing()) return;
-  writer.add(kMaskSection, server_.packing()->bytes());
-  const std::vector<ClientId> told(told_.begin(), told_.end());
-  writer.add_text(kToldSection,
-                  std::string(reinterpret_cast<const char*>(told.data()), told.size() * sizeof(ClientId)));
-}
-
-void Pruner::restore(const CheckpointReader& reader) {
-  if (!reader.has(kMaskSection)) return;
-  auto mask = decode_mask(*server_.model()->layout, reader.section(kMaskSection));
-  if (!mask) throw FileError("checkpoint: " + mask.fault().reason);
-  use(std::move(mask).value());
-  const auto told = reader.array<ClientId>(kToldSection);
-  told_.insert(told.begin(), told.end());
-}
-
-std::unique_ptr<Pruner> make_pruner(const Options& options, Server& server) {
+std::unique_ptr<RoundTerms> make_pruning_terms(const Options& options, Server& server) {
   return pruning_plan(options).prunes() ? std::make_unique<Pruner>(options, server) : nullptr;
 }
 

@@ -14,15 +14,12 @@
 #include "privacy/secure_sum/two_servers.h"
 #include "privacy/sum_wire.h"
 #include "privacy/summed_answers.h"
-#include "server/server.h"
-#include "server/sums/summed_phase.h"
 
 namespace gossamer {
 namespace {
 
 // A checkpoint of commit 1b86fe9 has "sum bounds", one for all parameters. Its next sum measures anew.
 constexpr const char* kBoundsSection = "tensor bounds";
-constexpr const char* kOfUpdates = "the updates";
 
 bool serves_foreign_loops(const Options& options) {
   return options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only");
@@ -37,6 +34,11 @@ std::string note_of_miss(const MeanUpdate::Miss& miss, std::uint32_t bits) {
          (bits < 32 ? "; more privacy.sum_bits lower that" : "");
 }
 
+Verdict give_up_updates(RoundView& view, const std::string& reason) {
+  note_given_up(view, "the updates", reason);
+  return Verdict::give_up;
+}
+
 }  // namespace
 
 // The polls of the updates' sum at one moment.
@@ -46,7 +48,8 @@ class SecureSums::Steps final : public RoundPhase {
 
   Moment moment() const override { return moment_; }
   Poll ask(RoundView& view) override { return sums_.ask(moment_, view); }
-  Verdict close(const Answers& answers, RoundView& view) override { return sums_.close(answers, view); }
+  Verdict close(const Answers& answers, RoundView& view) override { return sums_.close_poll(answers, view); }
+  bool needs_current_members() const override { return true; }
 
  private:
   SecureSums& sums_;
@@ -73,7 +76,7 @@ RoundPhases SecureSums::around(RoundPhases phases) {
   return phases;
 }
 
-void SecureSums::open_round(RoundView& view, std::int64_t fewest) {
+void SecureSums::open(RoundView& view, std::int64_t fewest, Listener& listener) {
   if (view.server.packing() != packing_) {
     packing_ = view.server.packing();
     form_ = make_summed_form(options_, *packing_->layout());
@@ -82,6 +85,8 @@ void SecureSums::open_round(RoundView& view, std::int64_t fewest) {
   if (bounds_.size() != encoding_->usual_bounds().size()) bounds_.clear();
   series_.open_round(view.round);
   view.metrics.sums_given_up = 0;
+  view_ = &view;
+  listener_ = &listener;
   fewest_ = fewest;
   exchange_.reset();
   unbegun_.reset();
@@ -95,29 +100,18 @@ Poll SecureSums::ask(Moment moment, RoundView& view) {
   return exchange_->has_poll() ? series_.stamp(exchange_->ask()) : Poll{};
 }
 
-Verdict SecureSums::close(const Answers& answers, RoundView& view) {
+Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
   if (unbegun_) return *unbegun_;
   if (exchange_->has_poll()) exchange_->close(answers, view.actions);
   view.cohort = exchange_->clients();
   if (exchange_->stage() < SumExchange::Stage::done) return Verdict::again;
-
-  std::optional<Fault> fault;
-  if (exchange_->stage() == SumExchange::Stage::given_up) {
-    if (view.round == 1 && exchange_->is_repeated()) {
-      view.note =
-          "this run has been started before, and nobody unmasks a round twice; continue it with run.resume, "
-          "or "
-          "repeat it with another run.seed or with empty state folders (client.state_dir, second server)";
-      return Verdict::fail;
-    }
-    fault = Fault{FaultKind::failed, exchange_->failure()};
-  } else if (gradient_ > 0) {
-    return read_gradient(view);
-  } else {
-    fault = read_mean(view);
-  }
-  if (fault) note_given_up(view, kOfUpdates, fault->reason);
-  return fault ? Verdict::give_up : Verdict::next;
+  if (exchange_->stage() == SumExchange::Stage::done)
+    return gradient_ > 0 ? read_gradient(view) : read_mean(view);
+  if (view.round != 1 || !exchange_->is_repeated()) return give_up_updates(view, exchange_->failure());
+  view.note =
+      "this run has been started before, and nobody unmasks a round twice; continue it with run.resume, or "
+      "repeat it with another run.seed or with empty state folders (client.state_dir, second server)";
+  return Verdict::fail;
 }
 
 void SecureSums::begin(RoundView& view) {
@@ -136,8 +130,7 @@ void SecureSums::begin(RoundView& view) {
     unbegun_ = Verdict::fail;
     return;
   }
-  note_given_up(view, kOfUpdates, terms.fault().reason);
-  unbegun_ = Verdict::give_up;
+  unbegun_ = give_up_updates(view, terms.fault().reason);
 }
 
 Result<secure_sum::Context> SecureSums::terms_for(std::vector<ClientId> cohort, Round round) {
@@ -157,15 +150,16 @@ Result<secure_sum::Context> SecureSums::terms_for(std::vector<ClientId> cohort, 
   return terms;
 }
 
-SecureSums::Requests SecureSums::requests(Server& server, Round round, const WorkTerms& terms) {
+ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<ClientId>& holders) {
+  Server& server = view_->server;
   std::vector<std::byte> encoding = gradient_ > 0 ? std::vector<std::byte>() : encoding_->settings(bounds_);
   if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
-  Requests requests;
+  ModelStream::Broadcast broadcast;
   int broadcasts = 0;
   const auto encode = [&](const std::shared_ptr<const Parameters>& model) {
-    requests.has_skipped = ++broadcasts > 1;
-    requests.broadcast = server.broadcast(model, round);
-    return series_.digest_of(terms, requests.broadcast.whole, encoding);
+    if (++broadcasts > 1) holders.clear();  // the stream goes on by several steps
+    broadcast = server.broadcast(model, view_->round);
+    return series_.digest_of(terms, broadcast.whole, encoding);
   };
   const auto packed = server.packed(server.model());
   const SharedBytes invitation = exchange_->expect(
@@ -173,44 +167,49 @@ SecureSums::Requests SecureSums::requests(Server& server, Round round, const Wor
   const auto wrap = [&](Compressed& model) {
     model.payload = SumRequest{model.payload, invitation, bounds_}.encode();
   };
-  wrap(requests.broadcast.whole);
-  if (requests.broadcast.difference) wrap(*requests.broadcast.difference);
-  return requests;
+  wrap(broadcast.whole);
+  if (broadcast.difference) wrap(*broadcast.difference);
+  return broadcast;
 }
 
-std::optional<Fault> SecureSums::read_mean(RoundView& view) {
+// Sums of integers do not depend on their order.
+bool SecureSums::add(CompressedUpdate update) {
+  const auto reason = exchange_->take(update);
+  if (reason) listener_->note_refused(update.info, *reason);
+  return !reason;
+}
+
+Verdict SecureSums::read_mean(RoundView& view) {
   const secure_sum::Residues& sum = exchange_->sum();
   const std::span<const std::uint64_t> totals = sum.totals;
   const std::size_t own = encoding_->shape(bounds_).totals;
   const auto survivors = static_cast<std::uint32_t>(exchange_->clients().size());
   auto decoded = encoding_->decode(sum.values, totals.first(own), survivors, sum_, key_);
-  if (!decoded) return decoded.fault();
+  if (!decoded) return give_up_updates(view, decoded.fault().reason);
   MeanUpdate& mean = decoded.value();
   if (mean.worst.error >= kNotedError) view.add_note(note_of_miss(mean.worst, series_.settings().bits));
   bounds_ = std::move(mean.next);
   const SummedNotes::Sums notes = notes_.read(totals.subspan(own));
   if (notes.loses_names) view.add_note(kLostNamedMetrics);
   set_named_metrics(mean.info.notes, notes.named);
-  outcome_ = {{exchange_->clients(), {std::move(mean.info), {}}},
-              form_->unpack(std::move(mean.values), view.round),
-              mean.mean_weight,
-              notes.denominator};
+  listener_->note_sum({exchange_->clients(), {std::move(mean.info), {}}}, mean.mean_weight,
+                      notes.denominator);
+  if (FloatBuffer values = form_->unpack(std::move(mean.values), view.round); !values.empty())
+    view.server.receive_mean(std::move(values), survivors, mean.mean_weight);
   exchange_.reset();
-  return std::nullopt;
+  return Verdict::next;
 }
 
+// With a line search the sum is a gradient, which is for the phases and not for the Server.
 Verdict SecureSums::read_gradient(RoundView& view) {
   auto pooled = SummedAnswers(WorkTerms::kTrial, gradient_).pooled(exchange_->sum().totals);
-  if (!pooled) {
-    note_given_up(view, kOfUpdates, pooled.fault().reason);
-    return Verdict::give_up;
-  }
+  if (!pooled) return give_up_updates(view, pooled.fault().reason);
   if (pooled.value().content.payload.size() == 0) {
     view.note = "a client's gradient is beyond the range of the secure sum; standardise the data";
     return Verdict::fail;
   }
   const double weight = pooled.value().info.weight;
-  outcome_ = {{exchange_->clients(), std::move(pooled).value()}, {}, weight};
+  listener_->note_sum({exchange_->clients(), std::move(pooled).value()}, weight, std::nullopt);
   return Verdict::next;
 }
 

@@ -3,69 +3,42 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
-#include <utility>
 
 #include "compression/summed_form.h"
 #include "core/options.h"
 #include "privacy/fixed_point/round_encoding.h"
 #include "privacy/summed_notes.h"
-#include "server/model_stream.h"
+#include "server/sums/round_sum.h"
 #include "server/sums/sum_series.h"
 
 namespace gossamer {
 
-class Packing;
-
 // privacy.secure_aggregation for one LockstepCoordinator: the sum of each round's updates, with its phases
 // before and after the training. No I/O, no clock.
-class SecureSums {
+class SecureSums final : public RoundSum {
  public:
   // `options` are the run's, as the clients have them, also at an aggregator. Throws ConfigError and
   // FileError.
   SecureSums(const Options& options, const ParameterLayout& layout);
 
-  // The phases as secure sums, and those of the updates' sum. They refer to this object.
-  RoundPhases around(RoundPhases phases);
-
-  // `fewest`: updates that make a model.
-  void open_round(RoundView& view, std::int64_t fewest);
-  // At an aggregator: the content of its parent's Brief.
-  void use_scale(SharedBytes scale) noexcept { series_.use_scale(std::move(scale)); }
-  void use_key(const NoiseKey& key) { key_ = key; }
-
-  struct Requests {
-    ModelStream::Broadcast broadcast;  // its payloads are SumRequests
-    bool has_skipped = false;          // the stream has gone on by several steps, so no delta fits
-  };
-  // After the prepare phases, in place of Server::broadcast().
-  Requests requests(Server& server, Round round, const WorkTerms& terms);
-  // Adds a masked update, or returns why it does not count.
-  std::optional<std::string> take(const CompressedUpdate& update) { return exchange_->take(update); }
-
-  // The round's updates as one. With a line search `updates.pooled` has the gradient, and `mean` is empty.
-  struct Outcome {
-    AnswerSum updates;
-    FloatBuffer mean{};
-    double weight = 0;  // of the mean
-    std::optional<double> denominator{};
-  };
-  // Once, after the phases of Moment::unmask have ended with Verdict::next.
-  Outcome take_outcome() { return std::exchange(outcome_, {}); }
-
-  // The state that belongs to the model of `version`.
-  void save(CheckpointWriter& writer, Round version) const;
-  // Throws FileError.
-  void restore(const CheckpointReader& reader);
+  // The phases become secure sums too.
+  RoundPhases around(RoundPhases phases) override;
+  void use_key(const NoiseKey& key) override { key_ = key; }
+  void open(RoundView& view, std::int64_t fewest, Listener& listener) override;
+  // The payloads are SumRequests.
+  ModelStream::Broadcast requests(const WorkTerms& terms, std::set<ClientId>& holders) override;
+  bool add(CompressedUpdate update) override;
+  void save(CheckpointWriter& writer, Round version) const override;
+  void restore(const CheckpointReader& reader) override;
 
  private:
   class Steps;
 
   Poll ask(Moment moment, RoundView& view);
-  Verdict close(const Answers& answers, RoundView& view);
+  Verdict close_poll(const Answers& answers, RoundView& view);
   void begin(RoundView& view);
   Result<secure_sum::Context> terms_for(std::vector<ClientId> cohort, Round round);
-  std::optional<Fault> read_mean(RoundView& view);
+  Verdict read_mean(RoundView& view);
   Verdict read_gradient(RoundView& view);
 
   SumSeries series_;
@@ -82,11 +55,12 @@ class SecureSums {
   std::optional<NoiseKey> key_;
 
   // The open round.
+  RoundView* view_ = nullptr;
+  Listener* listener_ = nullptr;
   std::int64_t fewest_ = 0;
   SumRound sum_;
   std::unique_ptr<SumExchange> exchange_;
   std::optional<Verdict> unbegun_;  // in place of the exchange
-  Outcome outcome_;
 };
 
 // Null without secure aggregation.

@@ -53,6 +53,9 @@ class SumSeries {
   UsedDigests digests_;
 };
 
+// The phase with a secure sum around each of its polls, which have one question each. It hears close_sum() in
+// place of close(). `series` outlives it.
+std::unique_ptr<RoundPhase> make_summed_phase(std::unique_ptr<RoundPhase> phase, SumSeries& series);
 // Asks nobody, so that a phase's close() gives its verdict at once.
 inline Poll poll_of_nobody() { return {WorkTerms::kSum, {Question{{}, std::vector<ClientId>()}}}; }
 // Counts a sum that is given up in the round's metrics, and adds the reason to its note.

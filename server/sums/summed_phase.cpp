@@ -1,11 +1,10 @@
-#include "server/sums/summed_phase.h"
-
 #include <utility>
 
 #include "privacy/sum_wire.h"
 #include "privacy/summed_answers.h"
 #include "privacy/summed_notes.h"
 #include "server/server.h"
+#include "server/sums/sum_series.h"
 
 namespace gossamer {
 namespace {

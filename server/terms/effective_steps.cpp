@@ -11,8 +11,6 @@ namespace {
 
 class EffectiveSteps final : public RoundTerms {
  public:
-  void propose(WorkTerms&, RoundMetrics&) const override {}
-
   void observe(const CompressedUpdate& update) override {
     const double steps = update.info.notes.get_or_default<StepReport>().steps;
     const double examples = update.info.weight * steps;

@@ -1,5 +1,4 @@
 // sync.local_steps = adaptive: as many steps as AdaptiveTau says, and the best model that was measured.
-#include "core/error.h"
 #include "server/terms/adaptive_tau.h"
 #include "server/terms/round_terms.h"
 
@@ -39,13 +38,7 @@ class LocalStepsTerms final : public RoundTerms {
 
   void restore(const CheckpointReader& reader, const Parameters& model) override {
     control_.restore(reader);
-    if (!reader.has("best model")) return;
-    const auto values = reader.floats("best model");
-    if (values.size() != model.values.size())
-      throw FileError("checkpoint: a version in it does not fit the model");
-    auto best = std::make_shared<Parameters>(model);
-    best->values.assign(values.begin(), values.end());
-    best_ = std::move(best);
+    if (reader.has("best model")) best_ = read_version(reader, "best model", model);
   }
 
  private:

@@ -11,6 +11,7 @@
 #include "core/options.h"
 #include "core/update.h"
 #include "core/work_terms.h"
+#include "server/actions.h"
 #include "server/server.h"
 
 namespace gossamer {
@@ -39,15 +40,23 @@ class RoundTerms {
   // Why the run ends in place of another round, if it does.
   virtual std::optional<std::string> ends_run() const { return std::nullopt; }
   // The choice for the round that begins, as clients are told and as the metrics show it.
-  virtual void propose(WorkTerms& terms, RoundMetrics& metrics) const = 0;
+  virtual void propose(WorkTerms&, RoundMetrics&) const {}
+  // Adds to the round's SendModels what their clients lack, and may divide them.
+  virtual void address(Actions&) const {}
+  // The client has answered the round's model, so it has what came with that.
+  virtual void note_answer(ClientId) {}
+  // The client may have lost it.
+  virtual void forget(ClientId) {}
   // Why an update does not keep to the terms, if it does not.
   virtual std::optional<std::string> refuse(const CompressedUpdate&) const { return std::nullopt; }
   // An update counts.
   virtual void observe(const CompressedUpdate&) {}
   virtual void close(RoundEnd&) {}
+  // After the round's updates have changed the model.
+  virtual void revise_model(RoundMetrics&) {}
 
   virtual void save(CheckpointWriter&) const {}
-  // Throws FileError on what does not fit.
+  // Before Server::restore(), so `model` only has the right layout. Throws FileError on what does not fit.
   virtual void restore(const CheckpointReader&, const Parameters& /*model*/) {}
 };
 
@@ -58,5 +67,8 @@ std::unique_ptr<RoundTerms> make_clip_norm_terms(const Server& server);
 std::unique_ptr<RoundTerms> make_effective_steps_terms();
 std::unique_ptr<RoundTerms> make_local_steps_terms(const Options& options);
 std::unique_ptr<RoundTerms> make_method_terms(const Options& options);
+// Null if the model stays dense. Not among make_round_terms(), since it changes `server`, which outlives it.
+// Throws ConfigError if there is nothing to prune.
+std::unique_ptr<RoundTerms> make_pruning_terms(const Options& options, Server& server);
 
 }  // namespace gossamer

@@ -11,7 +11,7 @@ gossamer_test(phases_tests LABELS unit
   SOURCES line_search_test.cpp named_metrics_rounds_test.cpp phases_test.cpp search_directions_test.cpp
   LINKS gossamer_server gossamer_compat)
 gossamer_test(summed_tests LABELS unit TIMEOUT 600
-  SOURCES summed_chaos_test.cpp summed_fleet.cpp summed_phases_test.cpp summed_restart_test.cpp summed_rounds_test.cpp
+  SOURCES round_sum_test.cpp summed_chaos_test.cpp summed_fleet.cpp summed_phases_test.cpp summed_restart_test.cpp summed_rounds_test.cpp
   LINKS gossamer_engine)
 gossamer_test(pruning_tests LABELS unit SOURCES pruned_rounds_test.cpp pruning_masks_test.cpp LINKS gossamer_engine)
 gossamer_test(copies_tests LABELS unit TIMEOUT 600

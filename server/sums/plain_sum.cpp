@@ -1,0 +1,107 @@
+// Floating-point sums depend on their order, so updates are added in client order whatever the order of
+// arrival: each waits until those before it have been added, or until the sum is closed.
+#include <cmath>
+#include <map>
+#include <utility>
+
+#include "core/text.h"
+#include "server/outlier_guard.h"
+#include "server/sums/round_sum.h"
+
+namespace gossamer {
+namespace {
+
+class PlainSum final : public RoundSum {
+ public:
+  PlainSum(const Options& options, bool has_backups)
+      : has_backups_(has_backups), examples_per_step_(examples_per_step(options)) {
+    if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
+  }
+
+  void open(RoundView& view, std::int64_t, Listener& listener) override {
+    view_ = &view;
+    listener_ = &listener;
+    held_.clear();
+    turn_ = 0;
+    if (guard_) guard_->begin(view.cohort.size());
+  }
+
+  ModelStream::Broadcast requests(const WorkTerms& terms, std::set<ClientId>&) override {
+    has_equal_steps_ = examples_per_step_ == 0 || terms.steps > 0;
+    return view_->server.broadcast(view_->round);
+  }
+
+  bool add(CompressedUpdate update) override {
+    Held& held = held_[update.info.client];
+    held.update = std::move(update);
+    if (guard_ && guard_->compares()) {
+      // One that cannot be read is refused in its turn.
+      held.norm = view_->server.norm_of(held.update).value_or(0);
+      guard_->note(held.norm, steps_of(held.update.info));
+    }
+    // With backup workers nobody knows yet who will be among the first.
+    while (!has_backups_ && is_first_due()) add_first();
+    return true;
+  }
+
+  void close() override {
+    while (!held_.empty()) add_first();
+  }
+
+ private:
+  struct Held {
+    CompressedUpdate update;
+    double norm = 0;  // if the guard compares
+  };
+
+  bool is_first_due() {
+    if (held_.empty() || held_.begin()->first != view_->cohort[turn_]) return false;
+    // Whether it is far from the others may be known only when all are here.
+    return !guard_ || guard_->is_safe(held_.begin()->second.norm);
+  }
+
+  void add_first() {
+    const Held held = std::move(held_.extract(held_.begin()).mapped());
+    ++turn_;
+    if (const auto reason = take_in(held)) {
+      listener_->note_refused(held.update.info, *reason);
+    } else {
+      listener_->note_added(held.update);
+    }
+  }
+
+  // Returns why the update does not count, if it does not.
+  std::optional<std::string> take_in(const Held& held) {
+    if (auto reason = listener_->objection_to(held.update)) return reason;
+    if (guard_ && guard_->is_outlier(held.norm) &&
+        guard_->is_outlier(held.norm / guard_->allowance(steps_of(held.update.info))))
+      return "its norm is " + shortest(held.norm) + ", the median of its round " +
+             shortest(guard_->median()) + " (server.outlier_factor)";
+    if (const auto received = view_->server.receive(held.update); !received) return received.fault().reason;
+    return std::nullopt;
+  }
+
+  double steps_of(const UpdateInfo& info) const {
+    if (has_equal_steps_) return 1;
+    return std::ceil(static_cast<double>(info.samples) / static_cast<double>(examples_per_step_));
+  }
+
+  const bool has_backups_;
+  const std::int64_t examples_per_step_;
+  std::optional<OutlierGuard> guard_;
+
+  // The open round.
+  RoundView* view_ = nullptr;
+  Listener* listener_ = nullptr;
+  bool has_equal_steps_ = true;
+  std::map<ClientId, Held> held_;
+  std::size_t turn_ = 0;  // in the cohort: the updates of all before it have been added
+};
+
+}  // namespace
+
+std::unique_ptr<RoundSum> make_plain_sum(const Options& options, bool has_backups) {
+  return std::make_unique<PlainSum>(options, has_backups);
+}
+
+}  // namespace gossamer

@@ -19,13 +19,11 @@ gossamer_library(gossamer_server
     sync/async.cpp sync/bsp.cpp sync/buffered.cpp sync/registry.cpp sync/ssp.cpp
     terms/adaptive_tau.cpp terms/clip_norm.cpp terms/compression_method.cpp terms/local_steps.cpp terms/method_choice.cpp
     terms/registry.cpp
-    status_board.cpp tree_coordinator.cpp
-    coordinator.cpp
+    status_board.cpp tree_coordinator.cpp coordinator.cpp
     keeper/privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     keeper/best_round.cpp keeper/changed_keys.cpp driver/site_wait.cpp staleness/stale_statistics.cpp
     driver/client_actions.cpp driver/client_events.cpp driver/connections.cpp driver/journaled_run.cpp
-    driver/local_queue.cpp remote_states.cpp
-    driver/farewell.cpp shards/shard_relay.cpp transport_driver.cpp
+    driver/local_queue.cpp remote_states.cpp driver/farewell.cpp shards/shard_relay.cpp transport_driver.cpp
     optimizers/search_directions.cpp optimizers/step_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
     phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp

@@ -17,12 +17,6 @@ double dropped_stragglers(const Options& options) {
   return slow || kept ? 0 : options.real("devices.straggler_fraction");
 }
 
-std::vector<std::unique_ptr<RoundTerms>> terms_with_pruning(const Options& options, Server& server) {
-  auto terms = make_round_terms(options, server);
-  if (auto pruner = make_pruning_terms(options, server)) terms.insert(terms.begin(), std::move(pruner));
-  return terms;
-}
-
 }  // namespace
 
 LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
@@ -41,7 +35,7 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       sampler_(cohort_samplers().make(options)),
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
-      chosen_(terms_with_pruning(options, server_)),
+      chosen_(make_round_terms_with_pruning(options, server_)),
       sum_(sums ? std::move(sums) : make_plain_sum(options, sync_->backups() > 0)),
       phases_(sum_->around(std::move(phases)), members_) {}
 

@@ -131,7 +131,7 @@ class Pruner final : public RoundTerms {
 }  // namespace
 
 std::unique_ptr<RoundTerms> make_pruning_terms(const Options& options, Server& server) {
-  return pruning_plan(options).prunes() ? std::make_unique<Pruner>(options, server) : nullptr;
+  return std::make_unique<Pruner>(options, server);
 }
 
 }  // namespace gossamer

@@ -1,3 +1,4 @@
+#include "core/pruning_plan.h"
 #include "server/terms/round_terms.h"
 
 namespace gossamer {
@@ -10,6 +11,13 @@ std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options
   const bool has_algorithm = options.schema().find("algorithm.name") != nullptr;  // a key of the clients
   if (has_algorithm && options.text("algorithm.name") == "fednova")
     terms.push_back(make_effective_steps_terms());
+  return terms;
+}
+
+std::vector<std::unique_ptr<RoundTerms>> make_round_terms_with_pruning(const Options& options,
+                                                                       Server& server) {
+  auto terms = make_round_terms(options, server);
+  if (pruning_plan(options).prunes()) terms.insert(terms.begin(), make_pruning_terms(options, server));
   return terms;
 }
 

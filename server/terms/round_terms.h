@@ -62,13 +62,14 @@ class RoundTerms {
 
 // Those that this configuration has. `server` outlives them.
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options, const Server& server);
+// The same and the pruner, which changes `server`. Throws ConfigError if there is nothing to prune.
+std::vector<std::unique_ptr<RoundTerms>> make_round_terms_with_pruning(const Options& options,
+                                                                       Server& server);
 
 std::unique_ptr<RoundTerms> make_clip_norm_terms(const Server& server);
 std::unique_ptr<RoundTerms> make_effective_steps_terms();
 std::unique_ptr<RoundTerms> make_local_steps_terms(const Options& options);
 std::unique_ptr<RoundTerms> make_method_terms(const Options& options);
-// Null if the model stays dense. Not among make_round_terms(), since it changes `server`, which outlives it.
-// Throws ConfigError if there is nothing to prune.
 std::unique_ptr<RoundTerms> make_pruning_terms(const Options& options, Server& server);
 
 }  // namespace gossamer

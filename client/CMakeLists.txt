@@ -29,7 +29,7 @@ gossamer_library(gossamer_session
   SOURCES
     answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
     saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
-    site_sums.cpp sum_folder.cpp update_encoder.cpp journey_masks.cpp model_decoder.cpp copy_routes.cpp
+    site_sums.cpp sum_folder.cpp update_encoder.cpp model_decoder.cpp copy_routes.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)

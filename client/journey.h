@@ -4,15 +4,12 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <variant>
-#include <vector>
 
 #include "client/client_state.h"
 #include "client/received_models.h"
 #include "comms/parcel.h"
-#include "compression/compressor.h"
 #include "compression/device_encoder.h"
 #include "core/shard_plan.h"
 #include "privacy/clipper.h"
@@ -20,11 +17,12 @@
 
 namespace gossamer {
 
-class JourneyMasks;
 class Mask;
+class ModelDecoder;
+class Packing;
 class ReceivedMasks;
 class SiteSums;
-class Summing;
+class UpdateEncoder;
 struct SummedWork;
 
 // One request of a server to one client: to train, or the question of a phase (terms.task).
@@ -37,8 +35,9 @@ struct Assignment {
   Notes notes{};                 // the request's
   ClientState* state = nullptr;  // the caller's; null if the client keeps no state
   std::uint64_t run_id = 0;
-  std::shared_ptr<const SummedWork> sum{};  // with secure aggregation, if the answer is to be masked
-  std::shared_ptr<const Mask> mask{};       // with pruning: the values that training may change; null: all
+  std::shared_ptr<const SummedWork> sum{};   // with secure aggregation, if the answer is to be masked
+  std::shared_ptr<const Mask> mask{};        // with pruning: the values that training may change; null: all
+  std::shared_ptr<const Packing> packing{};  // with a pruned model: its mask and the layout of kept values
 
   // Schedules, such as the learning rate's, follow this round.
   Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
@@ -104,37 +103,23 @@ class Journey {
   // The same for the masks of a pruned model. Requires pruning.
   void share_masks(std::shared_ptr<ReceivedMasks> masks);
 
-  bool keeps_state() const noexcept { return setup_.trainer_keeps_state || residual_floats_ > 0; }
+  bool keeps_state() const noexcept { return keeps_state_; }
   bool is_private() const noexcept { return is_private_; }
   const ParameterLayout& layout() const noexcept { return *layout_; }
   const ShardPlan& shards() const noexcept { return plan_; }
   // Null unless deltas are sent.
-  const std::shared_ptr<ReceivedModels>& received() const noexcept { return setup_.received; }
+  const std::shared_ptr<ReceivedModels>& received() const noexcept { return received_; }
 
  private:
-  Result<Opened> open_summed(Assignment work, const Parcel& request);
-  Result<Opened> hand_out(Assignment work);
-  std::optional<Fault> take_content(Assignment& work, const Parcel& models);
-  Parcel bare_answer(const Assignment& work, SharedBytes payload) const;
-  Result<SharedFloats> receive(const Parcel& models);
-  Result<Parcel> take_mask(Assignment& work, const Parcel& models);
-  void use_mask(const std::shared_ptr<const Mask>& mask);
-  Result<Opened> open_request(Assignment work, const Parcel& models);
-  Rng compression_stream(const Assignment& work) const;
-  std::span<float> residuals(ClientState* state) const;
-
   std::shared_ptr<const ParameterLayout> layout_;
-  JourneySetup setup_;
+  std::shared_ptr<ReceivedModels> received_;
+  bool keeps_state_;
   bool is_private_;
-  std::uint64_t seed_;
   std::unique_ptr<Clipper> clipper_;
   std::unique_ptr<PrivacyMechanism> mechanism_;
   ShardPlan plan_;
-  std::vector<std::unique_ptr<Compressor>> up_, down_;  // one per shard
-  std::size_t residual_floats_ = 0;                     // summed over up_
-  std::unique_ptr<Summing> summing_;                    // in place of up_, with secure aggregation
-  std::shared_ptr<JourneyMasks> masking_;               // null without pruning.method
-  FloatBuffer decoded_;
+  std::unique_ptr<UpdateEncoder> encoder_;  // both are null for a peer, which only calls privatize()
+  std::unique_ptr<ModelDecoder> decoder_;
   std::map<std::int64_t, PhaseHandler> handlers_;
 };
 

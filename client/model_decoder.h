@@ -5,51 +5,68 @@
 #include <string_view>
 #include <vector>
 
-#include "client/received_models.h"
+#include "client/journey.h"
 #include "compression/pruning/packing.h"
+#include "privacy/sum_wire.h"
 
 namespace gossamer {
 
 // The reason of the fault for a model whose mask is not held. A client that registers anew is sent it again.
 inline constexpr std::string_view kMissingMask = "a pruned model whose mask is not held here";
 
+// A mask with the means to read the models under it.
+struct ReceivedMask {
+  Round since;
+  std::shared_ptr<const Packing> packing;
+  std::unique_ptr<ReceivedModels> deltas{};  // one of these two is null
+  std::unique_ptr<Compressor> down{};
+};
+
 // The last two masks that the clients of one process have been sent, whoever of them received these. Safe
 // from any thread.
 class ReceivedMasks {
  public:
-  // A mask with the means to read the models under it.
-  class Entry {
-   public:
-    Entry(const Options& options, Packing packing);
-
-    const Packing& packing() const noexcept { return packing_; }
-    // The kept values of a model whose payload is MaskedModel::model.
-    Result<SharedFloats> receive(const Parcel& models) const;
-    void rewind(ClientId client, Round round) const;
-
-   private:
-    Packing packing_;
-    std::unique_ptr<ReceivedModels> deltas_;  // one of these two is null
-    std::unique_ptr<Compressor> down_;
-  };
+  using Entry = std::shared_ptr<const ReceivedMask>;
 
   ReceivedMasks(Options options, std::shared_ptr<const ParameterLayout> layout);
 
   // The mask that a model of this round brings or names.
-  Result<std::shared_ptr<const Entry>> receive(const MaskedModel& model, Round round);
+  Result<Entry> receive(const MaskedModel& model, Round round);
   // The client's server has gone back to this round: later masks and base models are forgotten.
   void rewind(ClientId client, Round round);
 
  private:
-  struct Held {
-    Round since;
-    std::shared_ptr<const Entry> entry;
-  };
-
   const Options options_;
   const std::shared_ptr<const ParameterLayout> layout_;
-  std::mutex mutex_;        // guards what follows
-  std::vector<Held> held_;  // the oldest first
+  std::mutex mutex_;         // guards what follows
+  std::vector<Entry> held_;  // the oldest first
+};
+
+// Reads a server's requests, whose model is whole, a difference or pruned. One instance per thread.
+class ModelDecoder {
+ public:
+  // `deltas`: the base models of this process; null unless deltas are sent.
+  ModelDecoder(const Options& options, const std::shared_ptr<const ParameterLayout>& layout, ShardPlan plan,
+               std::shared_ptr<ReceivedModels> deltas);
+
+  // Sets the model, mask and packing of `work`, or its content. `phase` is null for training. Returns the
+  // request's part for a secure sum, if it has one, with the content that request_digest() takes.
+  Result<SumRequest> decode(Parcel request, const PhaseHandler* phase, Assignment& work);
+  // As Journey's.
+  void rewind(ClientId client, Round round);
+  void share_masks(std::shared_ptr<ReceivedMasks> masks) noexcept { masks_ = std::move(masks); }
+
+ private:
+  Result<ReceivedMasks::Entry> take_mask(Frame& request) const;
+  Result<SharedFloats> read_whole(const Parcel& models, const ReceivedMask* pruned,
+                                  FloatBuffer& buffer) const;
+
+  ShardPlan plan_;
+  bool has_sums_;
+  std::vector<std::unique_ptr<Compressor>> down_;  // one per shard
+  std::shared_ptr<ReceivedModels> deltas_;
+  std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
+  FloatBuffer decoded_;
 };
 
 }  // namespace gossamer

@@ -1,18 +1,14 @@
 #pragma once
 
 #include <memory>
-#include <span>
+#include <optional>
+#include <utility>
 
 #include "client/journey.h"
 #include "client/site_sums.h"
-#include "compression/summed_form.h"
-#include "privacy/agreed_settings.h"
 #include "privacy/sum_wire.h"
-#include "privacy/summed_notes.h"
 
 namespace gossamer {
-
-class Packing;
 
 // The secure sum that takes the answer to an assignment.
 struct SummedWork {
@@ -22,45 +18,45 @@ struct SummedWork {
   SharedBytes invitation;
 };
 
-// The end of a journey under secure aggregation: an answer becomes integers, and these are masked. Each
-// payload is a masked vector, a step of the protocol or a decline. One instance per thread.
-class Summing {
+// Turns a client's results into payloads: compressed, or masked for a secure sum. Its caller addresses them.
+// One instance per thread.
+class UpdateEncoder {
  public:
-  // `sums` may be shared with the other journeys of the process. Throws ConfigError if the settings do not
-  // fit the layout.
-  Summing(const Options& options, const ParameterLayout& layout, std::shared_ptr<SiteSums> sums);
+  virtual ~UpdateEncoder() = default;
 
-  SiteSums& sums() const noexcept { return *sums_; }
-  void share(std::shared_ptr<SiteSums> sums) noexcept { sums_ = std::move(sums); }
-  // The following updates are those of a model under this mask; null: of a dense one.
-  void use(const Options& options, const ParameterLayout& layout, std::shared_ptr<const Packing> packing);
-  std::size_t state_floats() const { return form_->state_floats(); }
+  // Whether it needs Assignment::state, for residuals.
+  bool keeps_state() const noexcept { return keeps_state_; }
+  // The number of methods that a request may ask for.
+  virtual std::size_t choices() const noexcept { return 1; }
+  // As Journey's.
+  virtual SiteSums* sums() const noexcept { return nullptr; }
+  virtual void share_sums(std::shared_ptr<SiteSums> /*sums*/) {}
 
-  // The answer to WorkTerms::kSum.
-  SharedBytes step(const Assignment& question) const;
-  // `content`: of request_digest(). A fault is the reason to decline.
-  Result<std::shared_ptr<const SummedWork>> begin(const Assignment& work, const SumRequest& request,
-                                                  secure_sum::ByteSpan content) const;
-  // Both require Assignment::sum. An update that is not finite throws RunError, as in a compressor.
-  SharedBytes mask(const Assignment& work, PrivateUpdate update, std::span<float> residuals) const;
-  SharedBytes mask(const Assignment& question, const CompressedUpdate& answer) const;
+  // Not set unless the question is a step of a secure sum.
+  virtual std::optional<CompressedUpdate> answer_step(const Assignment&, const SharedBytes& /*question*/) {
+    return std::nullopt;
+  }
+  // Before the work: sets its secure sum or its random mask. Returns the answer if the client declines.
+  virtual std::optional<CompressedUpdate> prepare(Assignment& work, const SumRequest& request) = 0;
+  // Throws RunError if the update is not finite.
+  virtual Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> update) = 0;
+  virtual Result<CompressedUpdate> encode_answer(const Assignment& question,
+                                                 Result<CompressedUpdate> answer) = 0;
 
- private:
-  bool is_encoded(const Assignment& work) const noexcept;
-  SharedBytes mask(const Assignment& work, const EncodedUpdate& vector) const;
+ protected:
+  UpdateEncoder(Options options, std::shared_ptr<const ParameterLayout> layout)
+      : options_(std::move(options)), layout_(std::move(layout)) {}
+  std::span<float> residuals(ClientState* state, std::size_t floats) const;
 
-  std::shared_ptr<SiteSums> sums_;
-  std::shared_ptr<const Packing> packing_;
-  std::unique_ptr<SummedForm> form_;
-  std::unique_ptr<RoundEncoding> encoding_;
-  SummedNotes notes_;
-  AgreedSettings settings_;
-  std::size_t floats_;
-  bool has_line_search_;
-  bool uniform_weights_;
+  const Options options_;
+  const std::shared_ptr<const ParameterLayout> layout_;
+  std::shared_ptr<const Packing> packing_;  // the one that it is set up for; null: a dense model
+  bool keeps_state_ = false;
 };
 
-// The reason of a failure may tell of the data. So it goes to this process's log, and the server gets this.
-Fault concealed(const Fault& failure, const Assignment& work);
+// Throws ConfigError if the settings do not fit the layout.
+std::unique_ptr<UpdateEncoder> make_update_encoder(const Options& options,
+                                                   std::shared_ptr<const ParameterLayout> layout,
+                                                   const ShardPlan& plan, JourneySetup setup);
 
 }  // namespace gossamer

@@ -23,11 +23,8 @@ SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
     sums_ = std::make_shared<SiteSums>(options, SiteSums::Clients::simulated);
 }
 
-void SimulatedClients::share_sums(Journey& journey) const {
+void SimulatedClients::share_with(const Options& options, Journey& journey) {
   if (sums_) journey.share_sums(sums_);
-}
-
-void SimulatedClients::share_masks(const Options& options, Journey& journey) {
   if (!pruning_plan(options).prunes()) return;
   if (!masks_)
     masks_ = std::make_shared<ReceivedMasks>(options, std::make_shared<ParameterLayout>(journey.layout()));

@@ -40,8 +40,7 @@ class SimulatedClients : public VirtualClients {
 
  protected:
   // For each journey that serves these clients, before their first work.
-  void share_sums(Journey& journey) const;
-  void share_masks(const Options& options, Journey& journey);
+  void share_with(const Options& options, Journey& journey);
   // For outcome(): the client's state after this work; not set if it is as before.
   void keep(Work work, ClientId client, std::optional<ClientState> state);
   virtual void changed(ClientId /*client*/) {}

@@ -29,8 +29,7 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
       journey_(setup.options, setup.initial->layout),
       ahead_(open_requests(setup.options, setup.initial->layout->size())) {
   journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
-  share_sums(journey_);
-  share_masks(setup.options, journey_);
+  share_with(setup.options, journey_);
 }
 
 // Without pass_through(): the model has not left this thread, and its checksum would be taken per client.

@@ -1,0 +1,87 @@
+#include "client/update_encoder.h"
+
+#include <gmock/gmock.h>
+
+#include "compression/structured_updates.h"
+#include "core/skip.h"
+#include "tests/client/pruned_support.h"
+
+namespace gossamer::sessions {
+namespace {
+
+struct Encoding {
+  explicit Encoding(Keys keys)
+      : options(options_of(std::move(keys))),
+        encoder(make_update_encoder(options, matrix_layout(), ShardPlan(*matrix_layout(), 1), {})) {}
+
+  Result<CompressedUpdate> encode(const Assignment& work) const {
+    ClippedUpdate clipped = make_clipper(options, *matrix_layout())->clip(update_of());
+    return encoder->encode(work, make_mechanism(options, *matrix_layout())->privatize(std::move(clipped)));
+  }
+  // The update as a server with this compressor reads it.
+  Floats read_by(const Compressor& compressor, const Assignment& work) const {
+    Floats values(kStep.size());
+    EXPECT_TRUE(compressor.decompress(encode(work).value().content, values));
+    return values;
+  }
+
+  Options options;
+  std::unique_ptr<UpdateEncoder> encoder;
+};
+
+TEST(UpdateEncoder, EachUpdateTravelsUnderTheMaskOfItsOwnAssignment) {
+  const Encoding site(pruned_keys());
+  Assignment first{.packing = packing_of({1, 0, 0, 1})}, second{.packing = packing_of({0, 1, 1, 0})};
+  ASSERT_FALSE(site.encoder->prepare(first, {}));
+  ASSERT_FALSE(site.encoder->prepare(second, {}));
+  EXPECT_EQ(site.read_by(*make_packed_compressor(site.options, *first.packing), first),
+            (Floats{0.5F, 0, 0, 2}));
+  EXPECT_EQ(site.read_by(*make_no_compressor(kStep.size()), {}), kStep);
+  EXPECT_EQ(site.read_by(*make_packed_compressor(site.options, *second.packing), second),
+            (Floats{0, -1, 0.25F, 0}));
+}
+
+TEST(UpdateEncoder, AStructuredUpdateTravelsUnderTheMaskThatTrainingWasGiven) {
+  const Encoding site(Keys{{"pruning.method", "structured_updates"}});
+  const auto server = make_update_compressor(site.options, *matrix_layout());
+  for (Round round = 1; round <= 9; ++round) {
+    Assignment work{.round = round};
+    ASSERT_FALSE(site.encoder->prepare(work, {}));
+    ASSERT_EQ(work.mask->kept(), 2U);
+    Floats inside = kStep;
+    work.mask->clear_outside(inside);
+    EXPECT_EQ(site.read_by(*server, work), inside);
+  }
+  Assignment question{.terms = {.task = WorkTerms::kEvaluate}};
+  ASSERT_FALSE(site.encoder->prepare(question, {}));
+  EXPECT_EQ(question.mask, nullptr);
+}
+
+TEST(UpdateEncoder, ResidualsHaveTheSizeOfThePrunedModel) {
+  const Encoding site(pruned_keys({{"compression.up", "top_k"}, {"compression.min_size", "1"}}));
+  ASSERT_TRUE(site.encoder->keeps_state());
+  ClientState state;
+  ASSERT_TRUE(site.encode({.state = &state}));
+  EXPECT_EQ(state.compression.size(), 4U);
+  ASSERT_TRUE(site.encode({.state = &state, .packing = packing_of({1, 0, 0, 1})}));
+  EXPECT_EQ(state.compression.size(), 2U);
+}
+
+TEST(UpdateEncoder, OnlyASecureSumConcealsTheReasonOfAFailure) {
+  const Fault failure{FaultKind::failed, "no examples"};
+  EXPECT_EQ(Encoding(Keys{}).encoder->encode({}, failure).fault().reason, failure.reason);
+  const Encoding site(summed_keys());
+  EXPECT_THAT(site.encoder->encode({}, failure).fault().reason,
+              ::testing::Not(::testing::HasSubstr(failure.reason)));
+  EXPECT_TRUE(is_skip(site.encoder->encode({}, skipped()).fault()));
+}
+
+TEST(UpdateEncoder, NoUpdateLeavesWithoutItsSecureSum) {
+  const Encoding site(summed_keys());
+  Assignment work{.round = 1};
+  EXPECT_TRUE(reason_of_decline(site.encoder->prepare(work, {}).value().content.payload.bytes));
+  EXPECT_THROW(static_cast<void>(site.encode(work)), std::logic_error);
+}
+
+}  // namespace
+}  // namespace gossamer::sessions

@@ -152,12 +152,12 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
 void ClientSession::take_roster(const Frame& frame) {
   const std::size_t shards = host_.journey().shards().shards();
   if (handshake_.ranks() == shards && !copies_) return;
-  const auto addresses = decode_roster(frame);
+  const auto addresses = decode_shard_addresses(frame);
   if (!addresses || addresses.value().size() != shards)
     throw RunError("the server's list of its shards is not one of " + std::to_string(shards));
   if (reach_) reach_(frame.header.client, addresses.value());
   handshake_.reach(shards);
-  if (!copies_ && has_copies(frame.header) && shards >= CopyPlan::kLeastShards)
+  if (!copies_ && frame.header.type == FrameType::copies && shards >= CopyPlan::kLeastShards)
     copies_ = std::make_shared<CopyRoutes>(shards);
   if (!copies_) return;
   for (const Rank shard : copies_->follow(addresses.value())) handshake_.greet_again(shard);
@@ -188,6 +188,7 @@ void ClientSession::take_notice(const Message& message) {
   const auto reason = [&] { return decode_text(frame).value_or("no reason"); };
   switch (frame.header.type) {
     case FrameType::roster:
+    case FrameType::copies:
       if (message.from == 0) take_roster(frame);
       return;
     case FrameType::state:

@@ -1,9 +1,13 @@
-gossamer_library(gossamer_peers
-  SOURCES compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
-          peer_protocol.cpp peer_recorder.cpp public_copies.cpp shared_scaler_mean.cpp
-          meeting_members.cpp peer_registration.cpp data_parallel/loop_meeting.cpp
-          elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp elastic/member.cpp
-          elastic/membership.cpp elastic/repeatable_mean.cpp
+set(sources
+  compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
+  peer_protocol.cpp peer_recorder.cpp peer_registration.cpp public_copies.cpp shared_scaler_mean.cpp
+  elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp elastic/meeting_members.cpp
+  elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/repeatable_mean.cpp
+  data_parallel/loop_meeting.cpp data_parallel/loop_replica.cpp)
+if(GOSSAMER_HAVE_ZMQ)
+  list(APPEND sources data_parallel/meeting_thread.cpp data_parallel/peer_sums.cpp data_parallel/peer_thread.cpp)
+endif()
+gossamer_library(gossamer_peers SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_server)
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_peer_process

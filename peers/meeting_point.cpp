@@ -1,6 +1,5 @@
 #include "peers/meeting_point.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -15,11 +14,6 @@ namespace {
 
 constexpr std::chrono::seconds kPingInterval{1};
 
-bool is_address(const std::string& text) {
-  return !text.empty() && text.size() <= kMaxAddressBytes &&
-         std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7F; });
-}
-
 }  // namespace
 
 MeetingPoint::MeetingPoint(const Options& options, Transport& transport)
@@ -33,7 +27,7 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   coordinator_ = &coordinator;
   run_keeper_ = &keeper;
   std::vector<FrameType> answers{FrameType::state};
-  if (min_peers_ > 0) answers.push_back(FrameType::ready);  // votes
+  if (min_peers_ > 0) answers.push_back(FrameType::membership);  // at most one per order
   // A peer reports each round once. It shows its model at most once per round and per request.
   connections_.emplace(options_, *coordinator.model()->layout, transport_,
                        Connections::Rules{.population = coordinator.population(),
@@ -83,8 +77,8 @@ void MeetingPoint::take(Result<Message> received) {
                  [&](const Connections::Applicant& applicant) { admit(applicant); },
                  [&](const Frame& frame) {
                    if (frame.header.type == FrameType::address) return note_address(frame);
-                   if (memberships_) return take_from_member(frame);
-                   recorder_->take(frame);
+                   if (memberships_) memberships_->hear(frame);
+                   recorder_->take(frame);  // which also counts its bytes
                  },
                  [&](const Connections::Lost& lost) { lose(lost); },
                  [](const Connections::Garbled&) {},
@@ -95,7 +89,10 @@ void MeetingPoint::take(Result<Message> received) {
 void MeetingPoint::admit(const Connections::Applicant& applicant) {
   const ClientId client = applicant.client;
   const Rank rank = applicant.message.from;
-  if (memberships_) return admit_newcomer(applicant);
+  if (memberships_) {
+    if (memberships_->admit(applicant)) newcomers_.insert(client);
+    return;
+  }
   if (introduced_) {
     if (connections_->rank_of(client) == rank && coordinator_->is_present(client)) return;  // asks again
     return connections_->refuse(
@@ -108,8 +105,8 @@ void MeetingPoint::admit(const Connections::Applicant& applicant) {
 // The last one introduces all peers to one another.
 void MeetingPoint::note_address(const Frame& frame) {
   const std::string address = decode_text(frame).value_or("");
-  if (newcomers_.erase(frame.header.client) > 0) return introduce_newcomer(frame.header.client);
-  if (introduced_ || !is_address(address)) return;
+  if (newcomers_.erase(frame.header.client) > 0) return add_member(frame.header.client);
+  if (introduced_ || !membership::is_address(address)) return;
   addresses_[frame.header.client] = address;
   completed_.erase(frame.header.client);
   if (frame.header.round > 0) completed_[frame.header.client] = frame.header.round - 1;
@@ -133,7 +130,7 @@ void MeetingPoint::lose(const Connections::Lost& lost) {
     addresses_.erase(client);
     completed_.erase(client);
     if (memberships_) {
-      dismiss(client, lost.reason);
+      memberships_->dismiss(client, lost.reason);
     } else if (introduced_) {
       recorder_->leave(client, lost.reason);
     }

@@ -9,7 +9,7 @@
 
 #include "comms/transport.h"
 #include "peers/elastic/earlier_rounds.h"
-#include "peers/elastic/leader.h"
+#include "peers/elastic/membership_host.h"
 #include "peers/peer_recorder.h"
 #include "server/driver/connections.h"
 
@@ -17,7 +17,7 @@ namespace gossamer {
 
 // The driver of `gossamer server` where peers train without one: it introduces them to one another, once all
 // data.clients have come and said where they listen, and then keeps the run. One thread.
-class MeetingPoint {
+class MeetingPoint : private MembershipHost::Owner {
  public:
   // All references outlive it. A peer that is silent for `client_timeout` is lost (transport.h).
   MeetingPoint(const Options& options, Transport& transport);
@@ -41,21 +41,18 @@ class MeetingPoint {
   void lose(const Connections::Lost& lost);
   void ping();
 
-  // meeting_members.cpp
+  // elastic/meeting_members.cpp
   bool peers_can_go_on() const;
   bool may_resume_with_fewer();
   void begin_memberships();
-  void end_registration(ClientId client);
-  void admit_newcomer(const Connections::Applicant& applicant);
-  void introduce_newcomer(ClientId client);
-  void take_from_member(const Frame& frame);
-  void dismiss(ClientId client, const std::string& reason);
+  void add_member(ClientId client);
   void follow_recorder();
   void wait_for_enough(bool is_stopped);
-  void perform(const membership::Leader::Actions& actions);
-  void enter(const std::vector<ClientId>& members, Round completed);
-  void tell(ClientId client, const Frame& frame);
   void see_newcomers_off();
+  void tell(ClientId client, const Frame& frame) override;
+  void expel(ClientId client, const std::string& reason) override;
+  void forget(ClientId client, const std::string& reason, bool is_loss) override;
+  void enter(const membership::Membership& formed) override;
 
   const Options& options_;
   Transport& transport_;
@@ -72,14 +69,12 @@ class MeetingPoint {
 
   const std::int64_t min_peers_;
   std::optional<EarlierRounds> earlier_;
-  std::map<ClientId, Round> completed_;            // the last rounds of peers that came with a model
-  std::optional<membership::Leader> memberships_;  // once the peers are introduced
-  std::set<ClientId> newcomers_;                   // welcomed; their addresses are awaited
-  std::set<ClientId> known_;                       // to the keeper of memberships
-  std::set<ClientId> entered_;                     // and to the coordinator too
-  bool model_is_lost_ = false;
+  std::map<ClientId, Round> completed_;        // the last rounds of peers that came with a model
+  std::optional<MembershipHost> memberships_;  // once the peers are introduced
+  std::set<ClientId> newcomers_;               // welcomed; their addresses are awaited
+  std::set<ClientId> entered_;                 // known to the coordinator
   std::string last_loss_ = "a peer is lost";
-  std::optional<Clock::time_point> enough_since_, too_few_since_;
+  std::optional<Clock::time_point> enough_since_;
 };
 
 }  // namespace gossamer

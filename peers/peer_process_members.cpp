@@ -25,6 +25,9 @@ void PeerProcess::begin_surviving() {
       all.insert(all.end(), part.begin(), part.end());
     return all;
   };
+  const auto tell = [this](const membership::Answer& answer) {
+    place_.network->tell(membership::encode(run_id_, answer));
+  };
   const auto keeps_waiting = [this] {
     pump_all();
     return !is_called_off();
@@ -32,9 +35,8 @@ void PeerProcess::begin_surviving() {
   // The model, and a trainer's moments, residuals and count of steps.
   const std::size_t most_floats = (kMostPeerVectors + 1) * client_.model().layout()->size() + 1;
   sums_.emplace(*topology_, *place_.links,
-                ElasticAllReduce::Callbacks{self(), run_id_, most_floats, read_state,
-                                            [this](const Frame& frame) { place_.network->tell(frame); },
-                                            keeps_waiting, protocol_->repeatable_mean(self())});
+                ElasticAllReduce::Callbacks{self(), most_floats, read_state, tell, keeps_waiting,
+                                            protocol_->repeatable_mean(self())});
 }
 
 // Returns false if the peer is free to train. So it answers a call between two rounds of work, and nobody
@@ -114,7 +116,7 @@ bool PeerProcess::take_order(const Frame& frame) {
     begin_anew(frame);
     return true;
   }
-  if (!membership::is_order(frame.header.type)) return false;
+  if (frame.header.type != FrameType::membership) return false;
   if (const auto heard = sums_->heard(frame); !heard) log_warning("dropped a frame: " + heard.fault().reason);
   return true;
 }

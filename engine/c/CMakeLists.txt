@@ -9,7 +9,7 @@ gossamer_library(gossamer_c SHARED SETUP
     calls.cpp client_role.cpp commands.cpp compressor.cpp gossamer.cpp handle.cpp host_log.cpp results.cpp
     role.cpp tensors.cpp hosting_role.cpp request_queue.cpp server_role.cpp zero_updates.cpp
     loop_clients.cpp loop_work.cpp simulation_role.cpp
-    meeting_host.cpp peer.cpp peer_options.cpp peer_replica.cpp peer_sums.cpp peer_thread.cpp
+    peer.cpp peer_options.cpp
     called_stages.cpp pipeline.cpp
   LINKS gossamer_session gossamer_engine)
 target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")

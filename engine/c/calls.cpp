@@ -11,6 +11,7 @@
 #include "core/printable.h"
 #include "core/settings/config_file.h"
 #include "engine/configuration.h"
+#include "peers/data_parallel/loop_replica.h"
 
 namespace gossamer {
 namespace {
@@ -37,6 +38,10 @@ gossamer_status status_of_exception() noexcept {
       throw;
     } catch (const CallError& error) {
       return remember(error.status(), printable(error.what()));
+    } catch (const LoopError& error) {
+      constexpr std::array<gossamer_status, 3> kOfCause{GOSSAMER_ERROR_CALL, GOSSAMER_ERROR_TENSOR,
+                                                        GOSSAMER_ERROR_VALUE};
+      return remember(kOfCause.at(static_cast<std::size_t>(error.cause)), printable(error.what()));
     } catch (const Error& error) {
       return remember(error.exit_code(), printable(error.what()));
     } catch (const std::bad_alloc&) {

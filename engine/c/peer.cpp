@@ -3,27 +3,69 @@
 
 #include <array>
 #include <cmath>
+#include <filesystem>
 
+#include "comms/curve_keys.h"
 #include "core/error.h"
 #include "core/overloaded.h"
 #include "core/text.h"
 #include "engine/c/peer_options.h"
-#include "engine/c/peer_replica.h"
-#include "engine/c/peer_thread.h"
+#include "engine/c/tensors.h"
+#include "engine/configuration.h"
+#include "engine/limits.h"
 #include "engine/rules/compression_notices.h"
 #include "engine/security.h"
+#include "peers/data_parallel/loop_replica.h"
+#include "peers/data_parallel/peer_thread.h"
 
 namespace gossamer {
 namespace {
 
 std::string checked_terms(std::string terms) {
-  if (terms.size() > kMostTermsBytes)
+  if (terms.size() > membership::kMostTermsBytes)
     throw wrong_call("terms of " + std::to_string(terms.size()) + " bytes; expected at most " +
-                     std::to_string(kMostTermsBytes));
+                     std::to_string(membership::kMostTermsBytes));
   return terms;
 }
 
 std::string lines_of(const char* terms) { return terms == nullptr ? "" : terms + std::string("\n"); }
+
+LoopReplica::Model model_of_loop(LoopTensors tensors) {
+  LoopReplica::Model model{tensors_by_name(tensors), frozen_checksum(tensors)};  // each name comes once
+  for (const gossamer_tensor& tensor : tensors) {
+    model.indices.emplace(tensor.name, model.data.size());
+    model.data.push_back(tensor.data);
+  }
+  return model;
+}
+
+MeetingThread::Settings meeting_at(const std::string& key, const Options& options,
+                                   std::optional<ZmqServerKeys> keys) {
+  if (keys) keys->first_server = kUnassignedClient;
+  ZmqLimits limits = zmq_limits(options, membership::kMostMessageBytes);
+  // All wait for a killed peer until it is missed. One whose connection has only broken joins again.
+  limits.resume_timeout = {};
+  return {Options(full_schema()),
+          patience(options, "client.server_timeout_s"),
+          {.listen = options.text(key),
+           .insecure = options.flag("security.insecure"),
+           .keys = std::move(keys),
+           .limits = limits}};
+}
+
+// With keys only a peer that has the server's secret can host.
+std::optional<ZmqServerKeys> keys_of_host(const Options& options) {
+  if (!has_key_folder(options) || options.text("security.clients").empty()) return std::nullopt;
+  const auto secret = std::filesystem::path(options.text("security.key_file")) / "server.key";
+  if (!std::filesystem::exists(secret)) return std::nullopt;
+  return ZmqServerKeys{read_secret_key(secret), options.text("security.clients")};
+}
+
+PeerSums::Settings settings_of_peer(const Options& options, std::string terms) {
+  const auto keys = keys_of_host(options);
+  return {std::move(terms), meeting_at("server.connect", options, keys),
+          keys || options.text("security.key_file").empty(), client_keys(options), peer_keys(options)};
+}
 
 }  // namespace
 
@@ -32,9 +74,10 @@ class LoopPeer {
  public:
   LoopPeer(Options given, LoopTensors tensors, const char* terms)
       : options_(options_of_peer(std::move(given))),
-        replica_(options_, tensors),
+        replica_(options_, has_local_steps(options_), model_of_loop(tensors)),
         thread_(options_, replica_.layout(),
-                checked_terms(terms_of_keys(options_) + replica_.terms() + lines_of(terms))) {
+                settings_of_peer(
+                    options_, checked_terms(terms_of_keys(options_) + replica_.terms() + lines_of(terms)))) {
     announce_uncompressed(options_, replica_.layout());
   }
 
@@ -155,8 +198,8 @@ struct gossamer_peer : gossamer::LoopPeer {
   using LoopPeer::LoopPeer;
   pid_t process = getpid();
 };
-struct gossamer_meeting : gossamer::MeetingHost {
-  using MeetingHost::MeetingHost;
+struct gossamer_meeting : gossamer::MeetingThread {
+  using MeetingThread::MeetingThread;
   pid_t process = getpid();
 };
 // NOLINTEND(readability-identifier-naming)
@@ -243,8 +286,8 @@ gossamer_status gossamer_meeting_open(const char* const* settings, size_t count,
   return gossamer::status_of([&] {
     *not_null(meeting, "meeting") = nullptr;
     const gossamer::Options options = gossamer::options_of_meeting(gossamer::options_of(settings, count));
-    *meeting = std::make_unique<gossamer_meeting>(options, options.text("server.listen"),
-                                                  gossamer::server_keys(options))
+    *meeting = std::make_unique<gossamer_meeting>(
+                   gossamer::meeting_at("server.listen", options, gossamer::server_keys(options)))
                    .release();
   });
 }

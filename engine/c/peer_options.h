@@ -13,7 +13,7 @@ Options options_of_meeting(Options given);
 
 // Whether peers sum the changes of their models, and not gradients.
 inline bool has_local_steps(const Options& options) { return options.text("algorithm.name") != "sync_sgd"; }
-// The keys that all peers must share, as terms (peers/data_parallel/loop_meeting.h).
+// The keys that all peers must share, as terms (peers/elastic/membership.h).
 std::string terms_of_keys(const Options& options);
 
 }  // namespace gossamer

@@ -103,7 +103,7 @@ void ElasticAllReduce::listen() {
   all_reduce_.reset();
   link_.reset();
   under_way_ = UnderWay::nothing;
-  callbacks_.tell(membership::encode(callbacks_.run_id, member_.listening(links_.listen())));
+  callbacks_.tell(member_.listening(links_.listen()));
 }
 
 void ElasticAllReduce::connect() {
@@ -193,7 +193,7 @@ void ElasticAllReduce::average() {
 void ElasticAllReduce::vote(std::uint64_t checksum, ExchangeBytes bytes) {
   under_way_ = UnderWay::nothing;
   voted_for_ = {input_ ? std::span(values_) : std::span<float>{}, bytes, link_->world_size()};
-  callbacks_.tell(membership::encode(callbacks_.run_id, member_.summed(checksum)));
+  callbacks_.tell(member_.summed(checksum));
 }
 
 ElasticAllReduce::Counted ElasticAllReduce::apply() {

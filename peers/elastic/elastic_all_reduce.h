@@ -20,10 +20,9 @@ class ElasticAllReduce {
  public:
   struct Callbacks {
     ClientId self = 0;
-    std::uint64_t run_id = 0;
     std::size_t most_state_floats = 0;        // a longer state is its sender's fault
     std::function<FloatBuffer()> read_state;  // for a newcomer: the state after the last sum that counted
-    std::function<void(const Frame&)> tell;   // queues a frame for the leader
+    std::function<void(membership::Answer)> tell;  // queues it for the leader
     // Called while a link is being made. It passes the leader's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
     RepeatableMean* mean = nullptr;  // for start_mean(); outlives the sums

@@ -1,63 +1,60 @@
 #include "peers/elastic/membership.h"
 
 #include <algorithm>
-#include <cstring>
-#include <utility>
-#include <vector>
+#include <limits>
+#include <set>
 
-#include "comms/codec.h"
+#include "comms/control_message.h"
 #include "comms/peer_codec.h"
-#include "core/overloaded.h"
 
 namespace gossamer::membership {
 namespace {
 
 // Steps and numbers are counted on from those that arrive.
-constexpr std::uint64_t kLargestCount = std::uint64_t{1} << 62U;
-constexpr double kWeightInDoubt = 2;
-
-Frame stamped(Frame frame, std::uint64_t number, const StateId& mark, bool flag = false) {
-  frame.header.sequence = number;
-  frame.header.round = mark.step;
-  frame.header.elements = mark.hash;
-  frame.header.weight = flag ? 1 : 0;
-  return frame;
+bool are_counts(std::uint64_t number, Round step) {
+  constexpr std::uint64_t kLargestCount = std::uint64_t{1} << 62U;
+  return number < kLargestCount && static_cast<std::uint64_t>(step) < kLargestCount;
 }
 
-StateId mark_of(const FrameHeader& header) { return {header.round, header.elements}; }
+bool is_id(ClientId id) { return id >= 0 && id <= std::numeric_limits<Rank>::max(); }
 
-bool has_counts(const FrameHeader& header) {
-  return header.sequence < kLargestCount && static_cast<std::uint64_t>(header.round) < kLargestCount;
+// `peer` is the sender or the receiver.
+bool is_valid(const Ready& ready, ClientId /*peer*/) {
+  return is_address(ready.address) && are_counts(ready.number, ready.state ? ready.state->step : 0) &&
+         is_id(ready.suspect.value_or(0)) &&
+         (!ready.in_doubt || (ready.state && ready.in_doubt->step == ready.state->step + 1));
 }
 
-Frame encode_membership(std::uint64_t run_id, ClientId to, const Membership& formed) {
+bool is_valid(const Vote& vote, ClientId /*peer*/) {
+  return are_counts(vote.number, vote.step) && vote.seniority >= 0;
+}
+
+bool is_valid(const Introduction& own, ClientId peer) {
+  return own.population <= kMostLoopPeers && peer < own.population && own.min_peers >= 1 &&
+         own.min_peers <= own.population && own.start_clients >= 0;
+}
+
+bool is_valid(const Call& /*call*/, ClientId /*peer*/) { return true; }
+
+bool is_valid(const Membership& formed, ClientId peer) {
   const LinkGroup& group = formed.group;
-  std::vector<std::string> by_id(static_cast<std::size_t>(std::ranges::max(group.members)) + 1);
-  for (std::size_t rank = 0; rank < group.members.size(); ++rank)
-    by_id[static_cast<std::size_t>(group.members[rank])] = group.addresses[rank];
-  Frame frame = stamped(encode_roster(run_id, to, by_id), group.number, formed.state, formed.copies);
-  frame.header.samples = group.members.front();
-  return frame;
+  const std::set<ClientId> ids(group.members.begin(), group.members.end());
+  return group.number > 0 && are_counts(group.number, formed.state.step) && ids.contains(peer) &&
+         ids.size() == group.members.size() && std::ranges::all_of(ids, is_id) &&
+         group.addresses.size() == ids.size() && std::ranges::all_of(group.addresses, is_address);
 }
 
-Result<Order> decode_membership(const Frame& frame) {
-  const auto roster = decode_roster(frame);
-  if (!roster) return roster.fault();
-  const std::vector<std::string>& by_id = roster.value();
-  const FrameHeader& header = frame.header;
-  const auto is_member = [&](ClientId id) {
-    return id >= 0 && id < std::ssize(by_id) && !by_id[static_cast<std::size_t>(id)].empty();
-  };
-  if (header.sequence == 0) return malformed("a membership without a number");
-  if (!is_member(header.samples) || !is_member(header.client))
-    return malformed("a membership without its first member or its receiver");
-  Membership formed{{header.sequence, {header.samples}, {}}, mark_of(header), header.weight > 0};
-  for (ClientId id = 0; id < std::ssize(by_id); ++id) {
-    if (id != header.samples && is_member(id)) formed.group.members.push_back(id);
-  }
-  for (const ClientId id : formed.group.members)
-    formed.group.addresses.push_back(by_id[static_cast<std::size_t>(id)]);
-  return Order{std::move(formed)};
+bool is_valid(const Verdict& verdict, ClientId /*peer*/) {
+  return are_counts(verdict.number, verdict.state.step);
+}
+
+template <class Kinds>
+Result<Kinds> decode(const Frame& frame) {
+  auto message = decode_control<Kinds>(frame, FrameType::membership, kMostMessageBytes);
+  const auto is_in_range = [&](const auto& one) { return is_valid(one, frame.header.client); };
+  if (message && !std::visit(is_in_range, message.value()))
+    return malformed("a membership message with an invalid number, peer or address");
+  return message;
 }
 
 }  // namespace
@@ -66,77 +63,26 @@ std::int64_t min_peers(const Options& options) {
   return options.schema().find("topology.min_peers") != nullptr ? options.integer("topology.min_peers") : 0;
 }
 
+bool is_address(const std::string& text) {
+  return !text.empty() && text.size() <= kMaxAddressBytes &&
+         std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7F; });
+}
+
 Frame encode(std::uint64_t run_id, const Answer& answer) {
-  if (const auto* vote = std::get_if<Vote>(&answer)) {
-    return stamped(encode_signal(FrameType::ready, run_id, vote->from), vote->number,
-                   {vote->step, vote->checksum});
-  }
-  const auto& ready = std::get<Ready>(answer);
-  const FrameHeader header{.type = FrameType::linked,
-                           .run_id = run_id,
-                           .client = ready.from,
-                           .samples = ready.suspect ? *ready.suspect + 1 : 0};
-  std::string text = ready.address;
-  if (ready.in_doubt)
-    text.append(reinterpret_cast<const char*>(&ready.in_doubt->hash), sizeof(StateId::hash));
-  const auto bytes = std::as_bytes(std::span(text));
-  Frame frame = stamped(make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))),
-                        ready.number, ready.state.value_or(StateId{}), ready.state.has_value());
-  if (ready.in_doubt) frame.header.weight = kWeightInDoubt;
-  return frame;
+  const ClientId from = std::visit([](const auto& one) { return one.from; }, answer);
+  return encode_control(FrameType::membership, run_id, from, answer);
 }
 
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order) {
-  return std::visit(Overloaded{
-                        [&](const Call&) { return encode_signal(FrameType::cancel, run_id, to); },
-                        [&](const Membership& formed) { return encode_membership(run_id, to, formed); },
-                        [&](const Verdict& verdict) {
-                          const FrameHeader header{.type = FrameType::order, .run_id = run_id, .client = to};
-                          return stamped(make_frame(header, {}), verdict.number, verdict.state,
-                                         verdict.is_last);
-                        },
-                    },
-                    order);
-}
-
-bool is_answer(FrameType type) noexcept { return type == FrameType::linked || type == FrameType::ready; }
-
-bool is_order(FrameType type) noexcept {
-  return type == FrameType::cancel || type == FrameType::roster || type == FrameType::order;
+  return encode_control(FrameType::membership, run_id, to, order);
 }
 
 Result<Answer> decode_answer(const Frame& frame) {
-  const FrameHeader& header = frame.header;
-  if (!is_answer(header.type)) return unexpected(header.type);
-  if (!has_counts(header)) return malformed("a step or a membership's number out of range");
-  if (header.type == FrameType::ready)
-    return Answer{Vote{header.client, header.sequence, header.round, header.elements}};
-  auto text = frame.payload.bytes;
-  std::optional<StateId> in_doubt;
-  if (header.weight == kWeightInDoubt && text.size() >= sizeof(StateId::hash)) {
-    StateId next{header.round + 1};
-    std::memcpy(&next.hash, text.last(sizeof next.hash).data(), sizeof next.hash);
-    text = text.first(text.size() - sizeof next.hash);
-    in_doubt = next;
-  }
-  const auto is_printable = [](std::byte c) { return c > std::byte{' '} && c < std::byte{0x7F}; };
-  if (text.empty() || text.size() > kMaxAddressBytes || !std::ranges::all_of(text, is_printable))
-    return malformed("an invalid address");
-  Ready ready{header.client, {reinterpret_cast<const char*>(text.data()), text.size()}};
-  ready.number = header.sequence;
-  ready.in_doubt = in_doubt;
-  if (header.weight > 0) ready.state = mark_of(header);
-  if (header.samples > 0) ready.suspect = header.samples - 1;
-  return Answer{std::move(ready)};
+  auto answer = decode<Answer>(frame);
+  if (answer) std::visit([&](auto& one) { one.from = frame.header.client; }, answer.value());
+  return answer;
 }
 
-Result<Order> decode_order(const Frame& frame) {
-  const FrameHeader& header = frame.header;
-  if (!is_order(header.type)) return unexpected(header.type);
-  if (!has_counts(header)) return malformed("a step or a membership's number out of range");
-  if (header.type == FrameType::cancel) return Order{Call{}};
-  if (header.type == FrameType::roster) return decode_membership(frame);
-  return Order{Verdict{header.sequence, mark_of(header), header.weight > 0}};
-}
+Result<Order> decode_order(const Frame& frame) { return decode<Order>(frame); }
 
 }  // namespace gossamer::membership

@@ -10,10 +10,18 @@
 #include "core/options.h"
 
 // The messages between the members of an elastic all-reduce and their leader (docs/internals/memberships.md).
+// They are control messages (comms/control_message.h); `from` is the frame's client.
 namespace gossamer::membership {
 
 // topology.min_peers; 0 if a sum needs every peer.
 std::int64_t min_peers(const Options& options);
+bool is_address(const std::string& text);
+
+// Of peers with their own training loops. "Terms" are lines of "NAME = VALUE" that must be equal at all
+// peers.
+inline constexpr std::int64_t kMostLoopPeers = 65'536;
+inline constexpr std::uint64_t kMostTermsBytes = std::uint64_t{16} << 20U;
+inline constexpr std::uint64_t kMostMessageBytes = kMostTermsBytes + 64;
 
 // Names the state that members share. Equal ids mean equal first states and equal sums since then.
 struct StateId {
@@ -25,6 +33,7 @@ struct StateId {
   StateId next(std::uint64_t checksum) const noexcept {
     return {step + 1, hash * 0x9E3779B97F4A7C15 + checksum};
   }
+  void serialize(auto& archive) { archive(step, hash); }
 };
 
 // The peer has no link, and listens at a new address.
@@ -35,6 +44,8 @@ struct Ready {
   std::uint64_t number = 0;           // of the last membership that had this state
   std::optional<ClientId> suspect{};  // set if its link broke
   std::optional<StateId> in_doubt{};  // the next state, if its connection broke between vote and verdict
+
+  void serialize(auto& archive) { archive(address, state, number, suspect, in_doubt); }
 };
 // The member holds the complete sum of a step.
 struct Vote {
@@ -42,29 +53,48 @@ struct Vote {
   std::uint64_t number = 0;
   Round step = 0;
   std::uint64_t checksum = 0;
+  std::int64_t seniority = 0;  // with its own loop: the sums that it has taken part in
+  std::string terms{};         // and those of this step
+
+  void serialize(auto& archive) { archive(number, step, checksum, seniority, terms); }
 };
-using Answer = std::variant<Ready, Vote>;
+// The answer to a LoopMeeting's welcome, which has no configuration of the group but this.
+struct Introduction {
+  ClientId from = 0;
+  std::int64_t population = 0;     // data.clients
+  std::int64_t min_peers = 0;      // 1 or more
+  std::int64_t start_clients = 0;  // 0: all
+  bool is_running = false;         // it has been a member, maybe at an earlier meeting point
+  std::string terms;               // they cover the three numbers
+
+  void serialize(auto& archive) { archive(population, min_peers, start_clients, is_running, terms); }
+};
+using Answer = std::variant<Ready, Vote, Introduction>;
 
 // Ends a membership, and asks for Ready. A sum without a verdict does not count.
-struct Call {};
+struct Call {
+  void serialize(auto& /*archive*/) {}
+};
 // The first member holds the state. The others follow by their ids.
 struct Membership {
   LinkGroup group;
   StateId state;
   bool copies = false;  // a member lacks the state, so the first one sends it
+
+  void serialize(auto& archive) { archive(group.number, group.members, group.addresses, state, copies); }
 };
 // The sum counts, and leads to this state.
 struct Verdict {
   std::uint64_t number = 0;
   StateId state;
   bool is_last = false;  // a newcomer waits: also a Call
+
+  void serialize(auto& archive) { archive(number, state, is_last); }
 };
 using Order = std::variant<Call, Membership, Verdict>;
 
 Frame encode(std::uint64_t run_id, const Answer& answer);
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order);
-bool is_answer(FrameType type) noexcept;
-bool is_order(FrameType type) noexcept;
 // Both trust nothing: `malformed`.
 Result<Answer> decode_answer(const Frame& frame);
 Result<Order> decode_order(const Frame& frame);

@@ -99,7 +99,8 @@ TEST_F(AdmittedKeysTest, AKeySpeaksForItsClientOnly) {
     header.client = client;
     return list.objection(header, key).value_or("none");
   };
-  for (const FrameType type : {FrameType::hello, FrameType::update, FrameType::leave, FrameType::ready}) {
+  for (const FrameType type :
+       {FrameType::hello, FrameType::update, FrameType::leave, FrameType::ready, FrameType::membership}) {
     EXPECT_EQ(objection(type, 1, client_key(1)), "none");
     EXPECT_EQ(objection(type, 2, client_key(1)),
               "its key is that of client 1, and it says that it is client 2");

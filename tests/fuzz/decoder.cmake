@@ -9,7 +9,5 @@ gossamer_fuzzer(membership_fuzz SOURCES membership_fuzz.cpp LINKS gossamer_peers
 gossamer_fuzzer(shards_fuzz SOURCES shards_fuzz.cpp LINKS gossamer_server)
 gossamer_fuzzer(copies_fuzz SOURCES copies_fuzz.cpp LINKS gossamer_server gossamer_session)
 gossamer_fuzzer(aggregator_fuzz SOURCES aggregator_fuzz.cpp fuzzed_server.cpp LINKS gossamer_server)
-set(replica_sources peer_replica.cpp tensors.cpp)
-list(TRANSFORM replica_sources PREPEND ${PROJECT_SOURCE_DIR}/engine/c/)
-gossamer_fuzzer(loop_peers_fuzz SOURCES loop_peers_fuzz.cpp ${replica_sources} LINKS gossamer_engine)
+gossamer_fuzzer(loop_peers_fuzz SOURCES loop_peers_fuzz.cpp LINKS gossamer_engine)
 gossamer_fuzzer(pipeline_fuzz SOURCES pipeline_fuzz.cpp LINKS gossamer_engine)

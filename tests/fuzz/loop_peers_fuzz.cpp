@@ -1,12 +1,11 @@
 // The meeting point of data-parallel peers that say anything, and a newcomer that is sent any state.
-#include <array>
 #include <cstring>
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/c/peer_replica.h"
 #include "engine/configuration.h"
 #include "peers/data_parallel/loop_meeting.h"
+#include "peers/data_parallel/loop_replica.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/fuzz/require.h"
 
@@ -25,7 +24,7 @@ void meet(std::span<const std::uint8_t> rest) {
   static const Hello hello = loop_hello(plain());
   ScriptedTransport transport;
   transport.on_send = [](const Frame& frame) {
-    if (membership::is_order(frame.header.type)) require(membership::decode_order(frame).ok());
+    if (frame.header.type == FrameType::membership) require(membership::decode_order(frame).ok());
   };
   LoopMeeting meeting(plain(), transport, std::chrono::seconds(200));
   LoopMeeting::Clock::time_point now{};
@@ -41,18 +40,18 @@ void meet(std::span<const std::uint8_t> rest) {
     switch (item[0] % 6) {
       case 0:
         say(encode_hello(0, peer, hello, item[4] / 128U));
-        say(LoopIntroduction{a, b, c, item[2] > 127, terms}.frame(peer));
+        say(membership::encode(0, membership::Introduction{peer, a, b, c, item[2] > 127, terms}));
         break;
       case 1:
         say(membership::encode(0,
                                membership::Ready{peer, "there", membership::StateId{a, item[3] / 128U}, c}));
         break;
       case 2:
-        say(with_terms(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U}), c, terms));
+        say(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U, c, terms}));
         break;
       case 3: {
         Frame any = encode_text(FrameType::leave, 0, peer, terms);
-        any.header.type = static_cast<FrameType>(item[2] % 28 + 1);
+        any.header.type = static_cast<FrameType>(item[2] % static_cast<int>(kLastFrameType) + 1);
         say(any);
         break;
       }
@@ -69,10 +68,12 @@ void adopt(std::span<const std::uint8_t> bytes, bool is_local) {
   options.set("server.optimizer", "momentum");
   float weight = 1;
   std::int8_t count = 0;
-  const std::array<gossamer_tensor, 2> tensors{{{"w", GOSSAMER_F32, GOSSAMER_PARAMETER, 0, nullptr, &weight},
-                                                {"n", GOSSAMER_I8, GOSSAMER_BUFFER, 0, nullptr, &count}}};
-  const std::array<void*, 2> model{&weight, &count};
-  LoopReplica replica(options, tensors);
+  TensorSpec counter{"n", {}, 0, 1, TensorRole::buffer};
+  counter.type = TensorType::i8;
+  const LoopReplica::Model declared{
+      {{"w", {}, 0, 1, TensorRole::parameter}, counter}, "", {{"w", 0}, {"n", 1}}, {&weight, &count}};
+  const std::vector<void*>& model = declared.data;
+  LoopReplica replica(options, is_local, declared);
   FloatBuffer state(bytes.size() / sizeof(float));
   if (!state.empty()) std::memcpy(state.data(), bytes.data(), state.size() * sizeof(float));
   try {

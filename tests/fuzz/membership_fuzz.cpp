@@ -1,6 +1,6 @@
 // A leader of memberships and a member that hear anything in any order. The leader's orders can be read, and
 // no membership is too small.
-#include <array>
+#include <algorithm>
 
 #include "peers/elastic/leader.h"
 #include "peers/elastic/member.h"
@@ -35,12 +35,40 @@ void do_duty(Member& member, Rank suspect) {
   if (duty == Duty::apply) member.applied();
 }
 
+// Small numbers, so that messages fit together, and now and then the largest.
+Frame frame_of(std::span<const std::uint8_t> item, std::span<const std::uint8_t> payload) {
+  const ClientId client = item[1] % 4, other = item[5] == 255 ? INT64_MAX : item[5] % 6;
+  const StateId state{item[2] == 255 ? INT64_MAX - 1 : item[2] % 4, item[4] / 128U};
+  const std::uint64_t number = item[3] == 255 ? UINT64_MAX : item[3] % 4U;
+  const int flags = item[4] % 3;
+  const std::string text(payload.begin(), payload.end());
+  switch (item[0] % 8) {
+    case 0: {
+      Ready ready{client, text, std::nullopt, number, other};
+      if (flags > 0) ready.state = state;
+      if (flags > 1) ready.in_doubt = state.next(0);
+      return encode(0, ready);
+    }
+    case 1:
+      return encode(0, Vote{client, number, state.step, state.hash});
+    case 2:
+      return encode(0, client, Call{});
+    case 3:
+      return encode(0, client, Membership{{number, {other, client}, {text, text}}, state, flags > 0});
+    case 4:
+      return encode(0, client, Verdict{number, state, flags > 0});
+    default: {
+      const auto bytes = std::as_bytes(payload);
+      return make_frame({.type = FrameType::membership, .client = client},
+                        SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
+    }
+  }
+}
+
 }  // namespace
 
-// An item: kind, client, round, sequence, elements and weight, samples, length of the payload; the payload.
+// An item: kind, client, step, number, hash and flags, another client, length of the payload; the payload.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  constexpr std::array kTypes{FrameType::linked, FrameType::ready, FrameType::cancel, FrameType::roster,
-                              FrameType::order};
   Leader leader(kLeast, {0, 1});
   Member member(0);
   for (std::span rest(data, size); rest.size() >= kItemBytes;) {
@@ -48,20 +76,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto payload = rest.subspan(kItemBytes, std::min<std::size_t>(item[6], rest.size() - kItemBytes));
     rest = rest.subspan(kItemBytes + payload.size());
     const ClientId client = item[1] % 4;
-    const std::size_t kind = item[0] % (kTypes.size() + 2);
-    if (kind >= kTypes.size()) {
-      check(kind == kTypes.size() ? leader.came(client) : leader.lost(client), member);
+    if (const int kind = item[0] % 8; kind > 5) {
+      check(kind == 6 ? leader.came(client) : leader.lost(client), member);
       continue;
     }
-    const auto bytes = std::as_bytes(payload);
-    const Frame frame = make_frame({.type = kTypes[kind],
-                                    .round = item[2] == 255 ? INT64_MAX : item[2] % 4,
-                                    .client = client,
-                                    .sequence = item[3] == 255 ? UINT64_MAX : item[3] % 4U,
-                                    .weight = static_cast<double>(item[4] % 3),
-                                    .samples = item[5] == 255 ? INT64_MAX : item[5] % 6,
-                                    .elements = item[4] / 128U},
-                                   SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
+    const Frame frame = frame_of(item, payload);
     if (const auto answer = decode_answer(frame)) check(leader.heard(answer.value()), member);
     if (const auto order = decode_order(frame)) member.heard(order.value());
     do_duty(member, item[5] % 4);

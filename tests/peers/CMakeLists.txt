@@ -2,8 +2,9 @@ gossamer_test(peer_tests LABELS unit
   SOURCES compressed_mean_test.cpp peer_coordinator_test.cpp peer_model_test.cpp peer_protocol_test.cpp
           public_copies_test.cpp shared_scaler_mean_test.cpp meeting_point_test.cpp gaia_centre_test.cpp
   LINKS gossamer_peers)
-gossamer_test(membership_tests LABELS unit SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp meeting_members_test.cpp
-  elastic/repeatable_mean_test.cpp elastic/earlier_rounds_test.cpp
+gossamer_test(membership_tests LABELS unit
+  SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp elastic/meeting_members_test.cpp
+          elastic/membership_host_test.cpp elastic/repeatable_mean_test.cpp elastic/earlier_rounds_test.cpp
   LINKS gossamer_peers)
 gossamer_test(loop_meeting_tests LABELS unit SOURCES data_parallel/loop_meeting_test.cpp LINKS gossamer_peers)
 if(GOSSAMER_HAVE_ZMQ)

@@ -78,9 +78,9 @@ class DamagedSums : public ::testing::Test {
   End sum(ClientId id, LinkSource& links) {
     const FloatBuffer input(20'000, static_cast<float>(id + 1));
     std::optional<ElasticAllReduce> sums;
-    const auto tell = [&](const Frame& answer) {
+    const auto tell = [&](const membership::Answer& answer) {
       const std::lock_guard lock(mutex_);
-      perform(leader_.heard(membership::decode_answer(answer).value()));
+      perform(leader_.heard(membership::decode_answer(membership::encode(0, answer)).value()));
     };
     const auto hear = [&] {
       const std::lock_guard lock(mutex_);
@@ -88,7 +88,7 @@ class DamagedSums : public ::testing::Test {
         EXPECT_TRUE(sums->heard(order).ok());
       return expelled_ != id;
     };
-    sums.emplace(*ring_, links, ElasticAllReduce::Callbacks{id, 0, 0, {}, tell, hear});
+    sums.emplace(*ring_, links, ElasticAllReduce::Callbacks{id, 0, {}, tell, hear});
     sums->hold({});
     for (bool is_linked = false; hear();) {
       // No bit changes before both have heard the other's hello.

@@ -10,6 +10,7 @@ namespace gossamer::membership {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::FieldsAre;
 using ::testing::IsEmpty;
 
 constexpr StateId kFirstState{0, 7};
@@ -190,16 +191,60 @@ TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
   EXPECT_EQ(member.duty(), Member::Duty::listen);
 }
 
-TEST(Memberships, InvalidFramesAreRefused) {
+TEST(Memberships, AnswersArriveAsTheyWereSent) {
+  const auto passed = [](const auto& answer) {
+    return std::get<std::decay_t<decltype(answer)>>(decode_answer(encode(0, answer)).value());
+  };
+  const Ready ready = passed(Ready{1, "here", StateId{2, 3}, 4, 0, StateId{3, 5}});
+  EXPECT_THAT(ready, FieldsAre(1, "here", (StateId{2, 3}), 4U, 0, (StateId{3, 5})));
+  EXPECT_THAT(passed(Vote{1, 2, 3, 4, 5, "a = 1"}), FieldsAre(1, 2U, 3, 4U, 5, "a = 1"));
+  EXPECT_THAT(passed(Introduction{1, 4, 3, 2, true, "a = 1"}), FieldsAre(1, 4, 3, 2, true, "a = 1"));
+}
+
+TEST(Memberships, TheLongestTermsFitIntoAMessage) {
+  const std::string terms(kMostTermsBytes, 'a');
+  EXPECT_TRUE(decode_answer(encode(0, Vote{0, 1, 1, 1, 1, terms})).ok());
+  EXPECT_TRUE(decode_answer(encode(0, Introduction{0, 1, 1, 0, false, terms})).ok());
+}
+
+TEST(Memberships, InvalidOrdersAreRefused) {
   const Membership formed{{1, {2, 0}, {"b", "a"}}, kFirstState};
   EXPECT_TRUE(decode_order(encode(0, 0, formed)).ok());
   EXPECT_FALSE(decode_order(encode(0, 1, formed)).ok());
-  Frame frame = encode(0, 0, formed);
-  frame.header.samples = 3;
-  EXPECT_FALSE(decode_order(frame).ok());
-  EXPECT_FALSE(decode_order(encode(0, 0, Verdict{1, {INT64_MAX, 0}})).ok());
-  for (const std::string& address : {std::string(), std::string("a b"), std::string(257, 'a')})
-    EXPECT_FALSE(decode_answer(encode(0, Ready{0, address})).ok());
+  const std::vector<Order> invalid{Membership{{0, {0}, {"a"}}, kFirstState},
+                                   Membership{{UINT64_MAX, {0}, {"a"}}, kFirstState},
+                                   Membership{{1, {0}, {"a"}}, {-1, 0}},
+                                   Membership{{1, {}, {}}, kFirstState},
+                                   Membership{{1, {0, 0}, {"a"}}, kFirstState},
+                                   Membership{{1, {-1, 0}, {"a", "b"}}, kFirstState},
+                                   Membership{{1, {INT64_MAX, 0}, {"a", "b"}}, kFirstState},
+                                   Membership{{1, {3, 0}, {"a"}}, kFirstState},
+                                   Membership{{1, {3, 0}, {"", "a"}}, kFirstState},
+                                   Verdict{1, {INT64_MAX, 0}},
+                                   Verdict{UINT64_MAX, {1, 0}}};
+  for (std::size_t i = 0; i < invalid.size(); ++i)
+    EXPECT_FALSE(decode_order(encode(0, 0, invalid[i])).ok()) << i;
+}
+
+TEST(Memberships, InvalidAnswersAreRefused) {
+  const std::vector<Answer> invalid{Ready{0, ""},
+                                    Ready{0, "a b"},
+                                    Ready{0, std::string(257, 'a')},
+                                    Ready{0, "a", StateId{INT64_MAX, 0}},
+                                    Ready{0, "a", kFirstState, UINT64_MAX},
+                                    Ready{0, "a", kFirstState, 1, -1},
+                                    Ready{0, "a", std::nullopt, 1, std::nullopt, StateId{1, 0}},
+                                    Ready{0, "a", kFirstState, 1, std::nullopt, StateId{2, 0}},
+                                    Vote{0, UINT64_MAX, 1, 0},
+                                    Vote{0, 1, -1, 0},
+                                    Vote{0, 1, 1, 0, -1},
+                                    Introduction{0, kMostLoopPeers + 1, 1, 0, false, ""},
+                                    Introduction{2, 2, 1, 0, false, ""},
+                                    Introduction{0, 2, 0, 0, false, ""},
+                                    Introduction{0, 2, 3, 0, false, ""},
+                                    Introduction{0, 2, 1, -1, false, ""}};
+  for (std::size_t i = 0; i < invalid.size(); ++i)
+    EXPECT_FALSE(decode_answer(encode(0, invalid[i])).ok()) << i;
 }
 
 }  // namespace

@@ -28,13 +28,9 @@ void promise(bool holds, const std::string& text) {
   if (!holds) throw std::runtime_error(text);
 }
 
-std::string kind_of_frame(FrameType type) {
-  static const std::map<FrameType, std::string> kinds{{FrameType::cancel, "call"},
-                                                      {FrameType::linked, "ready"},
-                                                      {FrameType::roster, "membership"},
-                                                      {FrameType::ready, "vote"},
-                                                      {FrameType::order, "verdict"}};
-  return kinds.at(type);
+std::string kind_of_frame(const Frame& frame, bool upwards) {
+  if (upwards) return std::array{"ready", "vote"}.at(membership::decode_answer(frame).value().index());
+  return std::array{"call", "membership", "verdict"}.at(membership::decode_order(frame).value().index());
 }
 
 // The segments between addresses.
@@ -140,7 +136,7 @@ class Story {
       life.state.assign(floats_, 0.0F);
       life.sums->hold({0, 0});
     }
-    start_keeper();
+    start_leader();
   }
 
   void run() {
@@ -151,7 +147,7 @@ class Story {
       if (restarts_ > 0 && draw(150 * count_) == 0) {
         --restarts_;
         ++seen_["restart"];
-        start_keeper();
+        start_leader();
       } else if (!at(id).is_alive) {
         mourn(id);
       } else if (cuts_ > 0 && id != immortal_ && at(id).is_connected && draw(100 * count_) == 0) {
@@ -207,13 +203,15 @@ class Story {
     };
     if (compresses_) life.mean.emplace(options_, layout_, *topology_, id, count_);
     life.sums.emplace(*topology_, life,
-                      ElasticAllReduce::Callbacks{id, 0, 2 * floats_ + 1000, [&life] { return life.state; },
-                                                  [&life](const Frame& frame) { life.up.push_back(frame); },
+                      ElasticAllReduce::Callbacks{id, 2 * floats_ + 1000, [&life] { return life.state; },
+                                                  [&life](const membership::Answer& answer) {
+                                                    life.up.push_back(membership::encode(0, answer));
+                                                  },
                                                   [] { return true; }, life.mean ? &*life.mean : nullptr});
     return life;
   }
 
-  void start_keeper() {
+  void start_leader() {
     std::set<ClientId> all;
     for (int id = 0; id < count_; ++id) {
       all.insert(id);
@@ -253,11 +251,12 @@ class Story {
     if (queue.empty()) return;
     const Frame frame = pass_through(queue.front()).value();
     queue.pop_front();
-    if (!survives(id, kind_of_frame(frame.header.type)) && draw(2) == 0) return;
+    if (!survives(id, kind_of_frame(frame, upwards)) && draw(2) == 0) return;
     if (upwards) return perform(leader_->heard(membership::decode_answer(frame).value()));
     promise(life.sums->heard(frame).ok(), "an order is refused");
-    if (frame.header.type == FrameType::roster) life.is_copying = frame.header.weight > 0;
-    if (frame.header.type == FrameType::order) life.has_verdict = true;
+    const membership::Order order = membership::decode_order(frame).value();
+    if (const auto* formed = std::get_if<membership::Membership>(&order)) life.is_copying = formed->copies;
+    if (std::holds_alternative<membership::Verdict>(order)) life.has_verdict = true;
   }
 
   void perform(const Leader::Actions& actions) {

@@ -1,17 +1,12 @@
-#include "engine/c/peer_sums.h"
+#include "peers/data_parallel/peer_sums.h"
 
-#include <filesystem>
 #include <utility>
 
 #include "comms/collectives/zmq_link_source.h"
-#include "comms/curve_keys.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/memory.h"
-#include "engine/configuration.h"
-#include "engine/limits.h"
-#include "engine/security.h"
 
 namespace gossamer {
 namespace {
@@ -20,21 +15,13 @@ using namespace std::chrono_literals;
 
 constexpr auto kBetweenTries = 100ms;  // to connect, and to host
 
-// With keys only a peer that has the server's secret can host.
-std::optional<ZmqServerKeys> keys_of_host(const Options& options) {
-  if (!has_key_folder(options) || options.text("security.clients").empty()) return std::nullopt;
-  const auto secret = std::filesystem::path(options.text("security.key_file")) / "server.key";
-  if (!std::filesystem::exists(secret)) return std::nullopt;
-  return ZmqServerKeys{read_secret_key(secret), options.text("security.clients")};
-}
-
-std::unique_ptr<LinkSource> links_of_peer(const Options& options, const std::string& terms) {
-  const ZmqLimits limits = meeting_limits(options);
+std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums::Settings& peer) {
+  const ZmqLimits& limits = peer.meeting.server.limits;
   ZmqLinkSettings settings;
   settings.listen = options.text("client.listen");
   settings.insecure = options.flag("security.insecure");
-  settings.keys = peer_keys(options);
-  settings.group = checksum_of(terms);
+  settings.keys = peer.link_keys;
+  settings.group = checksum_of(peer.terms);
   settings.heartbeat_interval = limits.heartbeat_interval;
   settings.heartbeat_timeout = limits.heartbeat_timeout;
   settings.linger = 0ms;  // a link is dropped only after a verdict, or without one
@@ -45,30 +32,33 @@ std::unique_ptr<LinkSource> links_of_peer(const Options& options, const std::str
 
 }  // namespace
 
-PeerSums::PeerSums(const Options& options, const ParameterLayout& layout, const std::string& terms,
-                   Caller caller)
+PeerSums::PeerSums(const Options& options, const ParameterLayout& layout, Settings settings, Caller caller)
     : options_(options),
+      settings_(std::move(settings)),
       self_(options.integer("client.id")),
       caller_(std::move(caller)),
-      hello_(loop_hello(Options(full_schema()))),
-      introduction_{options.integer("data.clients"), options.integer("topology.min_peers"),
-                    options.integer("server.start_clients"), false, terms},
-      host_keys_(keys_of_host(options)),
+      hello_(loop_hello(settings_.meeting.plain)),
+      introduction_{self_,
+                    options.integer("data.clients"),
+                    options.integer("topology.min_peers"),
+                    options.integer("server.start_clients"),
+                    false,
+                    settings_.terms},
       transport_(make_zmq_client({.connect = options.text("server.connect"),
                                   .reconnect_min = 20ms,
                                   .reconnect_max = kBetweenTries,
-                                  .keys = client_keys(options),
-                                  .limits = meeting_limits(options)})),
-      handshake_({self_}, patience(options, "client.server_timeout_s"), Clock::now()),
+                                  .keys = settings_.client_keys,
+                                  .limits = settings_.meeting.server.limits})),
+      handshake_({self_}, settings_.meeting.patience, Clock::now()),
       topology_(topologies().make(options)),
-      links_(links_of_peer(options, terms)),
+      links_(links_of_peer(options, settings_)),
       mean_(options, layout, *topology_, static_cast<Rank>(self_),
             static_cast<int>(introduction_.population)),
       sums_(*topology_, *links_,
             {.self = self_,
              .most_state_floats = usable_memory() / sizeof(float),
              .read_state = caller_.read_state,
-             .tell = [this](const Frame& frame) { tell(frame); },
+             .tell = [this](membership::Answer answer) { tell(std::move(answer)); },
              .keeps_waiting =
                  [this] {
                    listen();
@@ -109,7 +99,7 @@ void PeerSums::listen(Clock::time_point deadline) {
       log_info("the rendezvous is lost: " + received.fault().reason);
       sums_.reconnected();
     }
-    if (news == Handshake::News::welcome) static_cast<void>(transport_->send(0, introduction_.frame(self_)));
+    if (news == Handshake::News::welcome) tell(introduction_);
     if (received) hear(received.value().frame);
     if (!received && received.fault().kind == FaultKind::timeout) break;
     if (!received && received.fault().kind == FaultKind::malformed)  // it may have been a verdict
@@ -121,16 +111,15 @@ void PeerSums::listen(Clock::time_point deadline) {
 
 void PeerSums::greet() {
   if (host_ && host_->has_failed()) host_.reset();
-  if (!host_ && Clock::now() >= next_try_) try_to_host();
+  if (!host_ && settings_.may_host && Clock::now() >= next_try_) try_to_host();
   for (const auto& due : handshake_.due(Clock::now()))
     static_cast<void>(transport_->send(0, due.frame(hello_)));
 }
 
 void PeerSums::try_to_host() {
   next_try_ = Clock::now() + kBetweenTries;
-  if (!options_.text("security.key_file").empty() && !host_keys_) return;
   try {
-    host_.emplace(options_, options_.text("server.connect"), host_keys_);
+    host_.emplace(settings_.meeting);
     log_info("peer " + std::to_string(self_) + " hosts the rendezvous at " + options_.text("server.connect"));
   } catch (const TransportError&) {
     // The address is another machine's, or another process has it.
@@ -143,14 +132,17 @@ void PeerSums::hear(const Frame& frame) {
   };
   if (frame.header.type == FrameType::refuse) throw ConfigError(reason());
   if (frame.header.type == FrameType::finish) throw RunError(reason());
-  if (!membership::is_order(frame.header.type)) return;
+  if (frame.header.type != FrameType::membership) return;
   if (const auto heard = sums_.heard(frame); !heard)
     throw RunError("an invalid frame from the rendezvous: " + heard.fault().reason);
 }
 
-void PeerSums::tell(const Frame& frame) {
-  const bool is_vote = frame.header.type == FrameType::ready;
-  static_cast<void>(transport_->send(0, is_vote ? with_terms(frame, seniority_, step_terms_) : frame));
+void PeerSums::tell(membership::Answer answer) {
+  if (auto* vote = std::get_if<membership::Vote>(&answer)) {
+    vote->seniority = seniority_;
+    vote->terms = step_terms_;
+  }
+  static_cast<void>(transport_->send(0, membership::encode(0, answer)));
 }
 
 }  // namespace gossamer

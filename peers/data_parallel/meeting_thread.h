@@ -2,8 +2,6 @@
 
 #include <atomic>
 #include <memory>
-#include <optional>
-#include <string>
 #include <thread>
 
 #include "comms/zmq_transport.h"
@@ -11,14 +9,17 @@
 
 namespace gossamer {
 
-// Between a peer and its meeting point.
-ZmqLimits meeting_limits(const Options& options);
-
 // A LoopMeeting on a thread of its own.
-class MeetingHost {
+class MeetingThread {
  public:
+  struct Settings {
+    Options plain;  // as LoopMeeting's
+    std::chrono::duration<double> patience;
+    ZmqServerSettings server;
+  };
+
   // Throws TransportError if the address cannot be bound.
-  MeetingHost(const Options& options, const std::string& address, std::optional<ZmqServerKeys> keys);
+  explicit MeetingThread(const Settings& settings);
 
   // Whether a peer is there that has begun to train. Any thread.
   bool is_needed() const noexcept { return is_needed_; }
@@ -26,7 +27,7 @@ class MeetingHost {
   bool has_failed() const noexcept { return has_failed_; }
 
  private:
-  void serve(const std::stop_token& stop, std::chrono::duration<double> patience);
+  void serve(const std::stop_token& stop, const Settings& settings);
 
   std::unique_ptr<Transport> transport_;
   std::atomic<bool> is_needed_ = false, has_failed_ = false;

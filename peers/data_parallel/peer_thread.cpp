@@ -1,4 +1,4 @@
-#include "engine/c/peer_thread.h"
+#include "peers/data_parallel/peer_thread.h"
 
 #include <utility>
 
@@ -20,8 +20,8 @@ void PeerThread::change(Change make) {
   changed_.notify_all();
 }
 
-PeerThread::PeerThread(const Options& options, const ParameterLayout& layout, const std::string& terms)
-    : sums_(options, layout, terms, {[this] { return ask(); }, [this] { return goes_on(); }}) {}
+PeerThread::PeerThread(const Options& options, const ParameterLayout& layout, PeerSums::Settings settings)
+    : sums_(options, layout, std::move(settings), {[this] { return ask(); }, [this] { return goes_on(); }}) {}
 
 PeerThread::~PeerThread() {
   change([&] { leaves_ = closes_ = true; });

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "comms/handshake.h"
-#include "engine/c/meeting_host.h"
 #include "peers/data_parallel/loop_meeting.h"
+#include "peers/data_parallel/meeting_thread.h"
 #include "peers/elastic/elastic_all_reduce.h"
 
 namespace gossamer {
@@ -24,13 +24,20 @@ class PeerSums {
     double loss = 0;
     std::string terms;
   };
+  struct Settings {
+    std::string terms;
+    MeetingThread::Settings meeting;  // its address, limits and patience hold for the peer too
+    bool may_host = true;
+    std::optional<ZmqClientKeys> client_keys{};
+    std::optional<ZmqServerKeys> link_keys{};
+  };
   struct Caller {
     std::function<FloatBuffer()> read_state;
     std::function<bool()> keeps_waiting;
   };
 
-  // Both references outlive it. Throws ConfigError and FileError.
-  PeerSums(const Options& options, const ParameterLayout& layout, const std::string& terms, Caller caller);
+  // Both references outlive it. Throws ConfigError.
+  PeerSums(const Options& options, const ParameterLayout& layout, Settings settings, Caller caller);
 
   // Both throw if the peer is refused or sent away, or if nobody answers for client.server_timeout_s.
   // Takes the frames that have come. It keeps the last outcome valid.
@@ -49,15 +56,15 @@ class PeerSums {
   void greet();
   void try_to_host();
   void hear(const Frame& frame);
-  void tell(const Frame& frame);
+  void tell(membership::Answer answer);
 
   const Options& options_;
+  const Settings settings_;
   const ClientId self_;
   const Caller caller_;
   const Hello hello_;
-  LoopIntroduction introduction_;
-  const std::optional<ZmqServerKeys> host_keys_;
-  std::optional<MeetingHost> host_;
+  membership::Introduction introduction_;
+  std::optional<MeetingThread> host_;
   Clock::time_point next_try_{};
   const std::unique_ptr<Transport> transport_;
   Handshake handshake_;

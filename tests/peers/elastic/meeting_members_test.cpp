@@ -81,9 +81,11 @@ class MeetingMembers : public ::testing::Test {
     std::vector<std::string> asked;
     for (const Message& message : transport_.sent) {
       const FrameHeader& header = message.frame.header;
-      if (message.from == rank && (header.type == FrameType::show || header.type == FrameType::order))
-        asked.push_back((header.type == FrameType::show ? "show " : "verdict ") +
-                        std::to_string(header.round));
+      if (message.from != rank) continue;
+      if (header.type == FrameType::show) asked.push_back("show " + std::to_string(header.round));
+      const auto order = membership::decode_order(message.frame).value_or(membership::Call{});
+      if (const auto* verdict = std::get_if<membership::Verdict>(&order))
+        asked.push_back("verdict " + std::to_string(verdict->state.step));
     }
     return asked;
   }
@@ -143,6 +145,18 @@ TEST_F(MeetingMembers, PeersThatWereAllCutOffReportTheirRoundAgain) {
   EXPECT_EQ(run(), "rounds");
   EXPECT_EQ(transport_.count(FrameType::report, 6), 1);
   EXPECT_THAT(asked_of(5), ::testing::ElementsAre("show 1", "verdict 2", "show 2"));
+}
+
+TEST_F(MeetingMembers, APeerThatAnswersWithoutOrdersIsLost) {
+  for (int turn = 0; turn < 50; ++turn) vote({0}, 1, 1);
+  for (const ClientId client : {1, 2}) be_ready(client, StateId{});
+  for (const Round round : {1, 2}) {
+    vote({1, 2}, 2, round);
+    report({1, 2}, round);
+    show(1, round);
+  }
+  EXPECT_EQ(run(), "rounds");
+  EXPECT_FALSE(coordinator_.is_present(0));
 }
 
 TEST_F(MeetingMembers, TooFewPeersEndTheRunAlsoForANewcomerThatWaits) {

@@ -1,17 +1,15 @@
-#include "engine/c/peer_replica.h"
+#include "peers/data_parallel/loop_replica.h"
 
 #include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
-#include <map>
 #include <numeric>
 
 #include "compression/compressor.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/text.h"
-#include "engine/c/peer_options.h"
 
 namespace gossamer {
 namespace {
@@ -25,8 +23,7 @@ struct PackedSizes {
 };
 
 // With gradients a last buffer has a 1 for each parameter that has one. Buffers are never compressed.
-ParameterLayout layout_of_sums(LoopTensors tensors, bool is_local) {
-  std::vector<TensorSpec> specs = tensors_by_name(tensors);
+ParameterLayout layout_of_sums(std::vector<TensorSpec> specs, bool is_local) {
   const std::int64_t parameters = std::ranges::count(specs, TensorRole::parameter, &TensorSpec::role);
   if (!is_local)
     specs.push_back(
@@ -42,30 +39,28 @@ std::string term_of(const TensorSpec& spec) {
          std::string(name_of(spec.type)) + " [" + joined(extents) + "]\n";
 }
 
+LoopReplica::Data required(LoopReplica::Data data, const char* name) {
+  if (data == nullptr) throw LoopError(LoopError::Cause::call, std::string(name) + " is null");
+  return data;
+}
+
 std::size_t floats_for(std::size_t bytes) { return (bytes + sizeof(float) - 1) / sizeof(float); }
 
 }  // namespace
 
-LoopReplica::LoopReplica(const Options& options, LoopTensors tensors)
-    : is_local_(has_local_steps(options)),
+LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& model)
+    : is_local_(is_local),
       is_plain_(options.text("compression.up") == "none" && !keeps_state(options)),
-      declared_(tensors.size()),
-      layout_(layout_of_sums(tensors, is_local_)),
+      declared_(model.data.size()),
+      layout_(layout_of_sums(model.tensors, is_local_)),
       first_anchored_(is_local_ ? 0 : layout_.parameter_count()),
       anchor_(layout_.size() - first_anchored_, 0.0F),
       input_(layout_.size() + (is_plain_ ? 1 : 0)),
       optimizer_(server_optimizers().make(options)) {
-  const std::string frozen = frozen_checksum(tensors);  // which also refuses a name that comes twice
-  std::map<std::string_view, std::size_t> indices;
-  std::vector<void*> model;
-  for (const gossamer_tensor& tensor : tensors) {
-    indices.emplace(tensor.name, model.size());
-    model.push_back(tensor.data);
-  }
   for (const TensorSpec& spec : std::span(layout_.tensors()).first(layout_.tensors().size() - !is_local_)) {
-    const Tensor tensor{spec, indices.at(spec.name)};
+    const Tensor tensor{spec, model.indices.at(spec.name)};
     terms_ += term_of(spec);
-    const auto bytes = bytes_of(tensor, model.data());
+    const auto bytes = bytes_of(tensor, model.data.data());
     if (!is_local_ && spec.role == TensorRole::parameter) {
       by_gradient_.push_back(tensor);
       parameter_bytes_ += bytes.size();
@@ -73,9 +68,10 @@ LoopReplica::LoopReplica(const Options& options, LoopTensors tensors)
     }
     by_change_.push_back(tensor);
     if (const auto refusal = to_floats(spec.type, bytes, anchor_of(tensor)))
-      throw CallError(GOSSAMER_ERROR_VALUE, "tensor " + spec.name + ": " + *refusal);
+      throw LoopError(LoopError::Cause::value, "tensor " + spec.name + ": " + *refusal);
   }
-  if (!frozen.empty()) terms_ += "the checksum of the frozen tensors = " + frozen + '\n';
+  if (!model.frozen_checksum.empty())
+    terms_ += "the checksum of the frozen tensors = " + model.frozen_checksum + '\n';
 
   // Only a step shows an optimizer's moments. Each has a float per parameter, or one for all.
   const auto probe = server_optimizers().make(options);
@@ -90,14 +86,14 @@ std::span<const float> LoopReplica::input(Data model, Data gradients, float weig
   float* has_gradient = input_.data() + layout_.size() - by_gradient_.size();
   try {
     for (const Tensor& tensor : by_gradient_) {
-      const bool counts = weight > 0 && not_null(gradients, "gradients")[tensor.index] != nullptr;
+      const bool counts = weight > 0 && required(gradients, "gradients")[tensor.index] != nullptr;
       *has_gradient++ = counts ? factor : 0;
       read(tensor, counts ? gradients : nullptr, {}, factor);
     }
     for (const Tensor& tensor : by_change_)
-      read(tensor, weight > 0 ? not_null(model, "model") : nullptr, anchor_of(tensor), factor);
-  } catch (const CallError& error) {
-    if (error.status() == GOSSAMER_ERROR_VALUE) write_anchor(model);
+      read(tensor, weight > 0 ? required(model, "model") : nullptr, anchor_of(tensor), factor);
+  } catch (const LoopError& error) {
+    if (error.cause == LoopError::Cause::value) write_anchor(model);
     throw;
   }
   if (is_plain_) input_.back() = weight;
@@ -112,7 +108,7 @@ void LoopReplica::read(const Tensor& tensor, Data data, std::span<const float> a
   const std::span<const std::byte> bytes = bytes_of(tensor, data);
   const std::size_t width = element_bytes(spec.type);
   const auto invalid = [&](const std::string& why) {
-    return CallError(GOSSAMER_ERROR_VALUE,
+    return LoopError(LoopError::Cause::value,
                      (anchor.empty() ? "the gradient of " : "tensor ") + spec.name + why);
   };
   for (std::size_t first = 0; first < spec.size; first += kPieceFloats) {
@@ -228,10 +224,10 @@ FloatBuffer LoopReplica::moments() const {
 
 void LoopReplica::restore(std::span<const float> moments) {
   if (!moments.empty() && moments.size() != moment_floats())
-    throw CallError(GOSSAMER_ERROR_TENSOR, "the state of server.optimizer has " +
-                                               std::to_string(moments.size()) + " floats; expected " +
-                                               std::to_string(moment_floats()) +
-                                               " with this model and configuration");
+    throw LoopError(LoopError::Cause::tensor, "the state of server.optimizer has " +
+                                                  std::to_string(moments.size()) + " floats; expected " +
+                                                  std::to_string(moment_floats()) +
+                                                  " with this model and configuration");
   optimizer_->state().clear();
   if (moments.empty()) return;
   for (const std::size_t size : moment_sizes_) {
@@ -242,8 +238,9 @@ void LoopReplica::restore(std::span<const float> moments) {
 }
 
 std::span<std::byte> LoopReplica::bytes_of(const Tensor& tensor, Data data) const {
-  void* const first = not_null(data, "the array of tensors")[tensor.index];
-  if (first == nullptr && tensor.spec.size > 0) throw wrong_call("tensor " + tensor.spec.name + " is null");
+  void* const first = required(data, "the array of tensors")[tensor.index];
+  if (first == nullptr && tensor.spec.size > 0)
+    throw LoopError(LoopError::Cause::call, "tensor " + tensor.spec.name + " is null");
   return {static_cast<std::byte*>(first), tensor.spec.size * element_bytes(tensor.spec.type)};
 }
 

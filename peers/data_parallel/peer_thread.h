@@ -6,7 +6,7 @@
 #include <thread>
 #include <variant>
 
-#include "engine/c/peer_sums.h"
+#include "peers/data_parallel/peer_sums.h"
 
 namespace gossamer {
 
@@ -23,7 +23,7 @@ class PeerThread {
       std::variant<std::monostate, Joined, Asked, ElasticAllReduce::Adopted, ElasticAllReduce::Counted, Left>;
 
   // As PeerSums.
-  PeerThread(const Options& options, const ParameterLayout& layout, const std::string& terms);
+  PeerThread(const Options& options, const ParameterLayout& layout, PeerSums::Settings settings);
   ~PeerThread();
 
   // The first call begins to join. Throws the thread's exception, each time.

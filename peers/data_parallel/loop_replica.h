@@ -1,23 +1,40 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
-#include "engine/c/tensors.h"
+#include "core/layout.h"
 #include "server/optimizers/server_optimizer.h"
 
 namespace gossamer {
 
+// A fault of the training loop that calls.
+struct LoopError : std::runtime_error {
+  enum class Cause : std::uint8_t { call, tensor, value };
+
+  LoopError(Cause of, const std::string& what) : std::runtime_error(what), cause(of) {}
+  Cause cause;
+};
+
 // A peer's copy of the model as its sums see it. The vector of a sum has the parameters' gradients, or with
 // local steps their changes, and then the buffers' changes. Changes count from the anchor: the values after
-// the last sum, which are equal at all members. Faults of the caller throw CallError.
+// the last sum, which are equal at all members. Faults of the caller throw LoopError.
 class LoopReplica {
  public:
   using Data = void* const*;  // a pointer per declared tensor
+  struct Model {
+    std::vector<TensorSpec> tensors;               // without frozen ones, by role and name
+    std::string frozen_checksum;                   // empty without any
+    std::map<std::string, std::size_t> indices{};  // in `data`, by name
+    std::vector<void*> data{};
+  };
 
-  LoopReplica(const Options& options, LoopTensors tensors);
+  // `is_local`: peers take local steps.
+  LoopReplica(const Options& options, bool is_local, const Model& model);
 
   const ParameterLayout& layout() const noexcept { return layout_; }
   // Names, types, shapes, and the checksum of the frozen values.

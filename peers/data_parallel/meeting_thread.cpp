@@ -1,0 +1,31 @@
+#include "peers/data_parallel/meeting_thread.h"
+
+#include <utility>
+
+#include "core/logging.h"
+#include "peers/data_parallel/loop_meeting.h"
+
+namespace gossamer {
+
+MeetingThread::MeetingThread(const Settings& settings)
+    : transport_(make_zmq_server(settings.server)),
+      thread_([this, settings](const std::stop_token& stop) { serve(stop, settings); }) {}
+
+void MeetingThread::serve(const std::stop_token& stop, const Settings& settings) {
+  constexpr std::chrono::milliseconds kLook{20};
+  try {
+    LoopMeeting meeting(settings.plain, *transport_, settings.patience);
+    while (!stop.stop_requested()) {
+      auto received = transport_->receive(Transport::Clock::now() + kLook);
+      meeting.take(std::move(received), Transport::Clock::now());
+      is_needed_ = meeting.is_needed();
+    }
+  } catch (const std::exception& error) {
+    log_error(std::string("the rendezvous has failed: ") + error.what());
+    transport_.reset();
+    is_needed_ = false;
+    has_failed_ = true;
+  }
+}
+
+}  // namespace gossamer

@@ -1,0 +1,73 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "peers/elastic/leader.h"
+#include "server/connections.h"
+
+namespace gossamer {
+
+// Runs a membership::Leader over Connections: it admits and dismisses peers, carries their messages, and
+// notes while no membership can form. No clock. One thread.
+class MembershipHost {
+ public:
+  using Clock = Transport::Clock;
+
+  // What a meeting point adds. Its functions may call the host.
+  class Owner {
+   public:
+    virtual ~Owner() = default;
+    virtual void tell(ClientId client, const Frame& frame) = 0;
+    // Before the leader hears it, which it does if the peer has been added by then.
+    virtual void check(const membership::Answer& /*answer*/) {}
+    // Tells the peer, and calls dismiss().
+    virtual void expel(ClientId client, const std::string& reason) = 0;
+    // The first step of dismiss().
+    virtual void forget(ClientId client, const std::string& reason, bool is_loss) = 0;
+    // After its members were told.
+    virtual void enter(const membership::Membership& formed) = 0;
+    virtual void lose_state() {}
+  };
+  struct Wait {
+    Clock::time_point since;
+    bool is_logged = false;
+  };
+
+  // Both references outlive it.
+  MembershipHost(Owner& owner, Connections& connections, std::uint64_t run_id)
+      : owner_(owner), connections_(connections), run_id_(run_id) {}
+
+  // Returns whether the connection is new. It is then welcomed, and its peer awaits add().
+  bool admit(const Connections::Applicant& applicant);
+  void add(ClientId client);
+  void dismiss(ClientId client, const std::string& reason, bool is_loss = true);
+  // Ignores all but leaves and answers.
+  void hear(const Frame& frame);
+
+  // Starts a leader, which waits for all added peers. `first`: as Leader::begin_with().
+  void start_leader(std::int64_t min_members, std::optional<membership::StateId> first = std::nullopt);
+  void stop_leader() noexcept { leader_.reset(); }
+  bool has_leader() const noexcept { return leader_.has_value(); }
+  void allow(Round step) { perform(leader_->allow(step)); }
+
+  bool has(ClientId client) const { return peers_.contains(client); }
+  std::int64_t peers() const noexcept { return std::ssize(peers_); }
+  // Set while peers wait for a leader, for more peers, or for one that holds the state.
+  std::optional<Wait>& wait(Clock::time_point now);
+
+ private:
+  void perform(const membership::Leader::Actions& actions);
+
+  Owner& owner_;
+  Connections& connections_;
+  const std::uint64_t run_id_;
+  std::map<ClientId, std::optional<membership::Ready>> peers_;  // set until the peer is in a membership
+  std::optional<membership::Leader> leader_;
+  std::int64_t min_members_ = 0;
+  bool state_is_lost_ = false;
+  std::optional<Wait> wait_;
+};
+
+}  // namespace gossamer

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "peers/elastic/leader.h"
-#include "server/connections.h"
+#include "server/driver/connections.h"
 
 namespace gossamer {
 

@@ -102,8 +102,7 @@ Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
 Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> update) {
   if (!update && !is_private_) return update.fault();
   Update values = update ? std::move(update).value() : zeros_for(update.fault(), plan_.floats());
-  // A foreign loop may have left the mask, and that part must not use up the clip norm.
-  if (work.mask) work.mask->clear_outside(values.values);
+  clear_unsent(work, values.values);
   values.info.client = work.client;
   values.info.round = work.round;
   values.info.sequence = static_cast<std::uint64_t>(work.round);
@@ -113,7 +112,7 @@ Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> 
 
 Result<Parcel> Journey::reply(const Assignment& question, Result<CompressedUpdate> answer) {
   if (question.terms.task == WorkTerms::kTrain) throw std::logic_error("training is answered by close()");
-  return frames_of(question, encoder_->encode_answer(question, std::move(answer)));
+  return frames_of(question, encoder_->reply(question, std::move(answer)));
 }
 
 void Journey::rewind(ClientId client, Round round) {

@@ -51,7 +51,7 @@ class CompressingEncoder final : public UpdateEncoder {
                     work.terms.method, setup_.encoder.get());
   }
 
-  Result<CompressedUpdate> encode_answer(const Assignment&, Result<CompressedUpdate> answer) override {
+  Result<CompressedUpdate> reply(const Assignment&, Result<CompressedUpdate> answer) override {
     if (!answer && is_skip(answer.fault())) return CompressedUpdate{};
     return answer;
   }
@@ -152,8 +152,7 @@ class SecureSumEncoder final : public UpdateEncoder {
     return mask_vector(work, vector);
   }
 
-  Result<CompressedUpdate> encode_answer(const Assignment& question,
-                                         Result<CompressedUpdate> answer) override {
+  Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) override {
     if (!answer && is_skip(answer.fault()))
       return bare_answer(question, question.sum ? decline(kSkipped) : SharedBytes());
     if (!answer) return question.sum ? concealed(answer.fault(), question) : answer.fault();

@@ -6,6 +6,7 @@
 
 #include "client/journey.h"
 #include "client/site_sums.h"
+#include "core/tensors/mask.h"
 #include "privacy/sum_wire.h"
 
 namespace gossamer {
@@ -40,8 +41,7 @@ class UpdateEncoder {
   virtual std::optional<CompressedUpdate> prepare(Assignment& work, const SumRequest& request) = 0;
   // Throws RunError if the update is not finite.
   virtual Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> update) = 0;
-  virtual Result<CompressedUpdate> encode_answer(const Assignment& question,
-                                                 Result<CompressedUpdate> answer) = 0;
+  virtual Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) = 0;
 
  protected:
   UpdateEncoder(Options options, std::shared_ptr<const ParameterLayout> layout)
@@ -53,6 +53,11 @@ class UpdateEncoder {
   std::shared_ptr<const Packing> packing_;  // the one that it is set up for; null: a dense model
   bool keeps_state_ = false;
 };
+
+// Before clipping: a foreign loop may have left the mask, and that part must not use up the clip norm.
+inline void clear_unsent(const Assignment& work, std::span<float> update) noexcept {
+  if (work.mask) work.mask->clear_outside(update);
+}
 
 // Throws ConfigError if the settings do not fit the layout.
 std::unique_ptr<UpdateEncoder> make_update_encoder(const Options& options,

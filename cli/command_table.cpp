@@ -150,7 +150,7 @@ const std::vector<CommandSpec>& commands() {
        1,
        {{"json", "", "print all settings and methods as JSON instead"},
         {"reference", "FILE", "write the tables of settings and methods into that page instead"},
-        {"combinations", "FILE", "write which topologies, sync modes and algorithms go together instead"},
+        {"combinations", "FILE", "write which features and methods go together instead"},
         {"man", "FILE", "write the manual page of the program instead"},
         {"completion", "FILE", "write the completion of its command line for bash instead"}}},
       {"pca",

@@ -9,8 +9,8 @@
 #include "core/files.h"
 #include "core/key_hint.h"
 #include "core/key_scope.h"
-#include "core/settings/listing.h"
 #include "core/text.h"
+#include "engine/rules/feature_pairs.h"
 
 namespace gossamer {
 namespace {
@@ -226,7 +226,7 @@ int list_command(const CommandLine& line, const std::vector<MethodGroup>& groups
   if (line.extra.contains("json")) {
     if (!line.positional.empty())
       throw ConfigError("list " + line.positional.front() + ": --json prints all kinds; leave the kind out");
-    std::cout << list_as_json(line.options.schema(), groups);
+    std::cout << list_with_features(line.options.schema(), groups);
     return 0;
   }
   std::cout << list_methods(groups, line.positional.empty() ? std::string() : line.positional.front());

@@ -23,7 +23,7 @@ std::string reference_keys(const OptionSchema& schema, const std::vector<MethodG
 std::string update_reference(std::string_view page, const OptionSchema& schema,
                              const std::vector<MethodGroup>& groups);
 
-// The command: prints list_methods() or list_as_json(), or updates the tables of the page --reference FILE.
+// The command: prints list_methods() or list_with_features(), or updates the tables of --reference FILE.
 int list_command(const CommandLine& line, const std::vector<MethodGroup>& groups);
 
 }  // namespace gossamer

@@ -30,19 +30,16 @@ using Command = std::function<int(const CommandLine&)>;
 
 // The pages that describe the whole command line are no lists.
 int list_or_write(const CommandLine& line) {
-  if (const auto page = line.extra.find("man"); page != line.extra.end()) {
-    write_atomically(page->second, man_page(commands(), line.options.schema()));
-    return 0;
-  }
-  if (const auto script = line.extra.find("completion"); script != line.extra.end()) {
-    write_atomically(script->second, bash_completion(commands(), line.options.schema()));
-    return 0;
-  }
-  if (const auto page = line.extra.find("combinations"); page != line.extra.end()) {
-    write_atomically(page->second, combinations_page(all_methods()));
-    return 0;
-  }
-  return list_command(line, all_methods());
+  bool has_written = false;
+  const auto write_if_asked = [&](const char* flag, const auto& text) {
+    if (!line.extra.contains(flag)) return;
+    write_atomically(line.extra.find(flag)->second, text());
+    has_written = true;
+  };
+  write_if_asked("man", [&] { return man_page(commands(), line.options.schema()); });
+  write_if_asked("completion", [&] { return bash_completion(commands(), line.options.schema()); });
+  write_if_asked("combinations", [] { return combinations_page(all_methods()); });
+  return has_written && !line.extra.contains("reference") ? 0 : list_command(line, all_methods());
 }
 
 std::map<std::string, Command> command_table() {

@@ -398,48 +398,52 @@ std::unique_ptr<Method> with_memories(std::unique_ptr<Method> method, const Memo
 }
 
 void add_compression_options(OptionSchema& schema) {
-  add_methods(schema, up_compressors().describe());
-  add_methods(schema, down_compressors().describe());
+  add_methods(schema, up_compressors().describe(), Mode::updates);
+  add_methods(schema, down_compressors().describe(), Mode::loop);
   schema.add(
       text_option("compression.down_form", "auto",
                   "whether compression.down encodes each model as a whole, or its difference from the "
                   "previous model, for clients that hold that one (the others get 32-bit floats; needs "
                   "sync.mode = bsp; with topology.name = gossip this is CHOCO-SGD); "
                   "auto: model with fp16, bf16 and int8, difference with the other methods")
-          .one_of({"auto", "model", "difference"}));
+          .one_of({"auto", "model", "difference"}).in(Mode::loop));
   schema.add(text_option(
       "compression.skip", "",
-      "tensors that are sent uncompressed: names, or their beginnings up to a dot, separated by commas"));
+      "tensors that are sent uncompressed: names, or their beginnings up to a dot, separated by commas")
+                 .shared().in(Mode::updates));
   schema.add(integer_option("compression.min_size", 256, "tensors with fewer floats are sent uncompressed")
-                 .at_least(0));
+                 .at_least(0).in(Mode::averaging | Mode::data_parallel));
   schema.add(text_option("compression.all_reduce", "auto",
                          "compression in an all-reduce. gather: each peer's update is compressed once and "
                          "passed to all; reduce_scatter: partial sums are compressed again at every hop of a "
                          "ring or tree; auto: whichever of these sends fewer bytes; shared_scaler "
                          "(compression.up = terngrad): exact sums of ternary values with a common scale")
-                 .one_of({"auto", "gather", "reduce_scatter", "shared_scaler"}));
+                 .one_of({"auto", "gather", "reduce_scatter", "shared_scaler"})
+                 .in(Mode::loop | Mode::data_parallel));
   schema.add(
       text_option("compression.error_feedback", "auto",
                   "add the residual (what compression left out) to the client's next update; auto: on for "
                   "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd")
-          .one_of({"auto", "on", "off"}));
+          .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
                          "apply momentum before compression instead of after it; auto: on for dgc; the "
                          "default is off if an update of dgc is more than one local step")
-                 .one_of({"auto", "on", "off"}));
+                 .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
-      real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1));
-  schema.add(flag_option("compression.nesterov", false, "use Nesterov's form of the momentum correction"));
+      real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1)
+          .in(Mode::updates));
+  schema.add(flag_option("compression.nesterov", false, "use Nesterov's form of the momentum correction")
+                 .in(Mode::updates));
   schema.add(text_option("compression.factor_masking", "auto",
                          "reset the velocity of values that were sent (momentum correction); auto: on unless "
                          "everything was sent")
-                 .one_of({"auto", "on", "off"}));
+                 .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
       real_option(
           "compression.local_clip", 0,
           "momentum correction: Euclidean norm to which each tensor is clipped before it is accumulated, or "
           "the whole update for methods that work on all tensors at once; 0: no clipping")
-          .at_least(0));
+          .at_least(0).in(Mode::updates));
 }
 
 std::vector<std::unique_ptr<Compressor>> one_a_shard(const CompressorRegistry& registry,

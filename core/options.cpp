@@ -127,6 +127,22 @@ OptionSpec OptionSpec::local() && {
   is_local = true;
   return std::move(*this);
 }
+OptionSpec OptionSpec::shared() && {
+  scope = Scope::shared;
+  return std::move(*this);
+}
+OptionSpec OptionSpec::by_default() && {
+  scope = Scope::by_default;
+  return std::move(*this);
+}
+OptionSpec OptionSpec::path(FileUse use) && {
+  file_use = use;
+  return std::move(*this);
+}
+OptionSpec OptionSpec::in(Mode honouring) && {
+  modes = honouring;
+  return std::move(*this);
+}
 
 OptionSpec text_option(std::string key, std::string default_value, std::string help) {
   return option(std::move(key), OptionKind::text, std::move(default_value), std::move(help));
@@ -142,6 +158,8 @@ OptionSpec flag_option(std::string key, bool default_value, std::string help) {
 }
 
 void OptionSchema::add(OptionSpec spec) {
+  if (const OptionSpec* chooser = spec.choosers.empty() ? nullptr : find(spec.choosers.front()))
+    spec.modes = spec.modes | chooser->modes;
   const auto [at, is_new] = index_.emplace(spec.key, specs_.size());
   if (!is_new) {
     OptionSpec& first = specs_[at->second];

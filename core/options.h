@@ -13,6 +13,40 @@ namespace gossamer {
 
 enum class OptionKind { text, integer, real, flag };
 
+// The restricted modes. Each refuses a changed setting that does not declare it with OptionSpec::in().
+enum class Mode : std::uint16_t {
+  none = 0,
+  loop = 1,             // with a foreign loop: the engine honours it, whoever trains
+  advice = 2,           // with a foreign loop: the loop may follow it
+  built_in = 4,         // with a foreign loop: only for other clients' built-in models and data
+  pipeline_server = 8,  // pipelines below a server
+  pipeline_ring = 16,   // pipelines without one
+  split = 32,           // split learning
+  data_parallel = 64,   // data-parallel peers, which must agree on it
+  peer = 128,           // a data-parallel peer, for itself
+  rendezvous = 256,     // the rendezvous of such peers
+
+  pipeline = pipeline_server | pipeline_ring,
+  federated = loop | split,
+  common = federated | pipeline,
+  averaging = federated | pipeline_server,
+  training = advice | pipeline | split,
+  inputs = built_in | pipeline | split,
+  updates = loop | pipeline_server | data_parallel,
+  links = peer | rendezvous,
+};
+constexpr Mode operator|(Mode a, Mode b) {
+  return static_cast<Mode>(static_cast<unsigned>(a) | static_cast<unsigned>(b));
+}
+
+// The use that a run makes of the file or folder that a setting names.
+enum class FileUse : std::uint8_t {
+  none,   // the value is not a path
+  input,  // its content decides the result
+  model,  // likewise, and so may its twin with the ending .pt or .safetensors
+  other,  // keys, and whatever the run writes
+};
+
 // One key of the configuration. Built by the functions below, which read like the reference page:
 //   real_option("client.lr", 0.1, "learning rate").above(0)
 struct OptionSpec {
@@ -31,6 +65,15 @@ struct OptionSpec {
   std::string method;
   bool is_new = false;    // see newer()
   bool is_local = false;  // see local()
+  // Who decides the setting in a fleet.
+  enum class Scope : std::uint8_t {
+    shared,      // the server; a site that gives another value is refused
+    by_default,  // the server, unless the site gives it
+    site,        // each process for itself; never sent and never adopted
+  };
+  std::optional<Scope> scope{};  // if not set, local settings and free text are a site's, and others shared
+  FileUse file_use = FileUse::none;
+  Mode modes = Mode::none;  // the schema adds those of a method's chooser
 
   OptionSpec at_least(double bound) &&;
   OptionSpec above(double bound) &&;
@@ -42,6 +85,14 @@ struct OptionSpec {
   OptionSpec newer() &&;
   // Says where or how a process takes part, or describes its own files: never part of Options::digest().
   OptionSpec local() &&;
+  // Scope::shared, for a local setting, or for free text that is never used as a path.
+  OptionSpec shared() &&;
+  // Scope::by_default: never part of Options::digest().
+  OptionSpec by_default() &&;
+  OptionSpec path(FileUse use) &&;
+  OptionSpec in(Mode honouring) &&;
+
+  bool is_in_any(Mode of) const { return (static_cast<unsigned>(modes) & static_cast<unsigned>(of)) != 0; }
 };
 
 OptionSpec text_option(std::string key, std::string default_value, std::string help);

@@ -70,31 +70,37 @@ MethodGroup pruning_descriptions() {
 }
 
 void add_pruning_options(OptionSchema& schema) {
-  add_methods(schema, pruning_descriptions());
+  add_methods(schema, pruning_descriptions(), Mode::loop);
   schema.add(real_option("pruning.sparsity", 0.5,
                          "the share of the weights that is pruned or left out of an update; with filters the "
                          "share of each layer's filters or units")
                  .above(0)
                  .at_most(0.9999)
-                 .newer());
+                 .newer()
+                 .in(Mode::loop));
   schema.add(text_option("pruning.skip", "",
                          "layers or tensors that keep all their weights or filters, with commas between them")
-                 .newer());
+                 .newer()
+                 .shared()
+                 .in(Mode::loop));
   schema.add(
       integer_option(kPruningStartKey, -1,
                      "the sparsity begins to rise after this round; -1: a quarter of pruning.end_round")
           .at_least(-1)
-          .newer());
+          .newer()
+          .in(Mode::loop));
   schema.add(
       integer_option(kPruningEndKey, -1,
                      "pruning.sparsity is reached after this round; 0: before the first; -1: after two "
                      "thirds of the rounds from pruning.start_round to run.rounds")
           .at_least(-1)
-          .newer());
+          .newer()
+          .in(Mode::loop));
   schema.add(integer_option("pruning.cuts", 10, "maximum number of pruning steps, evenly spaced")
                  .at_least(1)
                  .at_most(1'000'000)
-                 .newer());
+                 .newer()
+                 .in(Mode::loop));
   OptionSpec scope = text_option("pruning.magnitude.scope", "layer",
                                  "layer: each layer loses the same share; model: the smallest weights of all "
                                  "layers together are pruned")

@@ -4,9 +4,14 @@ namespace gossamer {
 
 void add_methods(OptionSchema& schema, const MethodGroup& group, const std::string& owner_chooser,
                  const std::string& owner_method) {
+  add_methods(schema, group, Mode::none, owner_chooser, owner_method);
+}
+
+void add_methods(OptionSchema& schema, const MethodGroup& group, Mode modes, const std::string& owner_chooser,
+                 const std::string& owner_method) {
   std::vector<std::string> names;
   for (const MethodInfo& method : group.methods) names.push_back(method.name);
-  OptionSpec choice = text_option(group.chooser, group.default_name, group.help).one_of(names);
+  OptionSpec choice = text_option(group.chooser, group.default_name, group.help).one_of(names).in(modes);
   if (!owner_chooser.empty()) choice.choosers = {owner_chooser};
   choice.method = owner_method;
   choice.is_new = group.is_new;

@@ -33,6 +33,9 @@ struct MethodGroup {
 // only the method `owner_method` of `owner_chooser` has that choice, the key is one of its own.
 void add_methods(OptionSchema& schema, const MethodGroup& group, const std::string& owner_chooser = {},
                  const std::string& owner_method = {});
+// The same for a choice that these restricted modes honour.
+void add_methods(OptionSchema& schema, const MethodGroup& group, Mode modes,
+                 const std::string& owner_chooser = {}, const std::string& owner_method = {});
 
 // An explicit table from names to factories. One method is one file and one line here. Immutable.
 template <class Interface, class... Context>

@@ -1,10 +1,10 @@
 # A run without libtorch, models or data: its configuration with all rules, its course, and its roles.
 set(sources
-  rules/check_aggregator.cpp rules/check_attack.cpp rules/check_compression.cpp rules/check_distillation.cpp
-  rules/check_energy.cpp rules/check_min_peers.cpp rules/check_pipeline.cpp rules/check_privacy.cpp
-  rules/check_quantization.cpp rules/check_secure_sum.cpp rules/check_sync.cpp rules/check_topology.cpp
-  rules/combinations.cpp rules/combinations_page.cpp rules/compression_notices.cpp rules/method_notices.cpp
-  rules/privacy_notices.cpp rules/pruning_rules.cpp rules/split_rules.cpp rules/sum_notices.cpp
+  rules/check_aggregator.cpp rules/check_compression.cpp rules/check_pipeline.cpp rules/check_privacy.cpp
+  rules/check_secure_sum.cpp rules/check_simulated.cpp rules/check_sync.cpp rules/check_topology.cpp
+  rules/combinations.cpp rules/combinations_page.cpp rules/features.cpp rules/feature_pairs.cpp rules/feature_table.cpp
+  rules/data_parallel_rules.cpp rules/pruning_rules.cpp rules/small_models.cpp rules/split_rules.cpp
+  rules/compression_notices.cpp rules/method_notices.cpp rules/privacy_notices.cpp rules/sum_notices.cpp
 
   configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
   adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp

@@ -9,10 +9,12 @@
 #include "core/metrics/followed_metric.h"
 #include "engine/rules/check_pipeline.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/rules/features.h"
 #include "engine/rules/pruning_rules.h"
 #include "engine/rules/small_models.h"
 #include "engine/rules/split_rules.h"
 #include "pipeline/plan.h"
+#include "server/cohort/cohort_sampler.h"
 #include "server/phases/evaluation.h"
 #include "server/phases/scaling.h"
 
@@ -36,34 +38,21 @@ void check_measured(const Options& options, RunsIn place) {
     refuse("data.missing = mean: uses means " + why + "give other values in data.fill");
 }
 
-// What is there for run.device = cuda.
-void check_device(const Options& options, const AlgorithmTraits& algorithm) {
-  if (!wanted_gpu(options)) return;
-  const std::string chosen = "run.device = " + options.text("run.device");
-  if (!algorithm.trains_on_device)
-    refuse("algorithm.name = " + options.text("algorithm.name") + ": trains on the CPU only; with " + chosen +
-           " use " + algorithms_with(&AlgorithmTraits::trains_on_device));
-  if (options.text("client.optimizer") != "sgd")
-    refuse("client.optimizer = " + options.text("client.optimizer") + ": with " + chosen +
-           " clients make steps of SGD; use client.optimizer = sgd");
-  if (options.text("privacy.placement") == "example" && options.text("privacy.mechanism") != "none")
-    refuse(
-        "privacy.placement = example: single examples' gradients are clipped on the CPU; use run.device = "
-        "cpu");
-  if (!options.text("model.file").empty())
-    refuse("model.file = " + options.text("model.file") +
-           ": a module's constants lie where it was made; with " + chosen + " use model.name");
-}
-
-// Otherwise the run would end before its first round. `tree`: null if there is none.
-void check_min_size(const Options& options, const TreePlan* tree) {
-  std::int64_t most = tree == nullptr ? options.integer("data.clients") : 0;
+// `tree`: null if there is none.
+void check_numbers_of_clients(const Options& options, const TreePlan* tree) {
+  const std::int64_t clients = options.integer("data.clients");
+  const std::string all = with_value(options, "data.clients");
+  refuse_if(options.integer("cohort.size") > clients, options, "cohort.size", "expected at most " + all);
+  refuse_if(!is_pipelined(options) && options.integer("client.id") >= clients, options, "client.id",
+            "expected less than " + all);
+  std::int64_t most = tree == nullptr ? clients : 0;
   for (std::int64_t j = 0; tree != nullptr && j < tree->aggregators(); ++j) {
     if (tree->aggregator(j).over_clients) most = std::max<std::int64_t>(most, tree->aggregator(j).children);
   }
-  if (options.integer("cohort.min_size") <= most) return;
-  refuse("cohort.min_size = " + options.raw("cohort.min_size") + ": expected at most " +
-         std::to_string(most) + (tree == nullptr ? " (data.clients)" : ", the clients of one aggregator"));
+  // Otherwise the run would end before its first round.
+  refuse_if(options.integer("cohort.min_size") > most, options, "cohort.min_size",
+            "expected at most " + std::to_string(most) +
+                (tree == nullptr ? " (data.clients)" : ", the clients of one aggregator"));
 }
 
 void check_optimizers(const Options& options) {
@@ -88,42 +77,55 @@ void set_client_rate(Options& options) {
     options.set_default("client.lr", "0.001");
 }
 
-}  // namespace
+// Before presets, which count as given.
+void check_given_settings(const Options& options, RunsIn place) {
+  refuse_if(options.changed("cohort.size") && options.changed("cohort.fraction"), options, "cohort.size",
+            "cohort.fraction is given too; give one of them");
+  refuse_if(options.integer("run.seeds") > 1 && (place == RunsIn::mpi || place == RunsIn::zmq), options,
+            "run.seeds", "only gossamer simulate repeats a run; leave it out, and give run.seed each time");
+  const bool simulates_loop = place == RunsIn::simulation && options.flag("server.tensors_only");
+  refuse_if(options.changed("cohort.max_failures") && !simulates_loop, options, "cohort.max_failures",
+            "only used by simulate() with your own loop; leave it out");
+  refuse_if(options.flag("run.resume") && options.flag("run.overwrite"), options, "run.resume",
+            "run.overwrite is given too; a run is either resumed or replaced");
+}
 
-void resolve(Options& options, RunsIn place, double examples_a_client) {
-  // Before presets, which count as given.
-  if (options.changed("cohort.size") && options.changed("cohort.fraction")) {
-    refuse("cohort.size = " + std::to_string(options.integer("cohort.size")) +
-           ": cohort.fraction is given too; give one of them");
-  }
-  if (options.integer("run.seeds") > 1 && (place == RunsIn::mpi || place == RunsIn::zmq)) {
-    refuse("run.seeds = " + options.raw("run.seeds") +
-           ": only gossamer simulate repeats a run; leave it out, and give run.seed each time");
-  }
-  if (options.changed("cohort.max_failures") &&
-      (place != RunsIn::simulation || !options.flag("server.tensors_only")))
-    refuse("cohort.max_failures = " + options.raw("cohort.max_failures") +
-           ": only used by simulate() with your own loop; leave it out");
-  check_split(options);
+// Returns the algorithm's traits, with any state that clients keep.
+AlgorithmTraits apply_presets(Options& options) {
+  settle_split(options);
   set_pipeline_defaults(options);
+  settle_stages(options);
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
   set_client_rate(options);
   algorithm.preset(options);
   AlgorithmTraits traits = algorithm.traits;
   traits.client_state = trainer_keeps_state(options);
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
-                 "algorithm.name = " + options.text("algorithm.name"));
+                 with_value(options, "algorithm.name"));
   set_adaptive_rate(options, 1);
   if (options.text("topology.name") == "gossip" && options.text("sync.mode") == "async")
     options.set_default("topology.gossip.method", "pairwise");
+  return traits;
+}
+
+}  // namespace
+
+void resolve(Options& options, RunsIn place, double examples_a_client) {
+  check_given_settings(options, place);
+  check_features(options, Checked::before_presets);
+  const AlgorithmTraits traits = apply_presets(options);
   options.check_methods();
-  check_pipeline(options);
-  check_training(options, algorithm.traits);
+  check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
   if (const auto reason = refusal_of_combination(options.text("topology.name"), options.text("sync.mode"),
                                                  options.text("algorithm.name"), place)) {
     refuse(*reason);
   }
+  check_personal_layers(options, rules_of_algorithm(options).traits);  // sets server.evaluate, for the table
+  static_cast<void>(wanted_gpu(options));                              // refuses an invalid name
+  check_features(options, Checked::after_presets);
+
+  check_pipeline(options);
   const auto topology = topologies().make(options);
   const auto tree = topology->tree_plan(options.integer("data.clients"));
   if (tree) check_tree(options, *tree);
@@ -131,51 +133,29 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   if (topology->kind() == TopologyKind::server) {
     check_aggregator(options, tree.get());
     check_sync(options, traits, tree.get());
-    check_min_size(options, tree.get());
   } else {
-    check_peers(options, *topology, traits);
-    check_min_size(options, nullptr);
+    check_peers(options, *topology);
   }
+  check_numbers_of_clients(options, tree.get());
   settle_learning_rate(options);  // by run.rounds, which sync modes have settled
   check_compression(options, *topology);
-  if (options.integer("cohort.size") > options.integer("data.clients")) {
-    refuse("cohort.size = " + std::to_string(options.integer("cohort.size")) +
-           ": expected at most data.clients = " + std::to_string(options.integer("data.clients")));
-  }
-  if (!is_pipelined(options) && options.integer("client.id") >= options.integer("data.clients")) {
-    refuse("client.id = " + std::to_string(options.integer("client.id")) +
-           ": expected less than data.clients = " + std::to_string(options.integer("data.clients")));
-  }
-  check_personal_layers(options, algorithm.traits);
-  check_shards(options, traits);
+  check_shards(options);
   // A site does not know yet which loop it has; the program checks again with its data.
   check_metric_settings(
       options, options.flag("server.tensors_only") || (place == RunsIn::zmq && !is_pipelined(options)));
   check_evaluation(options);
-  if (options.changed("data.client_test") && options.text("server.evaluate") != "clients")
-    refuse("data.client_test = " + options.text("data.client_test") +
-           ": only used with server.evaluate = clients, but server.evaluate = " +
-           options.text("server.evaluate"));
   check_scaling(options);
-  check_poisson_cohorts(options);
-  check_privacy(options, *topology, traits, examples_a_client);
+  check_privacy(options, tree.get(), examples_a_client);
   check_min_peers(options, traits, place);
   check_private_states(options, place);
-  check_listening_cohorts(options);  // makes the sampler, which reads the settled privacy keys
+  static_cast<void>(cohort_samplers().make(options));  // it checks its own keys, and reads those of privacy
   check_measured(options, place);
   check_pruning(options);
-  check_device(options, traits);
-  check_distillation(options);
   check_quantization(options);
   check_attack(options, traits, place);
-  check_energy(options, *topology, place);
-  if (traits.client_state && options.real("cohort.deadline_s") > 0) {
-    refuse("cohort.deadline_s = " + options.raw("cohort.deadline_s") + ": " + key_of_client_state(options) +
-           " needs every client in every round; leave the deadline out");
-  }
-  if (options.flag("run.resume") && options.flag("run.overwrite")) {
-    refuse("run.resume = true: run.overwrite is given too; a run is either resumed or replaced");
-  }
+  check_energy(options, place);
+  refuse_if(traits.client_state && options.real("cohort.deadline_s") > 0, options, "cohort.deadline_s",
+            key_of_client_state(options) + " needs every client in every round; leave the deadline out");
   // A client without a module keeps the one that it has adopted from its server.
   if (place != RunsIn::zmq || !options.text("model.file").empty()) options.set("model.file_checksum", "");
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/options.h"
+#include "engine/rules/combinations.h"
 
 namespace gossamer {
 
@@ -25,6 +26,9 @@ struct ForeignLoop {
 // Throws ConfigError for the first key that would be a false claim, with its value, the reason and the
 // accepted values. Call after resolve(), since presets count. A call before it too gives the clearer message.
 void check_foreign_loop(const Options& options, ForeignLoop loop);
+
+// resolve() between two such checks, for the server or the simulation of a loop.
+void resolve_for_loop(Options& options, RunsIn place, bool evaluates);
 
 // The keys of local training that apply to this run, such as client.lr. A foreign loop may follow them, and
 // nothing checks that it does.

@@ -30,84 +30,111 @@ namespace {
 
 // Where and how a run happens.
 void add_run_options(OptionSchema& schema) {
-  schema.add(text_option("run.name", "run", "names the folder runs/<name>"));
-  schema.add(integer_option("run.seed", 1, "seed of every random stream").at_least(0));
+  schema.add(
+      text_option("run.name", "run", "names the folder runs/<name>").in(Mode::common | Mode::data_parallel));
+  schema.add(integer_option("run.seed", 1, "seed of every random stream")
+                 .at_least(0)
+                 .in(Mode::common | Mode::data_parallel));
   schema.add(integer_option("run.seeds", 1,
                             "`gossamer simulate`: number of runs, with the seeds run.seed, run.seed + 1, "
                             "...; each run's folder ends in -seed and its seed")
                  .at_least(1)
                  .at_most(1000)
-                 .local());
-  schema.add(text_option("run.out", "", "the run's folder; empty: runs/<name> with the next free suffix"));
+                 .local()
+                 .in(Mode::common));
+  schema.add(text_option("run.out", "", "the run's folder; empty: runs/<name> with the next free suffix")
+                 .path(FileUse::other)
+                 .in(Mode::common));
   schema.add(integer_option(
                  "run.threads", 0,
                  "training threads of a simulation, at most 256 of which run; 0: one per available CPU core")
                  .at_least(0)
-                 .at_most(1024));
+                 .at_most(1024)
+                 .in(Mode::common));
   add_device_option(schema);
   schema.add(real_option("run.client_state_mb", 4000,
                          "memory limit for the states of simulated clients, in 10^6 bytes; the rest is "
                          "stored in a file in the run's folder; 0: no limit")
-                 .at_least(0));
-  schema.add(flag_option("run.overwrite", false, "replace the contents of run.out"));
-  schema.add(flag_option("run.resume", false, "resume from the newest checkpoint in run.out"));
+                 .at_least(0)
+                 .in(Mode::federated));
+  schema.add(flag_option("run.overwrite", false, "replace the contents of run.out").in(Mode::common));
   schema.add(
-      flag_option("run.timestamps", false, "log lines and round lines begin with the time (UTC)").local());
+      flag_option("run.resume", false, "resume from the newest checkpoint in run.out").in(Mode::common));
+  schema.add(flag_option("run.timestamps", false, "log lines and round lines begin with the time (UTC)")
+                 .local()
+                 .in(Mode::common));
 }
 
 void add_place_options(OptionSchema& schema) {
   schema.add(
       integer_option("client.id", -1, "this client's id, 0 .. data.clients - 1; -1: assigned by the server")
-          .at_least(-1));
+          .at_least(-1)
+          .in(Mode::common | Mode::peer));
   schema.add(integer_option("client.processes", 1,
                             "`gossamer client`: number of clients to start, with ids from client.id on; they "
                             "share the program's memory")
                  .at_least(1)
                  .at_most(10'000)
-                 .local());
+                 .local()
+                 .in(Mode::common));
   schema.add(flag_option("client.standby", false,
                          "`gossamer client`: wait for the first model without libtorch and the data in "
                          "memory; both are loaded when it arrives")
-                 .local());
+                 .local()
+                 .in(Mode::loop));
   schema.add(
       integer_option(
           "server.id", -1,
           "which aggregator of a tree `gossamer server` is, level by level, or which of server.shards; -1: "
           "the root, or the first")
-          .at_least(-1));
+          .at_least(-1)
+          .in(Mode::loop));
   schema.add(flag_option("server.tensors_only", false,
                          "`gossamer server` knows the model only as the named tensors of model.initial, and "
                          "reads no data; the default if model.initial is a safetensors file without a "
                          "built-in architecture, and neither a model nor data is named")
-                 .local());
+                 .local()
+                 .in(Mode::loop));
   schema.add(text_option("client.listen", "tcp://127.0.0.1:*",
-                         "address on which a peer listens for the other peers (ZeroMQ); port *: a free one"));
+                         "address on which a peer listens for the other peers (ZeroMQ); port *: a free one")
+                 .in(Mode::loop | Mode::pipeline | Mode::peer));
   schema.add(text_option("client.state_dir", "",
                          "folder for the states of this process's clients (residuals, algorithm states, "
                          "personal layers), written after each round and read at a restart; empty: in "
                          "memory, so a restarted ZeroMQ client loses its state, and under mpirun in the "
-                         "checkpoints; not for simulations and peers, whose checkpoints hold all states"));
+                         "checkpoints; not for simulations and peers, whose checkpoints hold all states")
+                 .path(FileUse::other)
+                 .in(Mode::loop));
   schema.add(real_option("client.server_timeout_s", 60,
                          "seconds without a byte from the server after which a client gives up")
-                 .above(0));
-  schema.add(
-      flag_option("train.coordinator_trains", true, "under mpirun: rank 0 coordinates and trains too"));
+                 .above(0)
+                 .in(Mode::common | Mode::links));
+  schema.add(flag_option("train.coordinator_trains", true, "under mpirun: rank 0 coordinates and trains too")
+                 .in(Mode::federated));
   schema.add(flag_option(
-      "train.aggregator_ranks", false,
-      "under mpirun, topology.name = tree: rank 0 is the root, the next ranks an aggregator each, "
-      "and clients live on the others; otherwise all aggregators live on rank 0"));
-  schema.add(flag_option("security.insecure", false, "let the server bind beyond loopback, without keys"));
+                 "train.aggregator_ranks", false,
+                 "under mpirun, topology.name = tree: rank 0 is the root, the next ranks an aggregator each, "
+                 "and clients live on the others; otherwise all aggregators live on rank 0")
+                 .in(Mode::loop));
+  schema.add(flag_option("security.insecure", false, "let the server bind beyond loopback, without keys")
+                 .in(Mode::common | Mode::links));
   schema.add(text_option("security.key_file", "",
                          "file with this process's secret key, as `gossamer keygen` writes it; for a client "
                          "also the folder with its K.key; empty: no keys")
-                 .local());
+                 .local()
+                 .path(FileUse::other)
+                 .in(Mode::common | Mode::links));
   schema.add(text_option("security.clients", "",
                          "for a server with a key: the folder with the public keys of its clients, K.pub for "
                          "client K; followed as it changes")
-                 .local());
+                 .local()
+                 .path(FileUse::other)
+                 .in(Mode::common | Mode::links));
   schema.add(text_option("security.server_key", "",
                          "for a client with a key: the server's public key, or the file that has it")
-                 .local());
+                 .local()
+                 .path(FileUse::other)
+                 .in(Mode::common | Mode::peer));
 }
 
 }  // namespace
@@ -130,31 +157,36 @@ std::vector<MethodGroup> all_methods() {
 std::shared_ptr<const OptionSchema> full_schema() {
   auto schema = std::make_shared<OptionSchema>();
   add_run_options(*schema);
-  add_methods(*schema, dataset_descriptions());
+  add_methods(*schema, dataset_descriptions(), Mode::inputs);
   add_data_options(*schema);
-  add_methods(*schema, model_descriptions());
+  add_methods(*schema, model_descriptions(), Mode::inputs);
   add_model_options(*schema);
   schema->add(text_option("model.file_checksum", "",
                           "set by the program: the checksum of the code of model.file, which the processes "
                           "of a run compare in place of its path")
-                  .local());
+                  .local()
+                  .shared()
+                  .in(Mode::inputs));
   schema->add(
       text_option("model.frozen_checksum", "",
                   "set by the library: the number and the checksum of the frozen tensors of a training "
                   "loop of your own, which the processes of a run compare in place of their values")
-          .newer());
-  add_methods(*schema, algorithm_descriptions());
+          .newer()
+          .shared()
+          .in(Mode::loop));
+  add_methods(*schema, algorithm_descriptions(), Mode::common | Mode::data_parallel);
   add_client_options(*schema);
   add_distillation_options(*schema);
   add_quantization_options(*schema);
   add_attack_options(*schema);
   add_place_options(*schema);
-  add_methods(*schema, topologies().describe());
+  add_methods(*schema, topologies().describe(), Mode::loop | Mode::pipeline | Mode::data_parallel);
   schema->add(integer_option("topology.min_peers", 0,
                              "ring and all_to_all over ZeroMQ: peers may fail and rejoin, and the run "
                              "continues while at least this many are left; 0: it needs all")
                   .at_least(0)
-                  .newer());
+                  .newer()
+                  .in(Mode::data_parallel));
   schema->add(real_option("server.peers_timeout_s", 60,
                           "with topology.min_peers: seconds that a run waits if too few peers are left, and "
                           "that a resumed run waits for missing ones")

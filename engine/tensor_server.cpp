@@ -54,15 +54,7 @@ void agree_on_frozen(Options& options, TensorFileForm& form) {
 
 void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   Options& options = setup.options;
-  const ForeignLoop loop{
-      .side = place == RunsIn::simulation ? ForeignLoop::Side::simulation : ForeignLoop::Side::server,
-      .evaluates = static_cast<bool>(setup.evaluate)};
-  options.set("server.tensors_only", "true");
-  if (!options.given("data.own")) options.set("data.own", "true");
-  if (!options.given("server.evaluate") && !loop.evaluates) options.set("server.evaluate", "never");
-  check_foreign_loop(options, loop);  // before the general rules, whose advice would be for built-in models
-  resolve(options, place);
-  check_foreign_loop(options, loop);  // presets count too
+  resolve_for_loop(options, place, static_cast<bool>(setup.evaluate));
   if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
     throw ConfigError("run.target_accuracy = " + options.raw("run.target_accuracy") +
                       ": it is not computed with server.evaluate = never; use server.evaluate = clients");

@@ -45,27 +45,34 @@ void add_pipeline_options(OptionSchema& schema) {
                             "data.clients is then the number of pipelines")
                  .at_least(1)
                  .at_most(256)
-                 .newer());
+                 .newer()
+                 .in(Mode::pipeline));
   schema.add(text_option("pipeline.cuts", "",
                          "the blocks after which the model is cut, separated by commas; empty: chosen from "
                          "the blocks' times and sizes and the links' rates")
-                 .newer());
-  add_methods(schema, schedule_descriptions());
+                 .newer()
+                 .shared()
+                 .in(Mode::pipeline));
+  add_methods(schema, schedule_descriptions(), Mode::loop | Mode::pipeline);
   schema.add(integer_option("pipeline.micro_batches", 4, "gpipe and 1f1b: micro-batches per batch")
                  .at_least(1)
                  .at_most(256)
-                 .newer());
+                 .newer()
+                 .in(Mode::loop | Mode::pipeline));
   schema.add(text_option("pipeline.compression", "none", "compression of activations between stages")
                  .one_of(cut_methods())
-                 .newer());
+                 .newer()
+                 .in(Mode::loop | Mode::pipeline));
   schema.add(text_option("pipeline.gradient_compression", "none",
                          "compression of the activations' gradients between stages")
                  .one_of(cut_methods())
-                 .newer());
+                 .newer()
+                 .in(Mode::loop | Mode::pipeline));
   schema.add(real_option("pipeline.density", 0.25, "fraction of the values that top_k sends between stages")
                  .above(0)
                  .at_most(1)
-                 .newer());
+                 .newer()
+                 .in(Mode::loop | Mode::pipeline));
 }
 
 std::int64_t stage_count(const Options& options) {

@@ -241,68 +241,69 @@ std::unique_ptr<NoiseSource> make_noise_source(const PrivacyPlan& plan, std::uin
 }
 
 void add_privacy_options(OptionSchema& schema) {
-  add_methods(schema, privacy_mechanisms().describe());
+  add_methods(schema, privacy_mechanisms().describe(), Mode::federated);
   schema.add(text_option("privacy.placement", "none",
                          "where noise is added, and so who is trusted: example (in a client's training), "
                          "client (to its update, before it leaves), central (by the server), "
                          "distributed (by a cohort together, with privacy.secure_aggregation)")
-                 .one_of({"none", "example", "client", "central", "distributed"}));
-  add_methods(schema, clippers().describe());
+                 .one_of({"none", "example", "client", "central", "distributed"}).in(Mode::federated));
+  add_methods(schema, clippers().describe(), Mode::federated);
   schema.add(real_option("privacy.clip_norm", 0,
                          "bound on the contribution of one example (placement = example) or client: its L2 "
                          "norm, with laplace its L1 norm, with selective each value")
                  .at_least(0)
-                 .or_infinite());
+                 .or_infinite().in(Mode::federated));
   schema.add(real_option("privacy.noise_multiplier", kChosen,
                          "standard deviation (laplace: scale) of the noise divided by the sensitivity, which "
                          "is the clip norm, or twice that with placement = client; selective: 1 / epsilon of "
                          "one participation; -1: computed from privacy.target_epsilon")
-                 .at_least(kChosen));
+                 .at_least(kChosen).in(Mode::federated));
   schema.add(real_option("privacy.target_epsilon", std::numeric_limits<double>::infinity(),
                          "the run ends before epsilon would pass this")
                  .above(0)
-                 .or_infinite());
+                 .or_infinite().in(Mode::federated));
   schema.add(
-      real_option("privacy.delta", 1e-5, "the delta at which epsilon is stated").above(0).at_most(0.5));
-  add_methods(schema, accountants().describe());
+      real_option("privacy.delta", 1e-5, "the delta at which epsilon is stated").above(0).at_most(0.5)
+          .in(Mode::federated));
+  add_methods(schema, accountants().describe(), Mode::federated);
   schema.add(real_option("privacy.sampling_rate", 0,
                          "placement = example: the probability of each example to be in a step's lot; 0: "
                          "client.batch_size over the examples that a client has on average")
                  .at_least(0)
-                 .at_most(1));
+                 .at_most(1).in(Mode::split));
   schema.add(real_option("privacy.lot_size", 0,
                          "placement = example: the nominal size of a lot (a Poisson-sampled batch), which "
                          "divides the sum of its gradients; 0: client.batch_size, or, if that is 0, the "
                          "sampling rate times the mean number of examples per client")
-                 .at_least(0));
+                 .at_least(0).in(Mode::split));
   schema.add(
       real_option("privacy.setup_noise", 0,
                   "placement = example: the noise multiplier of a Gaussian release that was made of the same "
                   "examples before the run, such as that of gossamer pca; epsilon counts it; 0: none")
-          .at_least(0));
+          .at_least(0).in(Mode::split));
   schema.add(real_option("privacy.weight_cap", 0,
                          "placement = central or distributed: an update of n examples has the weight min(n / "
                          "this, 1); 0: each has the weight 1")
-                 .at_least(0));
+                 .at_least(0).in(Mode::federated));
   schema.add(real_option("privacy.total_weight", 0,
                          "placement = central or distributed: the total weight of all clients; a round's sum "
                          "is divided by a cohort's expected share of it; 0: data.clients")
-                 .at_least(0));
+                 .at_least(0).in(Mode::federated));
   schema.add(integer_option("privacy.insecure_seed", -1,
                             "noise from this seed: for tests and identical reruns, without any privacy; -1: "
                             "from the operating system")
-                 .at_least(-1));
+                 .at_least(-1).in(Mode::federated));
   schema.add(
       integer_option(
           "privacy.repeats", 1,
           "number of runs like this one on the same data, whose joint epsilon is stated; run.seeds sets it")
           .at_least(1)
           .at_most(1e6)
-          .local());
+          .local().by_default().in(Mode::federated));
   schema.add(text_option("privacy.not_covered", "",
                          "written by a private run: names of its releases that epsilon does not cover, which "
                          "summary.json explains")
-                 .local());
+                 .local().in(Mode::federated));
 }
 
 void settle_lots(Options& options, double examples_a_client) {

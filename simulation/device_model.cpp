@@ -325,60 +325,67 @@ void DeviceModel::read_trace(const std::string& path, bool with_energy) {
 }
 
 void add_device_options(OptionSchema& schema) {
-  schema.add(real_option("devices.speed", 1000, "virtual clients: samples trained per second").above(0));
+  schema.add(real_option("devices.speed", 1000, "virtual clients: samples trained per second").above(0)
+                 .in(Mode::common));
   schema.add(text_option("devices.distribution", "constant",
                          "distribution of the seconds per sample, in multiples of 1 / devices.speed")
-                 .one_of({"constant", "uniform", "half_normal", "exponential", "pareto"}));
+                 .one_of({"constant", "uniform", "half_normal", "exponential", "pareto"}).in(Mode::common));
   schema.add(
       text_option(
           "devices.drawn", "client",
           "when a speed is drawn from the distribution: once per client, or anew in each round of work")
-          .one_of({"client", "round"}));
+          .one_of({"client", "round"}).in(Mode::common));
   schema.add(
-      real_option("devices.spread", 0.5, "uniform: between 1 - spread and 1 + spread").above(0).at_most(1));
+      real_option("devices.spread", 0.5, "uniform: between 1 - spread and 1 + spread").above(0).at_most(1)
+          .in(Mode::common));
   schema.add(real_option("devices.shape", 2, "pareto: the exponent; the fastest clients have the factor 1")
-                 .above(0));
+                 .above(0).in(Mode::common));
   schema.add(text_option("devices.trace", "",
                          "CSV file with one device per line: samples/s, and optionally Mbit/s up and down; "
-                         "named columns may have settings of [energy]; client k is line k mod lines"));
+                         "named columns may have settings of [energy]; client k is line k mod lines")
+                 .path(FileUse::input).in(Mode::common));
   schema.add(real_option("devices.jitter", 0,
                          "sigma of a lognormal factor (mean 1) on the time of each round of work")
-                 .at_least(0));
+                 .at_least(0).in(Mode::common));
   schema.add(real_option("devices.slow_step_probability", 0, "probability that a step is slow")
                  .at_least(0)
-                 .at_most(1));
+                 .at_most(1).in(Mode::common));
   schema.add(
-      real_option("devices.slow_step_factor", 3, "how many times longer a slow step takes").at_least(1));
+      real_option("devices.slow_step_factor", 3, "how many times longer a slow step takes").at_least(1)
+          .in(Mode::common));
   schema.add(real_option("devices.availability", 1, "fraction of the time in which a client accepts work")
                  .above(0)
-                 .at_most(1));
+                 .at_most(1).in(Mode::federated));
   schema.add(real_option("devices.availability_period_s", 86400,
                          "length of a client's day, which begins with the time in which it is available")
-                 .above(0));
+                 .above(0).in(Mode::federated));
   schema.add(real_option("devices.dropout", 0, "probability that a client gives up a round of work")
                  .at_least(0)
-                 .at_most(1));
-  schema.add(real_option("network.up_mbps", 10, "virtual clients: upload rate, Mbit/s").above(0));
-  schema.add(real_option("network.down_mbps", 50, "virtual clients: download rate, Mbit/s").above(0));
+                 .at_most(1).in(Mode::federated));
+  schema.add(real_option("network.up_mbps", 10, "virtual clients: upload rate, Mbit/s").above(0)
+                 .in(Mode::common));
+  schema.add(real_option("network.down_mbps", 50, "virtual clients: download rate, Mbit/s").above(0)
+                 .in(Mode::common));
   schema.add(real_option("network.server_mbps", 0,
                          "bandwidth of the virtual server and of each aggregator, each way, shared by their "
                          "children: Mbit/s; 0: no limit")
-                 .at_least(0));
-  schema.add(real_option("network.latency_ms", 50, "virtual clients: one-way latency").at_least(0));
+                 .at_least(0).in(Mode::loop));
+  schema.add(real_option("network.latency_ms", 50, "virtual clients: one-way latency").at_least(0)
+                 .in(Mode::common));
   schema.add(real_option("network.emulated_latency_ms", 0,
                          "train, server and client: one-way latency added to messages from other processes "
                          "(not with topology.name = mpi_allreduce)")
-                 .at_least(0));
+                 .at_least(0).in(Mode::common));
   schema.add(
       real_option("network.upper_mbps", 0,
                   "virtual trees: rate of the links above aggregators, each way, Mbit/s; 0: as clients'")
-          .at_least(0));
+          .at_least(0).in(Mode::loop));
   schema.add(real_option("network.upper_latency_ms", -1,
                          "virtual trees: one-way latency of these links; -1: network.latency_ms")
-                 .at_least(-1));
+                 .at_least(-1).in(Mode::loop));
   schema.add(real_option("network.loss", 0, "fraction of the transfers that are lost and repeated")
                  .at_least(0)
-                 .at_most(0.99));
+                 .at_most(0.99).in(Mode::common));
   add_energy_options(schema);
 }
 

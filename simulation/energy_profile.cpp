@@ -79,7 +79,8 @@ void add_energy_options(OptionSchema& schema) {
   schema.add(flag_option("energy.modelled", false,
                          "`gossamer simulate`: records the joules that clients would spend on computing, "
                          "radio and waiting")
-                 .newer());
+                 .newer()
+                 .in(Mode::loop));
   const auto add = [&](OptionSpec spec) {
     spec.choosers = {"energy.modelled"};
     spec.method = "true";

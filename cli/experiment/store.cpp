@@ -98,16 +98,16 @@ const std::string& Store::fingerprint(const fs::path& path) {
 // Options::digest() would not do: it leaves out the number of rounds, the network and the data.
 const fs::path& Store::folder_of(const Keys& keys) {
   if (const auto known = folders_.find(keys); known != folders_.end()) return known->second;
+  const Options options = options_of(keys);
   std::string identity;
   for (const auto& [key, value] : keys) {
     if (std::ranges::count(kWithoutEffect, key) > 0) continue;
-    const FileUse use = file_use_of(key, value);
+    const FileUse use = file_use_of(*options.schema().find(key), value);
     identity += key + '=' + (use == FileUse::input || use == FileUse::model ? fingerprint(value) : value);
     if (std::error_code ignored; use == FileUse::model && fs::is_regular_file(twin_of(value), ignored))
       identity += fingerprint(twin_of(value));
     identity += '\n';
   }
-  const Options options = options_of(keys);
   if (const std::string& dataset = options.text("data.dataset"); dataset != "digits")
     identity += fingerprint(data_path(options, dataset));
   return folders_[keys] = root_ / hexadecimal(checksum_of(identity));

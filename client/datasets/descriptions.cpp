@@ -64,29 +64,35 @@ MethodGroup dataset_descriptions() {
             text_option("data.label", "",
                         "the label column: its name, or its number from 1; empty: the one named label, class "
                         "or target, else the last one apart from data.drop and data.client_column")
-                .local(),
+                .local()
+                .by_default(),
             text_option("data.merge_classes", "",
                         "merges the labels of the files into classes, in place of data.classes: "
                         "healthy=0,disease=1+2+3+4")
-                .newer(),
+                .newer()
+                .shared(),
             text_option("data.columns", "",
                         "columns with features in their order, separated by commas: NAME, or "
                         "NAME=CATEGORY|CATEGORY for one feature per category; empty: all other columns (with "
                         "data.own in the order of their names) and their categories")
-                .newer(),
+                .newer()
+                .shared(),
             text_option(
                 "data.categorical", "",
                 "columns to treat as categorical although they look numeric or have very many different "
                 "texts: names or numbers, separated by commas; columns of words are detected")
-                .local(),
+                .local()
+                .by_default(),
             text_option(
                 "data.client_column", "",
                 "column that names each row's client, for data.partition = natural: its name or number")
-                .local(),
+                .local()
+                .by_default(),
             text_option("data.drop", "",
                         "columns to ignore: names or numbers, separated by commas; an unnamed column of row "
                         "numbers is ignored automatically")
-                .local()}},
+                .local()
+                .by_default()}},
           {"npy", "NumPy arrays x_train, y_train, x_test and y_test, in .npy files or one .npz", "", {}},
           {"leaf",
            "JSON files of LEAF in the folders train and test: numbers (FEMNIST, synthetic) or text "
@@ -104,7 +110,8 @@ MethodGroup dataset_descriptions() {
             text_option("data.pictures.channels", "auto",
                         "1: grey; 3: colour; auto: colour if any training image has it")
                 .one_of({"auto", "1", "3"})
-                .local()}},
+                .local()
+                .by_default()}},
       }};
 }
 

@@ -7,41 +7,43 @@
 namespace gossamer {
 
 void add_client_options(OptionSchema& schema) {
-  add_methods(schema, client_optimizers().describe());
+  add_methods(schema, client_optimizers().describe(), Mode::training);
   schema.add(real_option("client.lr", 0.1,
                          "learning rate; if not set, 0.001 with adam, adamw, amsgrad and rmsprop, 0.002 with "
                          "adamax and nadam, 0.01 with adagrad, 1 with adadelta, "
                          "0.3 with fedsgd, 0.05 with dc_asgd, 0.0004 with diloco, and 0.1 times (1 - its "
                          "momentum) with eamsgd")
-                 .above(0));
+                 .above(0).in(Mode::training));
   add_learning_rate_options(schema);
   schema.add(
       real_option("client.weight_decay", 0, "L2 penalty: this times the weights is added to their gradient")
-          .at_least(0));
+          .at_least(0).in(Mode::training));
   schema.add(text_option("client.optimizer_state", "reset",
                          "the state of clients' optimizers, such as momentum: reset in each round, or kept "
                          "between rounds (sync.mode = bsp); if not set, keep with sync_sgd, diloco and "
                          "pipeline.stages")
                  .one_of({"reset", "keep"})
-                 .newer());
+                 .newer().in(Mode::advice | Mode::pipeline));
   schema.add(flag_option("client.decay_all", true,
                          "false: client.weight_decay leaves out biases and the parameters of norms")
-                 .newer());
+                 .newer().in(Mode::training));
   schema.add(real_option("client.clip_gradients", 0,
                          "largest norm of a batch's gradient, to which longer ones are scaled down; 0: none")
                  .at_least(0)
-                 .newer());
+                 .newer().in(Mode::advice));
   schema.add(
       text_option("client.class_weights", "",
                   "factors of the classes in the training loss, in their order, such as 1,5; balanced: "
                   "each client weights its own classes inversely to their sizes; empty: all 1")
-          .newer());
+          .newer().shared().in(Mode::training));
   schema.add(integer_option("client.batch_size", 10, "examples per step; 0: all examples of the client")
-                 .at_least(0));
+                 .at_least(0).in(Mode::training));
   schema.add(
-      integer_option("client.local_epochs", 1, "passes over the client's examples per round").at_least(1));
+      integer_option("client.local_epochs", 1, "passes over the client's examples per round").at_least(1)
+          .in(Mode::training));
   schema.add(
-      integer_option("client.local_steps", 0, "steps per round; 0: client.local_epochs decides").at_least(0));
+      integer_option("client.local_steps", 0, "steps per round; 0: client.local_epochs decides").at_least(0)
+          .in(Mode::training | Mode::data_parallel));
   add_augmentation_options(schema);
 }
 
@@ -50,9 +52,9 @@ void add_augmentation_options(OptionSchema& schema) {
                             "random crop: training images are padded with a black border of this many pixels "
                             "and cropped to their size at a random place; 0: off")
                  .at_least(0)
-                 .newer());
+                 .newer().in(Mode::training));
   schema.add(flag_option("client.random_flip", false, "each training image is mirrored with probability 0.5")
-                 .newer());
+                 .newer().in(Mode::training));
 }
 
 void add_device_option(OptionSchema& schema) {
@@ -60,7 +62,7 @@ void add_device_option(OptionSchema& schema) {
       "run.device", "cpu",
       "where clients train: cpu, cuda (the GPU of the local rank or of client.id) or cuda:N. Updates are "
       "compressed there too if compression.up has kernels. cuda needs plain averaging (fedavg, fedsgd, "
-      "local_sgd, fedasync, fedbuff), client.optimizer = sgd and a libtorch with CUDA"));
+      "local_sgd, fedasync, fedbuff), client.optimizer = sgd and a libtorch with CUDA").in(Mode::split));
 }
 
 }  // namespace gossamer

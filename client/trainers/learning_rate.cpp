@@ -64,12 +64,14 @@ void add_learning_rate_options(OptionSchema& schema) {
                   "buffered the model's versions, in a tree the root's rounds); inverse_sqrt: as 1 / "
                   "sqrt(round)")
           .one_of({"constant", "step", "cosine", "exponential", "inverse_sqrt"})
-          .newer());
+          .newer()
+          .in(Mode::training));
   schema.add(integer_option("client.warmup_rounds", 0,
                             "first rounds, in which the learning rate rises to client.lr in equal steps; the "
                             "schedule begins after them")
                  .at_least(0)
-                 .newer());
+                 .newer()
+                 .in(Mode::training));
   const auto add = [&](const char* method, OptionSpec spec) {
     spec.choosers = {kSchedule};
     spec.method = method;

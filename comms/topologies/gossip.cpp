@@ -90,7 +90,7 @@ std::vector<OptionSpec> gossip_options() {
   return {
       text_option("topology.graph", "ring",
                   "the graph of neighbours: ring, torus, exponential, random_regular, complete, or a file "
-                  "with one edge (two client ids) per line; edge weights are ignored"),
+                  "with one edge (two client ids) per line; edge weights are ignored").shared(),
       integer_option("topology.degree", 4, "random_regular: neighbours per peer").at_least(1),
       text_option("topology.gossip.method", "d_psgd",
                   "bsp: d_psgd (all neighbours) or pairwise (one matching per round); async: pairwise (if "

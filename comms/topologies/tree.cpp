@@ -90,10 +90,11 @@ std::vector<OptionSpec> tree_options() {
   return {
       text_option("topology.tree.fanout", "2",
                   "aggregators below the root, then below each of these, and so on: 4, or 10,5; the clients "
-                  "are shared out among the lowest"),
+                  "are shared out among the lowest").shared(),
       text_option(
           "topology.tree.sync", "bsp",
-          "sync mode of the aggregators: one for all levels, or one each from the root down: ssp,bsp"),
+          "sync mode of the aggregators: one for all levels, or one each from the root down: ssp,bsp")
+          .shared(),
       integer_option("topology.tree.rounds", 1,
                      "rounds that an aggregator makes with its children for each of its parent's")
           .at_least(1),

@@ -4,45 +4,16 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
-#include <initializer_list>
 #include <memory>
-#include <string_view>
 
-#include "client/descriptions.h"
 #include "core/text.h"
-#include "engine/rules/configuration_checks.h"
 #include "engine/limits.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/features.h"
 
 namespace gossamer {
 namespace {
-
-using Words = std::initializer_list<std::string_view>;
-
-bool is_among(std::string_view word, Words words) { return std::ranges::find(words, word) != words.end(); }
-
-bool is_of_connections(const std::string& key) {
-  return is_among(key, {"security.insecure", "security.key_file", "security.clients",
-                        "client.server_timeout_s", "server.client_timeout_s"});
-}
-
-bool is_of_local_steps(const OptionSpec& spec) {
-  return is_among(spec.key, {"client.local_steps", "server.optimizer", "server.lr"}) ||
-         std::ranges::count(spec.choosers, "server.optimizer") > 0;
-}
-
-bool is_of_sums(const OptionSpec& spec) {
-  return (spec.key.starts_with("compression.") && !spec.key.starts_with("compression.down")) ||
-         is_of_local_steps(spec) ||
-         is_among(spec.key, {"algorithm.name", "data.clients", "run.name", "run.seed", "server.start_clients",
-                             "topology.name", "topology.min_peers"});
-}
-
-void require_one_of(const Options& options, const std::string& key, const std::vector<std::string>& values) {
-  if (std::ranges::count(values, options.raw(key)) > 0) return;
-  refuse(key + " = " + options.raw(key) + ": not in data-parallel training; use " + enumerated(values));
-}
 
 std::string numeric_host(const sockaddr* address, socklen_t size) {
   std::array<char, NI_MAXHOST> text{};
@@ -103,56 +74,17 @@ std::string settle_address(Options& options, const std::string& key) {
   return own_host_towards(*found);
 }
 
-void settle_numbers(Options& options) {
-  const std::int64_t peers = options.integer("data.clients");
-  if (!options.given("data.clients")) refuse("data.clients: not set; expected the number of peers");
-  if (options.integer("client.id") < 0 || options.integer("client.id") >= peers)
-    refuse("client.id = " + options.raw("client.id") + ": expected 0 to " + std::to_string(peers - 1));
-  if (options.integer("topology.min_peers") == 0) options.set("topology.min_peers", std::to_string(peers));
-  for (const std::string key : {"topology.min_peers", "server.start_clients"}) {
-    if (options.integer(key) > peers)
-      refuse(key + " = " + options.raw(key) + ": expected at most data.clients = " + std::to_string(peers));
-  }
-}
-
-void settle_algorithm(Options& options) {
-  require_one_of(options, "algorithm.name", {"sync_sgd", "local_sgd", "diloco"});
-  if (has_local_steps(options)) {
-    rules_of_algorithm(options).preset(options);
-    if (options.integer("client.local_steps") < 1) refuse("client.local_steps = 0: expected 1 or more");
-    return;
-  }
-  for (const OptionSpec& spec : options.schema().specs()) {
-    if (is_of_local_steps(spec) && options.changed(spec.key))
-      refuse(spec.key + " = " + options.raw(spec.key) +
-             ": algorithm.name = sync_sgd all-reduces the gradients of each step; use local_sgd or diloco");
-  }
-  options.set("client.local_steps", "1");
-}
-
 // Processes that are started by hand, or that load their data first, come minutes apart.
 void be_patient(Options& options) { options.set_default("client.server_timeout_s", "600"); }
 
 }  // namespace
 
 Options options_of_peer(Options given) {
-  for (const OptionSpec& spec : given.schema().specs()) {
-    const bool is_own =
-        is_among(spec.key, {"client.id", "client.listen", "server.connect", "security.server_key"});
-    if (given.changed(spec.key) && !is_own && !is_of_sums(spec) && !is_of_connections(spec.key))
-      refuse(spec.key + " = " + given.raw(spec.key) + ": not used in data-parallel training; leave it out");
-  }
   be_patient(given);
-  given.set_default("algorithm.name", "sync_sgd");
-  given.set_default("topology.name", "ring");
-  given.set_default("topology.min_peers", "1");
-  require_one_of(given, "topology.name", {"ring", "all_to_all"});
-  if (given.text("compression.up") == "auto")
-    refuse("compression.up = auto: needs a server that times the rounds; name a method");
-  settle_numbers(given);
-  settle_algorithm(given);
-  given.check_methods();
-  check_compression(given, *topologies().make(given));
+  settle_data_parallel(given);
+  const std::int64_t peers = given.integer("data.clients");
+  refuse_if(given.integer("client.id") < 0 || given.integer("client.id") >= peers, given, "client.id",
+            "expected 0 to " + std::to_string(peers - 1));
   const std::string own_host = settle_address(given, "server.connect");
   check_reachable("server.connect", given.text("server.connect"), "all peers");
   if (own_host.empty() && !given.given("client.listen"))
@@ -163,10 +95,7 @@ Options options_of_peer(Options given) {
 }
 
 Options options_of_meeting(Options given) {
-  for (const OptionSpec& spec : given.schema().specs()) {
-    if (given.changed(spec.key) && spec.key != "server.listen" && !is_of_connections(spec.key))
-      refuse(spec.key + " = " + given.raw(spec.key) + ": not used by a rendezvous; give it to the peers");
-  }
+  check_feature(given, "rendezvous");
   be_patient(given);
   settle_address(given, "server.listen");
   return given;
@@ -175,7 +104,7 @@ Options options_of_meeting(Options given) {
 std::string terms_of_keys(const Options& options) {
   std::string terms;
   for (const OptionSpec& spec : options.schema().specs()) {
-    if (!is_of_sums(spec)) continue;
+    if (!spec.is_in_any(Mode::data_parallel)) continue;
     const bool is_real = spec.kind == OptionKind::real;
     terms += spec.key + " = " + (is_real ? shortest(options.real(spec.key)) : options.raw(spec.key)) + '\n';
   }

@@ -55,7 +55,7 @@ void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, c
         place.mode_key + " = " + mode + ": " + chosen +
         " compares the updates of a round with each other, and here each changes the model by itself; use " +
         place.mode_key + " = " + modes_for_whole_rounds() +
-        ", or server.aggregator = " + aggregators_with(&AggregatorTraits::linear));
+        ", or server.aggregator = " + enumerated(aggregators_with(&AggregatorTraits::linear)));
   const std::int64_t updates =
       mode == "buffered" ? place.options.integer("sync.buffer") : cohort_size(place.options);
   if (updates >= traits.fewest_updates) return;

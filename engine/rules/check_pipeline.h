@@ -7,7 +7,10 @@ namespace gossamer {
 // The defaults of a run of pipelines. They include data.clients, so this comes before the data is read, too.
 void set_pipeline_defaults(Options& options);
 
-// Refuses each key that pipelines are not known to honour, and pipeline.* without stages. After the presets.
-void check_pipeline(Options& options);
+// Sets pipeline.stages by pipeline.cuts.
+void settle_stages(Options& options);
+
+// The rules of pipelines that need arithmetic.
+void check_pipeline(const Options& options);
 
 }  // namespace gossamer

@@ -10,56 +10,18 @@
 #include "core/not_covered.h"
 #include "core/resumed_folder.h"
 #include "engine/rules/configuration_checks.h"
-#include "server/cohort/cohort_sampler.h"
 #include "server/edge_aggregator.h"
 #include "server/run_privacy.h"
 
 namespace gossamer {
 namespace {
 
-// What privacy.placement = central asks of the rest: one server that sees every update, in rounds.
-void check_central(Options& options, const Topology& topology) {
-  const std::string chosen = "privacy.placement = central";
-  if (topology.kind() != TopologyKind::server || options.text("topology.name") == "tree")
-    refuse("topology.name = " + options.text("topology.name") + ": with " + chosen +
-           " one server bounds every update and adds the noise; use topology.name = parameter_server, or "
-           "privacy.placement = client");
-  if (options.text("sync.mode") != "bsp")
-    refuse("sync.mode = " + options.text("sync.mode") + ": with " + chosen +
-           " a client counts once in each noisy sum, which only synchronous rounds ensure; use sync.mode = "
-           "bsp, or privacy.placement = client");
-  if (options.integer("server.shards") > 1)
-    refuse("server.shards = " + options.raw("server.shards") + ": with " + chosen +
-           " the server needs an update's whole norm; use server.shards = 1");
-  if (!aggregators().make(options)->traits().linear)
-    refuse("server.aggregator = " + options.text("server.aggregator") + ": with " + chosen +
-           " the noise is for a sum; use server.aggregator = " + aggregators_with(&AggregatorTraits::linear));
-  if (options.integer("cohort.min_size") > 1)
-    refuse("cohort.min_size = " + options.raw("cohort.min_size") + ": with " + chosen +
-           " whether a round had so many would be released without noise; leave it out");
-  if (options.text("compression.up") == "auto")
-    refuse("compression.up = auto: with " + chosen +
-           " what it measures on updates would be released without noise; choose a method");
-  options.preset("server.weighting", "uniform", chosen);
-}
-
 // Releases of a round are counted, so everybody's have to be known.
-void check_countable(const Options& options, const Topology& topology) {
-  const std::string chosen = "privacy.placement = " + options.text("privacy.placement");
-  if (topology.kind() != TopologyKind::server && options.text("sync.mode") != "bsp")
-    refuse("sync.mode = " + options.text("sync.mode") + ": with " + chosen +
-           " and asynchronous peers, their releases are not accounted for; use sync.mode = bsp, or "
-           "topology.name = parameter_server");
-  std::unique_ptr<TreePlan> tree;
-  if (topology.kind() == TopologyKind::server) tree = topology.tree_plan(options.integer("data.clients"));
-  bool lockstep = options.text("sync.mode") == "bsp";
-  for (std::int64_t j = 0; tree && j < tree->aggregators(); ++j)
-    lockstep = lockstep && tree_sync_mode(options, *tree, tree->aggregator(j)) == "bsp";
-  if (tree && !lockstep)
-    refuse(
-        "topology.name = tree: with " + chosen +
-        " the rounds of a client below it are counted, which needs sync.mode = bsp and topology.tree.sync = "
-        "bsp");
+void check_countable(const Options& options, const TreePlan& tree) {
+  for (std::int64_t j = 0; j < tree.aggregators(); ++j)
+    refuse_if(tree_sync_mode(options, tree, tree.aggregator(j)) != "bsp", options, "topology.name",
+              "with " + with_value(options, "privacy.placement") +
+                  " the rounds of a client below it are counted, which needs topology.tree.sync = bsp");
 }
 
 // Test examples that are protected too must not decide which model is the last.
@@ -127,54 +89,13 @@ void check_private_states(Options& options, RunsIn place) {
   set_not_covered(options, "states", stored);
 }
 
-void check_listening_cohorts(const Options& options) {
-  if (!cohort_samplers().make(options)->listens()) return;
-  const std::string chosen = "cohort.sampler = " + options.text("cohort.sampler");
-  // The aggregators of a tree have no checkpoints, in which it keeps what it has heard.
-  if (options.text("sync.mode") != "bsp" || options.text("topology.name") != "parameter_server")
-    refuse(chosen +
-           ": chooses the cohorts of synchronous rounds; use topology.name = parameter_server and sync.mode "
-           "= bsp, or cohort.sampler = uniform");
-  if (options.text("privacy.mechanism") != "none")
-    refuse(chosen +
-           ": needs the clients' losses, which a private run does not release; use cohort.sampler = uniform");
-}
-
-// Each client by itself, so a cohort's size varies.
-void check_poisson_cohorts(const Options& options) {
-  if (options.text("cohort.sampler") != "poisson") return;
-  const std::string chosen = "cohort.sampler = poisson";
-  if (options.text("topology.name") != "parameter_server" || options.text("sync.mode") != "bsp")
-    refuse(chosen +
-           ": draws the cohorts of synchronous rounds; use topology.name = parameter_server and sync.mode = "
-           "bsp, or cohort.sampler = uniform");
-  if (options.integer("sync.backup_workers") > 0)
-    refuse("sync.backup_workers = " + options.raw("sync.backup_workers") + ": with " + chosen +
-           " everybody who was drawn counts; use cohort.sampler = uniform");
-}
-
-void check_privacy(Options& options, const Topology& topology, const AlgorithmTraits& algorithm,
-                   double examples_a_client) {
+void check_privacy(Options& options, const TreePlan* tree, double examples_a_client) {
   if (options.text("privacy.mechanism") != "none") {
-    const std::string chosen = "privacy.placement = " + options.text("privacy.placement");
-    if (options.text("privacy.placement") == "central") check_central(options, topology);
-    check_countable(options, topology);
-    if (options.real("data.shared_fraction") > 0)
-      refuse("data.shared_fraction = " + options.raw("data.shared_fraction") + ": with " + chosen +
-             " each example counts for one client; leave it out");
-    if (algorithm.reports_on_tau || options.text("sync.local_steps") == "adaptive")
-      refuse("sync.local_steps = adaptive: clients would report gradients without noise, with " + chosen +
-             "; use sync.local_steps = configured");
-    if (algorithm.exchanges_gradients)
-      refuse("algorithm.name = " + options.text("algorithm.name") +
-             ": peers exchange gradients inside their steps, without noise; with " + chosen +
-             " use algorithm.name = " + algorithm.alternative);
+    if (tree != nullptr) check_countable(options, *tree);
     // An exact number of examples does not leave its client.
-    options.preset("server.weighting", "uniform", chosen);
+    options.preset("server.weighting", "uniform", with_value(options, "privacy.placement"));
     check_held_out(options);
     list_run_limits(options);
-  } else if (splits_by_content(options)) {
-    refuse("data.split = content: only used with noise; here privacy.mechanism = none");
   }
   settle_lots(options, examples_a_client);
   settle_privacy(options, options.text("privacy.mechanism") == "none" ? 0 : counting_plan(options).planned);

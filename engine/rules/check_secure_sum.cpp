@@ -1,12 +1,9 @@
-#include <algorithm>
-#include <array>
 #include <numeric>
 
 #include "compression/summed_form.h"
 #include "core/cohort_size.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/secure_sum/settings.h"
-#include "server/cohort/cohort_sampler.h"
 #include "server/edge_aggregator.h"
 #include "server/phases/registry.h"
 
@@ -15,97 +12,45 @@ namespace {
 
 using SumSettings = secure_sum::Settings;
 
-constexpr std::array kSecondServerKeys{"security.second_server_key", "server.second"};
-constexpr std::array kSumKeys{"privacy.colluding", "privacy.least_colluding", "privacy.lost",
-                              "privacy.signed",    "privacy.least_cohort",    "privacy.sum_bits",
-                              "security.roster",   "security.signing_key"};
-
-std::string sum_setting(const Options& options, const std::string& key = "privacy.secure_aggregation") {
-  return key + " = " + options.raw(key);
-}
+constexpr const char* kSumScheme = "privacy.secure_aggregation";
 
 [[noreturn]] void refuse_under_sum(const Options& options, const std::string& key, const std::string& why,
                                    const std::string& remedy) {
-  refuse(sum_setting(options, key) + ": with " + sum_setting(options) + ' ' + why + "; " + remedy);
-}
-
-void refuse_unused_sum_keys(const Options& options, std::span<const char* const> keys, const char* schemes) {
-  for (const char* key : keys) {
-    if (options.changed(key))
-      refuse(sum_setting(options, key) + ": only used with privacy.secure_aggregation = " + schemes +
-             "; here " + sum_setting(options));
-  }
+  refuse(with_value(options, key) + ": with " + with_value(options, kSumScheme) + ' ' + why + "; " + remedy);
 }
 
 // Everything that looks at one client's update or report.
 void check_summed_methods(const Options& options, const AlgorithmTraits& algorithm) {
-  if (!aggregators().make(options)->traits().linear)
-    refuse_under_sum(options, "server.aggregator", "the server cannot compare updates",
-                     "use server.aggregator = " + aggregators_with(&AggregatorTraits::linear));
-  if (options.text("privacy.placement") == "central")
-    refuse_under_sum(options, "privacy.placement", "the server cannot bound each update",
-                     "use privacy.placement = distributed");
   if (options.changed("server.outlier_factor") && options.real("server.outlier_factor") > 0)
     refuse_under_sum(options, "server.outlier_factor", "the server cannot measure an update", "leave it out");
-  if (algorithm.reports_on_tau)
-    refuse_under_sum(options, "algorithm.name", "the server cannot read each client's report on its steps",
-                     "use algorithm.name = " + algorithm.alternative);
-  if (options.text("cohort.sampler") != "poisson" && cohort_samplers().make(options)->listens())
-    refuse_under_sum(options, "cohort.sampler", "the server learns no client's loss",
-                     "use cohort.sampler = uniform");
   if (const auto reason = why_not_summable(options)) refuse(*reason);
-  if (options.integer("sync.backup_workers") > 0)
-    refuse_under_sum(options, "sync.backup_workers", "all who share keys belong to the sum",
-                     "use a larger cohort with cohort.deadline_s");
-  if (options.text("sync.late") == "finish")
-    refuse_under_sum(options, "sync.late", "a client at work on an old round holds up the next one's keys",
-                     "use sync.late = cancel");
   if (algorithm.client_state && options.real("devices.dropout") > 0 &&
       !rules_of_algorithm(options).companion.empty())
     refuse_under_sum(options, "devices.dropout",
                      "rounds may be given up, after which the states of " +
-                         sum_setting(options, "algorithm.name") + " would not fit the server's",
+                         with_value(options, "algorithm.name") + " would not fit the server's",
                      "leave it out");
-}
-
-// Each lowest aggregator has sums of its own.
-void check_summed_tree(const Options& options, const SumSettings& settings) {
-  const std::string flat = "topology.name = parameter_server";
-  if (settings.scheme == secure_sum::Scheme::two_servers)
-    refuse_under_sum(options, "topology.name", "the second server answers one server once per round",
-                     "use privacy.secure_aggregation = bonawitz, or " + flat);
-  if (options.text("privacy.placement") == "distributed")
-    refuse_under_sum(options, "privacy.placement", "each aggregator of a tree would read a sum of its own",
-                     "use privacy.placement = client, or " + flat);
-  const std::string unsummed = "the root of a tree cannot ask clients";
-  if (options.text("server.evaluate") == "clients")
-    refuse_under_sum(options, "server.evaluate", unsummed,
-                     "use server.evaluate = server or never, or " + flat);
-  if (options.raw("data.standardize") == "shared")
-    refuse_under_sum(options, "data.standardize", unsummed,
-                     "give data.mean and data.deviation, or use " + flat);
 }
 
 void check_sum_keys(Options& options, const SumSettings& settings, RunsIn place) {
   const bool has_roster = !options.text("security.roster").empty();
   if (has_roster && !options.given("privacy.signed")) options.set("privacy.signed", "true");
   if (has_roster && !options.flag("privacy.signed"))
-    refuse(sum_setting(options, "security.roster") +
+    refuse(with_value(options, "security.roster") +
            ": the run has privacy.signed = false, so a lying server could invent clients; the server needs "
            "the roster too");
   if (!has_roster && options.flag("privacy.signed"))
     refuse("security.roster is missing: the run has privacy.signed = true; get the roster outside the run");
   if (!has_roster && !options.text("security.signing_key").empty())
-    refuse(sum_setting(options, "security.signing_key") + ": only used with security.roster; give that too");
+    refuse(with_value(options, "security.signing_key") + ": only used with security.roster; give that too");
   if (has_roster && !options.text("model.personal").empty() && !options.text("model.initial").empty())
-    refuse(sum_setting(options, "model.initial") +
+    refuse(with_value(options, "model.initial") +
            ": with security.roster and model.personal a lying server could send each client other layers; "
            "leave one of them out");
-  if (settings.scheme != secure_sum::Scheme::two_servers)
-    return refuse_unused_sum_keys(options, kSecondServerKeys, "two_servers");
+  if (settings.scheme != secure_sum::Scheme::two_servers) return;
   const bool is_real = place == RunsIn::zmq || !options.text("server.second").empty();
   if (is_real && options.text("security.second_server_key").empty())
-    refuse("security.second_server_key is missing: " + sum_setting(options) +
+    refuse("security.second_server_key is missing: " + with_value(options, kSumScheme) +
            " needs the public key of gossamer second-server, from its operator");
 }
 
@@ -143,15 +88,15 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
       first_fault())
     options.set_default("cohort.fraction", "1");
   if (const auto fault = first_fault())
-    refuse(sum_setting(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
-           ": with " + sum_setting(options) + " a cohort has " + fault->reason +
+    refuse(with_value(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
+           ": with " + with_value(options, kSumScheme) + " a cohort has " + fault->reason +
            "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
   // With fewer clients every round would be given up.
   options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
   if (first > 0 && first < settings.least_cohort)
     refuse_under_sum(options, "server.start_clients",
-                     "a round needs " + sum_setting(options, "privacy.least_cohort") + " clients",
+                     "a round needs " + with_value(options, "privacy.least_cohort") + " clients",
                      "give at least that");
 }
 
@@ -160,18 +105,9 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
 void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree,
                       RunsIn place) {
   const auto settings = secure_sum::settings_of(options);
-  if (!settings) {
-    refuse_unused_sum_keys(options, kSumKeys, "bonawitz or two_servers");
-    return refuse_unused_sum_keys(options, kSecondServerKeys, "two_servers");
-  }
-  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
-    refuse_under_sum(options, "topology.name", "a server adds the masked updates",
-                     "use topology.name = parameter_server or tree");
-  if (options.integer("server.shards") > 1)
-    refuse_under_sum(options, "server.shards", "one server adds the masked updates", "use server.shards = 1");
-  check_round_phase(options, sum_setting(options));
+  if (!settings) return;
+  check_round_phase(options, with_value(options, kSumScheme));
   check_summed_methods(options, algorithm);
-  if (tree != nullptr) check_summed_tree(options, *settings);
   check_sum_keys(options, *settings, place);
   check_summed_cohorts(options, *settings, tree);
 }

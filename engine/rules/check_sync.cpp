@@ -37,10 +37,6 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
   const std::string mode = options.text("sync.mode");
   const auto policy = sync_policies().make(options);
   const std::string chosen = "sync.mode = " + mode;
-  if (options.text("sync.local_steps") == "adaptive" && !algorithm.reports_on_tau)
-    refuse("sync.local_steps = adaptive: algorithm.name = " + options.text("algorithm.name") +
-           " does not report what the server would choose by; use algorithm.name = " +
-           algorithms_with(&AlgorithmTraits::reports_on_tau));
   if (options.text("sync.local_steps") == "adaptive" && !options.given("client.lr")) {
     // The keys' own defaults suit linear models at low rates; with them a network makes a few steps per
     // round.
@@ -48,11 +44,6 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     options.set_default("sync.budget_s", "30");
   }
   if (policy->lockstep()) {
-    for (const char* key : {"sync.staleness_weight", "sync.correction"}) {
-      if (options.given(key) && options.text(key) != "constant" && options.text(key) != "none")
-        refuse(std::string(key) + " = " + options.text(key) + ": " + chosen +
-               " has no stale updates; use sync.mode = async or buffered");
-    }
     if (policy->backups() > 0 && cohort_size(options) + policy->backups() > options.integer("data.clients"))
       refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": a cohort of " +
              std::to_string(cohort_size(options)) + " and its backups are more than data.clients = " +
@@ -62,28 +53,15 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
              key_of_client_state(options) + " needs every client in every round");
     return;
   }
-  const bool on_request = options.text("sync.pull") == "on_request";
-  if (on_request && !algorithm.exchanges_on_request)
-    refuse("sync.pull = on_request: algorithm.name = " + options.text("algorithm.name") +
-           " trains the model that it is sent; " +
-           algorithms_with(&AlgorithmTraits::exchanges_on_request, "and") + " exchange on request");
-  if (algorithm.client_state && !on_request)
+  if (algorithm.client_state && options.text("sync.pull") != "on_request")
     refuse(chosen + ": " + key_of_client_state(options) +
            " keeps a state on every client and works with sync.mode = bsp" +
            (algorithm.exchanges_on_request ? " or async" : " only"));
-  if (options.real("cohort.deadline_s") > 0)
-    refuse("cohort.deadline_s = " + options.raw("cohort.deadline_s") + ": " + chosen +
-           " has no synchronous rounds that a deadline could end");
   // An update counts 1 here: the cohort whose examples it would be measured by does not exist.
   options.preset("server.weighting", "uniform", chosen);
   if (policy->everybody_works()) {
     preset_whole_cohort(options, chosen);
     set_adaptive_rate(options, options.integer("data.clients"));  // each update is a step
-    for (const char* key : {"sync.staleness_weight", "sync.correction"}) {
-      if (options.text(key) != "constant" && options.text(key) != "none")
-        refuse(std::string(key) + " = " + options.text(key) + ": " + chosen +
-               " bounds staleness in place of weighing it; use sync.mode = async or buffered");
-    }
     return;
   }
   // A round is one model version here, so as many as the cohort's are one round's work.

@@ -1,5 +1,11 @@
+#include <algorithm>
+#include <map>
+
+#include "core/text.h"
+#include "engine/configuration.h"
 #include "engine/rules/combinations.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/rules/feature_pairs.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -43,38 +49,60 @@ std::string table_of_aggregators(const std::vector<MethodGroup>& groups) {
   return table;
 }
 
-std::string table_of_secure_sums(const std::vector<MethodGroup>& groups) {
-  MethodNames algorithms = names_of(groups, "algorithm.name"), linear = names_of(groups, "server.aggregator");
-  std::erase_if(algorithms, [](const std::string& name) {
-    return refusal_of_combination("parameter_server", "bsp", name) ||
-           rules_of_algorithm(name).traits.reports_on_tau;
-  });
-  std::erase_if(linear,
-                [](const std::string& name) { return !aggregators().make_default(name)->traits().linear; });
-  return "| `privacy.secure_aggregation` | `topology.name` | `sync.mode` | `server.aggregator` | "
-         "`algorithm.name` |\n|---|---|---|---|---|\n"
-         "| `bonawitz` | `parameter_server`, `tree` | `bsp` | " +
-         cell_of(linear) + " | " + cell_of(algorithms) +
-         " |\n| `two_servers` | `parameter_server` | `bsp` | " + cell_of(linear) +
-         " | the same |\n\n[Secure aggregation](secure_aggregation.md) describes how it combines with other "
-         "settings.\n";
+// Columns have the numbers of the rows, since the names would make the table too wide.
+std::string matrix_of_features() {
+  std::map<std::pair<const Feature*, const Feature*>, bool> allowed;
+  for (const FeaturePair& pair : feature_pairs())
+    allowed[{pair.first, pair.second}] = allowed[{pair.second, pair.first}] = pair.refusal.empty();
+  std::string head = "| feature |", rule = "|---|", rows, examples = "| feature | example |\n|---|---|\n";
+  int number = 0;
+  for (const Feature& row : feature_table()) {
+    if (row.example.empty()) continue;
+    head += ' ' + std::to_string(++number) + " |";
+    rule += ":-:|";
+    rows += "| " + std::to_string(number) + " " + row.name + " |";
+    for (const Feature& column : feature_table()) {
+      if (!column.example.empty())
+        rows += &row == &column ? " |" : allowed.at({&row, &column}) ? " ✓ |" : " - |";
+    }
+    rows += '\n';
+    MethodNames settings;
+    for (const auto& [key, value] : row.example) settings.push_back(joined({key, value}, " = "));
+    examples += "| " + row.name + " | " + cell_of(settings) + " |\n";
+  }
+  return head + '\n' + rule + '\n' + rows + '\n' + examples;
+}
+
+std::string table_of_requirements() {
+  const auto schema = full_schema();
+  std::string table = "| feature | setting | accepted | reason |\n|---|---|---|---|\n";
+  for (const Feature& feature : feature_table()) {
+    for (const Requirement& requirement : feature.requirements) {
+      const auto specs = settings_of(requirement, *schema);
+      MethodNames keys, accepted = accepted_values(requirement, *specs.front());
+      // A mode's list is the shorter the other way round.
+      for (const OptionSpec& spec : schema->specs()) {
+        const bool is_meant = std::ranges::count(specs, &spec) > 0;
+        if (requirement.keys.empty() ? !is_meant && spec.choosers.empty() : is_meant)
+          keys.push_back(spec.key);
+      }
+      const std::string values = requirement.is_exclusion ? "all but " + cell_of(requirement.values)
+                                 : accepted.empty()       ? "the default"
+                                                          : cell_of(accepted);
+      table += "| " + feature.name + (requirement.keys.empty() ? " | all but " : " | ") + cell_of(keys) +
+               " | " + values + " | " + reason_of(requirement, '`' + feature.setting + '`') + " |\n";
+    }
+  }
+  return table;
 }
 
 }  // namespace
 
-std::string algorithms_with(bool AlgorithmTraits::*trait, const std::string& last) {
-  MethodNames names;
-  for (const AlgorithmRules& rules : algorithm_rules()) {
-    if (rules.traits.*trait) names.push_back(rules.info.name);
-  }
-  return enumerated(names, last);
-}
-
-std::string aggregators_with(bool AggregatorTraits::*trait) {
+std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait) {
   MethodNames names = aggregators().names();
   std::erase_if(
       names, [&](const std::string& name) { return !(aggregators().make_default(name)->traits().*trait); });
-  return enumerated(names);
+  return names;
 }
 
 std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
@@ -87,10 +115,16 @@ std::string combinations_page(const std::vector<MethodGroup>& groups) {
   const MethodNames modes = names_of(groups, "sync.mode");
   const MethodNames algorithms = names_of(groups, "algorithm.name");
   std::string page =
-      "# Combinations\n\n"
-      "Each cell has the values of `sync.mode` that work with `algorithm.name` (rows) and "
-      "`topology.name` (columns).\n"
-      "The program refuses all others at the start and names an alternative.\n\n"
+      "# Combinations\n\nThe program refuses whatever does not go together at the start, in one line that "
+      "names "
+      "an alternative.\n\n## Features\n\nA tick means that the examples of the two features, listed below, "
+      "are "
+      "accepted together. Other values may have another verdict. `gossamer list --json` has the reason for "
+      "each "
+      "refused pair.\n\n" +
+      matrix_of_features() +
+      "\n## Algorithms\n\nEach cell has the values of `sync.mode` that work with `algorithm.name` (rows) and "
+      "`topology.name` (columns). `mpi_allreduce` runs under mpirun only.\n\n"
       "| |";
   for (const std::string& topology : topologies) page += " `" + topology + "` |";
   page += "\n|---|";
@@ -107,18 +141,12 @@ std::string combinations_page(const std::vector<MethodGroup>& groups) {
     }
     page += '\n';
   }
-  page +=
-      "\n"
-      "- `mpi_allreduce` runs under mpirun only.\n"
-      "- `server.shards` above 1 needs `parameter_server`, and works with every algorithm but `" +
-      algorithms_with(&AlgorithmTraits::reports_on_tau) +
-      "`. `server.replicas = 1` needs at least 3 shards and the journal.\n"
-      "- The program names further requirements if they are not met, such as whole cohorts, or no "
-      "server optimizer without a server.\n\n" +
-      table_of_aggregators(groups) + '\n' + table_of_secure_sums(groups) +
-      "\n`gossamer list --combinations docs/combinations.md` writes this page from what the methods state "
-      "(`AlgorithmTraits`, `AggregatorTraits`).\n";
-  return page;
+  return page + "\n## Aggregators\n\n" + table_of_aggregators(groups) +
+         "\n## Requirements\n\nA method's own settings follow the setting that chooses it. The program names "
+         "further "
+         "requirements if they are not met, such as the size of a cohort.\n\n" +
+         table_of_requirements() +
+         "\n`gossamer list --combinations docs/combinations.md` writes this page.\n";
 }
 
 }  // namespace gossamer

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,24 +12,34 @@
 
 namespace gossamer {
 
-// What the parts of a configuration ask of each other: resolve() calls these. Each refuses with one line, as
-// a ConfigError, and some set keys that follow from others.
+// The rules that are not in the table (features.h), since they need arithmetic or the methods' objects.
+// resolve() calls them after the table. Each refuses with one line, as a ConfigError, and some set keys that
+// follow from others.
 
 [[noreturn]] inline void refuse(const std::string& what) { throw ConfigError(what); }
+// "key = value".
+inline std::string with_value(const Options& options, const std::string& key) {
+  return key + " = " + options.raw(key);
+}
+inline void refuse_if(bool unfit, const Options& options, const std::string& key, const std::string& why) {
+  if (unfit) refuse(with_value(options, key) + ": " + why);
+}
 
-// The algorithms, or aggregators, that state this of themselves: "a, b or c".
-std::string algorithms_with(bool AlgorithmTraits::*trait, const std::string& last = "or");
-std::string aggregators_with(bool AggregatorTraits::*trait);
+// The aggregators that state this of themselves.
+std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait);
 
 // The key that makes clients keep a state from round to round, with its value.
 std::string key_of_client_state(const Options& options);
 
+// The settings of data-parallel peers but their addresses, in place of resolve().
+void settle_data_parallel(Options& options);
+
 void check_tree(const Options& options, const TreePlan& plan);
-void check_peers(Options& options, const Topology& topology, const AlgorithmTraits& algorithm);
-// topology.min_peers. To be called after check_privacy().
+void check_peers(Options& options, const Topology& topology);
+// topology.min_peers.
 void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn place);
 // server.shards and server.id.
-void check_shards(const Options& options, const AlgorithmTraits& algorithm);
+void check_shards(const Options& options);
 
 // `tree`: null where there is none.
 void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree);
@@ -44,10 +52,7 @@ void check_aggregator(Options& options, const TreePlan* tree);
 
 void check_compression(Options& options, const Topology& topology);
 
-void check_poisson_cohorts(const Options& options);
-void check_listening_cohorts(const Options& options);
-void check_privacy(Options& options, const Topology& topology, const AlgorithmTraits& algorithm,
-                   double examples_a_client);
+void check_privacy(Options& options, const TreePlan* tree, double examples_a_client);
 
 // Clients' states without noise in the checkpoints of a private run: listed in privacy.not_covered, or
 // refused if the folder belongs to a coordinator that is not trusted. To be called after check_privacy().
@@ -57,7 +62,7 @@ void check_private_states(Options& options, RunsIn place);
 // the checks that read them.
 void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree, RunsIn place);
 
-void check_energy(const Options& options, const Topology& topology, RunsIn place);
+void check_energy(const Options& options, RunsIn place);
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);
 

@@ -6,8 +6,8 @@
 
 namespace gossamer {
 
-// Refuses the features that pruning.method does not work with, and settles its schedule. To be called after
-// the sync mode and the privacy keys are settled.
+// Checks and settles the schedule of pruning.method. To be called after the sync mode and the compression are
+// settled.
 void check_pruning(Options& options);
 // Throws ConfigError if this model has nothing to prune.
 void check_prunable(const Options& options, const ParameterLayout& layout);

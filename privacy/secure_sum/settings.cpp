@@ -20,23 +20,31 @@ void add_site_options(OptionSchema& schema) {
                  "secure aggregation: this process helps to unmask only sums of at least this many clients")
                  .at_least(2)
                  .at_most(kMostClients)
-                 .local());
+                 .local()
+                 .in(Mode::federated));
   schema.add(text_option("security.roster", "",
                          "secure aggregation: the file with the public signing keys of all clients, obtained "
                          "outside the run; empty: the server is trusted to follow the protocol")
-                 .local());
+                 .local()
+                 .path(FileUse::other)
+                 .in(Mode::federated));
   schema.add(text_option("security.signing_key", "",
                          "for a client with security.roster: the file with its secret signing key, or the "
                          "folder that `gossamer keygen` has put it in")
-                 .local());
+                 .local()
+                 .path(FileUse::other)
+                 .in(Mode::federated));
   schema.add(text_option("security.second_server_key", "",
                          "two_servers: the second server's public key, or the file that has it; obtained "
                          "from its operator, not from the first server")
-                 .local());
+                 .local()
+                 .path(FileUse::other)
+                 .in(Mode::federated));
   schema.add(text_option("server.second", "",
                          "two_servers: the address of `gossamer second-server`, for the first server; empty, "
                          "in a simulation and under mpirun: a stand-in that protects nothing")
-                 .local());
+                 .local()
+                 .in(Mode::loop));
 }
 
 }  // namespace
@@ -115,33 +123,38 @@ MethodGroup protocol_descriptions() {
 }
 
 void add_options(OptionSchema& schema) {
-  add_methods(schema, protocol_descriptions());
+  add_methods(schema, protocol_descriptions(), Mode::federated);
   schema.add(real_option("privacy.colluding", 0.1,
                          "secure aggregation: the share of a cohort that may collude with the server")
                  .at_least(0)
                  .at_most(1)
-                 .newer());
+                 .newer()
+                 .in(Mode::federated));
   schema.add(
       integer_option("privacy.least_colluding", 0,
                      "secure aggregation: the number of clients of a cohort that may collude, if that is "
                      "more than privacy.colluding; a lying server can put all of them into one cohort")
           .at_least(0)
           .at_most(kMostClients)
-          .newer());
+          .newer()
+          .in(Mode::federated));
   schema.add(real_option("privacy.lost", 0.25,
                          "secure aggregation: the share of a cohort that may be lost or late; a round that "
                          "loses more is given up")
                  .at_least(0)
                  .at_most(1)
-                 .newer());
+                 .newer()
+                 .in(Mode::federated));
   schema.add(flag_option("privacy.signed", false,
                          "secure aggregation: clients sign, so every process needs security.roster; true if "
                          "the server has one")
-                 .newer());
+                 .newer()
+                 .in(Mode::federated));
   schema.add(integer_option("privacy.sum_bits", 32, "secure aggregation: bits per value of a masked update")
                  .at_least(2)
                  .at_most(32)
-                 .newer());
+                 .newer()
+                 .in(Mode::federated));
   add_site_options(schema);
 }
 

@@ -29,7 +29,7 @@ std::vector<MethodGroup> make_groups() {
 
 OptionSchema listed_schema() {
   OptionSchema schema;
-  schema.add(integer_option("run.rounds", 20, "how many rounds").at_least(1));
+  schema.add(integer_option("run.rounds", 20, "how many rounds").at_least(1).by_default());
   schema.add(flag_option("run.overwrite", false, "a|b"));
   schema.add(text_option("run.out", "", "folder"));
   add_methods(schema, make_groups()[0]);

@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// Free text that is not listed here must be a path in core/key_scope.cpp.
+// Free text that is not listed here must declare a path().
 const std::set<std::string> kLocalTextsWithoutFiles{
     "client.listen",     "data.checksum",       "data.features", "data.fill",           "data.shared_scale",
     "data.target_shape", "privacy.not_covered", "run.device",    "run.metric",          "run.name",
@@ -22,14 +22,15 @@ TEST(PathSettings, EachLocalTextIsKnownToBeAPathOrNot) {
     // Text that travels to the sites is never a path.
     const bool may_be_path = spec.kind == OptionKind::text && spec.choices.empty() &&
                              scope_of(spec) == Scope::site && !kLocalTextsWithoutFiles.contains(spec.key);
-    EXPECT_EQ(file_use_of(spec.key, spec.default_value) != FileUse::none, may_be_path)
-        << spec.key << ": list it in kPathSettings of core/key_scope.cpp, or in this test";
+    EXPECT_EQ(file_use_of(spec, spec.default_value) != FileUse::none, may_be_path)
+        << spec.key << ": declare it with path(), or list it in this test";
   }
 }
 
 TEST(PathSettings, AGraphIsANameOrAFile) {
-  EXPECT_EQ(file_use_of("topology.graph", "torus"), FileUse::none);
-  EXPECT_EQ(file_use_of("topology.graph", "edges.txt"), FileUse::input);
+  const OptionSpec graph = *full_schema()->find("topology.graph");
+  EXPECT_EQ(file_use_of(graph, "torus"), FileUse::none);
+  EXPECT_EQ(file_use_of(graph, "edges.txt"), FileUse::input);
 }
 
 }  // namespace

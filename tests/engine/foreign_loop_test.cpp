@@ -47,7 +47,7 @@ std::vector<std::string> other_values(const OptionSpec& spec) {
   return values;
 }
 
-// If this fails for a new key, decide in engine/foreign_loop.cpp whether it holds for any training loop.
+// If this fails for a new key, declare with OptionSpec::in() whether it holds for any training loop.
 TEST(ForeignLoop, EveryKeyIsClassifiedAndTreatedAsItsClass) {
   const auto schema = full_schema();
   for (const OptionSpec& spec : schema->specs()) {

@@ -356,11 +356,11 @@ class Refusals(Groups):
     def test_configurations(self):
         net = small_net()
         for config, line in (({"privacy.placement": "client"}, "privacy.placement = client: not used"),
-                             ({"algorithm.name": "fedavg"}, "use sync_sgd, local_sgd or diloco"),
+                             ({"algorithm.name": "fedavg"}, "use algorithm.name = sync_sgd, local_sgd or diloco"),
                              ({"client.local_steps": 5}, "client.local_steps = 5: .* use local_sgd or diloco"),
-                             ({"compression.up": "auto"}, "name a method"),
+                             ({"compression.up": "auto"}, "use compression.up = none, fp16"),
                              ({"compression.top_k.density": 0.5}, "compression.top_k.density"),
-                             ({"topology.name": "gossip"}, "use ring or all_to_all"),
+                             ({"topology.name": "gossip"}, "use topology.name = ring or all_to_all"),
                              ({"topology.min_peers": 3}, "expected at most data.clients = 2")):
             with self.assertRaisesRegex(gossamer.ConfigError, line):
                 self.wrap(net, momentum(net), 0, config=config)

@@ -30,8 +30,8 @@ TEST(Admission, ARefusalNamesWhatDiffers) {
 TEST(Admission, SitesMayTakeOverWhatTheServersDataHas) {
   OptionSchema schema;
   schema.add(flag_option("data.own", false, "").newer());
-  schema.add(text_option("data.columns", "", "").newer());
-  schema.add(text_option("data.classes", "", "").newer());
+  schema.add(text_option("data.columns", "", "").newer().shared());
+  schema.add(text_option("data.classes", "", "").newer().shared());
   Options options(std::make_shared<const OptionSchema>(schema));
   options.set("data.columns", "age,sex=F|M");
   EXPECT_TRUE(settings_of_sites(options).empty()) << "all have the same data";

@@ -141,7 +141,7 @@ TEST(AggregatorsOfWholeRounds, AreRefusedWhereTheyCannotHold) {
               testing::StartsWith("topology.tree.sync = async: server.aggregator = median compares"));
   for (const char* peers : {"ring", "gossip", "all_to_all"}) {
     EXPECT_THAT(said({{"topology.name", peers}}),
-                HasSubstr("use topology.name = parameter_server, or server.aggregator = mean"));
+                HasSubstr("use server.aggregator = mean, or use topology.name = parameter_server"));
   }
   EXPECT_THAT(said({{"privacy.mechanism", "gaussian"},
                     {"privacy.clip_norm", "1"},

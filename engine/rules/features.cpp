@@ -1,0 +1,73 @@
+#include "engine/rules/features.h"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "engine/rules/configuration_checks.h"
+
+namespace gossamer {
+namespace {
+
+void check_requirements(const Options& options, const Feature& feature) {
+  for (const Requirement& requirement : feature.requirements) {
+    for (const OptionSpec* spec : settings_of(requirement, options.schema())) {
+      const std::string& key = spec->key;
+      const std::vector<std::string> accepted = accepted_values(requirement, *spec);
+      if (accepted.empty() ? !options.changed(key) : std::ranges::count(accepted, options.raw(key)) > 0)
+        continue;
+      const std::string subject = feature.setting.empty() ? "" : with_value(options, feature.setting);
+      refuse(with_value(options, key) + ": " + reason_of(requirement, subject) +
+             (accepted.empty() ? "; leave it out" : "; use " + key + " = " + enumerated(accepted)) +
+             (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));
+    }
+  }
+}
+
+}  // namespace
+
+std::vector<const OptionSpec*> settings_of(const Requirement& requirement, const OptionSchema& schema) {
+  std::vector<const OptionSpec*> specs;
+  const auto add_all = [&](const auto& is_meant) {
+    for (const OptionSpec& spec : schema.specs()) {
+      if (is_meant(spec)) specs.push_back(&spec);
+    }
+  };
+  if (requirement.keys.empty())
+    add_all([&](const OptionSpec& spec) { return !spec.is_in_any(requirement.unless_in); });
+  for (const std::string& key : requirement.keys) {
+    if (key.ends_with('.')) {
+      add_all([&](const OptionSpec& spec) { return spec.key.starts_with(key); });
+    } else if (specs.emplace_back(schema.find(key)) == nullptr) {
+      throw std::logic_error("no option " + key);
+    }
+  }
+  return specs;
+}
+
+std::vector<std::string> accepted_values(const Requirement& requirement, const OptionSpec& spec) {
+  const std::vector<std::string>& listed = requirement.values;
+  if (!requirement.is_exclusion) return listed;
+  std::vector<std::string> others = spec.choices;
+  std::erase_if(others, [&](const std::string& value) { return std::ranges::count(listed, value) > 0; });
+  return others;
+}
+
+std::string reason_of(const Requirement& requirement, const std::string& subject) {
+  std::string reason = requirement.reason;
+  if (const std::size_t at = reason.find("{}"); at != std::string::npos) reason.replace(at, 2, subject);
+  return reason;
+}
+
+void check_features(const Options& options, Checked when) {
+  for (const Feature& feature : feature_table()) {
+    if (feature.when == when && feature.test(options)) check_requirements(options, feature);
+  }
+}
+
+void check_feature(const Options& options, std::string_view name) {
+  const auto feature = std::ranges::find(feature_table(), name, &Feature::name);
+  if (feature == feature_table().end()) throw std::logic_error("no feature " + std::string(name));
+  check_requirements(options, *feature);
+}
+
+}  // namespace gossamer

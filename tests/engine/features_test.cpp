@@ -1,0 +1,115 @@
+#include "engine/rules/features.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+
+#include "core/key_scope.h"
+#include "engine/rules/feature_pairs.h"
+#include "tests/engine/configured.h"
+
+namespace gossamer {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+using ::testing::ThrowsMessage;
+
+TEST(FeatureTable, NamesExistingSettingsAndValues) {
+  const auto schema = full_schema();
+  std::set<std::string> names;
+  for (const Feature& feature : feature_table()) {
+    SCOPED_TRACE(feature.name);
+    EXPECT_TRUE(names.insert(feature.name).second);
+    EXPECT_EQ(schema->find(feature.setting) == nullptr, feature.when == Checked::by_name);
+    for (const Requirement& requirement : feature.requirements) {
+      const auto specs = settings_of(requirement, *schema);
+      EXPECT_FALSE(specs.empty()) << requirement.reason;
+      for (const OptionSpec* spec : specs) {
+        EXPECT_FALSE(requirement.is_exclusion && accepted_values(requirement, *spec).empty()) << spec->key;
+        for (const std::string& value : requirement.values) {
+          Options options(schema);
+          options.set(spec->key, value);
+          EXPECT_EQ(options.raw(spec->key), value);
+        }
+      }
+    }
+  }
+}
+
+TEST(FeatureTable, EachExampleTurnsItsFeatureOnAndIsAccepted) {
+  for (const Feature& feature : feature_table()) {
+    if (feature.example.empty() || feature.when == Checked::by_name) continue;
+    SCOPED_TRACE(feature.name);
+    EXPECT_FALSE(feature.test(testing::configured({})));
+    EXPECT_TRUE(feature.test(testing::resolved_for(RunsIn::anywhere, feature.example)));
+  }
+}
+
+TEST(FeatureTable, ARefusalHasSettingValueReasonAndRemedy) {
+  const auto resolving = [](const testing::GivenKeys& keys) {
+    return [keys] { testing::resolved_for(RunsIn::simulation, keys); };
+  };
+  EXPECT_THAT(
+      resolving({{"pruning.method", "magnitude"}, {"server.shards", "2"}}),
+      ThrowsMessage<ConfigError>("server.shards = 2: pruning.method = magnitude needs the whole model "
+                                 "at one server; use server.shards = 1"));
+  EXPECT_THAT(
+      resolving({{"topology.name", "ring"}, {"sync.backup_workers", "1"}}),
+      ThrowsMessage<ConfigError>("sync.backup_workers = 1: topology.name = ring waits for every peer; "
+                                 "leave it out, or use topology.name = parameter_server"));
+  EXPECT_THAT(resolving({{"compression.up", "auto"}, {"compression.error_feedback", "off"}}),
+              ThrowsMessage<ConfigError>(HasSubstr("; use compression.error_feedback = auto or on")));
+}
+
+TEST(FeatureTable, EachRestrictedModeRefusesASettingThatDoesNotDeclareIt) {
+  int modes = 0;
+  for (const Feature& feature : feature_table()) {
+    const auto rule =
+        std::ranges::find_if(feature.requirements, [](const Requirement& one) { return one.keys.empty(); });
+    if (rule == feature.requirements.end()) continue;
+    SCOPED_TRACE(feature.name);
+    ++modes;
+    auto schema = std::make_shared<OptionSchema>(*full_schema());
+    schema->add(flag_option("client.declared", false, "").in(rule->unless_in));
+    schema->add(flag_option("client.undeclared", false, ""));
+    Options options(schema);
+    if (feature.name == "data_parallel") {
+      options.set("topology.name", "ring");
+      options.set("algorithm.name", "sync_sgd");
+    }
+    options.set("client.declared", "true");
+    EXPECT_NO_THROW(check_feature(options, feature.name));
+    options.set("client.undeclared", "true");
+    EXPECT_THAT([&] { check_feature(options, feature.name); },
+                ThrowsMessage<ConfigError>(StartsWith("client.undeclared = true: ")));
+  }
+  EXPECT_EQ(modes, 7);
+}
+
+TEST(FeaturePairs, HaveTheVerdictOfTheRules) {
+  const std::vector<FeaturePair> pairs = feature_pairs();
+  const auto pair_of = [&](const std::set<std::string>& names) {
+    const auto found = std::ranges::find_if(pairs, [&](const FeaturePair& pair) {
+      return names == std::set{pair.first->name, pair.second->name};
+    });
+    return pairs.at(static_cast<std::size_t>(found - pairs.begin()));
+  };
+  EXPECT_EQ(pair_of({"tree", "secure_aggregation"}).refusal, "");
+  EXPECT_EQ(pair_of({"elastic_peers", "data_parallel"}).refusal, "");
+  EXPECT_THAT(pair_of({"tree", "pruning"}).refusal, StartsWith("topology.name = tree: "));
+  EXPECT_THAT(pair_of({"foreign_loop", "attack"}).refusal, StartsWith("attack.name = sign_flip: "));
+  EXPECT_FALSE(pair_of({"tree", "gossip"}).settings);
+  EXPECT_EQ(pair_of({"tree", "gossip"}).refusal, "topology.name is either tree or gossip");
+}
+
+TEST(SettingScopes, OtherProgramsNeedNotDeclareTheOldestLocalSettings) {
+  for (const char* key : {"run.rounds", "run.threads", "network.loss", "server.shards"})
+    EXPECT_FALSE(is_in_digest(integer_option(key, 1, ""))) << key;
+  EXPECT_TRUE(is_in_digest(integer_option("run.seed", 1, "")));
+}
+
+}  // namespace
+}  // namespace gossamer

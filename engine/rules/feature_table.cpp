@@ -452,11 +452,11 @@ void add_training_features(FeatureList& t) {
   t.exclude("privacy.placement", "example", "single examples' gradients are clipped on the CPU",
             "run.device = cpu");
   t.require_default("model.file", "a module's constants lie where it was made, which may not be {}",
-                    "run.device = cpu");
+                    "model.name");
 
   // With a checksum, the teacher's host names the missing file.
   t.feature("no_teacher", !is_set(teacher) && !is_set("distillation.teacher_checksum"));
-  t.require_default("distillation.", "only used with distillation.teacher");
+  t.require_default("distillation.", "has no effect unless you give distillation.teacher");
 
   t.feature("distillation", is_set(teacher), {{teacher, "teacher.pt"}});
   t.require("model.loss", "cross_entropy binary_cross_entropy", "gives no probabilities, which {} compares");

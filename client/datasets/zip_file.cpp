@@ -1,4 +1,5 @@
 // The format: PKWARE's APPNOTE.TXT, with the 64-bit records that NumPy writes for large arrays.
+// libzip 1.7 cannot replace this: it allocates for all entries that a file claims, without a limit.
 #include "client/datasets/zip_file.h"
 
 #include <zlib.h>

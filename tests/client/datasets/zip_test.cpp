@@ -104,6 +104,15 @@ TEST(Zip, RefusalsNameFileOffsetAndReason) {
   EXPECT_THAT(zip_refusal(claims), HasSubstr("'member' claims 99999 bytes"));
 }
 
+TEST(Zip, TrustsNeitherTheCountNorTheSizeOfItsDirectory) {
+  Archive archive;
+  archive.add("a", "one", false);
+  archive.count = 65'535;
+  EXPECT_EQ(read_all(archive.text()), "a=one;");
+  archive.directory.resize((std::size_t{1} << 24U) + 1);
+  EXPECT_THAT(zip_refusal(archive.text()), HasSubstr("a directory that is too large"));
+}
+
 TEST(Npz, ArraysOfAnArchiveAreADataSet) {
   const std::vector<float> train{1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
   const std::vector<std::int32_t> labels{0, 1, 2, 0, 1};

@@ -44,7 +44,7 @@ class StageGroup {
   std::uint64_t train(ClientId pipeline, Round round, const WorkTerms& terms, Seconds since,
                       std::span<const Compressed> weights = {});
   bool is_at_work() const noexcept { return !at_work_.empty(); }
-  // The next pipeline that ends its work. Not set if `gives_up` says so before.
+  // The next pipeline that ends its work. Not set if `gives_up` returns true before.
   std::optional<PipelineOutcome> next_outcome(const std::function<bool()>& gives_up = {});
 
   // The logits of the first pipeline, in evaluation mode.

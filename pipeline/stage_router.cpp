@@ -115,7 +115,7 @@ void StageRouter::finish(const std::string& reason, bool success) noexcept {
   for (Node node = 0; node < plan_.nodes(); ++node) {
     try {
       if (!nodes_.contains(node)) network_->send(node, encode_finish(run_id_, node, reason, success));
-    } catch (const Error&) {  // it is lost, and the others still have to hear
+    } catch (const Error&) {  // it is lost, and the others still need the message
     }
   }
   try {

@@ -26,7 +26,7 @@ class LeaderLinks final : public StageNetwork {
         connections_(agreed_, layout, listener,
                      {.population = plan_.nodes(), .answers = {FrameType::stage, FrameType::pipeline}}) {}
 
-  // Returns whether all have come.
+  // Returns whether all stages have registered.
   bool gather(const std::function<bool()>& stop_requested) {
     while (std::ssize(addresses_) < plan_.nodes()) {
       if (stop_requested()) return false;
@@ -105,9 +105,9 @@ class StageLinks final : public StageNetwork {
         self_(self),
         neighbours_(std::move(neighbours)) {}
 
-  // A connection that never comes about reports no fault, so the stage waits for each here.
-  void greet(std::chrono::duration<double> patience, const std::vector<std::string>& addresses,
-             const std::function<bool()>& stop_requested) {
+  // A connection that is never made reports no fault, so the stage waits for each here.
+  void connect(std::chrono::duration<double> patience, const std::vector<std::string>& addresses,
+               const std::function<bool()>& stop_requested) {
     for (const Node node : neighbours_) send(node, encode_hello(run_id_, self_, {}));
     const auto deadline = Clock::now() + std::chrono::ceil<Clock::duration>(patience);
     while (!hub_->flush(Clock::now() + kDriverPoll) && !stop_requested()) {
@@ -148,12 +148,12 @@ class StageLinks final : public StageNetwork {
     if (fault.kind == FaultKind::timeout || fault.peer < 0) return;
     if (fault.peer == 0) throw RunError("the server is lost (" + fault.reason + ")");
     const auto place = static_cast<std::size_t>(fault.peer - 1);
-    if (place >= neighbours_.size() && !senders_.contains(fault.peer)) return;  // a stranger
+    if (place >= neighbours_.size() && !senders_.contains(fault.peer)) return;  // not a stage
     const Node node = place < neighbours_.size() ? neighbours_[place] : senders_[fault.peer];
     report_fault(plan_.name_of(node) + " is lost (" + fault.reason + ")");
   }
 
-  // The neighbour may only have heard of the run's end first, so the leader decides.
+  // The neighbour may only have learned of the run's end first, so the leader decides.
   void report_fault(const std::string& reason) {
     if (std::exchange(has_reported_fault_, true)) return;
     static_cast<void>(hub_->send(0, encode_text(FrameType::leave, run_id_, self_, reason)));
@@ -201,7 +201,7 @@ std::optional<JoinedStage> join_stages(const Options& options, const ParameterLa
     hub.connect(link);
   }
   auto links = std::make_unique<StageLinks>(options, std::move(transport), self, plan.neighbours(self));
-  links->greet(connection.patience, introduction->addresses, stop_requested);
+  links->connect(connection.patience, introduction->addresses, stop_requested);
   return JoinedStage{self, std::move(links)};
 }
 

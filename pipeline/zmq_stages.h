@@ -11,8 +11,8 @@
 // Pipelines over ZeroMQ. The leader introduces the stages, which then connect to their neighbours.
 namespace gossamer {
 
-// The leader's end, once all stages have come to `listener`. Null after a request to stop. `layout` is the
-// whole model's. All references outlive the result.
+// The leader's end, once all stages have registered at `listener`. Null after a request to stop. `layout` is
+// the whole model's. All references outlive the result.
 std::unique_ptr<StageNetwork> await_stages(const Options& options, const ParameterLayout& layout,
                                            Transport& listener, const std::function<bool()>& stop_requested);
 

@@ -21,9 +21,7 @@
 #include "client/trainers/federated_model.h"
 #include "core/logging.h"
 #include "engine/configuration.h"
-#include "engine/rules/check_pipeline.h"
-#include "engine/rules/method_notices.h"
-#include "engine/rules/pruning_rules.h"
+#include "engine/rules/notices.h"
 
 namespace gossamer {
 namespace {

@@ -38,7 +38,7 @@ int list_or_write(const CommandLine& line) {
   };
   write_if_asked("man", [&] { return man_page(commands(), line.options.schema()); });
   write_if_asked("completion", [&] { return bash_completion(commands(), line.options.schema()); });
-  write_if_asked("combinations", [] { return combinations_page(all_methods()); });
+  write_if_asked("combinations", combinations_page);
   return has_written && !line.extra.contains("reference") ? 0 : list_command(line, all_methods());
 }
 

@@ -15,7 +15,7 @@
 #include "core/logging.h"
 #include "core/tuning.h"
 #include "engine/coordinators.h"
-#include "engine/rules/method_notices.h"
+#include "engine/rules/notices.h"
 #include "engine/serve.h"
 #include "engine/tensor_server.h"
 

@@ -3,12 +3,11 @@ set(sources
   rules/check_aggregator.cpp rules/check_compression.cpp rules/check_pipeline.cpp rules/check_privacy.cpp
   rules/check_secure_sum.cpp rules/check_simulated.cpp rules/check_sync.cpp rules/check_topology.cpp
   rules/combinations.cpp rules/combinations_page.cpp rules/features.cpp rules/feature_pairs.cpp rules/feature_table.cpp
-  rules/data_parallel_rules.cpp rules/pruning_rules.cpp rules/small_models.cpp rules/split_rules.cpp
   rules/compression_notices.cpp rules/method_notices.cpp rules/privacy_notices.cpp rules/sum_notices.cpp
 
   configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
   adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp
-  tensor_file.cpp tensor_server.cpp pipeline_run.cpp resumed_tensors.cpp)
+  tensor_file.cpp tensor_server.cpp pipeline_run.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
   list(APPEND sources pipeline_fleet.cpp)

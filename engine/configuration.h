@@ -3,6 +3,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/layout.h"
 #include "core/options.h"
 #include "core/registry.h"
 #include "engine/rules/combinations.h"
@@ -20,5 +21,11 @@ std::shared_ptr<const OptionSchema> full_schema();
 // settles data.clients). `examples_a_client`: on average, 0 where there is no data; the same in all processes
 // of a run. A caller that has a model.file sets model.file_checksum afterwards. Throws ConfigError.
 void resolve(Options& options, RunsIn place = RunsIn::anywhere, double examples_a_client = 0);
+
+// The defaults of a run of pipelines. They include data.clients, so this comes before the data is read, too.
+void set_pipeline_defaults(Options& options);
+
+// Throws ConfigError if this model has nothing to prune.
+void check_prunable(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

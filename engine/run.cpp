@@ -8,12 +8,9 @@
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/rules/compression_notices.h"
-#include "engine/rules/method_notices.h"
-#include "engine/rules/privacy_notices.h"
-#include "engine/rules/pruning_rules.h"
-#include "engine/resumed_tensors.h"
+#include "engine/rules/notices.h"
 #include "engine/second_link.h"
+#include "engine/tensor_server.h"
 #include "server/phases/scaling.h"
 
 namespace gossamer {

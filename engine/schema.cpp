@@ -8,8 +8,7 @@
 #include "compression/compressor.h"
 #include "core/pruning_plan.h"
 #include "engine/configuration.h"
-#include "engine/rules/small_models.h"
-#include "engine/rules/split_rules.h"
+#include "pipeline/cut_codec.h"
 #include "pipeline/plan.h"
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
@@ -135,6 +134,106 @@ void add_place_options(OptionSchema& schema) {
                  .local()
                  .path(FileUse::other)
                  .in(Mode::common | Mode::peer));
+}
+
+MethodGroup quantization_descriptions() {
+  const std::string paper =
+      "Jacob et al.: Quantization and training of neural networks for efficient integer-arithmetic-only "
+      "inference, 2018";
+  return {"quantization_methods",
+          "quantization.method",
+          "none",
+          "how the run prepares `gossamer export --int8`",
+          {{"none", "the model's file has no ranges", "", {}},
+           {"calibrate", "the clients measure the ranges of the last model's activations", paper, {}},
+           {"aware",
+            "quantization-aware training: clients measure ranges after a warm-up, then train with weights "
+            "and activations rounded to 8 bits",
+            paper,
+            {}}},
+          true};
+}
+
+void add_quantization_options(OptionSchema& schema) {
+  add_methods(schema, quantization_descriptions());
+  schema.add(integer_option("quantization.warmup_rounds", 0,
+                            "quantization.method = aware: rounds before the calibration; 0: four fifths of "
+                            "run.rounds")
+                 .at_least(0)
+                 .newer());
+  schema.add(
+      integer_option("quantization.examples", 200, "the most examples on which a client measures ranges")
+          .at_least(1)
+          .newer());
+}
+
+void add_distillation_options(OptionSchema& schema) {
+  schema.add(text_option("distillation.teacher", "",
+                         "a model file from whose predictions clients learn besides their labels; each site "
+                         "needs a copy")
+                 .local()
+                 .path(FileUse::model));
+  schema.add(text_option("distillation.teacher_checksum", "",
+                         "set by the program: the checksum of the teacher, which processes and resumed runs "
+                         "compare in place of its path")
+                 .newer()
+                 .shared());
+  schema.add(real_option("distillation.temperature", 4, "divides the logits of teacher and student")
+                 .at_least(0.01)
+                 .at_most(1000)
+                 .newer());
+  schema.add(
+      real_option("distillation.weight", 0.9,
+                  "the teacher's share of the loss, and the labels have the rest; 1: labels are not used")
+          .above(0)
+          .at_most(1)
+          .newer());
+  schema.add(
+      text_option("distillation.public", "nothing",
+                  "teacher: the teacher was trained on public data only, which a private run needs; data: "
+                  "this run's examples are public, so the student's file has the teacher's guarantee")
+          .one_of({"nothing", "teacher", "data"})
+          .newer());
+}
+
+void add_split_options(OptionSchema& schema) {
+  schema.add(
+      text_option("split.cut", "",
+                  "split learning: devices train the layers up to this one, and the server, their edge, "
+                  "the others; with split.labels = device a second name may follow, the edge's last layer")
+          .newer()
+          .shared()
+          .in(Mode::split));
+  schema.add(text_option("split.labels", "edge",
+                         "edge: labels travel with the activations; device: they stay, with the last layers")
+                 .one_of({"edge", "device"})
+                 .newer()
+                 .in(Mode::federated));
+  schema.add(
+      flag_option("split.frozen", false,
+                  "the layers in front of the cut are not trained, so no gradients come back; always in "
+                  "a private run")
+          .newer()
+          .in(Mode::federated));
+  schema.add(text_option("split.compression", "none", "the compression of activations")
+                 .one_of(cut_methods())
+                 .newer()
+                 .in(Mode::federated));
+  schema.add(text_option("split.gradient_compression", "none", "the compression of their gradients")
+                 .one_of(cut_methods())
+                 .newer()
+                 .in(Mode::federated));
+  schema.add(real_option("split.density", 0.1, "the share of the values that top_k sends")
+                 .above(0)
+                 .at_most(1)
+                 .newer()
+                 .in(Mode::federated));
+  schema.add(real_option("split.exit_weight", 0,
+                         "above 0: devices also train an early exit at the cut, whose loss has this weight")
+                 .at_least(0)
+                 .at_most(1000)
+                 .newer()
+                 .in(Mode::federated));
 }
 
 }  // namespace

@@ -24,12 +24,6 @@ std::string own_secret(const Options& options) {
   return read_secret_key(std::filesystem::path(file) / (std::to_string(client) + ".key"));
 }
 
-std::string server_key(const Options& options) {
-  const std::string& given = options.text("security.server_key");
-  // A mistyped path must not pass for a key.
-  return is_key_itself(given) && !given.ends_with(".pub") ? given : read_public_key(given);
-}
-
 void need(const Options& options, const char* key, const char* beside, const std::string& what) {
   if (options.text(key).empty())
     throw ConfigError(std::string(beside) + " = " + options.text(beside) + ": " + key + " is missing, " +
@@ -43,7 +37,11 @@ bool has_key_folder(const Options& options) {
   return std::filesystem::is_directory(options.text("security.key_file"), error);
 }
 
-std::string public_key_of_server(const Options& options) { return server_key(options); }
+std::string public_key_of_server(const Options& options) {
+  const std::string& given = options.text("security.server_key");
+  // A mistyped path must not pass for a key.
+  return is_key_itself(given) && !given.ends_with(".pub") ? given : read_public_key(given);
+}
 
 std::optional<ZmqServerKeys> server_keys(const Options& options) {
   for (const char* key : {"security.clients", "security.server_key"}) {
@@ -62,7 +60,7 @@ std::optional<ZmqClientKeys> client_keys(const Options& options) {
     return std::nullopt;
   need(options, "security.key_file", "security.server_key", "the file with this client's secret key");
   need(options, "security.server_key", "security.key_file", "the server's public key");
-  return ZmqClientKeys{own_secret(options), server_key(options)};
+  return ZmqClientKeys{own_secret(options), public_key_of_server(options)};
 }
 
 std::optional<ZmqServerKeys> peer_keys(const Options& options) {
@@ -73,7 +71,7 @@ std::optional<ZmqClientKeys> keys_between_servers(const Options& options) {
   if (options.text("security.key_file").empty()) return std::nullopt;
   const std::string secret = own_secret(options);
   const bool same = options.text("security.server_key").empty();
-  return ZmqClientKeys{secret, same ? curve_pair_of(secret).public_key : server_key(options)};
+  return ZmqClientKeys{secret, same ? curve_pair_of(secret).public_key : public_key_of_server(options)};
 }
 
 }  // namespace gossamer

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "core/run_folder.h"
 #include "engine/rules/combinations.h"
 #include "engine/run_setup.h"
 
@@ -11,5 +12,9 @@ namespace gossamer {
 // model.safetensors. Set `setup.evaluate` before, if the host can evaluate. Throws ConfigError and FileError.
 // `place`: RunsIn::simulation if a foreign loop trains all clients in this process.
 void set_up_tensor_server(RunSetup& setup, RunsIn place = RunsIn::zmq);
+
+// Checkpoints and journals hold a loop's model as one vector, in which other names or roles would exchange
+// the tensors' values. Notes the layout in the folder, or throws ConfigError if a resumed run had another.
+void settle_tensors(const Options& options, const RunFolder& folder, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -7,8 +7,7 @@
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
 #include "compression/model_codec.h"
-#include "engine/rules/compression_notices.h"
-#include "engine/rules/method_notices.h"
+#include "engine/rules/notices.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

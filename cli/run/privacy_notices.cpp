@@ -6,7 +6,7 @@
 #include "client/trainers/clipped_gradients.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/rules/privacy_notices.h"
+#include "engine/rules/notices.h"
 #include "privacy/noise/noise.h"
 #include "privacy/privacy_plan.h"
 

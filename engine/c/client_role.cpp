@@ -17,7 +17,7 @@
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
 #include "engine/limits.h"
-#include "engine/rules/privacy_notices.h"
+#include "engine/rules/notices.h"
 #include "engine/security.h"
 #include "engine/server_connection.h"
 #include "engine/site_privacy.h"

@@ -13,7 +13,7 @@
 #include "engine/c/tensors.h"
 #include "engine/configuration.h"
 #include "engine/limits.h"
-#include "engine/rules/compression_notices.h"
+#include "engine/rules/notices.h"
 #include "engine/security.h"
 #include "peers/data_parallel/loop_replica.h"
 #include "peers/data_parallel/peer_thread.h"

@@ -9,7 +9,6 @@
 #include "core/text.h"
 #include "engine/c/called_stages.h"
 #include "engine/c/calls.h"
-#include "engine/rules/check_pipeline.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
 #include "engine/tensor_file.h"

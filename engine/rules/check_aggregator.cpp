@@ -30,14 +30,6 @@ std::vector<AggregatorPlace> places_of(const Options& options, const TreePlan* t
   return places;
 }
 
-std::string modes_for_whole_rounds() {
-  std::vector<std::string> modes = sync_policies().names();
-  std::erase_if(modes, [](const std::string& mode) {
-    return sync_policies().make_default(mode)->applies_single_updates();
-  });
-  return enumerated(modes);
-}
-
 std::string aggregators_of_any_round() {
   std::vector<std::string> names = aggregators().names();
   std::erase_if(names, [](const std::string& name) {
@@ -54,7 +46,7 @@ void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, c
     refuse(
         place.mode_key + " = " + mode + ": " + chosen +
         " compares the updates of a round with each other, and here each changes the model by itself; use " +
-        place.mode_key + " = " + modes_for_whole_rounds() +
+        place.mode_key + " = " + enumerated(modes_for_whole_rounds()) +
         ", or server.aggregator = " + enumerated(aggregators_with(&AggregatorTraits::linear)));
   const std::int64_t updates =
       mode == "buffered" ? place.options.integer("sync.buffer") : cohort_size(place.options);

@@ -1,8 +1,16 @@
+// The rules of whatever makes updates or models smaller.
+#include <algorithm>
+
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
-#include "engine/rules/compression_notices.h"
+#include "compression/pruning/prunable.h"
+#include "core/pruning_plan.h"
+#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/rules/notices.h"
 #include "server/edge_aggregator.h"
+#include "server/phases/registry.h"
+#include "server/pruning/mask_choice.h"
 
 namespace gossamer {
 namespace {
@@ -71,6 +79,40 @@ void check_compression(Options& options, const Topology& topology) {
         options.text("compression.up") +
         " leaves out of the first belongs into the second; use sync.late = cancel, or a method without "
         "memory: compression.error_feedback = off");
+}
+
+void check_pruning(Options& options) {
+  const PruningPlan plan = pruning_plan(options);
+  refuse_if(plan.prunes() && plan.start_round > plan.end_round, options, "pruning.start_round",
+            "expected at most " + with_value(options, "pruning.end_round"));
+  const bool is_own_model = !options.text("model.file").empty() ||
+                            !options.text("model.file_checksum").empty() ||
+                            options.flag("server.tensors_only");
+  refuse_if(plan.method == PruningMethod::filters && is_own_model, options, "pruning.method",
+            "needs to know the layer that reads each filter, so a built-in model.name; for a model of your "
+            "own use pruning.method = magnitude");
+  refuse_if(plan.method == PruningMethod::structured_updates && keeps_state(options), options,
+            "compression.up",
+            "keeps a residual or momentum, but pruning.method = structured_updates gives each client a mask "
+            "of its own in each round; use int8 or qsgd, without compression.error_feedback");
+  settle_pruning(options);
+}
+
+void check_prunable(const Options& options, const ParameterLayout& layout) {
+  const PruningPlan plan = pruning_plan(options);
+  if (plan.method == PruningMethod::structured_updates) static_cast<void>(prunable_weights(options, layout));
+  if (plan.prunes()) static_cast<void>(make_mask_choice(options, layout));
+}
+
+void check_quantization(Options& options) {
+  const std::string method = options.text("quantization.method");
+  if (method == "none") return;
+  check_round_phase(options, "quantization.method = " + method,
+                    "let gossamer export --int8 measure the ranges");
+  const char* const warmup = "quantization.warmup_rounds";
+  const std::int64_t rounds = options.integer("run.rounds");
+  if (method == "aware" && options.integer(warmup) == 0)
+    options.set(warmup, std::to_string(std::max<std::int64_t>(rounds - (rounds + 4) / 5, 1)));
 }
 
 }  // namespace gossamer

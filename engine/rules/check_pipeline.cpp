@@ -1,7 +1,9 @@
-#include "engine/rules/check_pipeline.h"
-
+// The rules of models that are cut into parts: pipelines and split learning.
 #include "compression/compressor.h"
 #include "core/kept_momentum.h"
+#include "core/not_covered.h"
+#include "core/split_learning.h"
+#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"
 #include "server/sync/sync_policy.h"
@@ -52,6 +54,26 @@ void check_pipeline(const Options& options) {
   refuse_if(keeps_state(options) && !sync_policies().make(options)->lockstep(), options, "compression.up",
             "keeps a residual, which with " + chosen +
                 " needs sync.mode = bsp; use a method without one, such as fp16 or qsgd");
+}
+
+void settle_split(Options& options) {
+  if (!is_split_learning(options)) return;
+  refuse_if(options.text("client.class_weights") == "balanced", options, "client.class_weights",
+            "with split.cut all devices have the same weights; list them");
+  // A journal would lack the edge's half of a round, and a device has no use for the whole model.
+  options.set("server.journal", "false");
+  options.set("model.send", "none");
+  if (options.text("privacy.mechanism") == "none") return;
+  // A run's config.ini without privacy has split.frozen = false, which is no wish.
+  options.set("split.frozen", "true");
+  // Each epoch releases the noisy activations of each example once, as a step of DP-SGD with all examples
+  // would.
+  for (const char* key : {"privacy.sampling_rate", "privacy.lot_size"}) {
+    if (options.real(key) == 0) options.set(key, "1");
+    options.preset(key, "1", "private split learning");
+  }
+  set_not_covered(options, "split", false);  // neighbours have the same number of examples
+  set_not_covered(options, "labels");
 }
 
 }  // namespace gossamer

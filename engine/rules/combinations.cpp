@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "comms/topologies/topology.h"
+#include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {
@@ -49,9 +50,24 @@ std::string enumerated(const std::vector<std::string>& names, const std::string&
   return text;
 }
 
+std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait) {
+  Names names = aggregators().names();
+  std::erase_if(
+      names, [&](const std::string& name) { return !(aggregators().make_default(name)->traits().*trait); });
+  return names;
+}
+
+std::vector<std::string> modes_for_whole_rounds() {
+  Names modes = sync_policies().names();
+  std::erase_if(modes, [](const std::string& mode) {
+    return sync_policies().make_default(mode)->applies_single_updates();
+  });
+  return modes;
+}
+
 std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
-                                                  const std::string& algorithm, const AlgorithmTraits& traits,
-                                                  RunsIn place) {
+                                                  const std::string& algorithm, RunsIn place) {
+  const AlgorithmTraits& traits = rules_of_algorithm(algorithm).traits;
   const TopologyKind kind = kind_of_topology(topology);
   if (kind == TopologyKind::library_all_reduce && (place == RunsIn::simulation || place == RunsIn::zmq))
     return "topology.name = " + topology +

@@ -4,9 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "client/trainers/algorithm_traits.h"
-#include "core/registry.h"
-
 namespace gossamer {
 
 // Where a run happens.
@@ -17,15 +14,11 @@ enum class RunsIn { anywhere, simulation, mpi, zmq };
 std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
                                                   const std::string& algorithm,
                                                   RunsIn place = RunsIn::anywhere);
-// The same of an algorithm with these traits.
-std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
-                                                  const std::string& algorithm, const AlgorithmTraits& traits,
-                                                  RunsIn place = RunsIn::anywhere);
 
 // "a, b or c".
 std::string enumerated(const std::vector<std::string>& names, const std::string& last = "or");
 
-// docs/combinations.md: what the methods state, for all of these registries.
-std::string combinations_page(const std::vector<MethodGroup>& groups);
+// docs/combinations.md: the table of features, and what the methods state.
+std::string combinations_page();
 
 }  // namespace gossamer

@@ -13,15 +13,6 @@ namespace {
 
 using MethodNames = std::vector<std::string>;
 
-MethodNames names_of(const std::vector<MethodGroup>& groups, const std::string& chooser) {
-  MethodNames names;
-  for (const MethodGroup& group : groups) {
-    if (group.chooser != chooser) continue;
-    for (const MethodInfo& method : group.methods) names.push_back(method.name);
-  }
-  return names;
-}
-
 // "`a`, `b`"; "-" where there is none.
 std::string cell_of(const MethodNames& names) {
   std::string cell;
@@ -29,22 +20,19 @@ std::string cell_of(const MethodNames& names) {
   return cell.empty() ? "-" : cell;
 }
 
-std::string table_of_aggregators(const std::vector<MethodGroup>& groups) {
-  MethodNames together = names_of(groups, "sync.mode"), servers = names_of(groups, "topology.name");
-  std::erase_if(together, [](const std::string& mode) {
-    return sync_policies().make_default(mode)->applies_single_updates();
-  });
+std::string table_of_aggregators() {
+  MethodNames servers = topologies().names();
   std::erase_if(servers, [](const std::string& topology) {
     return kind_of_topology(topology) != TopologyKind::server;
   });
   std::string table =
       "| `server.aggregator` | `sync.mode` | `topology.name` | `server.shards` above 1 | "
       "`privacy.placement = central` |\n|---|---|---|---|---|\n";
-  for (const std::string& name : names_of(groups, "server.aggregator")) {
+  for (const std::string& name : aggregators().names()) {
     const AggregatorTraits traits = aggregators().make_default(name)->traits();
-    table += "| `" + name + "` | " + (traits.whole_rounds ? cell_of(together) : "all") + " | " +
-             (traits.linear ? "all" : cell_of(servers)) + " | " + (traits.elementwise ? "yes" : "no") +
-             " | " + (traits.linear ? "yes" : "no") + " |\n";
+    table += "| `" + name + "` | " + (traits.whole_rounds ? cell_of(modes_for_whole_rounds()) : "all") +
+             " | " + (traits.linear ? "all" : cell_of(servers)) + " | " +
+             (traits.elementwise ? "yes" : "no") + " | " + (traits.linear ? "yes" : "no") + " |\n";
   }
   return table;
 }
@@ -98,22 +86,9 @@ std::string table_of_requirements() {
 
 }  // namespace
 
-std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait) {
-  MethodNames names = aggregators().names();
-  std::erase_if(
-      names, [&](const std::string& name) { return !(aggregators().make_default(name)->traits().*trait); });
-  return names;
-}
-
-std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
-                                                  const std::string& algorithm, RunsIn place) {
-  return refusal_of_combination(topology, mode, algorithm, rules_of_algorithm(algorithm).traits, place);
-}
-
-std::string combinations_page(const std::vector<MethodGroup>& groups) {
-  const MethodNames topologies = names_of(groups, "topology.name");
-  const MethodNames modes = names_of(groups, "sync.mode");
-  const MethodNames algorithms = names_of(groups, "algorithm.name");
+std::string combinations_page() {
+  const auto schema = full_schema();
+  const MethodNames& topologies = schema->find("topology.name")->choices;
   std::string page =
       "# Combinations\n\nThe program refuses whatever does not go together at the start, in one line that "
       "names "
@@ -130,10 +105,10 @@ std::string combinations_page(const std::vector<MethodGroup>& groups) {
   page += "\n|---|";
   for (std::size_t i = 0; i < topologies.size(); ++i) page += "---|";
   page += '\n';
-  for (const std::string& algorithm : algorithms) {
+  for (const std::string& algorithm : schema->find("algorithm.name")->choices) {
     page += "| `" + algorithm + "` |";
     for (const std::string& topology : topologies) {
-      MethodNames working = modes;
+      MethodNames working = sync_policies().names();
       std::erase_if(working, [&](const std::string& mode) {
         return refusal_of_combination(topology, mode, algorithm).has_value();
       });
@@ -141,7 +116,7 @@ std::string combinations_page(const std::vector<MethodGroup>& groups) {
     }
     page += '\n';
   }
-  return page + "\n## Aggregators\n\n" + table_of_aggregators(groups) +
+  return page + "\n## Aggregators\n\n" + table_of_aggregators() +
          "\n## Requirements\n\nA method's own settings follow the setting that chooses it. The program names "
          "further "
          "requirements if they are not met, such as the size of a cohort.\n\n" +

@@ -1,11 +1,12 @@
-#include "engine/rules/compression_notices.h"
-
 #include <algorithm>
 #include <string>
 
 #include "client/descriptions.h"
 #include "compression/tensor_ways.h"
 #include "core/logging.h"
+#include "core/pruning_plan.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/notices.h"
 
 namespace gossamer {
 namespace {
@@ -54,6 +55,20 @@ void announce_uncompressed(const Options& options, const ParameterLayout& layout
               ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
               "compression.min_size = " +
               options.raw("compression.min_size"));
+}
+
+void announce_pruning(const Options& options) {
+  if (pruning_plan(options).end_round > options.integer("run.rounds"))
+    log_warning(with_value(options, "pruning.end_round") + ": " + with_value(options, "run.rounds") +
+                " ends before " + with_value(options, "pruning.sparsity") + " is reached");
+}
+
+void announce_unpruned(const Options& options, const RunSummary& summary) {
+  const Round end = pruning_plan(options).end_round;
+  if (summary.rounds >= end || end > options.integer("run.rounds")) return;
+  log_warning("the run has ended after round " + std::to_string(summary.rounds) + ", before " +
+              with_value(options, "pruning.end_round") + "; its model has not reached " +
+              with_value(options, "pruning.sparsity"));
 }
 
 }  // namespace gossamer

@@ -27,12 +27,20 @@ inline void refuse_if(bool unfit, const Options& options, const std::string& key
 
 // The aggregators that state this of themselves.
 std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait);
+// The sync modes in which updates do not change the model singly.
+std::vector<std::string> modes_for_whole_rounds();
 
 // The key that makes clients keep a state from round to round, with its value.
 std::string key_of_client_state(const Options& options);
 
 // The settings of data-parallel peers but their addresses, in place of resolve().
 void settle_data_parallel(Options& options);
+
+// Sets the keys that split learning implies, before any preset.
+void settle_split(Options& options);
+// Sets pipeline.stages by pipeline.cuts.
+void settle_stages(Options& options);
+void check_pipeline(const Options& options);
 
 void check_tree(const Options& options, const TreePlan& plan);
 void check_peers(Options& options, const Topology& topology);
@@ -51,6 +59,10 @@ bool set_adaptive_rate(Options& options, std::int64_t steps_a_round);
 void check_aggregator(Options& options, const TreePlan* tree);
 
 void check_compression(Options& options, const Topology& topology);
+// Settles the schedule of pruning.method. To be called after check_sync() and check_compression().
+void check_pruning(Options& options);
+// May set quantization.warmup_rounds.
+void check_quantization(Options& options);
 
 void check_privacy(Options& options, const TreePlan* tree, double examples_a_client);
 

@@ -1,5 +1,3 @@
-#include "engine/rules/method_notices.h"
-
 #include <algorithm>
 #include <cmath>
 #include <optional>
@@ -13,10 +11,8 @@
 #include "core/logging.h"
 #include "core/metrics/measures.h"
 #include "core/text.h"
-#include "engine/rules/combinations.h"
-#include "engine/rules/compression_notices.h"
-#include "engine/rules/pruning_rules.h"
-#include "engine/rules/sum_notices.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/notices.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {
@@ -55,10 +51,6 @@ std::optional<std::string> too_sparse_by(const Options& options) {
   return std::nullopt;
 }
 
-std::string key_and_value(const Options& options, const std::string& key) {
-  return key + " = " + options.raw(key);
-}
-
 // Some aggregators are told how many updates of a round may be bad, and all need others to compare them with.
 void announce_aggregator(const Options& options) {
   const std::string& name = options.text("server.aggregator");
@@ -68,7 +60,7 @@ void announce_aggregator(const Options& options) {
     log_warning("server.aggregator = " + name + ": withstands no bad client in rounds of " +
                 std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
   if (const auto key = too_sparse_by(options))
-    log_warning("server.aggregator = " + name + ": with " + key_and_value(options, *key) +
+    log_warning("server.aggregator = " + name + ": with " + with_value(options, *key) +
                 " most floats of an update are 0, and the others are cut off as extremes, which may stop "
                 "all learning; use server.aggregator = centered_clipping, or " +
                 *key + " = none");
@@ -101,7 +93,7 @@ void announce_cosine(const Options& options) {
   const std::int64_t last =
       options.integer("client.warmup_rounds") + options.integer("client.lr_schedule.cosine.rounds");
   if (last >= options.integer("run.rounds")) return;
-  log_warning(key_and_value(options, "client.lr_schedule.cosine.rounds") +
+  log_warning(with_value(options, "client.lr_schedule.cosine.rounds") +
               ": the learning rate is 0 after round " + std::to_string(last) + " of " +
               options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
 }
@@ -113,7 +105,7 @@ void announce_cohort(const Options& options) {
       options.changed("cohort.size") || options.text("sync.mode") != "bsp" ||
       options.text("topology.name") != "parameter_server")
     return;
-  log_warning(key_and_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
+  log_warning(with_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
               std::to_string(clients) + " clients; cohort.fraction = 1 takes all of them");
 }
 
@@ -176,8 +168,8 @@ void announce_choices(const Options& options) {
     log_warning("run.target_accuracy = " + options.raw("run.target_accuracy") +
                 ": not used, since it is not computed with server.evaluate = never");
   if (options.integer("quantization.warmup_rounds") > options.integer("run.rounds"))
-    log_warning(key_and_value(options, "quantization.warmup_rounds") + ": " +
-                key_and_value(options, "run.rounds") + " ends before the ranges for 8 bits are measured");
+    log_warning(with_value(options, "quantization.warmup_rounds") + ": " + with_value(options, "run.rounds") +
+                " ends before the ranges for 8 bits are measured");
   announce_reset_optimizers(options);
   announce_cohort(options);
   announce_aggregator(options);
@@ -212,7 +204,7 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
   }
   constexpr std::size_t kMostKeys = 3;
   keys.resize(std::min(keys.size(), kMostKeys));
-  for (std::string& key : keys) key = key_and_value(options, key);
+  for (std::string& key : keys) key = with_value(options, key);
   log_warning(finding + "; the likely cause is " + enumerated(keys));
 }
 

@@ -1,11 +1,10 @@
-#include "engine/rules/privacy_notices.h"
-
 #include <unistd.h>
 #include <algorithm>
 #include <cmath>
 
 #include "core/logging.h"
 #include "core/text.h"
+#include "engine/rules/notices.h"
 #include "privacy/noise_shares.h"
 #include "privacy/privacy_plan.h"
 #include "server/keeper/privacy_limits.h"

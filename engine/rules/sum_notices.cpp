@@ -1,5 +1,3 @@
-#include "engine/rules/sum_notices.h"
-
 #include <cmath>
 #include <string>
 
@@ -7,6 +5,7 @@
 #include "comms/topologies/topology.h"
 #include "core/cohort_size.h"
 #include "core/logging.h"
+#include "engine/rules/notices.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/edge_aggregator.h"
 

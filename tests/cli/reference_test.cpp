@@ -20,7 +20,7 @@ TEST(Reference, TablesOfKeysAndMethodsAreUpToDate) {
 }
 
 TEST(Reference, CombinationsAreUpToDate) {
-  EXPECT_EQ(read_text(source_folder() / "docs/combinations.md"), combinations_page(all_methods()))
+  EXPECT_EQ(read_text(source_folder() / "docs/combinations.md"), combinations_page())
       << "write them anew with: gossamer list --combinations docs/combinations.md";
 }
 

@@ -27,7 +27,7 @@ std::vector<Pair> pairs(bool others) {
     for (const std::string& topology : topologies().names()) {
       bool first = true;
       for (const std::string& mode : sync_policies().names()) {
-        if (refusal_of_combination(topology, mode, "fedavg", AlgorithmTraits{}, place)) continue;
+        if (refusal_of_combination(topology, mode, "fedavg", place)) continue;
         std::vector<std::string> methods{""};
         if (topology == "gossip") methods = {mode == "bsp" ? "d_psgd" : "go_sgd", "pairwise"};
         for (const std::string& method : methods) {

@@ -49,6 +49,14 @@ set_tests_properties(oracles.pytorch_current oracles.arrays_current oracles.pret
   PROPERTIES LABELS "integration;slow" TIMEOUT 3600 FIXTURES_REQUIRED current_python)
 set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)
 
+if(TARGET gossamer_c)
+  set(pairs /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/pairs.py $<TARGET_FILE:gossamer>)
+  add_test(NAME oracles.pairs COMMAND ${pairs} --every 5)
+  add_test(NAME oracles.pairs_long COMMAND ${pairs})
+  set_tests_properties(oracles.pairs PROPERTIES LABELS "integration;zmq" TIMEOUT 900 PROCESSORS 2)
+  set_tests_properties(oracles.pairs_long PROPERTIES LABELS "integration;zmq;slow" TIMEOUT 1800 PROCESSORS 2)
+endif()
+
 # The Python package with other people's frameworks. Debian has only PyTorch.
 if(TARGET gossamer_c)
   set(frameworks ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/oracle.py)

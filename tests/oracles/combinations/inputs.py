@@ -1,9 +1,14 @@
 """Small files for every data set, each in the folder in which the program looks under $GOSSAMER_DATA."""
+import contextlib
 import json
+import os
 import random
+import shutil
+import signal
 import struct
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 FEATURES = 8
@@ -81,3 +86,16 @@ def write_inputs(folder):
     write(folder / "batteries.csv", "speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
     subprocess.run([sys.executable, Path(__file__).with_name("modules.py"), folder, str(FEATURES), str(CLASSES)],
                    check=True)
+
+
+@contextlib.contextmanager
+def scratch_with_inputs(keep):
+    """Yields the folder `keep`, or else a temporary one, with the inputs below it."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # removes the scratch folder
+    # In memory if possible: checkpoints wait for the disk.
+    in_memory = os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 1 << 30
+    with tempfile.TemporaryDirectory(prefix="gossamer-", dir="/dev/shm" if in_memory else None) as scratch:
+        folder = keep or Path(scratch)
+        write_inputs(folder / "inputs")
+        os.environ["GOSSAMER_DATA"] = str(folder / "inputs")
+        yield folder

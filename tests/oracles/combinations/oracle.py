@@ -12,15 +12,13 @@ import multiprocessing
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
-import tempfile
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from drawing import SMALL, Draw, Mended, Pipelined, Schema, as_words, mended_cases
-from inputs import write_inputs
+from inputs import scratch_with_inputs
 from processes import LIMIT_S, Finding, Process, load, settle_environment
 from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
 
@@ -370,15 +368,9 @@ def main():
     global CONTEXT
     arguments = parse_arguments()
     settle_environment(arguments.program)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # removes the scratch folder
     schema = read_schema(arguments)
     counts, ran = collections.Counter(), set()
-    # In memory if possible: checkpoints wait for the disk.
-    in_memory = os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 1 << 30
-    with tempfile.TemporaryDirectory(prefix="gossamer-", dir="/dev/shm" if in_memory else None) as scratch:
-        folder = arguments.keep or Path(scratch)
-        write_inputs(folder / "inputs")
-        os.environ["GOSSAMER_DATA"] = str(folder / "inputs")
+    with scratch_with_inputs(arguments.keep) as folder:
         CONTEXT = arguments, load(arguments.program), schema, folder
         with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
             for verdict in pool.imap_unordered(try_seed, arguments.seeds):

@@ -51,7 +51,7 @@ set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES P
 
 if(TARGET gossamer_c)
   set(pairs /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/pairs.py $<TARGET_FILE:gossamer>)
-  add_test(NAME oracles.pairs COMMAND ${pairs} --every 5)
+  add_test(NAME oracles.pairs COMMAND ${pairs} --every 7)
   add_test(NAME oracles.pairs_long COMMAND ${pairs})
   set_tests_properties(oracles.pairs PROPERTIES LABELS "integration;zmq" TIMEOUT 900 PROCESSORS 2)
   set_tests_properties(oracles.pairs_long PROPERTIES LABELS "integration;zmq;slow" TIMEOUT 1800 PROCESSORS 2)

@@ -43,6 +43,11 @@ class Schema:
         """`known`: the keys of an older program, if `listed` is a newer one's."""
         self.keys = {spec["key"]: spec for spec in listed["keys"] if known is None or spec["key"] in known}
         self.choosers = [registry["chooser"] for registry in listed["registries"] if registry["chooser"] in self.keys]
+        self.features = {feature["name"]: feature for feature in listed.get("features", [])}
+
+    def accepted(self, feature, key):
+        """Returns the values of a setting that the table allows with a feature."""
+        return next(rule["accepted"] for rule in self.features[feature]["requirements"] if rule["key"] == key)
 
     def applies(self, key, keys):
         spec = self.keys.get(key)

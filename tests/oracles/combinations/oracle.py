@@ -28,7 +28,6 @@ ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
 OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
 SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all")
-SURVIVING_SUMS = ("ring", "all_to_all")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
@@ -241,7 +240,7 @@ class Trial:
             self.resumed(way, summary)
         self.words, self.prefix = words, ""
 
-    def with_surviving_sums(self, expected):
+    def with_elastic_peers(self, expected):
         """Without a loss topology.min_peers changes nothing, but that gradients never travel as factors."""
         is_same = not (goes_by_the_clock(self.plan) or has_virtual_absences(self.plan)
                        or self.plan.keys.get("algorithm.sync_sgd.factors", "never") != "never")
@@ -272,8 +271,8 @@ class Trial:
             self.variant(Fleet, "data.own", "true")
         if ways and self.plan.keys["topology.name"] in SUMS:
             self.variant(Cluster, "topology.name", "mpi_allreduce")
-        if ways and self.plan.keys["topology.name"] in SURVIVING_SUMS:
-            self.with_surviving_sums(expected)
+        if ways and self.plan.keys["topology.name"] in self.draw.schema.accepted("elastic_peers", "topology.name"):
+            self.with_elastic_peers(expected)
 
 
 def with_key(words, key, value):

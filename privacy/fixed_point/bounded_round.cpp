@@ -1,5 +1,6 @@
 // A round without distributed noise. Each tensor has a bound on its weighted values, which follows the run.
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
 #include <stdexcept>
@@ -10,7 +11,7 @@
 #include "core/rng.h"
 #include "privacy/fixed_point/bounded_encoding.h"
 #include "privacy/fixed_point/random_rotation.h"
-#include "privacy/fixed_point/round_encodings.h"
+#include "privacy/fixed_point/round_encoding.h"
 #include "privacy/fixed_point/scaled_part.h"
 #include "privacy/fixed_point/total_encoding.h"
 #include "privacy/fixed_point/travelling_floats.h"
@@ -99,7 +100,8 @@ class BoundedRound final : public RoundEncoding {
 
   std::vector<std::byte> settings(const SumBounds& bounds) const override {
     std::vector<std::byte> bytes = bytes_of_bounds(bounds);
-    secure_sum::put(bytes, bytes_of_settings({bits_, seed_, uniform_ ? 1U : 0U, rotates_ ? 1U : 0U}, {}));
+    secure_sum::put(bytes,
+                    std::array<std::uint64_t, 4>{bits_, seed_, uniform_ ? 1U : 0U, rotates_ ? 1U : 0U});
     return bytes;
   }
 

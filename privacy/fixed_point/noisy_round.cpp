@@ -1,13 +1,13 @@
 // A round with privacy.placement = distributed. Only parameters leave a client, and no totals.
 #include <algorithm>
-#include <array>
+#include <bit>
 #include <cmath>
 #include <stdexcept>
 #include <string>
 
 #include "core/error.h"
 #include "privacy/fixed_point/noisy_encoding.h"
-#include "privacy/fixed_point/round_encodings.h"
+#include "privacy/fixed_point/round_encoding.h"
 #include "privacy/fixed_point/travelling_floats.h"
 #include "privacy/noise_shares.h"
 #include "privacy/privacy_plan.h"
@@ -83,9 +83,13 @@ class NoisyRound final : public RoundEncoding {
   }
 
   std::vector<std::byte> settings(const SumBounds&) const override {
-    return bytes_of_settings({bits_, seed_, shares_.most_clients, shares_.least_survivors, shares_.honest,
-                              plan_.insecure_seed ? 1U : 0U},
-                             std::array{plan_.clip_norm, plan_.noise_multiplier});
+    std::vector<std::byte> bytes;
+    secure_sum::put(bytes, std::uint64_t{bits_}, seed_, std::uint64_t{shares_.most_clients},
+                    std::uint64_t{shares_.least_survivors}, std::uint64_t{shares_.honest},
+                    std::uint64_t{plan_.insecure_seed.has_value()},
+                    std::bit_cast<std::uint64_t>(plan_.clip_norm),
+                    std::bit_cast<std::uint64_t>(plan_.noise_multiplier));
+    return bytes;
   }
 
   std::uint32_t tolerated_losses(const SumRound& sum) const override {

@@ -1,6 +1,6 @@
 #include <cstring>
 
-#include "privacy/fixed_point/round_encodings.h"
+#include "privacy/fixed_point/round_encoding.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

@@ -105,5 +105,8 @@ class RoundEncoding {
 // Requires secure aggregation. `layout` is the model's, or SummedForm::layout() with compression. Throws
 // ConfigError if the bits are too few for the run's largest cohort or for its noise.
 std::unique_ptr<RoundEncoding> make_round_encoding(const Options& options, const ParameterLayout& layout);
+// Its two kinds.
+std::unique_ptr<RoundEncoding> make_bounded_round(const Options& options, const ParameterLayout& layout);
+std::unique_ptr<RoundEncoding> make_noisy_round(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -10,8 +10,6 @@
 namespace gossamer::secure_sum {
 namespace {
 
-constexpr std::size_t kKeyDigits = 2 * sizeof(PublicKey);
-
 std::optional<Fault> add_roster_line(Roster& roster, std::string_view line) {
   ClientId client = 0;
   const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), client);
@@ -50,11 +48,7 @@ Result<Roster> Roster::parse(std::string_view text) {
 
 std::string Roster::text() const {
   std::string lines;
-  for (const auto& [client, key] : keys_) {
-    std::array<char, kKeyDigits + 1> digits{};
-    lines += std::to_string(client) + ' ' +
-             sodium_bin2hex(digits.data(), digits.size(), key.data(), key.size()) + '\n';
-  }
+  for (const auto& [client, key] : keys_) lines += std::to_string(client) + ' ' + hex_of(key) + '\n';
   return lines;
 }
 

@@ -1,5 +1,3 @@
-#include "server/phases/calibration.h"
-
 #include <algorithm>
 #include <cstring>
 #include <optional>
@@ -10,6 +8,7 @@
 #include "core/error.h"
 #include "core/tensors/value_range.h"
 #include "server/phases/evaluation.h"
+#include "server/phases/registry.h"
 #include "server/server.h"
 
 namespace gossamer {

@@ -1,5 +1,3 @@
-#include "server/phases/line_search.h"
-
 #include <algorithm>
 #include <cmath>
 #include <cstring>
@@ -11,6 +9,7 @@
 #include "core/text.h"
 #include "server/optimizers/search_directions.h"
 #include "server/optimizers/step_search.h"
+#include "server/phases/registry.h"
 #include "server/server.h"
 
 namespace gossamer {

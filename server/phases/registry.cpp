@@ -11,9 +11,7 @@
 #include "core/text.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/answer_bundle.h"
-#include "server/phases/calibration.h"
 #include "server/phases/evaluation.h"
-#include "server/phases/line_search.h"
 #include "server/phases/scaling.h"
 
 namespace gossamer {

@@ -31,4 +31,16 @@ constexpr bool precedes_training(std::int64_t task) noexcept { return task == Wo
 // `otherwise`, if not empty, is a further remedy.
 void check_round_phase(const Options& options, const std::string& setting, const std::string& otherwise = {});
 
+// The server's half of lbfgs and conjugate_gradient, a settle phase. The round's updates are negative
+// gradients. It makes a direction of their mean, and asks the same clients for loss and gradient at trial
+// points along it (WorkTerms::kTrial); an answer without floats means that these are not finite. It ends the
+// run as "converged", "converged_on_fewer_clients" or "stalled". Requires has_line_search().
+std::unique_ptr<RoundPhase> make_line_search_phase(const Options& options, const ParameterLayout& layout);
+
+// Whether quantization.method asks for ranges.
+bool has_calibration(const Options& options);
+// Asks all clients for the extremes of the new model's values on their examples (WorkTerms::kCalibrate), and
+// writes the pooled ranges into the model's companions (core/tensors/value_range.h).
+std::unique_ptr<RoundPhase> make_calibration_phase(const Options& options, const ParameterLayout& layout);
+
 }  // namespace gossamer

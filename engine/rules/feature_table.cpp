@@ -377,7 +377,7 @@ void add_compression_features(FeatureList& t) {
   const std::string whole = "compression.down = fp16, bf16 or int8 with compression.down_form = model";
   const Condition differences{"compression.down", sends_differences};
   const std::string sends = "{} sends differences between models, and ";
-  t.feature("compression", !is("compression.up", "none"), {{"compression.up", "top_k"}});
+  t.feature("compression", !is("compression.up", "none"), {{"compression.up", "int8"}});
 
   t.feature("automatic_compression", is("compression.up", "auto"));
   t.require("topology.name", "parameter_server", "{} needs one server that times rounds and chooses");
@@ -458,7 +458,7 @@ void add_training_features(FeatureList& t) {
   t.feature("no_teacher", !is_set(teacher) && !is_set("distillation.teacher_checksum"));
   t.require_default("distillation.", "has no effect unless you give distillation.teacher");
 
-  t.feature("distillation", is_set(teacher), {{teacher, "teacher.pt"}});
+  t.feature("distillation", is_set(teacher), {{teacher, "teacher.pt"}, {"distillation.public", "teacher"}});
   t.require("model.loss", "cross_entropy binary_cross_entropy", "gives no probabilities, which {} compares");
   t.require("run.device", "cpu", "{} takes part in steps on the CPU only");
 

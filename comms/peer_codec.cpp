@@ -104,6 +104,11 @@ Result<PeerShare> decode_share(const Frame& frame) {
   return share;
 }
 
+bool fits_roster(const std::string& address) {
+  return address.size() <= kMaxAddressBytes &&
+         std::ranges::all_of(address, [](char c) { return c > ' ' && c < 0x7F; });
+}
+
 Frame encode_roster(std::uint64_t run_id, ClientId client, std::span<const std::string> addresses) {
   std::size_t size = sizeof(std::uint32_t);
   for (const std::string& address : addresses) {
@@ -137,11 +142,8 @@ Result<std::vector<std::string>> decode_roster(const Frame& frame) {
   for (std::uint32_t i = 0; i < count; ++i) {
     std::uint16_t length = 0;
     if (!take(rest, length) || length > rest.size()) return malformed("roster ends inside an address");
-    if (length > kMaxAddressBytes)
-      return malformed("roster: an address of " + std::to_string(length) + " bytes");
     const std::string address(reinterpret_cast<const char*>(rest.data()), length);
-    if (!std::ranges::all_of(address, [](char c) { return c > ' ' && c < 0x7F; }))
-      return malformed("roster: an address that is not printable");
+    if (!fits_roster(address)) return malformed("roster: an address that is too long or not printable");
     addresses.push_back(address);
     rest = rest.subspan(length);
   }

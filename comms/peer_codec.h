@@ -46,6 +46,7 @@ Result<PeerShare> decode_share(const Frame& frame);
 // Where everybody listens, by client id: a u32 count, then for each a u16 length and as many printable
 // characters.
 inline constexpr std::size_t kMaxAddressBytes = 256;
+bool fits_roster(const std::string& address);
 Frame encode_roster(std::uint64_t run_id, ClientId client, std::span<const std::string> addresses);
 Result<std::vector<std::string>> decode_roster(const Frame& frame);
 

@@ -21,33 +21,20 @@ std::optional<std::size_t> CopyPlan::lost_range(ShardSet holders) const noexcept
   return std::nullopt;
 }
 
-template <class Archive>
-void serialize(Archive& archive, CopyRegistration& registration) {
+void serialize(auto& archive, CopyRegistration& registration) {
   archive(registration.address, registration.position);
 }
-template <class Archive>
-void serialize(Archive& archive, CopyRoster& roster) {
-  archive(roster.addresses);
-}
-template <class Archive>
-void serialize(Archive& archive, ShardOrder& order) {
+void serialize(auto& archive, CopyRoster& roster) { archive(roster.addresses); }
+void serialize(auto& archive, ShardOrder& order) {
   archive(order.kind, order.client, order.round, order.value);
 }
-template <class Archive>
-void serialize(Archive& archive, CopyCommand& command) {
+void serialize(auto& archive, CopyCommand& command) {
   archive(command.kind, command.position, command.holders, command.range, command.orders);
 }
-template <class Archive>
-void serialize(Archive&, CopyDone&) {}
-template <class Archive>
-void serialize(Archive& archive, CopyNotice& notice) {
+void serialize(auto&, CopyDone&) {}
+void serialize(auto& archive, CopyNotice& notice) {
   archive(notice.client, notice.range, notice.serving, notice.checksum, notice.well, notice.traffic.down,
           notice.traffic.up, notice.traffic.copies);
-}
-
-bool fits_roster(std::string_view address) {
-  return address.size() <= kMaxAddressBytes &&
-         std::ranges::all_of(address, [](char c) { return c > ' ' && c < 0x7F; });
 }
 
 Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId client) {

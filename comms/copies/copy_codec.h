@@ -6,7 +6,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -59,8 +58,6 @@ struct CopyRegistration {
 struct CopyRoster {
   std::vector<std::string> addresses;
 };
-// Returns whether a client accepts this entry of a roster.
-bool fits_roster(std::string_view address);
 
 // From shard 0 to another shard. Orders are numbered, and the number of a `serve` is its serving.
 struct CopyCommand {

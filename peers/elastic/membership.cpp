@@ -63,10 +63,7 @@ std::int64_t min_peers(const Options& options) {
   return options.schema().find("topology.min_peers") != nullptr ? options.integer("topology.min_peers") : 0;
 }
 
-bool is_address(const std::string& text) {
-  return !text.empty() && text.size() <= kMaxAddressBytes &&
-         std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7F; });
-}
+bool is_address(const std::string& text) { return !text.empty() && fits_roster(text); }
 
 Frame encode(std::uint64_t run_id, const Answer& answer) {
   const ClientId from = std::visit([](const auto& one) { return one.from; }, answer);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "comms/peer_codec.h"
 #include "core/logging.h"
 #include "server/admission.h"
 #include "server/intervals.h"

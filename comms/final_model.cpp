@@ -79,6 +79,7 @@ bool is_first_layers(const FrameHeader& header) noexcept {
 
 Result<Message> ForwardingTransport::receive(Clock::time_point deadline) {
   Result<Message> message = inner_.receive(deadline);
+  // Every frame is counted on both sides; what more there is, the transport has sent on its own.
   const std::uint64_t sent = inner_.traffic().control_bytes, counted = traffic().control_bytes;
   if (sent > counted) count_control(sent - counted);
   return message;

@@ -5,21 +5,16 @@
 #include <stdexcept>
 #include <utility>
 
+#include "comms/final_model.h"
+
 namespace gossamer {
 namespace {
 
-class LatencyTransport final : public Transport {
+class LatencyTransport final : public ForwardingTransport {
  public:
   LatencyTransport(std::unique_ptr<Transport> transport, std::chrono::nanoseconds latency)
-      : transport_(std::move(transport)), latency_(latency) {
+      : ForwardingTransport(*transport), transport_(std::move(transport)), latency_(latency) {
     if (latency < latency.zero()) throw std::logic_error("make_latency_transport: a latency below 0");
-  }
-
-  Rank self() const noexcept override { return transport_->self(); }
-  std::string endpoint() const override { return transport_->endpoint(); }
-  Clock::time_point last_heard() const noexcept override { return transport_->last_heard(); }
-  bool has_heard(Rank peer, Clock::time_point since) const override {
-    return transport_->has_heard(peer, since);
   }
 
   Result<Message> receive(Clock::time_point deadline) override {
@@ -29,9 +24,8 @@ class LatencyTransport final : public Transport {
         held_.pop_front();
         return first;
       }
-      auto item = transport_->receive(held_.empty() ? deadline : std::min(deadline, held_.front().due));
-      // Every frame is counted on both sides; what more there is, the transport has sent on its own.
-      count_control(transport_->traffic().control_bytes - traffic().control_bytes);
+      auto item =
+          ForwardingTransport::receive(held_.empty() ? deadline : std::min(deadline, held_.front().due));
       if (!item && item.fault().kind == FaultKind::timeout) {
         const Clock::time_point now = Clock::now();
         if (now >= deadline && (held_.empty() || held_.front().due > now)) return item;
@@ -44,18 +38,11 @@ class LatencyTransport final : public Transport {
     }
   }
 
-  void disconnect(Rank peer) override { transport_->disconnect(peer); }
-  Result<std::monostate> flush(Clock::time_point deadline) override { return transport_->flush(deadline); }
-
  private:
   struct Held {
     Clock::time_point due;
     Result<Message> item;
   };
-
-  Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
-    return transport_->send(to, frame);
-  }
 
   std::unique_ptr<Transport> transport_;
   Clock::duration latency_;

@@ -7,7 +7,7 @@ list(JOIN interface_version . interface_version)
 gossamer_library(gossamer_c SHARED SETUP
   SOURCES
     calls.cpp client_role.cpp commands.cpp compressor.cpp gossamer.cpp handle.cpp host_log.cpp results.cpp
-    role.cpp tensors.cpp hosting_role.cpp request_queue.cpp server_role.cpp zero_updates.cpp
+    role.cpp tensors.cpp hosting_role.cpp request_queue.cpp server_role.cpp
     loop_clients.cpp loop_work.cpp simulation_role.cpp
     peer.cpp peer_options.cpp
     called_stages.cpp pipeline.cpp

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <memory>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -38,10 +39,23 @@ std::span<const Element> array_of(const Element* first, std::size_t count, const
 }
 
 // A child of fork() has a handle's memory, but none of the threads that use it.
-inline void require_process(pid_t owner) {
-  if (owner != getpid())
-    throw wrong_call("the handle belongs to process " + std::to_string(owner) +
+template <class Object>
+struct OfOneProcess : Object {
+  using Object::Object;
+  pid_t process = getpid();
+};
+
+template <class Object>
+Object& own_object(OfOneProcess<Object>* handle, const char* name) {
+  if (not_null(handle, name)->process != getpid())
+    throw wrong_call("the handle belongs to process " + std::to_string(handle->process) +
                      ", and cannot be used after fork(); open a new one");
+  return *handle;
+}
+
+template <class Handle>
+void close_own(Handle* handle) noexcept {
+  if (handle != nullptr && handle->process == getpid()) std::default_delete<Handle>()(handle);
 }
 
 // The code of the exception that is being handled. Its line becomes gossamer_last_error().

@@ -1,22 +1,17 @@
 // The functions of gossamer.h that open and use a handle.
 #include "engine/c/gossamer.h"
 
-#include <unistd.h>
-
 #include "engine/c/handle.h"
 
-struct gossamer_handle : gossamer::LoopHandle {  // NOLINT(readability-identifier-naming)
-  using LoopHandle::LoopHandle;
-  pid_t process = getpid();
+struct gossamer_handle
+    : gossamer::OfOneProcess<gossamer::LoopHandle> {  // NOLINT(readability-identifier-naming)
+  using OfOneProcess::OfOneProcess;
 };
 
 namespace gossamer {
 namespace {
 
-LoopHandle& own_handle(gossamer_handle* handle) {
-  require_process(not_null(handle, "handle")->process);
-  return *handle;
-}
+LoopHandle& own_handle(gossamer_handle* handle) { return own_object(handle, "handle"); }
 
 template <class MakeRole>
 gossamer_status open_handle(MakeRole make_role, const char* const* settings, std::size_t count,
@@ -117,6 +112,4 @@ gossamer_status gossamer_stop(gossamer_handle* handle) {
   return status_of([&] { own_handle(handle).stop(); });
 }
 
-void gossamer_close(gossamer_handle* handle) {
-  if (handle != nullptr && handle->process == getpid()) std::default_delete<gossamer_handle>()(handle);
-}
+void gossamer_close(gossamer_handle* handle) { gossamer::close_own(handle); }

@@ -5,7 +5,6 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/tensors/mask.h"
-#include "engine/c/results.h"
 
 namespace gossamer {
 namespace {

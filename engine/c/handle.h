@@ -8,8 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/c/role.h"
-#include "engine/c/zero_updates.h"
+#include "engine/c/results.h"
 
 namespace gossamer {
 

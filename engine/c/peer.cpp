@@ -1,6 +1,4 @@
 // The functions of gossamer.h for data-parallel peers and their meeting point.
-#include <unistd.h>
-
 #include <array>
 #include <cmath>
 #include <filesystem>
@@ -194,39 +192,26 @@ class LoopPeer {
 }  // namespace gossamer
 
 // NOLINTBEGIN(readability-identifier-naming)
-struct gossamer_peer : gossamer::LoopPeer {
-  using LoopPeer::LoopPeer;
-  pid_t process = getpid();
+struct gossamer_peer : gossamer::OfOneProcess<gossamer::LoopPeer> {
+  using OfOneProcess::OfOneProcess;
 };
-struct gossamer_meeting : gossamer::MeetingThread {
-  using MeetingThread::MeetingThread;
-  pid_t process = getpid();
+struct gossamer_meeting : gossamer::OfOneProcess<gossamer::MeetingThread> {
+  using OfOneProcess::OfOneProcess;
 };
 // NOLINTEND(readability-identifier-naming)
-
-namespace gossamer {
-namespace {
-
-template <class Call>
-gossamer_status with_peer(gossamer_peer* peer, Call call) noexcept {
-  return status_of([&] {
-    require_process(not_null(peer, "peer")->process);
-    call(*peer);
-  });
-}
-
-template <class Object>
-void close_own(Object* object) noexcept {
-  if (object != nullptr && object->process == getpid()) std::default_delete<Object>()(object);
-}
-
-}  // namespace
-}  // namespace gossamer
 
 using gossamer::array_of;
 using gossamer::LoopPeer;
 using gossamer::not_null;
-using gossamer::with_peer;
+
+namespace {
+
+template <class Call>
+gossamer_status with_peer(gossamer_peer* peer, Call call) noexcept {
+  return gossamer::status_of([&] { call(gossamer::own_object(peer, "peer")); });
+}
+
+}  // namespace
 
 gossamer_status gossamer_peer_open(const char* const* settings, size_t count, const gossamer_tensor* tensors,
                                    size_t tensor_count, const char* terms, gossamer_peer** peer) {

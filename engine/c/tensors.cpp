@@ -50,33 +50,8 @@ struct Checked {
   std::span<std::byte> bytes;
 };
 
-TensorSpec spec_of(const gossamer_tensor& tensor) {
-  if (tensor.name == nullptr) throw CallError(GOSSAMER_ERROR_CALL, "a tensor's name is null");
-  const auto invalid = [&](const std::string& what) {
-    return fault_of(GOSSAMER_ERROR_CALL, tensor.name, what);
-  };
-  if (tensor.type < 0 || tensor.type >= kTensorTypes)
-    throw invalid("type = " + std::to_string(tensor.type) + "; expected GOSSAMER_F32 to GOSSAMER_BOOL");
-  if (tensor.role < 0 || tensor.role > GOSSAMER_BUFFER)
-    throw invalid("role = " + std::to_string(tensor.role) +
-                  "; expected GOSSAMER_PARAMETER to GOSSAMER_BUFFER");
-  if (tensor.rank > kHighestRank)
-    throw invalid("rank = " + std::to_string(tensor.rank) + "; expected at most " +
-                  std::to_string(kHighestRank));
-  if (tensor.rank > 0 && tensor.shape == nullptr) throw invalid("shape is null");
-  TensorSpec spec{
-      tensor.name, {tensor.shape, tensor.shape + tensor.rank}, 0, 1, static_cast<TensorRole>(tensor.role)};
-  spec.type = static_cast<TensorType>(tensor.type);
-  for (const std::int64_t extent : spec.shape) {
-    if (extent < 0 || __builtin_mul_overflow(spec.size, extent, &spec.size) || spec.size > kMostElements)
-      throw invalid("shape " + text_of(spec.shape) +
-                    "; expected extents from 0 on, and at most 2^40 elements");
-  }
-  return spec;
-}
-
 Checked checked(const gossamer_tensor& tensor) {
-  TensorSpec spec = spec_of(tensor);
+  TensorSpec spec = declared_tensor(tensor);
   if (spec.size > 0 && tensor.data == nullptr) throw fault_of(GOSSAMER_ERROR_CALL, spec.name, "data is null");
   const std::span bytes(static_cast<std::byte*>(tensor.data), spec.size * element_bytes(spec.type));
   return {std::move(spec), bytes};
@@ -173,7 +148,7 @@ std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
   specs.reserve(loop.size());
   for (const gossamer_tensor& tensor : loop) {
     if (tensor.role == GOSSAMER_FROZEN) continue;
-    const TensorSpec& spec = specs.emplace_back(spec_of(tensor));
+    const TensorSpec& spec = specs.emplace_back(declared_tensor(tensor));
     if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__")
       throw fault_of(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
                      "a model file cannot have this name; expected printable UTF-8");
@@ -204,7 +179,30 @@ std::vector<gossamer_tensor> views_of(RunTensors run) {
   return views;
 }
 
-TensorSpec declared_tensor(const gossamer_tensor& tensor) { return spec_of(tensor); }
+TensorSpec declared_tensor(const gossamer_tensor& tensor) {
+  if (tensor.name == nullptr) throw CallError(GOSSAMER_ERROR_CALL, "a tensor's name is null");
+  const auto invalid = [&](const std::string& what) {
+    return fault_of(GOSSAMER_ERROR_CALL, tensor.name, what);
+  };
+  if (tensor.type < 0 || tensor.type >= kTensorTypes)
+    throw invalid("type = " + std::to_string(tensor.type) + "; expected GOSSAMER_F32 to GOSSAMER_BOOL");
+  if (tensor.role < 0 || tensor.role > GOSSAMER_BUFFER)
+    throw invalid("role = " + std::to_string(tensor.role) +
+                  "; expected GOSSAMER_PARAMETER to GOSSAMER_BUFFER");
+  if (tensor.rank > kHighestRank)
+    throw invalid("rank = " + std::to_string(tensor.rank) + "; expected at most " +
+                  std::to_string(kHighestRank));
+  if (tensor.rank > 0 && tensor.shape == nullptr) throw invalid("shape is null");
+  TensorSpec spec{
+      tensor.name, {tensor.shape, tensor.shape + tensor.rank}, 0, 1, static_cast<TensorRole>(tensor.role)};
+  spec.type = static_cast<TensorType>(tensor.type);
+  for (const std::int64_t extent : spec.shape) {
+    if (extent < 0 || __builtin_mul_overflow(spec.size, extent, &spec.size) || spec.size > kMostElements)
+      throw invalid("shape " + text_of(spec.shape) +
+                    "; expected extents from 0 on, and at most 2^40 elements");
+  }
+  return spec;
+}
 
 Parameters declared_model(LoopTensors loop) {
   auto layout = std::make_shared<const ParameterLayout>(travelling_tensors(loop));

@@ -1,11 +1,13 @@
 #include "peers/meeting_point.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/overloaded.h"
 #include "server/intervals.h"
 
@@ -13,6 +15,11 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::seconds kPingInterval{1};
+constexpr const char* kPeersTimeout = "server.peers_timeout_s";
+
+double seconds_since(Transport::Clock::time_point start) {
+  return std::chrono::duration<double>(Transport::Clock::now() - start).count();
+}
 
 }  // namespace
 
@@ -40,7 +47,7 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
         connections_->ask(client, 1);
         connections_->send(client, frame);
       },
-      [this] { return clock_offset_ + std::chrono::duration<double>(Clock::now() - clock_start_).count(); });
+      [this] { return clock_offset_ + seconds_since(clock_start_); });
   bool stopped = false;
   while (!recorder_->end()) {
     if (!stopped && stop_requested()) {
@@ -143,6 +150,134 @@ void MeetingPoint::ping() {
   last_ping_ = Clock::now();
   for (const ClientId client : connections_->clients())
     connections_->send(client, encode_signal(FrameType::heartbeat, run_id_, client));
+}
+
+void MeetingPoint::look_into(const RunFolder& folder) {
+  if (min_peers_ > 0) earlier_.emplace(folder, options_.flag("run.resume"));
+}
+
+bool MeetingPoint::peers_can_go_on() const {
+  return earlier_ && std::ranges::any_of(completed_, [&](const auto& entry) {
+           return earlier_->lead_to(entry.second, coordinator_->version());
+         });
+}
+
+// Peers that have outlived a server come back at once. Others have to be started.
+bool MeetingPoint::may_resume_with_fewer() {
+  if (min_peers_ == 0 || !options_.flag("run.resume")) return false;
+  const bool has_enough = std::ssize(addresses_) >= min_peers_;
+  enough_since_ = has_enough ? std::optional(enough_since_.value_or(Clock::now())) : std::nullopt;
+  if (!has_enough) return false;
+  const double waited = seconds_since(*enough_since_);
+  return waited >= options_.real(kPeersTimeout) ||
+         (waited >= options_.real("server.client_timeout_s") && peers_can_go_on());
+}
+
+// If the peers keep their model, the coordinator begins with their first membership.
+void MeetingPoint::begin_memberships() {
+  memberships_.emplace(static_cast<Owner&>(*this), *connections_, run_id_);
+  std::vector<ClientId> peers;
+  for (const ClientId client : connections_->clients()) {
+    if (addresses_.contains(client)) {
+      peers.push_back(client);
+      add_member(client);
+    } else {
+      newcomers_.insert(client);
+    }
+  }
+  if (peers_can_go_on()) return memberships_->start_leader(min_peers_);
+  const Round version = coordinator_->version();
+  if (earlier_) earlier_->drop();
+  entered_.insert(peers.begin(), peers.end());
+  recorder_->begin(peers, version);
+  memberships_->start_leader(min_peers_, membership::StateId{version, 0});
+}
+
+// An empty roster ends its registration. Addresses come with the membership.
+void MeetingPoint::add_member(ClientId client) {
+  const std::vector<std::string> nobody(static_cast<std::size_t>(coordinator_->population()));
+  connections_->send(client, encode_roster(run_id_, client, nobody));
+  memberships_->add(client);
+}
+
+void MeetingPoint::expel(ClientId client, const std::string& reason) {
+  if (recorder_->end()) return;
+  recorder_->expel(client, reason);
+  memberships_->dismiss(client, reason);
+}
+
+void MeetingPoint::forget(ClientId client, const std::string& reason, bool /*is_loss*/) {
+  recorder_->leave(client, reason);
+  if (memberships_->has(client))
+    last_loss_ = "client " + std::to_string(client) + " is lost (" + reason + ")";
+  entered_.erase(client);
+  newcomers_.erase(client);
+}
+
+// A sum counts only once the round before it is recorded. Until then every member can show that round's
+// model.
+void MeetingPoint::follow_recorder() {
+  for (const ClientId client : std::set(entered_)) {
+    if (!coordinator_->is_present(client)) memberships_->dismiss(client, "expelled");
+  }
+  if (earlier_ && coordinator_->is_running()) earlier_->follow(*run_keeper_, *coordinator_);
+  memberships_->allow(coordinator_->version() + 1);
+}
+
+void MeetingPoint::wait_for_enough(bool is_stopped) {
+  auto& wait = memberships_->wait(Clock::now());
+  if (!wait || recorder_->end()) return;
+  const std::string lack = memberships_->peers() >= min_peers_
+                               ? PeerCoordinator::kModelIsLost
+                               : std::to_string(memberships_->peers()) + " of " +
+                                     options_.raw("data.clients") +
+                                     " peers are left, topology.min_peers = " + std::to_string(min_peers_);
+  const std::string limit = std::string(kPeersTimeout) + " = " + options_.raw(kPeersTimeout);
+  if (is_stopped) return recorder_->fail(last_loss_ + "; " + lack);
+  if (seconds_since(wait->since) >= options_.real(kPeersTimeout))
+    return recorder_->fail(last_loss_ + "; " + lack + ", after " + limit);
+  if (!std::exchange(wait->is_logged, true)) log_warning(lack + "; waiting for " + limit);
+}
+
+void MeetingPoint::enter(const membership::Membership& formed) {
+  if (recorder_->end()) return;
+  const std::vector<ClientId>& members = formed.group.members;
+  const Round completed = formed.state.step;
+  const bool goes_on = !coordinator_->is_running();
+  if (goes_on) {
+    if (!earlier_->lead_to(completed, coordinator_->version()))
+      return recorder_->fail(PeerCoordinator::kModelIsLost);
+    log_info(std::to_string(members.size()) + " peers go on after round " + std::to_string(completed));
+    const Round version = earlier_->record_again(completed, *coordinator_, *run_keeper_);
+    start_clock();
+    recorder_->begin({}, version);
+  }
+  for (const ClientId client : members) {
+    if (!entered_.insert(client).second) continue;
+    if (!goes_on)
+      log_info("client " + std::to_string(client) + " joins after round " + std::to_string(completed));
+    recorder_->rejoin(client, completed + 1);
+  }
+  if (!coordinator_->take_over(completed)) return;
+  for (const ClientId client : members)
+    tell(client, encode_report(run_id_, {{.client = client, .round = completed}}));
+}
+
+void MeetingPoint::tell(ClientId client, const Frame& frame) {
+  if (recorder_->end()) return;
+  run_keeper_->count_control(frame.wire_bytes());
+  connections_->ask(client, 1);
+  connections_->send(client, frame);
+}
+
+// The recorder has told the members.
+void MeetingPoint::see_newcomers_off() {
+  const Finish& end = *recorder_->end();
+  for (const ClientId client : connections_->clients()) {
+    if (!coordinator_->is_present(client))
+      connections_->send(client, encode_finish(run_id_, client, end.reason, end.success));
+  }
+  if (earlier_) earlier_->end();
 }
 
 }  // namespace gossamer

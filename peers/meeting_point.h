@@ -41,7 +41,7 @@ class MeetingPoint : private MembershipHost::Owner {
   void lose(const Connections::Lost& lost);
   void ping();
 
-  // elastic/meeting_members.cpp
+  // With topology.min_peers.
   bool peers_can_go_on() const;
   bool may_resume_with_fewer();
   void begin_memberships();

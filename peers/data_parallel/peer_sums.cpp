@@ -24,7 +24,6 @@ std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums
   settings.group = checksum_of(peer.terms);
   settings.heartbeat_interval = limits.heartbeat_interval;
   settings.heartbeat_timeout = limits.heartbeat_timeout;
-  settings.linger = 0ms;  // a link is dropped only after a verdict, or without one
   auto links = make_zmq_link_source(settings, [](std::unique_ptr<Link> link) { return link; });
   static_cast<void>(links->listen());  // an unusable address is reported at once
   return links;
@@ -80,8 +79,7 @@ ElasticAllReduce::Outcome PeerSums::advance() {
 
 void PeerSums::start(Input input) {
   step_terms_ = std::move(input.terms);
-  if (!input.weight) return sums_.start(input.values);
-  sums_.start_mean(input.values, *input.weight, {sums_.state()->step + 1, input.loss});
+  sums_.start({input.values, input.weight, {sums_.state()->step + 1, input.loss}});
 }
 
 void PeerSums::leave(const std::string& reason) {

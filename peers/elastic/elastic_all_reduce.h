@@ -25,12 +25,19 @@ class ElasticAllReduce {
     std::function<void(membership::Answer)> tell;  // queues it for the leader
     // Called while a link is being made. It passes the leader's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
-    RepeatableMean* mean = nullptr;  // for start_mean(); outlives the sums
+    RepeatableMean* mean = nullptr;  // for inputs with a weight; outlives the sums
+  };
+
+  struct Input {
+    std::span<const float> values;  // only read, once per attempt; they stay until an outcome
+    std::optional<float>
+        weight{};  // set for a weighted mean of compressed inputs, as CompressedMean::begin()
+    MessageContext context{};
   };
 
   // The step counts for all members. The caller applies it before the next progress().
   struct Counted {
-    std::span<const float> sum;  // after start_mean() the mean; empty after vote()
+    std::span<const float> sum;  // with a weight the mean; empty after vote()
     ExchangeBytes bytes;         // in the attempt that counted
     int members = 0;             // in that attempt
   };
@@ -52,13 +59,8 @@ class ElasticAllReduce {
   // The newest membership. Its first member holds the state; ranks are in the order of the ids.
   const LinkGroup& group() const noexcept { return member_.membership().group; }
 
-  // The input of the next step. It is only read, once per attempt, and stays until an outcome. All members
-  // begin a step by the same function.
-  void start(std::span<const float> input) { input_ = Input{input}; }
-  // The same for a weighted mean of compressed inputs, as CompressedMean::begin().
-  void start_mean(std::span<const float> input, float weight, MessageContext context) {
-    input_ = Input{input, weight, context};
-  }
+  // The next step is a sum at all members, or a mean at all.
+  void start(const Input& input) { input_ = input; }
   // Waits while it makes a link, and for the next segment up to `until`. Throws RunError if the input of a
   // mean is not finite.
   Outcome progress(Link::Clock::time_point until = Link::Clock::time_point::min());
@@ -81,11 +83,6 @@ class ElasticAllReduce {
 
  private:
   using Duty = membership::Member::Duty;
-  struct Input {
-    std::span<const float> values;
-    std::optional<float> weight{};  // set for a mean
-    MessageContext context{};
-  };
   enum class UnderWay : std::uint8_t { nothing, length, state, step };
 
   void listen();

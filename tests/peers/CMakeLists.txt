@@ -3,7 +3,7 @@ gossamer_test(peer_tests LABELS unit
           public_copies_test.cpp shared_scaler_mean_test.cpp meeting_point_test.cpp gaia_centre_test.cpp
   LINKS gossamer_peers)
 gossamer_test(membership_tests LABELS unit
-  SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp elastic/meeting_members_test.cpp
+  SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp meeting_members_test.cpp
           elastic/membership_host_test.cpp elastic/repeatable_mean_test.cpp elastic/earlier_rounds_test.cpp
   LINKS gossamer_peers)
 gossamer_test(loop_meeting_tests LABELS unit SOURCES data_parallel/loop_meeting_test.cpp LINKS gossamer_peers)

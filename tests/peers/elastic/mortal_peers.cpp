@@ -281,8 +281,8 @@ class Story {
     life.input.resize(floats_);
     for (std::size_t i = 0; i < floats_; ++i) life.input[i] = input_of(id, life.step + 1, i);
     FloatBuffer& arriving = arriving_[{id, life.step + 1}] = life.input;
-    if (!compresses_) return life.sums->start(life.input);
-    life.sums->start_mean(life.input, 1, {life.step + 1});
+    if (!compresses_) return life.sums->start({life.input});
+    life.sums->start({life.input, 1.0F, {life.step + 1}});
     const auto compressor = up_compressors().make(options_, layout_);
     life.residual.resize(compressor->state_floats(), 0.0F);
     life.next_residual = life.residual;

@@ -109,16 +109,4 @@ EpsilonAtOrder distributed_epsilon(const DistributedGaussian& release, double sa
   return best;
 }
 
-DistributedEpsilons distributed_epsilons(const DistributedGaussian& release,
-                                         const Participation& participation, double delta) {
-  require_that(participation.client_rounds <= participation.rounds, "client_rounds",
-               static_cast<double>(participation.client_rounds),
-               "at most the run's " + std::to_string(participation.rounds));
-  const double against_server = distributed_epsilon(release, 1, participation.client_rounds, delta).epsilon;
-  const double rate = participation.hidden_sampling_rate;
-  if (rate == 1) return {against_server, against_server};  // outsiders see a part of the server's view
-  // No minimum: this bound is an average over the samples, and the server's holds given the sample.
-  return {distributed_epsilon(release, rate, participation.rounds, delta).epsilon, against_server};
-}
-
 }  // namespace gossamer

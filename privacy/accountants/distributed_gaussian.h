@@ -47,19 +47,4 @@ EpsilonAtOrder distributed_epsilon(const DistributedGaussian& release, double sa
                                    std::uint64_t steps, double delta,
                                    Conversion conversion = Conversion::improved);
 
-struct Participation {
-  std::uint64_t rounds = 0;         // in the run
-  std::uint64_t client_rounds = 0;  // in which the protected client sent a masked update
-  double hidden_sampling_rate = 1;  // below 1 only under the conditions of distributed_epsilon()
-};
-
-struct DistributedEpsilons {
-  double against_outsiders = 0;  // who see only the models
-  double against_server = 0;     // and the cohort, who know who took part
-};
-
-// Throws as above, and if the client has more rounds than the run.
-DistributedEpsilons distributed_epsilons(const DistributedGaussian& release,
-                                         const Participation& participation, double delta);
-
 }  // namespace gossamer

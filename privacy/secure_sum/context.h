@@ -53,6 +53,7 @@ class Context {
   std::optional<Position> position_of(ClientId client) const;
   // A client and its neighbours, ascending: the holders of its shares, and the owners of those it holds.
   std::vector<Position> holders(Position position) const;
+  bool operator==(const Context& other) const noexcept { return digest_ == other.digest_; }
 
  private:
   Context(Terms terms, Plan plan);

@@ -15,19 +15,6 @@ std::optional<Fault> MaskedSum::add(Cursor in) {
   return std::nullopt;
 }
 
-void MaskedSum::save(Bytes& state) const {
-  put(state, static_cast<std::uint8_t>(model_.has_value()), model_.value_or(Digest{}), sum_.values,
-      sum_.totals);
-}
-
-void MaskedSum::restore(Cursor& in) {
-  const bool has_model = in.get<std::uint8_t>() != 0;
-  const auto saved = in.get<Digest>();
-  if (has_model) model_ = saved;
-  in.get(sum_.values, shape_.values);
-  in.get(sum_.totals, shape_.totals);
-}
-
 void check_server_setup(const Context& context, Scheme scheme, const Roster* roster) {
   if (const auto fault = check_terms(context, scheme, {context.terms().run, 0}, roster != nullptr))
     throw ConfigError(fault->reason);

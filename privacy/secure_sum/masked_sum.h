@@ -18,9 +18,7 @@ class MaskedSum {
   // Takes the end of an answer: the model's digest and the packed vector. A fault changes nothing.
   std::optional<Fault> add(Cursor in);
   const Residues& sum() const noexcept { return sum_; }
-
-  void save(Bytes& state) const;
-  void restore(Cursor& in);
+  bool operator==(const MaskedSum&) const = default;
 
  private:
   Shape shape_;

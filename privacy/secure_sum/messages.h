@@ -51,6 +51,7 @@ class Members {
   bool is_within(const Members& other) const;
   std::vector<ClientId> clients(const Context& context) const;
   const Bytes& bits() const noexcept { return bits_; }
+  bool operator==(const Members&) const = default;
 
  private:
   static std::byte bit_of(Position position) noexcept { return std::byte{1} << (position % 8); }

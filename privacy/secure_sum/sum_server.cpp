@@ -5,11 +5,6 @@
 #include "core/error.h"
 
 namespace gossamer::secure_sum {
-namespace {
-
-constexpr std::string_view kServerState = "server's state";
-
-}  // namespace
 
 SumServer::SumServer(Context context, std::shared_ptr<const Roster> roster)
     : context_(std::move(context)), roster_(std::move(roster)), asked_(context_.size()), masked_(context_) {
@@ -55,8 +50,8 @@ std::optional<Fault> SumServer::take(ClientId client, ByteSpan answer) {
   if (!in) return in.fault();
   if (answered(step_).has(*position))
     return malformed(std::string("a second answer in step ") + name_of(step_));
-  if (step_ != Step::mask) return take_body(*position, in.value());
-  if (auto fault = masked_.add(in.value())) return fault;
+  if (auto fault = step_ == Step::mask ? masked_.add(in.value()) : take_body(*position, in.value()))
+    return fault;
   answered_[index_of(step_)].add(*position);
   return std::nullopt;
 }
@@ -64,7 +59,6 @@ std::optional<Fault> SumServer::take(ClientId client, ByteSpan answer) {
 std::optional<Fault> SumServer::take_body(Position position, Cursor in) {
   if (auto fault = check_body(position, in)) return fault;
   put(bodies_[index_of(step_)][position], in.rest());
-  answered_[index_of(step_)].add(position);
   return std::nullopt;
 }
 
@@ -93,7 +87,7 @@ std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
         if (!is_in_field(in.get<Share>())) return malformed("a share outside the field");
       return std::nullopt;
     default:  // `mask` keeps no body
-      if (in.has_exactly(0)) return std::nullopt;
+      break;
   }
   return wrong_length(step_);
 }
@@ -111,7 +105,6 @@ std::optional<Fault> SumServer::close_step() {
   if (step_ == Step::share) deliver_boxes();
   asked_ = answered(step_);
   step_ = step_after(step_, context_);
-  if (is_open()) asked_step_ = step_;
   if (step_ == Step::share && roster_) adverts_ = question_digest(question(asked().front()));
   return std::nullopt;
 }
@@ -185,41 +178,6 @@ std::optional<Fault> SumServer::add_masks_of(Position owner, const Secret& secre
 const Residues& SumServer::sum() const {
   if (step_ != Step::done) throw RunError(std::string("secure sum: no result in step ") + name_of(step_));
   return sum_;
-}
-
-// The state is the accepted answers, step by step, and restore() takes them again.
-Bytes SumServer::save() const {
-  Bytes state;
-  put(state, context_.digest());
-  masked_.save(state);
-  for (Step step = Step::advertise; step <= asked_step_; step = step_after(step, context_)) {
-    put(state, answered(step).bits());
-    for (Position position = 0; position < context_.size(); ++position)
-      if (answered(step).has(position))
-        put(state, std::uint64_t{body(step, position).size()}, body(step, position));
-    put(state, static_cast<std::uint8_t>(step < step_));
-  }
-  put_checksum(state, kServerState);
-  return state;
-}
-
-void SumServer::restore(ByteSpan state) {
-  Cursor in = checked_state(state, kServerState);
-  require_of_state(in.get<Digest>() == context_.digest(), kServerState);
-  SumServer restored(context_, roster_);
-  restored.masked_.restore(in);
-  while (restored.is_open()) {
-    const Members senders = Members::read(in, context_.size());
-    require_of_state(in.ok() && senders.is_within(restored.asked_), kServerState);
-    for (Position position = 0; position < context_.size(); ++position)
-      if (senders.has(position))
-        require_of_state(!restored.take_body(position, Cursor(in.take(in.get<std::uint64_t>()))),
-                         kServerState);
-    if (in.get<std::uint8_t>() == 0) break;
-    restored.close_step();
-  }
-  require_of_state(in.has_exactly(0), kServerState);
-  *this = std::move(restored);
 }
 
 }  // namespace gossamer::secure_sum

@@ -41,13 +41,8 @@ class SumServer {
   std::vector<ClientId> survivors() const { return answered(Step::mask).clients(context_); }
   // Each value is below 2^bits. Throws RunError unless the step is `done`.
   const Residues& sum() const;
-  // Whether clients may have sent shares. They then refuse this model in later sums without fresh noise.
-  bool has_spent_model() const noexcept { return asked_step_ == Step::unmask; }
 
-  // Possible between any two calls. Holds no single vector.
-  Bytes save() const;
-  // Throws FileError if the state is damaged or belongs to other terms.
-  void restore(ByteSpan state);
+  bool operator==(const SumServer&) const = default;
 
  private:
   const Members& answered(Step step) const noexcept { return answered_[index_of(step)]; }
@@ -63,7 +58,6 @@ class SumServer {
   std::shared_ptr<const Roster> roster_;
   std::vector<std::vector<Position>> holders_;
   Step step_ = Step::advertise;
-  Step asked_step_ = Step::advertise;  // the latest that was open
   Members asked_;
   std::array<Members, kSteps> answered_;
   std::array<std::vector<Bytes>, kSteps> bodies_;  // answers without their headers; empty for `mask`

@@ -8,7 +8,6 @@
 namespace gossamer::secure_sum {
 namespace {
 
-constexpr std::string_view kFirstState = "first server's state";
 constexpr std::string_view kSecondState = "second server's state";
 
 struct SealedSeed {
@@ -130,26 +129,6 @@ Result<Residues> FirstServer::finish(ByteSpan answer) const {
   add_packed(sum, bits, in.rest());
   reduce(sum, bits);
   return sum;
-}
-
-Bytes FirstServer::save() const {
-  Bytes state;
-  put(state, context_.digest(), step_, survivors_.bits(), envelopes_);
-  masked_.save(state);
-  put_checksum(state, kFirstState);
-  return state;
-}
-
-void FirstServer::restore(ByteSpan state) {
-  Cursor in = checked_state(state, kFirstState);
-  require_of_state(in.get<Digest>() == context_.digest(), kFirstState);
-  FirstServer restored(context_, masked_.model(), roster_);
-  restored.step_ = in.get<Step>();
-  restored.survivors_ = Members::read(in, context_.size());
-  in.get(restored.envelopes_, envelopes_.size());
-  restored.masked_.restore(in);
-  require_of_state(in.has_exactly(0) && restored.masked_.model() == masked_.model(), kFirstState);
-  *this = std::move(restored);
 }
 
 SecondServer::SecondServer(const Key& secret, SiteRules rules, std::size_t most_bytes,

@@ -47,11 +47,6 @@ class FirstServer {
   Result<Residues> finish(ByteSpan answer) const;
   std::vector<ClientId> survivors() const { return survivors_.clients(context_); }
 
-  // Holds no single vector.
-  Bytes save() const;
-  // Throws FileError if the state is damaged or belongs to other terms.
-  void restore(ByteSpan state);
-
  private:
   Bytes question() const;
 

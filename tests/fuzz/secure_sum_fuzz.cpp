@@ -48,12 +48,9 @@ void run_bonawitz(Threat threat, Link link) {
         continue;
       }
       require(answer.value().size() <= most_answer_bytes(server.step(), 4, fleet.terms.shape));
-      const Bytes of_server = server.save();
-      if (server.take(client, link.carry(answer.value()))) require(server.save() == of_server);
+      const SumServer before = server;
+      if (server.take(client, link.carry(answer.value()))) require(server == before);
     }
-  SumServer restored = fleet.new_server();
-  restored.restore(server.save());
-  require(restored.step() == server.step());
 }
 
 void run_two_servers(Threat threat, Link link) {

@@ -88,17 +88,12 @@ TEST(DistributedGaussian, ExactDeltaOfOneSampledReleaseIsWithinTheStatedOne) {
   }
 }
 
-TEST(DistributedGaussian, SamplingCountsOnlyAgainstOutsiders) {
+TEST(DistributedGaussian, SamplingLowersEpsilon) {
   const DistributedGaussian release{200, 16384, 150, 100};
-  const DistributedEpsilons sampled = distributed_epsilons(release, {100, 21, 0.1}, 1e-6);
-  EXPECT_NEAR(sampled.against_outsiders, 2.402990, 1e-6);
-  EXPECT_EQ(sampled.against_server, distributed_epsilon(release, 1, 21, 1e-6).epsilon);
-  const DistributedEpsilons always = distributed_epsilons(release, {100, 100}, 1e-6);
-  EXPECT_EQ(always.against_outsiders, always.against_server);
-  EXPECT_GT(always.against_server, 3 * sampled.against_outsiders);
-  EXPECT_EQ(distributed_epsilons(release, {100, 21}, 1e-6).against_outsiders, sampled.against_server);
-  EXPECT_EQ(distributed_epsilons(release, {100, 0}, 1e-6).against_server, 0);
-  EXPECT_THROW(distributed_epsilons(release, {100, 101}, 1e-6), ConfigError);
+  const double sampled = distributed_epsilon(release, 0.1, 100, 1e-6).epsilon;
+  EXPECT_NEAR(sampled, 2.402990, 1e-6);
+  EXPECT_GT(distributed_epsilon(release, 1, 100, 1e-6).epsilon, 3 * sampled);
+  EXPECT_EQ(distributed_epsilon(release, 1, 0, 1e-6).epsilon, 0);
 }
 
 TEST(DistributedGaussian, RefusesNumbersWithoutAGuarantee) {

@@ -62,9 +62,8 @@ TEST(SecureSum, IsGivenUpBelowTheThresholdAndTheNextRoundSucceeds) {
                 testing::AllOf(HasSubstr(name_of(step)), HasSubstr("expected at least 5")));
     EXPECT_EQ(abandoned.step(), Step::given_up);
     EXPECT_THROW(abandoned.sum(), RunError);
-    ASSERT_EQ(abandoned.has_spent_model(), step == Step::unmask);
     ++fleet.terms.id.round;
-    if (abandoned.has_spent_model()) fleet.model = model_digest(1, {}, {});
+    if (step == Step::unmask) fleet.model = model_digest(1, {}, {});
     SumServer next = fleet.new_server();
     ASSERT_EQ(reason_of(fleet.run(next)), "");
     EXPECT_EQ(next.sum(), fleet.plain_sum(fleet.terms.cohort));
@@ -72,16 +71,10 @@ TEST(SecureSum, IsGivenUpBelowTheThresholdAndTheNextRoundSucceeds) {
   }
 }
 
-TEST(SecureSum, BothSidesRestartAndRepeatAroundEveryMessageWithinTheLimits) {
+TEST(SecureSum, ClientsRestartAndRepeatAroundEveryMessageWithinTheLimits) {
   for (const Threat threat : {Threat::curious, Threat::lying}) {
     Fleet fleet(5, 1, 1, threat);
     SumServer server = fleet.new_server();
-    const auto restart_server = [&] {
-      const Bytes state = server.save();
-      server = SumServer(fleet.context(), fleet.roster);
-      server.restore(state);
-      ASSERT_EQ(server.save(), state);
-    };
     while (server.is_open()) {
       for (const ClientId client : server.asked()) {
         if (client == 11 && server.step() == Step::mask) continue;
@@ -89,15 +82,12 @@ TEST(SecureSum, BothSidesRestartAndRepeatAroundEveryMessageWithinTheLimits) {
         EXPECT_LE(question.size(), most_question_bytes(server.step(), 5));
         EXPECT_LE(answer.size(), most_answer_bytes(server.step(), 5, fleet.terms.shape));
         fleet.restart(client);
-        restart_server();
         ASSERT_EQ(server.question(client), question);
         ASSERT_EQ(fleet.ask(client, question).value(), answer);
         ASSERT_EQ(reason_of(server.take(client, answer)), "");
-        restart_server();
         ASSERT_THAT(reason_of(server.take(client, answer)), HasSubstr("a second answer"));
       }
       ASSERT_EQ(reason_of(server.close_step()), "");
-      restart_server();
     }
     EXPECT_EQ(server.sum(), fleet.plain_sum({5, 8, 14, 17}));
   }
@@ -108,16 +98,12 @@ TEST(SecureSum, DamagedOrForeignStateIsRefused) {
   SumServer server = fleet.new_server();
   ASSERT_FALSE(fleet.run(server, Step::unmask));
   SecretBytes of_client = fleet.clients.at(5).save();
-  Bytes of_server = server.save();
   EXPECT_THROW(fleet.new_client(8).restore(of_client), FileError);
   EXPECT_THROW(SumClient(5, {.run = 78}).restore(of_client), FileError);
   EXPECT_THROW(fleet.new_client(5).restore({}), FileError);
   fleet.next_round();
-  EXPECT_THROW(fleet.new_server().restore(of_server), FileError);
   of_client[20] ^= std::byte{1};
-  of_server[70] ^= std::byte{1};
   EXPECT_THROW(fleet.new_client(5).restore(of_client), FileError);
-  EXPECT_THROW(server.restore(of_server), FileError);
 }
 
 TEST(SecureSum, AStoredRingOfASmallCohortIsLeftAndItsRoundRemembered) {
@@ -148,14 +134,15 @@ TEST(SecureSum, MessagesOfAWrongLengthOrHeaderChangeNothing) {
       return all;
     };
     while (server.is_open()) {
-      const Bytes question = server.question(5), of_server = server.save();
+      const Bytes question = server.question(5);
+      const SumServer before = server;
       const SecretBytes of_client = fleet.clients.at(5).save();
       for (const Bytes& bad : spoilt(question)) ASSERT_FALSE(fleet.ask(5, bad));
       ASSERT_EQ(fleet.clients.at(5).save(), of_client);
       const Bytes answer = fleet.ask(5, question).value();
       for (const Bytes& bad : spoilt(answer)) ASSERT_TRUE(server.take(5, bad));
       ASSERT_TRUE(server.take(6, answer));
-      ASSERT_EQ(server.save(), of_server);
+      ASSERT_TRUE(server == before);
       ASSERT_EQ(reason_of(fleet.run(server, step_after(server.step(), server.context()))), "");
     }
     EXPECT_EQ(server.sum(), fleet.plain_sum(fleet.terms.cohort));
@@ -244,8 +231,7 @@ TEST(SecureSum, APlantedPatternIsInNoMessageOrState) {
     for (const ClientId client : server.asked()) {
       const Bytes answer = fleet.ask(client, server.question(client)).value();
       ASSERT_FALSE(server.take(client, answer));
-      EXPECT_FALSE(has_pattern(answer) || has_pattern(server.save()) ||
-                   has_pattern(fleet.clients.at(5).save()));
+      EXPECT_FALSE(has_pattern(answer) || has_pattern(fleet.clients.at(5).save()));
     }
 }
 

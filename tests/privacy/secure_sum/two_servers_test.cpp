@@ -48,12 +48,8 @@ TEST(TwoServers, TheSumIsExactWithLossesAndRestartsWithinTheLimits) {
       std::vector<ClientId> survivors = fleet.terms.cohort;
       std::shuffle(survivors.begin(), survivors.end(), random);
       survivors.resize(30 - lost);
-      FirstServer first = fleet.new_first();
-      first.restore(fleet.collect(survivors).save());
+      FirstServer first = fleet.collect(survivors);
       const Bytes question = first.close().value(), masks = fleet.second.answer(question).value();
-      const Bytes state = first.save();
-      first = fleet.new_first();
-      first.restore(state);
       fleet.restart_second();
       ASSERT_EQ(fleet.second.answer(question).value(), masks);
       ASSERT_EQ(first.finish(masks).value(), fleet.plain_sum(survivors));

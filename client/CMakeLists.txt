@@ -12,7 +12,7 @@ gossamer_library(gossamer_descriptions
           optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
           optimizers/rmsprop.cpp optimizers/sgd.cpp optimizers/adadelta.cpp optimizers/adamax.cpp
           optimizers/amsgrad.cpp optimizers/nadam.cpp device_choice.cpp
-          trainers/algorithm_rules.cpp trainers/client_options.cpp trainers/descriptions.cpp
+          trainers/client_options.cpp trainers/descriptions.cpp
           trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/line_search_rules.cpp trainers/presets.cpp
           trainers/training_checks.cpp trainers/vectors.cpp optimizers/selective_decay.cpp
           models/char_lstm.cpp models/cnn.cpp models/dp_cnn.cpp models/easgd_cnn.cpp models/lenet.cpp
@@ -128,7 +128,6 @@ if(GOSSAMER_WITH_TORCH)
       trainers/feddyn.cpp
       trainers/fednova.cpp
       trainers/fedprox.cpp
-      trainers/fixed_loss.cpp
       trainers/full_gradient.cpp
       trainers/gradient_compression.cpp
       trainers/gradient_exchange.cpp

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "client/device.h"
-#include "client/phase_handlers.h"
 #include "client/trainers/federated_model.h"
 #include "client/trainers/training_rules.h"
 #include "comms/topologies/topology.h"

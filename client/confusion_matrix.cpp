@@ -90,10 +90,9 @@ std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string
     recall += *matrix.recall(label);
     precision += matrix.precision(label).value_or(0);
   }
-  const std::int64_t all = with_examples;
-  if (all > 0) {
-    table.push_back({"mean", "", four_digits(recall / static_cast<double>(all)),
-                     four_digits(precision / static_cast<double>(all))});
+  if (with_examples > 0) {
+    table.push_back({"mean", "", four_digits(recall / static_cast<double>(with_examples)),
+                     four_digits(precision / static_cast<double>(with_examples))});
   }
   return aligned(table) + "\nrows: classes; columns: predicted classes\n" + aligned(counts);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,17 @@ const AlgorithmRules& rules_of_algorithm(const Options& options);
 
 // Whether bad clients of this attack train for each other (Attack::estimates()).
 bool attack_estimates(const std::string& name);
+
+struct WantedGpu {
+  std::int64_t number = 0;
+  bool is_named = false;  // cuda:N; otherwise the number is the process's, and wraps around the GPUs
+};
+
+// `run.device`; not set for the processor. Throws ConfigError unless it is cpu, cuda or cuda:N.
+std::optional<WantedGpu> wanted_gpu(const Options& options);
+
+// The index of the wanted GPU among so many visible ones. Throws RunError if it is not there.
+int choose_gpu(const Options& options, int visible);
 
 // run.device.
 void add_device_option(OptionSchema& schema);

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <utility>
 
-#include "client/device_choice.h"
+#include "client/descriptions.h"
 #ifdef GOSSAMER_HAVE_CUDA
 #include "compression/cuda/encoder.h"
 #endif

@@ -1,10 +1,9 @@
-#include "client/device_choice.h"
-
 #include <charconv>
 #include <cstdlib>
 #include <string>
 #include <string_view>
 
+#include "client/descriptions.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -1,11 +1,10 @@
-#include "client/phase_handlers.h"
-
 #include <cstring>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "client/datasets/shared_scale.h"
+#include "client/replica.h"
 #include "core/line_search.h"
 
 namespace gossamer {

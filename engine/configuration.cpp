@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "client/device_choice.h"
+#include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/training_rules.h"

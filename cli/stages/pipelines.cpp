@@ -6,7 +6,7 @@
 #include "client/evaluator.h"
 #include "client/models/losses.h"
 #include "client/models/stages/stage_models.h"
-#include "client/trainers/training_data.h"
+#include "client/trainers/federated_model.h"
 #include "engine/emulated_network.h"
 #ifdef GOSSAMER_HAVE_MPI
 #include "comms/mpi_transport.h"

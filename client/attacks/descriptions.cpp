@@ -16,19 +16,16 @@ MethodGroup attack_descriptions() {
           {"sign_flip",
            "the honest update times a negative number",
            "Li, Xu, Chen, Giannakis, Ling: RSA: Byzantine-robust stochastic aggregation methods for "
-           "distributed "
-           "learning from heterogeneous datasets, 2019",
+           "distributed learning from heterogeneous datasets, 2019",
            {factor("attack.sign_flip.scale", 4, "the update is multiplied by minus this")}},
           {"gaussian",
            "noise in place of the update",
            "Blanchard, El Mhamdi, Guerraoui, Stainer: Machine learning with adversaries: Byzantine tolerant "
-           "gradient "
-           "descent, 2017",
+           "gradient descent, 2017",
            {factor("attack.gaussian.scale", 10, "length of the noise, in lengths of the honest update")}},
           {"alie",
            "the mean of the honest updates, moved by as many standard deviations as pass for honest; both "
-           "estimated "
-           "from the bad clients' own data",
+           "estimated from the bad clients' own data",
            "Baruch, Baruch, Goldberg: A little is enough: circumventing defenses for distributed learning, "
            "2019",
            {real_option("attack.alie.deviations", 0,
@@ -37,11 +34,9 @@ MethodGroup attack_descriptions() {
                 .newer()}},
           {"ipm",
            "the mean of the honest updates times a small negative number; estimated from the bad clients' "
-           "own "
-           "data",
+           "own data",
            "Xie, Koyejo, Gupta: Fall of empires: breaking Byzantine-tolerant SGD by inner product "
-           "manipulation, "
-           "2019",
+           "manipulation, 2019",
            {factor("attack.ipm.scale", 0.5, "the mean is multiplied by minus this")}},
           {"label_flip",
            "honest training on wrong labels: the last class for the first, and so on",

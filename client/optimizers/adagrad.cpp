@@ -1,10 +1,7 @@
 // Duchi, Hazan, Singer: "Adaptive subgradient methods for online learning and stochastic optimization",
 // JMLR 2011.
-#include <algorithm>
-#include <cmath>
-
+#include "client/optimizers/adaptive_optimizer.h"
 #include "client/optimizers/methods.h"
-#include "core/buffers.h"
 #include "core/simd.h"
 
 namespace gossamer {
@@ -24,30 +21,26 @@ void step_adagrad(float* __restrict w, const float* __restrict g, float* __restr
   }
 }
 
-class Adagrad final : public ClientOptimizer {
+class Adagrad final : public AdaptiveOptimizer {
  public:
-  Adagrad(Rates rates, std::size_t parameter_count) : rates_(rates), sum_(parameter_count) {}
+  Adagrad(const Options& options, std::size_t parameter_count)
+      : AdaptiveOptimizer(options, 1, parameter_count),
+        epsilon_(static_cast<float>(options.real("client.adagrad.epsilon"))) {}
 
-  void set_rate(double rate) override { rates_.lr = static_cast<float>(rate); }
-  void set_weight_decay(double decay) override { rates_.weight_decay = static_cast<float>(decay); }
-  void reset() override { std::ranges::fill(sum_, 0.0F); }
-  std::vector<std::span<float>> moments() override { return {sum_}; }
+  void begin_step() override {}  // its stored states count no steps
   void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
-    step_adagrad(w.data(), g.data(), sum_.data() + offset, w.size(), rates_);
+    step_adagrad(w.data(), g.data(), moment(0, offset), w.size(),
+                 {static_cast<float>(rate()), weight_decay(), epsilon_});
   }
 
  private:
-  Rates rates_;
-  FloatBuffer sum_;
+  float epsilon_;
 };
 
 }  // namespace
 
 std::unique_ptr<ClientOptimizer> make_adagrad(const Options& options, std::size_t parameter_count) {
-  return std::make_unique<Adagrad>(Rates{static_cast<float>(options.real("client.lr")),
-                                         static_cast<float>(options.real("client.weight_decay")),
-                                         static_cast<float>(options.real("client.adagrad.epsilon"))},
-                                   parameter_count);
+  return std::make_unique<Adagrad>(options, parameter_count);
 }
 
 }  // namespace gossamer

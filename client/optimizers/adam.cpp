@@ -1,9 +1,6 @@
 // Kingma, Ba: "Adam: a method for stochastic optimization", ICLR 2015. Weight decay is added to the gradient.
-#include <algorithm>
-#include <cmath>
-
+#include "client/optimizers/adaptive_optimizer.h"
 #include "client/optimizers/methods.h"
-#include "core/buffers.h"
 #include "core/simd.h"
 
 namespace gossamer {
@@ -25,55 +22,38 @@ void step_adam(float* __restrict w, const float* __restrict g, float* __restrict
   }
 }
 
-class Adam final : public ClientOptimizer {
+class Adam final : public AdaptiveOptimizer {
  public:
   Adam(const std::string& prefix, const Options& options, std::size_t parameter_count)
-      : lr_(options.real("client.lr")),
-        beta1_(options.real(prefix + "beta1")),
-        beta2_(options.real(prefix + "beta2")),
-        weight_decay_(options.real("client.weight_decay")),
-        epsilon_(options.real(prefix + "epsilon")),
-        mean_(parameter_count),
-        square_(parameter_count) {}
+      : AdaptiveOptimizer(options, 2, parameter_count), rates_(options, prefix) {}
 
-  void set_rate(double rate) override { lr_ = rate; }
-  void set_weight_decay(double decay) override { weight_decay_ = decay; }
-  void reset() override {
-    std::ranges::fill(mean_, 0.0F);
-    std::ranges::fill(square_, 0.0F);
-    set_steps(0);
-  }
-  std::vector<std::span<float>> moments() override { return {mean_, square_}; }
-  std::int64_t steps() const override { return steps_; }
   void set_steps(std::int64_t steps) override {
-    steps_ = steps;
-    beta1_power_ = std::pow(beta1_, static_cast<double>(steps));
-    beta2_power_ = std::pow(beta2_, static_cast<double>(steps));
+    AdaptiveOptimizer::set_steps(steps);
+    beta1_power_ = std::pow(rates_.first.exact, static_cast<double>(steps));
+    beta2_power_ = std::pow(rates_.second.exact, static_cast<double>(steps));
   }
 
   void begin_step() override {
-    ++steps_;
-    beta1_power_ *= beta1_;
-    beta2_power_ *= beta2_;
+    AdaptiveOptimizer::begin_step();
+    beta1_power_ *= rates_.first.exact;
+    beta2_power_ *= rates_.second.exact;
   }
 
   void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
-    const Rates rates{.step = static_cast<float>(lr_ / (1 - beta1_power_)),
-                      .weight_decay = static_cast<float>(weight_decay_),
-                      .beta1 = static_cast<float>(beta1_),
-                      .gain1 = static_cast<float>(1 - beta1_),
-                      .beta2 = static_cast<float>(beta2_),
-                      .gain2 = static_cast<float>(1 - beta2_),
-                      .epsilon = static_cast<float>(epsilon_),
+    const Rates rates{.step = static_cast<float>(rate() / (1 - beta1_power_)),
+                      .weight_decay = weight_decay(),
+                      .beta1 = rates_.first.keep,
+                      .gain1 = rates_.first.gain,
+                      .beta2 = rates_.second.keep,
+                      .gain2 = rates_.second.gain,
+                      .epsilon = rates_.epsilon,
                       .root_correction = static_cast<float>(std::sqrt(1 - beta2_power_))};
-    step_adam(w.data(), g.data(), mean_.data() + offset, square_.data() + offset, w.size(), rates);
+    step_adam(w.data(), g.data(), moment(0, offset), moment(1, offset), w.size(), rates);
   }
 
  private:
-  double lr_, beta1_, beta2_, weight_decay_, epsilon_;
-  std::int64_t steps_ = 0;
+  MomentRates rates_;
   double beta1_power_ = 1, beta2_power_ = 1;
-  FloatBuffer mean_, square_;
 };
 
 }  // namespace

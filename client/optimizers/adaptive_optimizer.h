@@ -15,7 +15,9 @@ class AdaptiveOptimizer : public ClientOptimizer {
   AdaptiveOptimizer(const Options& options, std::size_t moments, std::size_t parameter_count)
       : rate_(options.real("client.lr")),
         weight_decay_(options.real("client.weight_decay")),
-        moments_(moments, FloatBuffer(parameter_count, 0.0F)) {}
+        moments_(moments) {
+    for (FloatBuffer& moment : moments_) moment.assign(parameter_count, 0.0F);
+  }
 
   void set_rate(double rate) override { rate_ = rate; }
   void set_weight_decay(double decay) override { weight_decay_ = decay; }

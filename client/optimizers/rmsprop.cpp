@@ -1,9 +1,6 @@
 // RMSprop (Hinton, Srivastava, Swersky, 2012), as torch.optim has it: the epsilon lies outside of the root.
-#include <algorithm>
-#include <cmath>
-
+#include "client/optimizers/adaptive_optimizer.h"
 #include "client/optimizers/methods.h"
-#include "core/buffers.h"
 #include "core/simd.h"
 
 namespace gossamer {
@@ -23,32 +20,28 @@ void step_rmsprop(float* __restrict w, const float* __restrict g, float* __restr
   }
 }
 
-class RmsProp final : public ClientOptimizer {
+class RmsProp final : public AdaptiveOptimizer {
  public:
-  RmsProp(Rates rates, std::size_t parameter_count) : rates_(rates), square_(parameter_count) {}
+  RmsProp(const Options& options, std::size_t parameter_count)
+      : AdaptiveOptimizer(options, 1, parameter_count),
+        mean_(options.real("client.rmsprop.alpha")),
+        epsilon_(static_cast<float>(options.real("client.rmsprop.epsilon"))) {}
 
-  void set_rate(double rate) override { rates_.lr = static_cast<float>(rate); }
-  void set_weight_decay(double decay) override { rates_.weight_decay = static_cast<float>(decay); }
-  void reset() override { std::ranges::fill(square_, 0.0F); }
-  std::vector<std::span<float>> moments() override { return {square_}; }
+  void begin_step() override {}  // its stored states count no steps
   void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
-    step_rmsprop(w.data(), g.data(), square_.data() + offset, w.size(), rates_);
+    step_rmsprop(w.data(), g.data(), moment(0, offset), w.size(),
+                 {static_cast<float>(rate()), weight_decay(), mean_.keep, mean_.gain, epsilon_});
   }
 
  private:
-  Rates rates_;
-  FloatBuffer square_;
+  RunningMean mean_;
+  float epsilon_;
 };
 
 }  // namespace
 
 std::unique_ptr<ClientOptimizer> make_rmsprop(const Options& options, std::size_t parameter_count) {
-  return std::make_unique<RmsProp>(Rates{static_cast<float>(options.real("client.lr")),
-                                         static_cast<float>(options.real("client.weight_decay")),
-                                         static_cast<float>(options.real("client.rmsprop.alpha")),
-                                         static_cast<float>(1 - options.real("client.rmsprop.alpha")),
-                                         static_cast<float>(options.real("client.rmsprop.epsilon"))},
-                                   parameter_count);
+  return std::make_unique<RmsProp>(options, parameter_count);
 }
 
 }  // namespace gossamer

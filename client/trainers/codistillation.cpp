@@ -4,7 +4,6 @@
 #include <ATen/core/Tensor.h>
 #include <ATen/core/grad_mode.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "client/trainers/local_work.h"
@@ -78,8 +77,7 @@ class CodistillationTrainer final : public LocalTrainer {
         weight_(static_cast<float>(options.real("algorithm.codistillation.weight"))) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     work_.resume_optimizer();
     if (weight_ > 0 && teachers_.take(task))
       work_.learn_from([this](const at::Tensor& features) { return teachers_.predict(features); }, weight_);

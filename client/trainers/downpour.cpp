@@ -3,8 +3,6 @@
 // steps, and pushes the sum of the -lr g that it made them with; the server adds it on arrival. (n_fetch =
 // n_push = client.local_steps.) What travels are the steps themselves, not a difference of weights, so that
 // one worker with one local step is sequential SGD, bit for bit.
-#include <algorithm>
-
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/vectors.h"
@@ -17,8 +15,7 @@ class DownpourTrainer final : public LocalTrainer {
   DownpourTrainer(const Options& options, std::unique_ptr<Model> model) : work_(options, std::move(model)) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     const float lr = work_.rate();
     Update update{{{}, FloatBuffer(global.size(), 0.0F)}};
     for (std::int64_t left = work_.steps(); left > 0; --left) {

@@ -51,8 +51,7 @@ void ElasticTrainer::go_on(const TrainTask& task) {
 
 void ElasticTrainer::work(const TrainTask& task, std::span<const float> offset, float factor) {
   TrainingState& state = *task.state;
-  std::ranges::copy(state[0], work_.weights().begin());
-  work_.begin(task);
+  work_.begin_at(state[0], task);
   const std::int64_t steps = work_.steps();
   if (steps > 0) step(state);
   add_scaled(work_.weights(), -factor, offset);

@@ -1,8 +1,6 @@
 // McMahan, Moore, Ramage, Hampson, Aguera y Arcas: "Communication-efficient learning of deep networks from
 // decentralized data", AISTATS 2017. A client starts from the global model, makes client.local_epochs passes
 // over its examples in batches of client.batch_size, and returns the difference, weighted by its examples.
-#include <algorithm>
-
 #include "client/device.h"
 #include "client/trainers/device_trainer.h"
 #include "client/trainers/local_work.h"
@@ -16,8 +14,7 @@ class AveragingTrainer final : public LocalTrainer {
   AveragingTrainer(const Options& options, std::unique_ptr<Model> model) : work_(options, std::move(model)) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     work_.resume_optimizer();
     for (std::int64_t left = work_.steps(); left > 0; --left) work_.step();
     work_.keep_optimizer();

@@ -3,8 +3,6 @@
 // one, so that the optima of all clients come to agree. The server's correction is the mean of these sums; it
 // travels as a companion of the model. Both are kept divided by alpha, which makes them differences of
 // weights.
-#include <algorithm>
-
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
@@ -32,8 +30,7 @@ class DynamicTrainer final : public LocalTrainer {
     // Both terms together pull towards one point.
     for (std::size_t i = 0; i < trained; ++i) anchor_[i] = global[i] + own[i];
 
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     for (std::int64_t left = work_.steps(); left > 0; --left) work_.step(alpha_, anchor_);
     Update update = difference_update(work_, global);
 

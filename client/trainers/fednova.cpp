@@ -3,8 +3,6 @@
 // each update counts divided by its number of steps (with momentum, by the sum of its gradients'
 // coefficients). The server multiplies by an effective number of steps: their mean, weighted by examples
 // (server/terms/effective_steps.cpp). If updates do not report their steps, that is the harmonic mean.
-#include <algorithm>
-
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/partial_work.h"
@@ -23,8 +21,7 @@ class NormalisedTrainer final : public LocalTrainer {
         reports_steps_(options.text("algorithm.fednova.effective_steps") == "mean") {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     const std::int64_t steps = partial_.steps(work_, task);
     for (std::int64_t left = steps; left > 0; --left) work_.step();
     Update update = difference_update(work_, global);

@@ -1,8 +1,6 @@
 // Li, Sahu, Zaheer, Sanjabi, Talwalkar, Smith: "Federated optimization in heterogeneous networks", MLSys
 // 2020. FedAvg whose clients minimise F_k(w) + mu/2 |w - w_t|^2, and where the partial work of stragglers is
 // kept.
-#include <algorithm>
-
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/partial_work.h"
@@ -18,8 +16,7 @@ class ProximalTrainer final : public LocalTrainer {
         partial_(options) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     work_.resume_optimizer();
     for (std::int64_t left = partial_.steps(work_, task); left > 0; --left) work_.step(mu_, global);
     work_.keep_optimizer();

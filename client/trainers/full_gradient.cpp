@@ -23,7 +23,49 @@ class FullGradientTrainer final : public LocalTrainer {
         weight_decay_(options.real("client.weight_decay")),
         decay_all_(options.flag("client.decay_all")) {}
 
-  Update train(std::span<const float> point, const TrainTask& task) override;
+  Update train(std::span<const float> point, const TrainTask& task) override {
+    Update update{{{}, FloatBuffer(point.size(), 0.0F)}};
+    UpdateInfo& info = update.info;
+    info.client = task.client;
+    info.round = task.round;
+    info.samples = task.examples->size();
+    info.weight = static_cast<double>(info.samples);
+    if (info.samples == 0) return update;
+
+    // One thread per trainer; the setting belongs to the calling thread.
+    if (at::get_num_threads() != 1) at::set_num_threads(1);
+    std::ranges::copy(point, model_->values().begin());
+    model_->set_training(true);
+    model_->set_randomness(Rng(0, Purpose::dropout));
+    batches_.start(task.examples, 0, Rng(0, Purpose::shuffle));
+
+    // Parts are added in double precision, so that rounding does not grow with the number of examples.
+    const std::vector<TensorSpec>& tensors = model_->layout()->tensors();
+    std::vector<double> gradient(model_->layout()->parameter_count());
+    for (bool last = false; !last;) {
+      if (task.called_off && task.called_off()) throw WorkCalledOff();
+      const Minibatches::Part& part = batches_.next();
+      const double share = static_cast<double>(part.examples) / info.weight;
+      info.train_loss +=
+          share * static_cast<double>(gradients_->compute(part.features, part.labels, 1, false));
+      for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
+        const std::span<const float> values = gradients_->of(t);
+        for (std::size_t i = 0; i < values.size(); ++i)
+          gradient[tensors[t].offset + i] += share * static_cast<double>(values[i]);
+      }
+      last = part.last;
+    }
+    for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
+      const bool decays = (decay_all_ || is_weight(tensors[t])) && !gradients_->of(t).empty();
+      const double decay = decays ? weight_decay_ : 0;
+      for (std::size_t i = tensors[t].offset; i < tensors[t].offset + tensors[t].size; ++i) {
+        const auto weight = static_cast<double>(point[i]);
+        info.train_loss += decay / 2 * weight * weight;
+        update.values[i] = static_cast<float>(-gradient[i] - decay * weight);
+      }
+    }
+    return update;
+  }
 
  private:
   std::unique_ptr<Model> model_;
@@ -32,49 +74,6 @@ class FullGradientTrainer final : public LocalTrainer {
   double weight_decay_;
   bool decay_all_;
 };
-
-Update FullGradientTrainer::train(std::span<const float> point, const TrainTask& task) {
-  Update update{{{}, FloatBuffer(point.size(), 0.0F)}};
-  UpdateInfo& info = update.info;
-  info.client = task.client;
-  info.round = task.round;
-  info.samples = task.examples->size();
-  info.weight = static_cast<double>(info.samples);
-  if (info.samples == 0) return update;
-
-  // One thread per trainer; the setting belongs to the calling thread.
-  if (at::get_num_threads() != 1) at::set_num_threads(1);
-  std::ranges::copy(point, model_->values().begin());
-  model_->set_training(true);
-  model_->set_randomness(Rng(0, Purpose::dropout));
-  batches_.start(task.examples, 0, Rng(0, Purpose::shuffle));
-
-  // Parts are added in double precision, so that rounding does not grow with the number of examples.
-  const std::vector<TensorSpec>& tensors = model_->layout()->tensors();
-  std::vector<double> gradient(model_->layout()->parameter_count());
-  for (bool last = false; !last;) {
-    if (task.called_off && task.called_off()) throw WorkCalledOff();
-    const Minibatches::Part& part = batches_.next();
-    const double share = static_cast<double>(part.examples) / info.weight;
-    info.train_loss += share * static_cast<double>(gradients_->compute(part.features, part.labels, 1, false));
-    for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
-      const std::span<const float> values = gradients_->of(t);
-      for (std::size_t i = 0; i < values.size(); ++i)
-        gradient[tensors[t].offset + i] += share * static_cast<double>(values[i]);
-    }
-    last = part.last;
-  }
-  for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
-    const bool decays = (decay_all_ || is_weight(tensors[t])) && !gradients_->of(t).empty();
-    const double decay = decays ? weight_decay_ : 0;
-    for (std::size_t i = tensors[t].offset; i < tensors[t].offset + tensors[t].size; ++i) {
-      const auto weight = static_cast<double>(point[i]);
-      info.train_loss += decay / 2 * weight * weight;
-      update.values[i] = static_cast<float>(-gradient[i] - decay * weight);
-    }
-  }
-  return update;
-}
 
 }  // namespace
 

@@ -1,5 +1,3 @@
-#include "client/trainers/line_search_rules.h"
-
 #include <initializer_list>
 #include <string>
 #include <vector>

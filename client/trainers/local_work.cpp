@@ -48,6 +48,11 @@ LocalWork::LocalWork(const Options& options, std::unique_ptr<Model> model)
   check_batches(settings_.batches, *model_);
 }
 
+void LocalWork::begin_at(std::span<const float> start, const TrainTask& task) {
+  std::ranges::copy(start, weights().begin());
+  begin(task);
+}
+
 void LocalWork::begin(const TrainTask& task) {
   // One thread a trainer; the setting belongs to the calling thread.
   if (at::get_num_threads() != 1) at::set_num_threads(1);

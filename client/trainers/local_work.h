@@ -31,6 +31,8 @@ class LocalWork {
   // Opens the work of one (client, round): a fresh optimizer, its own order of examples and random stream.
   // Throws TrainingError where the client has too few examples for the model.
   void begin(const TrainTask& task);
+  // The same, from these weights.
+  void begin_at(std::span<const float> start, const TrainTask& task);
   // With client.optimizer_state = keep, after begin(): the optimizer goes on from what the client's last
   // round left in the task's state, and at the end of the work leaves it there. Nothing otherwise. Throws
   // FileError if the state is that of another model or algorithm.

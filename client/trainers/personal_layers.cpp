@@ -72,29 +72,20 @@ std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const
 }
 
 PersonalLayers::PersonalLayers(const Model& model)
-    : initial_(personal_part(*model.layout(), model.values())) {
-  for (const TensorSpec& tensor : model.layout()->tensors()) {
-    if (tensor.personal) ranges_.push_back({tensor.offset, tensor.size});
-  }
-}
+    : layout_(model.layout()), initial_(personal_part(*layout_, model.values())) {}
 
 void PersonalLayers::put(const TrainingState* state, ClientId client, std::span<float> model) const {
   if (none()) return;
   const bool has_trained = state != nullptr && !state->empty();
-  const FloatBuffer& own = has_trained ? state->back() : initial_;
-  if (own.size() != initial_.size()) throw ForeignState(client);
-  auto from = own.begin();
-  for (const Range& range : ranges_) {
-    std::copy_n(from, range.size, model.begin() + static_cast<std::ptrdiff_t>(range.begin));
-    from += static_cast<std::ptrdiff_t>(range.size);
-  }
+  if (!put_personal_part(*layout_, has_trained ? state->back() : initial_, model)) throw ForeignState(client);
 }
 
 FloatBuffer PersonalLayers::take(std::span<const float> before, std::span<float> update) const {
   FloatBuffer own;
   own.reserve(initial_.size());
-  for (const Range& range : ranges_) {
-    for (std::size_t i = range.begin; i < range.begin + range.size; ++i)
+  for (const TensorSpec& tensor : layout_->tensors()) {
+    if (!tensor.personal) continue;
+    for (std::size_t i = tensor.offset; i < tensor.offset + tensor.size; ++i)
       own.push_back(before[i] + std::exchange(update[i], 0.0F));
   }
   return own;

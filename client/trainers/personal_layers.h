@@ -3,7 +3,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <vector>
 
 #include "client/trainers/trainer.h"
 #include "client/trainers/training_rules.h"
@@ -24,11 +23,7 @@ class PersonalLayers {
   FloatBuffer take(std::span<const float> before, std::span<float> update) const;
 
  private:
-  struct Range {
-    std::size_t begin, size;
-  };
-
-  std::vector<Range> ranges_;
+  std::shared_ptr<const ParameterLayout> layout_;
   FloatBuffer initial_;
 };
 

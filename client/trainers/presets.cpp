@@ -133,8 +133,7 @@ void preset_fedasync(Options& options) {
   options.preset("sync.mode", "async", "fedasync");
   options.preset("sync.correction", "mixing", "fedasync");
   options.set_default("sync.staleness_weight", "polynomial");
-  options.preset("server.optimizer", "sgd", "fedasync");
-  options.preset("server.lr", "1", "fedasync");
+  preset_plain_sum(options, "fedasync");
 }
 
 // FedBuff (Nguyen, Malik, Zhan, Yousefpour, Rabbat, Malek, Huba: "Federated learning with buffered

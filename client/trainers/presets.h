@@ -3,8 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "client/trainers/algorithm_traits.h"
-#include "core/options.h"
+#include "client/descriptions.h"
 
 namespace gossamer {
 
@@ -36,6 +35,10 @@ void preset_plain_steps(Options& options, const std::string& algorithm);
 void preset_constant_rate(Options& options, const std::string& algorithm);
 // The server adds updates as they come to it.
 void preset_plain_sum(Options& options, const std::string& algorithm);
+
+// The algorithms with a line search.
+AlgorithmRules lbfgs_rules();
+AlgorithmRules conjugate_gradient_rules();
 
 // `method` is easgd or eamsgd (elastic.h).
 

@@ -2,8 +2,6 @@
 // learning", ICML 2020. Each client corrects its steps by the difference of two control variates, estimates
 // of the gradient over all clients and over its own examples; the first travels as a companion of the model.
 // These are the control variates of the paper's option II.
-#include <algorithm>
-
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
@@ -30,8 +28,7 @@ class ScaffoldTrainer final : public LocalTrainer {
     const std::span<float> own = state[0];
     subtract(common, own, correction_);
 
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     const std::int64_t steps = work_.steps();
     const float lr = work_.rate();
     for (std::int64_t left = steps; left > 0; --left) {

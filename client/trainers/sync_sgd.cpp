@@ -2,7 +2,6 @@
 // p peers with batches of b are one process with batches of p * b. Gradients are summed in buckets during the
 // backward pass (Li et al.: "PyTorch Distributed: experiences on accelerating data parallel training", VLDB
 // 2020); factors of dense layers travel instead where these are short (factor_rule.h).
-#include <algorithm>
 #include <stdexcept>
 
 #include "client/trainers/gradient_compression.h"
@@ -21,8 +20,7 @@ class SyncSgdTrainer final : public LocalTrainer {
 
   Update train(std::span<const float> global, const TrainTask& task) override {
     if (task.exchange == nullptr) throw std::logic_error("sync_sgd needs the peers' exchange");
-    std::ranges::copy(global, work_.weights().begin());
-    work_.begin(task);
+    work_.begin_at(global, task);
     TrainingState none;
     TrainingState& state = task.state == nullptr ? none : *task.state;
     GradientCompression* const compression = task.exchange->compression();

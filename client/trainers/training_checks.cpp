@@ -92,8 +92,7 @@ void check_training(const Options& options, const AlgorithmTraits& algorithm) {
 
 void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
   if (options.text("model.personal").empty()) return;
-  const std::string chosen = "model.personal = " + options.text("model.personal");
-  const auto refuse_personal = [&](const std::string& why) { throw ConfigError(chosen + ": " + why); };
+  const auto refuse_personal = [&](const std::string& why) { refuse(options, "model.personal", why); };
   if (algorithm.client_state)
     refuse_personal("algorithm.name = " + options.text("algorithm.name") +
                     " keeps vectors of its own on every client; use fedavg, fedprox or fednova");

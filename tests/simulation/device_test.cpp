@@ -3,7 +3,7 @@
 
 #include <cstdlib>
 
-#include "client/device_choice.h"
+#include "client/descriptions.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {

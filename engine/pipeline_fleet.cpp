@@ -43,11 +43,11 @@ bool join_pipelines(RunSetup& setup, StageHost& host) {
   const Options& options = setup.options;
   const ModelOutline& model = host.outline();
   check_reachable("client.listen", options.text("client.listen"), "the other stages");
-  StageConnection connection{
-      {},
-      stage_listener(options, model, "client.listen", peer_keys(options)),
-      patience(options, "client.server_timeout_s"),
-      [&](std::unique_ptr<Transport> hub) { return at_a_distance(options, std::move(hub)); }};
+  // Not in braces: if an initializer throws there, g++ 12 destroys the members before it twice.
+  StageConnection connection;
+  connection.inbox = stage_listener(options, model, "client.listen", peer_keys(options));
+  connection.patience = patience(options, "client.server_timeout_s");
+  connection.wrap = [&](std::unique_ptr<Transport> hub) { return at_a_distance(options, std::move(hub)); };
   connection.server.connect = options.text("server.connect");
   connection.server.keys = client_keys(options);
   connection.server.limits = connection.inbox.limits;

@@ -6,7 +6,7 @@ gossamer_library(gossamer_datasets
     labelled_data.cpp leaf.cpp leaf_folder.cpp tables/missing.cpp preparation/normalised.cpp npy.cpp
     arrays/npy_folder.cpp splits/one_client_data.cpp own_data.cpp pictures/pictures.cpp registry.cpp shakespeare.cpp
     splits/shared_examples.cpp preparation/shared_scale.cpp preparation/standardized.cpp splits/test_part.cpp
-    splits/tested_classes.cpp splits/unlabelled.cpp zip_file.cpp pictures/pixel_kernels.cpp splits/content_split.cpp
+    splits/tested_classes.cpp zip_file.cpp pictures/pixel_kernels.cpp splits/content_split.cpp
     data_limits.cpp data_changes.cpp preparation/data_description.cpp data_kind.cpp splits/held_out.cpp
     preparation/merged_classes.cpp preparation/new_examples.cpp preparation/preparation.cpp splits/sites_data.cpp
     tables/table_folder.cpp tables/table_header.cpp tables/table_reading.cpp tables/table_spellings.cpp

@@ -6,8 +6,10 @@
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_file.h"
+#include "client/datasets/mapped_examples.h"
 #include "client/datasets/pictures.h"
 #include "client/datasets/pictures/formats/raster.h"
+#include "client/datasets/unlabelled.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/system/input_memory.h"
@@ -17,25 +19,6 @@ namespace gossamer {
 namespace {
 
 constexpr std::uint64_t kMostNewArrayBytes = std::uint64_t{1} << 34U;
-
-// Examples with one label each, as examples of a shape with several; all are 0.
-class BlankTargets final : public ExampleSet {
- public:
-  BlankTargets(std::shared_ptr<const ExampleSet> examples, ExampleShape shape)
-      : examples_(std::move(examples)), shape_(std::move(shape)) {}
-
-  std::int64_t size() const override { return examples_->size(); }
-  const ExampleShape& shape() const override { return shape_; }
-  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
-    std::fill_n(labels, std::ssize(indices) * shape_.labels, 0);
-  }
-  using ExampleSet::gather;
-
- private:
-  std::shared_ptr<const ExampleSet> examples_;
-  ExampleShape shape_;
-};
 
 std::vector<std::string> names_of_inputs(const ExampleShape& shape) {
   if (shape.arrays.empty()) return {"x"};
@@ -88,7 +71,12 @@ NewExamples read_new_examples(const DataDescription& description, const std::fil
     single.shape.labels = 1;
     single.shape.label_extents.clear();
     NewExamples found = read_new_examples(single, file);
-    found.examples = std::make_shared<BlankTargets>(std::move(found.examples), description.shape);
+    const auto width = static_cast<std::size_t>(description.shape.labels);
+    const auto clear_labels = [width](std::size_t count, float*, std::int64_t* labels) {
+      std::fill_n(labels, count * width, 0);
+    };
+    found.examples =
+        std::make_shared<MappedExamples>(std::move(found.examples), clear_labels, description.shape);
     return found;
   }
   if (description.shape.arrays.size() > 1 && ending_of(file) != ".npz")
@@ -116,6 +104,11 @@ NewExamples read_new_examples(const DataDescription& description, const std::fil
                " values are missing and replaced as in training");
   }
   return {std::move(examples)};
+}
+
+std::shared_ptr<const ExampleSet> read_unlabelled(const Options& options, const FederatedData& data,
+                                                  const std::filesystem::path& file) {
+  return data.scaled_alike(read_new_examples(describe_data(options, data), file).examples);
 }
 
 }  // namespace gossamer

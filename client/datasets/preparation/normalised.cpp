@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "client/datasets/mapped_examples.h"
 #include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 #include "core/text.h"
@@ -35,48 +36,20 @@ double of_channel(const std::vector<double>& values, std::size_t channel) {
   return values[values.size() == 1 ? 0 : channel];
 }
 
-class NormalisedExamples final : public ExampleSet {
- public:
-  NormalisedExamples(std::shared_ptr<const ExampleSet> examples, std::shared_ptr<const Normalisation> by)
-      : examples_(std::move(examples)), by_(std::move(by)) {}
-
-  std::int64_t size() const override { return examples_->size(); }
-  const ExampleShape& shape() const override { return examples_->shape(); }
-  using ExampleSet::gather;
-  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
-    const std::size_t channels = channels_of(shape());
-    const std::size_t plane = static_cast<std::size_t>(shape().feature_count()) / channels;
-    for (std::size_t example = 0; example < indices.size(); ++example) {
-      for (std::size_t channel = 0; channel < channels; ++channel, features += plane) {
-        const auto mean = static_cast<float>(of_channel(by_->mean, channel));
-        const auto factor = static_cast<float>(1 / of_channel(by_->deviation, channel));
-        for (std::size_t i = 0; i < plane; ++i) features[i] = (features[i] - mean) * factor;
-      }
-    }
-  }
-
- private:
-  std::shared_ptr<const ExampleSet> examples_;
-  std::shared_ptr<const Normalisation> by_;
-};
-
 class NormalisedData final : public WrappedData {
  public:
   NormalisedData(std::unique_ptr<FederatedData> data, Normalisation by)
       : WrappedData(std::move(data)), by_(std::make_shared<Normalisation>(std::move(by))) {}
 
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
-    return std::make_shared<NormalisedExamples>(data_->client(client), by_);
+    return scaled(data_->client(client));
   }
-  std::shared_ptr<const ExampleSet> test() const override {
-    return std::make_shared<NormalisedExamples>(data_->test(), by_);
-  }
+  std::shared_ptr<const ExampleSet> test() const override { return scaled(data_->test()); }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
-    return std::make_shared<NormalisedExamples>(data_->test_of(client), by_);
+    return scaled(data_->test_of(client));
   }
   std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return std::make_shared<NormalisedExamples>(data_->scaled_alike(std::move(others)), by_);
+    return scaled(data_->scaled_alike(std::move(others)));
   }
   Preparation preparation(std::optional<ClientId> client) const override {
     Preparation steps = data_->preparation(client);
@@ -89,6 +62,21 @@ class NormalisedData final : public WrappedData {
   }
 
  private:
+  std::shared_ptr<const ExampleSet> scaled(std::shared_ptr<const ExampleSet> examples) const {
+    const std::size_t channels = channels_of(examples->shape());
+    const std::size_t plane = static_cast<std::size_t>(examples->shape().feature_count()) / channels;
+    auto map = [by = by_, channels, plane](std::size_t count, float* features, std::int64_t*) {
+      for (std::size_t example = 0; example < count; ++example) {
+        for (std::size_t channel = 0; channel < channels; ++channel, features += plane) {
+          const auto mean = static_cast<float>(of_channel(by->mean, channel));
+          const auto factor = static_cast<float>(1 / of_channel(by->deviation, channel));
+          for (std::size_t i = 0; i < plane; ++i) features[i] = (features[i] - mean) * factor;
+        }
+      }
+    };
+    return std::make_shared<MappedExamples>(std::move(examples), std::move(map));
+  }
+
   std::shared_ptr<const Normalisation> by_;
 };
 

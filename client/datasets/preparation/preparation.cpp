@@ -8,6 +8,7 @@
 
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
+#include "client/datasets/mapped_examples.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/normalised.h"
 #include "client/datasets/shared_scale.h"
@@ -21,28 +22,6 @@ namespace gossamer {
 namespace {
 
 float number_in_label(std::int64_t label) { return std::bit_cast<float>(static_cast<std::int32_t>(label)); }
-
-class ScaledTargets final : public ExampleSet {
- public:
-  ScaledTargets(std::shared_ptr<const ExampleSet> examples, TargetScale scale)
-      : examples_(std::move(examples)), scale_(scale) {}
-
-  std::int64_t size() const override { return examples_->size(); }
-  const ExampleShape& shape() const override { return examples_->shape(); }
-  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
-    scale_targets(scale_, indices.size() * static_cast<std::size_t>(shape().labels), labels);
-  }
-  using ExampleSet::gather;
-  std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override {
-    auto examples = examples_->copy(indices);
-    return examples ? std::make_shared<ScaledTargets>(std::move(examples), scale_) : nullptr;
-  }
-
- private:
-  std::shared_ptr<const ExampleSet> examples_;
-  TargetScale scale_;
-};
 
 std::shared_ptr<const FeatureScale> scale_per_feature(const FeatureScale& scale, std::size_t features) {
   auto wide = std::make_shared<FeatureScale>();
@@ -108,7 +87,11 @@ std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> exa
   for (const FeatureScale& scale : preparation.scales)
     examples = standardized(std::move(examples), scale_per_feature(scale, features));
   if (preparation.target.is_identity()) return examples;
-  return std::make_shared<ScaledTargets>(std::move(examples), preparation.target);
+  const auto width = static_cast<std::size_t>(examples->shape().labels);
+  const auto map = [scale = preparation.target, width](std::size_t count, float*, std::int64_t* labels) {
+    scale_targets(scale, count * width, labels);
+  };
+  return std::make_shared<MappedExamples>(std::move(examples), map);
 }
 
 std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/datasets/example_sets.h"
+#include "client/datasets/mapped_examples.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/datasets/standardized.h"
@@ -40,40 +41,6 @@ class ScaleHolder {
  private:
   mutable std::mutex mutex_;
   std::shared_ptr<const AgreedScale> scale_;
-};
-
-class SharedlyScaledExamples final : public ExampleSet {
- public:
-  SharedlyScaledExamples(std::shared_ptr<const ExampleSet> examples,
-                         std::shared_ptr<const ScaleHolder> holder, bool fills)
-      : examples_(std::move(examples)),
-        holder_(std::move(holder)),
-        shape_(examples_->shape()),
-        fills_(fills) {
-    shape_.kind = FeatureKind::reals;
-  }
-
-  std::int64_t size() const override { return examples_->size(); }
-  const ExampleShape& shape() const override { return shape_; }
-  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
-    if (const auto scale = holder_->get()) {
-      standardize(scale->features, indices.size(), features);
-      scale_targets(scale->target, indices.size(), labels);
-    }
-    if (!fills_) return;
-    // The mean is 0 by now.
-    const std::span all(features, indices.size() * static_cast<std::size_t>(shape_.feature_count()));
-    std::ranges::replace_if(
-        all, [](float value) { return std::isnan(value); }, 0.0F);
-  }
-  using ExampleSet::gather;
-
- private:
-  std::shared_ptr<const ExampleSet> examples_;
-  std::shared_ptr<const ScaleHolder> holder_;
-  ExampleShape shape_;
-  bool fills_;
 };
 
 class SharedlyScaledData final : public WrappedData, public SharedScale {
@@ -146,7 +113,19 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
 
  private:
   std::shared_ptr<const ExampleSet> scaled(std::shared_ptr<const ExampleSet> examples) const {
-    return std::make_shared<SharedlyScaledExamples>(std::move(examples), holder_, fills_);
+    ExampleShape shape = examples->shape();
+    shape.kind = FeatureKind::reals;
+    const auto width = static_cast<std::size_t>(shape.feature_count());
+    auto map = [holder = holder_, fills = fills_, width](std::size_t count, float* features,
+                                                         std::int64_t* labels) {
+      if (const auto scale = holder->get()) {
+        standardize(scale->features, count, features);
+        scale_targets(scale->target, count, labels);
+      }
+      const auto is_nan = [](float value) { return std::isnan(value); };
+      if (fills) std::replace_if(features, features + count * width, is_nan, 0.0F);  // the mean is 0 by now
+    };
+    return std::make_shared<MappedExamples>(std::move(examples), std::move(map), std::move(shape));
   }
 
   ExampleShape shape_;

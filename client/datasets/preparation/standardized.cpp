@@ -4,37 +4,10 @@
 #include <utility>
 
 #include "client/datasets/example_sets.h"
+#include "client/datasets/mapped_examples.h"
 #include "core/feature_sums.h"
 
 namespace gossamer {
-namespace {
-
-class StandardizedExamples final : public ExampleSet {
- public:
-  StandardizedExamples(std::shared_ptr<const ExampleSet> examples, std::shared_ptr<const FeatureScale> scale)
-      : examples_(std::move(examples)), scale_(std::move(scale)), shape_(examples_->shape()) {
-    shape_.kind = FeatureKind::reals;
-  }
-
-  std::int64_t size() const override { return examples_->size(); }
-  const ExampleShape& shape() const override { return shape_; }
-  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
-    standardize(*scale_, indices.size(), features);
-  }
-  using ExampleSet::gather;
-  std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override {
-    auto examples = examples_->copy(indices);
-    return examples ? standardized(std::move(examples), scale_) : nullptr;
-  }
-
- private:
-  std::shared_ptr<const ExampleSet> examples_;
-  std::shared_ptr<const FeatureScale> scale_;
-  ExampleShape shape_;
-};
-
-}  // namespace
 
 FeatureScale measure_scale(const ExampleSet& examples) {
   const auto width = static_cast<std::size_t>(examples.shape().feature_count());
@@ -59,7 +32,12 @@ void standardize(const FeatureScale& scale, std::size_t examples, float* feature
 
 std::shared_ptr<const ExampleSet> standardized(std::shared_ptr<const ExampleSet> examples,
                                                std::shared_ptr<const FeatureScale> scale) {
-  return std::make_shared<StandardizedExamples>(std::move(examples), std::move(scale));
+  ExampleShape shape = examples->shape();
+  shape.kind = FeatureKind::reals;
+  auto map = [scale = std::move(scale)](std::size_t count, float* features, std::int64_t*) {
+    standardize(*scale, count, features);
+  };
+  return std::make_shared<MappedExamples>(std::move(examples), std::move(map), std::move(shape));
 }
 
 }  // namespace gossamer

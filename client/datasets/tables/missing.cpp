@@ -10,6 +10,7 @@
 
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
+#include "client/datasets/mapped_examples.h"
 #include "core/error.h"
 #include "core/text.h"
 
@@ -38,34 +39,6 @@ std::vector<float> given_fill(const Options& options, std::size_t features) {
                       " numbers; expected one, or one for each of " + std::to_string(features) + " features");
   return fill;
 }
-
-class FilledExamples final : public ExampleSet {
- public:
-  FilledExamples(std::shared_ptr<const ExampleSet> examples, std::vector<float> fill)
-      : examples_(std::move(examples)), shape_(examples_->shape()) {
-    shape_.fill = std::move(fill);
-  }
-
-  std::int64_t size() const override { return examples_->size(); }
-  const ExampleShape& shape() const override { return shape_; }
-  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
-    const std::size_t width = shape_.fill.size();
-    for (std::size_t i = 0; i < indices.size(); ++i, features += width) {
-      for (std::size_t f = 0; f < width; ++f)
-        features[f] = std::isnan(features[f]) ? shape_.fill[f] : features[f];
-    }
-  }
-  using ExampleSet::gather;
-  std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override {
-    auto examples = examples_->copy(indices);
-    return examples ? filled(std::move(examples), shape_.fill) : nullptr;
-  }
-
- private:
-  std::shared_ptr<const ExampleSet> examples_;
-  ExampleShape shape_;
-};
 
 }  // namespace
 
@@ -154,7 +127,15 @@ std::string fill_text(const std::vector<float>& fill) {
 
 std::shared_ptr<const ExampleSet> filled(std::shared_ptr<const ExampleSet> examples,
                                          std::vector<float> fill) {
-  return std::make_shared<FilledExamples>(std::move(examples), std::move(fill));
+  ExampleShape shape = examples->shape();
+  shape.fill = fill;
+  auto map = [fill = std::move(fill)](std::size_t count, float* features, std::int64_t*) {
+    for (std::size_t i = 0; i < count; ++i, features += fill.size()) {
+      for (std::size_t f = 0; f < fill.size(); ++f)
+        features[f] = std::isnan(features[f]) ? fill[f] : features[f];
+    }
+  };
+  return std::make_shared<MappedExamples>(std::move(examples), std::move(map), std::move(shape));
 }
 
 }  // namespace gossamer

@@ -9,7 +9,7 @@ gossamer_library(gossamer_datasets
     splits/tested_classes.cpp zip_file.cpp pictures/pixel_kernels.cpp splits/content_split.cpp
     data_limits.cpp data_changes.cpp preparation/data_description.cpp data_kind.cpp splits/held_out.cpp
     preparation/merged_classes.cpp preparation/new_examples.cpp preparation/preparation.cpp splits/sites_data.cpp
-    tables/table_folder.cpp tables/table_header.cpp tables/table_reading.cpp tables/table_spellings.cpp
+    tables/table_folder.cpp tables/table_header.cpp tables/table_reading.cpp
     pictures/picture_folders.cpp pictures/picture_reader.cpp pictures/formats/bmp.cpp pictures/formats/exif.cpp
     pictures/formats/formats.cpp pictures/formats/gif.cpp pictures/formats/jpeg.cpp pictures/formats/png.cpp
     pictures/formats/pnm.cpp pictures/formats/raster.cpp pictures/formats/recognise.cpp pictures/formats/tga.cpp

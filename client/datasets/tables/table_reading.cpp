@@ -3,15 +3,18 @@
 #include <algorithm>
 #include <cctype>
 #include <cmath>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <memory>
+#include <set>
+#include <string>
 #include <utility>
 
 #include "client/datasets/data_file.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
-#include "client/datasets/tables/table_spellings.h"
+#include "client/datasets/missing.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/plain_text.h"
@@ -22,6 +25,54 @@ namespace gossamer {
 namespace {
 
 constexpr std::uint64_t kMostCsvBytes = std::uint64_t{1} << 32U;
+
+// The field with the blanks that TableText has cut off. One with doubled quotes lies outside of the text.
+std::string_view with_outer_blanks(std::string_view field, std::string_view text, char separator) {
+  const std::less<> is_before;
+  if (is_before(field.data(), text.data()) || !is_before(field.data(), text.data() + text.size()))
+    return field;
+  const auto is_blank = [&](char c) { return (c == ' ' || c == '\t') && c != separator; };
+  auto begin = static_cast<std::size_t>(field.data() - text.data());
+  std::size_t end = begin + field.size();
+  while (begin > 0 && is_blank(text[begin - 1])) --begin;
+  while (end < text.size() && is_blank(text[end])) ++end;
+  return text.substr(begin, end - begin);
+}
+
+std::string category_of_spelling(const TableText& text, const std::string& spelling) {
+  std::string field = plain_text(spelling);
+  field.erase(0, field.find_first_not_of(" \t"));
+  field.erase(field.find_last_not_of(" \t") + 1);
+  return is_missing(field) ? field : plain_category(field, text.number(field));
+}
+
+// Fills table.form.spellings. `typed`: the text from which the table was parsed, before its letters and
+// blanks were made plain.
+void note_spellings(std::string_view typed, CsvTable& table) {
+  constexpr std::size_t kMostSpellings = 100'000;
+  std::vector<std::size_t> places;
+  std::set<std::string> categories;
+  for (std::size_t i = 0; i < table.names.size(); ++i) {
+    const FeatureColumn column = parse_column(table.names[i]);
+    if (!column.categories.empty()) places.push_back(static_cast<std::size_t>(table.form.features[i]));
+    categories.insert(column.categories.begin(), column.categories.end());
+  }
+  if (places.empty()) return;
+  TableText rows(typed);
+  std::set<std::string, std::less<>> seen;
+  for (TableText::Row row; rows.next(row) && seen.size() < kMostSpellings;) {
+    for (const std::size_t place : places) {
+      if (place >= row.fields.size()) continue;
+      const std::string_view field = with_outer_blanks(row.fields[place], typed, rows.separator());
+      if (!seen.contains(field)) seen.emplace(field);
+    }
+  }
+  for (const std::string& spelling : seen) {
+    const std::string category = category_of_spelling(rows, spelling);
+    if (category != spelling && (categories.contains(category) || is_missing(category)))
+      table.form.spellings.emplace(spelling, category);
+  }
+}
 
 CsvTable parse_table_file(const std::filesystem::path& file, const CsvColumns& columns, bool for_training) {
   const auto bytes = read_data_file(file, kMostCsvBytes);

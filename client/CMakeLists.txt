@@ -90,7 +90,6 @@ if(GOSSAMER_WITH_TORCH)
       models/kernels/attention.cpp
       models/torchscript/newer_operators.cpp
       models/torchscript/script_file.cpp
-      models/torchscript/script_mending.cpp
       models/torchscript/script_weights.cpp
       models/files/weight_files.cpp
       models/files/weight_names.cpp
@@ -99,7 +98,6 @@ if(GOSSAMER_WITH_TORCH)
       models/batching/batched_values.cpp
       models/batching/batching_rules.cpp
       models/kernels/lstm_layer.cpp
-      models/torchscript/script_lstm.cpp
       models/torch_reason.cpp
       out_of_memory.cpp
       participant.cpp

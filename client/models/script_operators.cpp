@@ -10,6 +10,7 @@
 #include "client/models/kernels/channels_last.h"
 #include "client/models/kernels/fused_attention.h"
 #include "client/models/kernels/group_norm.h"
+#include "client/models/kernels/lstm_layer.h"
 #include "client/models/kernels/matrix_product.h"
 #include "client/models/kernels/tap_convolution.h"
 #include "client/models/layers.h"
@@ -165,6 +166,26 @@ at::Tensor script_feature_dropout_in_place(const at::Tensor& x, double p, bool t
   return train && p != 0 ? x.mul_(script_feature_dropout(at::ones(x.sizes(), x.options()), p, train)) : x;
 }
 
+std::tuple<at::Tensor, at::Tensor, at::Tensor> script_lstm(const at::Tensor& input, at::TensorList start,
+                                                           at::TensorList weights, bool has_biases,
+                                                           std::int64_t layers, double dropout, bool training,
+                                                           bool bidirectional, bool batch_first) {
+  const bool transposed = batch_first && input.dim() == 3;
+  const LstmStack stack{transposed ? input.transpose(0, 1) : input,
+                        start.vec(),
+                        weights.vec(),
+                        has_biases,
+                        layers,
+                        dropout,
+                        training,
+                        bidirectional};
+  if (!stack.fits())
+    return at::lstm(input, start, weights, has_biases, layers, dropout, training, bidirectional, batch_first);
+  auto results = stack.run(lstm_direction);
+  if (transposed) std::get<0>(results) = std::get<0>(results).transpose(0, 1);
+  return results;
+}
+
 class ContiguousGradient final : public torch::autograd::FunctionPreHook {
  public:
   explicit ContiguousGradient(std::size_t output) : output_(output) {}
@@ -200,6 +221,7 @@ void register_script_operators() {
     library.def(kScriptGroupNormRelu, script_group_norm<true>);
     library.def(kScriptLinear, script_linear);
     library.def(kScriptFusedAttention, fused_attention);
+    library.def(kScriptLstm, script_lstm);
     library.def(kScriptDropout, script_dropout);
     library.def(kScriptDropoutInPlace, script_dropout_in_place);
     library.def(kScriptFeatureDropout, script_feature_dropout);

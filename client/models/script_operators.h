@@ -12,6 +12,7 @@ inline constexpr const char* kScriptNormRelu = "gossamer::batch_norm_relu";
 inline constexpr const char* kScriptSequenceConvolution = "gossamer::conv1d";
 inline constexpr const char* kScriptGroupNorm = "gossamer::group_norm";
 inline constexpr const char* kScriptGroupNormRelu = "gossamer::group_norm_relu";
+inline constexpr const char* kScriptLstm = "gossamer::lstm";
 // These two keep the layout of ATen's result.
 inline constexpr const char* kScriptLinear = "gossamer::linear";
 inline constexpr const char* kScriptFusedAttention = "gossamer::fused_attention";

@@ -13,8 +13,6 @@
 #include "client/models/kernels/product_kernels.h"
 #include "client/models/script_operators.h"
 #include "client/models/torchscript/script_graph.h"
-#include "client/models/torchscript/script_lstm.h"
-#include "client/models/torchscript/script_mending.h"
 
 namespace gossamer {
 namespace {
@@ -84,9 +82,10 @@ bool is_convolution(jit::Node* node) {
 // Each node of `chain` is the only user of the one before.
 void replace_chain(std::vector<jit::Node*> chain, const char* name,
                    const std::vector<jit::Value*>& arguments) {
-  jit::Node* const fast = chain.front()->owningGraph()->create(c10::Symbol::fromQualString(name), arguments);
+  jit::Node* const fast = chain.front()->owningGraph()->create(c10::Symbol::fromQualString(name), arguments,
+                                                               chain.back()->outputs().size());
   fast->insertBefore(chain.front())->setSourceRange(chain.front()->sourceRange());
-  chain.back()->output()->replaceAllUsesWith(fast->output());
+  chain.back()->replaceAllUsesWith(fast);
   for (; !chain.empty(); chain.pop_back()) chain.back()->destroy();
 }
 
@@ -141,6 +140,11 @@ const char* fast_product_for(const jit::Node* node) {
   // Not the form with out=.
   return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas() ? kScriptLinear
                                                                                               : nullptr;
+}
+
+// Not the form for packed sequences.
+const char* fast_lstm_for(const jit::Node* node) {
+  return node->kind() == c10::aten::lstm && input_named(node, {"batch_first"}) ? kScriptLstm : nullptr;
 }
 
 // Its result may have the channels last.
@@ -231,6 +235,46 @@ void restore_layouts(jit::Graph& graph) {
   }
 }
 
+bool make_gradient_dense(jit::Node* node) {
+  const auto flag = input_named(node, {"sparse", "sparse_grad"});
+  if (!flag || node->input(*flag)->type()->kind() != c10::TypeKind::BoolType ||
+      !jit::constant_as<bool>(node->input(*flag)).value_or(true))
+    return false;
+  const jit::WithInsertPoint before(node);
+  node->replaceInput(*flag, node->owningGraph()->insertConstant(false));
+  return true;
+}
+
+bool is_in_attention_layer(const jit::Node* node) {
+  const auto source = node->sourceRange().source();
+  if (!source || !source->filename()) return false;
+  const std::string& file = *source->filename();
+  return file.find("torch/nn/modules/transformer") != std::string::npos ||
+         file.find("torch/nn/modules/activation") != std::string::npos;
+}
+
+// These layers ask for autocast for no other purpose, in every version of PyTorch.
+bool avoid_fused_inference(jit::Node* node) {
+  if (std::string_view(node->kind().toQualString()) != "aten::is_autocast_enabled" ||
+      !is_in_attention_layer(node))
+    return false;
+  const jit::WithInsertPoint before(node);
+  node->output()->replaceAllUsesWith(node->owningGraph()->insertConstant(true));
+  node->destroy();
+  return true;
+}
+
+// Changes an inlined copy of forward() so that it can train here, with the same results: sparse gradients
+// become dense, and PyTorch's attention layers do without their fused operators for inference, whose masks
+// have another meaning in older versions of libtorch. Returns whether it has changed the graph.
+bool mend_operators(jit::Graph& graph) {
+  bool changed = false;
+  for (jit::Node* node : nodes_in(graph.block())) {
+    if (make_gradient_dense(node) || avoid_fused_inference(node)) changed = true;
+  }
+  return changed;
+}
+
 }  // namespace
 
 std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) {
@@ -253,7 +297,7 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
     restore_layouts(*graph);
     is_faster = true;
   }
-  if (replace_lstms(*graph)) is_faster = true;
+  if (replace_operators(*graph, fast_lstm_for)) is_faster = true;
   if (!is_faster) return nullptr;
   replace_operators(*graph, own_dropout_for);
   guard_fragile_gradients(*graph);

@@ -15,8 +15,8 @@ namespace gossamer {
 std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward);
 
 // Returns a copy of a forward() that gives contiguous gradients to the operators that libtorch differentiates
-// wrongly with others, with the changes of script_mending.h and the dropout of script_dropout.h. Null if
-// nothing has to change.
+// wrongly with others, without sparse gradients and fused inference, and with the dropout of
+// script_dropout.h. Null if nothing has to change.
 std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward);
 
 }  // namespace gossamer

@@ -1,9 +1,9 @@
-#include "client/models/torchscript/script_lstm.h"
-
 #include <gtest/gtest.h>
 #include <torch/csrc/jit/api/function_impl.h>
 #include <torch/script.h>
 #include <torch/torch.h>
+
+#include "client/models/script_rewrite.h"
 
 namespace gossamer {
 namespace {

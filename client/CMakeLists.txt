@@ -145,7 +145,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/stack_pass.cpp
       trainers/sync_sgd.cpp
       models/calibration.cpp trainers/objective/objective.cpp trainers/objective/teacher.cpp
-      models/stages/joined_model.cpp models/stages/lazy_module.cpp models/stages/model_stage.cpp
+      models/stages/lazy_module.cpp models/stages/model_stage.cpp
       models/stages/part_weights.cpp models/stages/script_sequence.cpp models/stages/script_source.cpp
       models/stages/stage_models.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session

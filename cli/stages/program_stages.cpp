@@ -9,7 +9,6 @@
 #include "cli/run/model_files.h"
 #include "client/evaluator.h"
 #include "client/models/losses.h"
-#include "client/models/stages/joined_model.h"
 #include "client/models/stages/stage_models.h"
 #include "client/models/torch_reason.h"
 #include "client/out_of_memory.h"
@@ -140,9 +139,9 @@ class ProgramStages final : public PipelineHost {
     return in_units(Evaluator(model, data_.test()).evaluate(), data_, std::nullopt);
   }
   std::string save(const Gather& gather, const std::filesystem::path& path) override {
-    JoinedModel model(outline_, path);
-    gather(std::bind_front(&JoinedModel::write, &model));
-    return model.save(options_, data_.shape(), describe_model(federation_));
+    GatheredWeights weights(outline_, path);
+    gather(std::bind_front(&GatheredWeights::write, &weights));
+    return save_gathered_model(options_, data_.shape(), weights, path, describe_model(federation_));
   }
   void draw(const Timeline& timeline, const RunFolder& folder) override {
     write_atomically(folder.path() / "pipeline.svg", timeline_svg(timeline));

@@ -7,10 +7,12 @@
 #include <limits>
 #include <utility>
 
+#include "client/models/files/described_model.h"
 #include "client/models/model_file.h"
 #include "client/models/network_model.h"
 #include "client/models/stages/block_source.h"
 #include "core/logging.h"
+#include "core/run_folder.h"
 
 namespace gossamer {
 namespace {
@@ -117,6 +119,15 @@ std::vector<double> measure_blocks(const Options& options, const ExampleShape& s
     range.first = range.end;
   }
   return seconds;
+}
+
+std::string save_gathered_model(const Options& options, const ExampleShape& shape, GatheredWeights& weights,
+                                const std::filesystem::path& path, ModelDescription description) {
+  const std::span<const float> values = weights.values();
+  describe_weights(weights.layout(), values, description);
+  make_block_source(options, shape)->save(path.string(), weights.layout(), values, description);
+  write_described_weights(RunFolder::described(path), weights.layout(), values, description);
+  return description.weights_sha256;
 }
 
 }  // namespace gossamer

@@ -7,7 +7,6 @@
 #include "client/models/files/described_model.h"
 #include "client/models/model_file.h"
 #include "client/models/network_model.h"
-#include "client/models/stages/joined_model.h"
 #include "client/models/stages/stage_models.h"
 #include "client/models/torchscript/module_checksum.h"
 #include "core/error.h"
@@ -131,7 +130,7 @@ void expect_equal_passes(Model& whole, CutModel& cut, const ExampleShape& shape,
 void expect_files_to_return(Options options, const ExampleShape& shape, CutModel& cut,
                             const TemporaryFolder& folder) {
   const std::filesystem::path file = folder / "model.pt";
-  JoinedModel joined(cut.outline, file);
+  GatheredWeights joined(cut.outline, file);
   for (std::size_t i = cut.stages.size(); i-- > 0;) {
     const std::span<float> values = cut.stages[i]->values();
     for (float& value : values.first(cut.stages[i]->layout()->parameter_count())) value += 0.5F;
@@ -141,7 +140,7 @@ void expect_files_to_return(Options options, const ExampleShape& shape, CutModel
   ModelDescription description;
   description.is_torchscript = !options.text("model.file").empty();
   description.data.shape = shape;
-  const std::string checksum = joined.save(options, shape, description);
+  const std::string checksum = save_gathered_model(options, shape, joined, file, description);
   for (const std::filesystem::path& path : {file, RunFolder::described(file)}) {
     const auto whole = make_model(options, shape);
     load_weights(*whole, path);

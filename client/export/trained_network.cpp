@@ -65,10 +65,6 @@ std::int64_t TrainedNetwork::multiplications() const {
   return count;
 }
 
-bool has_weight_rows(const Operation& operation) {
-  return operation.kind == Operation::Kind::convolution || operation.kind == Operation::Kind::dense;
-}
-
 void fold_batch_norms(TrainedNetwork& trained) {
   for (Block& block : trained.network.blocks) {
     std::vector<Operation> kept;

@@ -21,9 +21,6 @@ struct TrainedNetwork {
   std::int64_t multiplications() const;  // per example
 };
 
-// Whether the operation is a convolution or a dense layer: its weight has a row per output channel.
-bool has_weight_rows(const Operation& operation);
-
 // Moves each batch norm into the convolution before it, which takes over the name of its output.
 void fold_batch_norms(TrainedNetwork& trained);
 

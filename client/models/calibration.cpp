@@ -29,10 +29,6 @@ class Hooked {
   NetworkModel& model_;
 };
 
-bool has_integer_weights(const Operation& operation) {
-  return operation.kind == Operation::Kind::convolution || operation.kind == Operation::Kind::dense;
-}
-
 // A factor per channel, such as that of a batch norm that the export folds in, changes none of the integers.
 at::Tensor rounded_weight(const at::Tensor& weight) {
   const at::Tensor rows = weight.detach().flatten(1);
@@ -48,7 +44,7 @@ std::map<std::string, Grid> grids_of_layer_inputs(const NetworkModel& model) {
   if (ranges.empty()) return grids;
   for (const Block& block : model.network().blocks) {
     for (const Operation& operation : block.operations) {
-      if (!has_integer_weights(operation) && operation.kind != Operation::Kind::add) continue;
+      if (!has_weight_rows(operation) && operation.kind != Operation::Kind::add) continue;
       for (const std::string& input : operation.inputs) grids[input] = grid_of(ranges.at(input));
     }
   }
@@ -105,7 +101,7 @@ at::Tensor forward_rounded(Model& model, const at::Tensor& features) {
   const std::map<std::string, Grid> grids = grids_of_layer_inputs(dynamic_cast<const NetworkModel&>(model));
   if (grids.empty()) return model.forward(features);
   const auto round_weight = [](const Operation& operation, std::size_t index, const at::Tensor& tensor) {
-    return index == 0 && has_integer_weights(operation) ? rounded_weight(tensor) : tensor;
+    return index == 0 && has_weight_rows(operation) ? rounded_weight(tensor) : tensor;
   };
   const auto round_output = [&](const std::string& name, const at::Tensor& output) {
     const auto grid = grids.find(name);

@@ -12,6 +12,10 @@ std::int64_t element_count(const std::vector<std::int64_t>& shape) {
 
 std::int64_t NetworkTensor::size() const { return element_count(shape); }
 
+bool has_weight_rows(const Operation& operation) {
+  return operation.kind == Operation::Kind::convolution || operation.kind == Operation::Kind::dense;
+}
+
 const NetworkTensor& Network::tensor(const std::string& name) const {
   for (const Block& block : blocks) {
     for (const NetworkTensor& tensor : block.tensors) {

@@ -60,6 +60,9 @@ struct Operation {
   double rate = 0;
 };
 
+// Whether the operation is a convolution or a dense layer: its weight has a row per output channel.
+bool has_weight_rows(const Operation& operation);
+
 // Only one tensor passes between two blocks: the output of the last operation. A residual block is one block.
 struct Block {
   std::string name;                    // conv1, fc2, layer3.0

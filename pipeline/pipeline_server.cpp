@@ -1,6 +1,5 @@
 #include "pipeline/pipeline_server.h"
 
-#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -25,7 +24,7 @@ PipelineServer::PipelineServer(const Options& options, StageGroup& group, Coordi
       updates_(up_compressors().make(with_plain_updates(options), coordinator.layout())) {
   for (std::int64_t stage = 0; stage < group.plan().stages; ++stage) {
     const ParameterLayout& layout = group.layout_of(stage);
-    slices_.push_back(slices_of(layout, coordinator.layout()));
+    maps_.emplace_back(layout, coordinator.layout());
     parts_.push_back(layout.size() > 0 ? up_compressors().make(options, layout) : nullptr);
   }
 }
@@ -80,10 +79,9 @@ void PipelineServer::start(const SendModel& send) {
     model = SharedFloats::of(std::move(values));
   }
   std::vector<Compressed> weights;
-  for (std::size_t stage = 0; stage < slices_.size(); ++stage) {
+  for (std::size_t stage = 0; stage < maps_.size(); ++stage) {
     FloatBuffer part(group_.layout_of(static_cast<std::int64_t>(stage)).size());
-    for (const Slice& slice : slices_[stage])
-      std::copy_n(model->values.data() + slice.in_model, slice.size, part.data() + slice.in_stage);
+    maps_[stage].to_part(model->values, part);
     weights.push_back(as_they_are(SharedFloats::of(std::move(part))));
   }
   for (const ClientId pipeline : send.clients) {
@@ -94,14 +92,13 @@ void PipelineServer::start(const SendModel& send) {
 
 CompressedUpdate PipelineServer::join(const PipelineOutcome& outcome) const {
   FloatBuffer whole(floats_), part;
-  for (std::size_t stage = 0; stage < slices_.size(); ++stage) {
+  for (std::size_t stage = 0; stage < maps_.size(); ++stage) {
     if (!parts_[stage]) continue;
     const auto number = static_cast<std::int64_t>(stage);
     part.resize(group_.layout_of(number).size());
     if (auto read = parts_[stage]->decompress(outcome.updates[stage], part); !read)
       reject(group_.plan(), {.from = group_.plan().node(outcome.info.client, number)}, read.fault().reason);
-    for (const Slice& slice : slices_[stage])
-      std::copy_n(part.data() + slice.in_stage, slice.size, whole.data() + slice.in_model);
+    maps_[stage].to_whole(part, whole);
   }
   Rng unused(0, Purpose::compression);
   return {outcome.info, updates_->compress(SharedFloats::of(std::move(whole)), {}, {}, unused)};

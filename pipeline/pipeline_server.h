@@ -37,7 +37,7 @@ class PipelineServer {
   std::size_t floats_;
   std::unique_ptr<Compressor> models_, updates_;  // for the whole model
   // By stage. A stage without weights has no compressor.
-  std::vector<std::vector<Slice>> slices_;
+  std::vector<TensorMap> maps_;
   std::vector<std::unique_ptr<Compressor>> parts_;
   std::optional<Finish> finish_;
 };

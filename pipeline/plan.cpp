@@ -130,14 +130,29 @@ std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& mo
   return 8 * std::max(rows * widest, ParameterLayout(model.tensors(model.whole())).size()) + kSlack;
 }
 
-std::vector<Slice> slices_of(const ParameterLayout& stage, const ParameterLayout& model) {
+TensorMap::TensorMap(const ParameterLayout& part, const ParameterLayout& whole) {
   std::map<std::string_view, std::size_t> offsets;
-  for (const TensorSpec& tensor : model.tensors()) offsets.emplace(tensor.name, tensor.offset);
-  std::vector<Slice> slices;
-  slices.reserve(stage.tensors().size());
-  for (const TensorSpec& tensor : stage.tensors())
-    slices.push_back({tensor.offset, offsets.at(tensor.name), tensor.size});
-  return slices;
+  for (const TensorSpec& tensor : whole.tensors()) offsets.emplace(tensor.name, tensor.offset);
+  for (const TensorSpec& tensor : part.tensors())
+    slices_.push_back({tensor.offset, offsets.at(tensor.name), tensor.size});
+}
+
+void TensorMap::to_part(std::span<const float> whole, std::span<float> part) const {
+  for (const Slice& slice : slices_)
+    std::ranges::copy(whole.subspan(slice.in_model, slice.size), part.subspan(slice.in_stage).begin());
+}
+
+void TensorMap::to_whole(std::span<const float> part, std::span<float> whole) const {
+  for (const Slice& slice : slices_)
+    std::ranges::copy(part.subspan(slice.in_stage, slice.size), whole.subspan(slice.in_model).begin());
+}
+
+void TensorMap::difference(std::span<const float> part, std::span<const float> base,
+                           std::span<float> update) const {
+  for (const Slice& slice : slices_) {
+    for (std::size_t i = 0; i < slice.size; ++i)
+      update[slice.in_model + i] = part[slice.in_stage + i] - base[slice.in_model + i];
+  }
 }
 
 }  // namespace gossamer

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -58,10 +59,21 @@ std::int64_t smallest_micro_batch(const ModelOutline& model);
 // The longest payload between the processes of the run.
 std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model);
 
-// A tensor's place in the flat vector of its stage and in that of the whole model.
-struct Slice {
-  std::size_t in_stage, in_model, size;
+// Copies tensors between a part of a model and the whole, by their names.
+class TensorMap {
+ public:
+  TensorMap(const ParameterLayout& part, const ParameterLayout& whole);
+
+  void to_part(std::span<const float> whole, std::span<float> part) const;
+  void to_whole(std::span<const float> part, std::span<float> whole) const;
+  // update = part - base, at the part's places in the whole.
+  void difference(std::span<const float> part, std::span<const float> base, std::span<float> update) const;
+
+ private:
+  struct Slice {
+    std::size_t in_stage, in_model, size;
+  };
+  std::vector<Slice> slices_;
 };
-std::vector<Slice> slices_of(const ParameterLayout& stage, const ParameterLayout& model);
 
 }  // namespace gossamer

@@ -321,8 +321,7 @@ std::shared_ptr<const Parameters> CalledStages::first_values() {
   FloatBuffer values(whole.size()), frozen;
   for (std::size_t index = 0; index < outline_.blocks.size(); ++index) {
     ModelStage& stage = *own_.emplace_back(make_stage(kNoPipeline, {index, index + 1}));
-    for (const Slice& slice : slices_of(*stage.layout(), whole))
-      std::copy_n(stage.values().data() + slice.in_stage, slice.size, values.data() + slice.in_model);
+    TensorMap(*stage.layout(), whole).to_whole(stage.values(), values);
   }
   for (const TensorSpec& tensor : whole.tensors()) {
     const float* const first = values.data() + tensor.offset;
@@ -333,10 +332,8 @@ std::shared_ptr<const Parameters> CalledStages::first_values() {
 }
 
 Evaluation CalledStages::evaluate_whole(const Parameters& model) {
-  for (const auto& stage : own_) {
-    for (const Slice& slice : slices_of(*stage->layout(), *model.layout))
-      std::copy_n(model.values.data() + slice.in_model, slice.size, stage->values().data() + slice.in_stage);
-  }
+  for (const auto& stage : own_)
+    TensorMap(*stage->layout(), *model.layout).to_part(model.values, stage->values());
   return evaluate([&](StageInput input) {
     for (const auto& stage : own_) input = {input.examples, stage->evaluate(input)};
     return FloatBuffer(input.floats.begin(), input.floats.end());

@@ -92,22 +92,4 @@ std::vector<TensorSpec> exit_tensors(const SplitPlan& plan) {
   return tensors;
 }
 
-void TensorMap::to_part(std::span<const float> whole, std::span<float> part) const {
-  for (const Slice& slice : slices_)
-    std::ranges::copy(whole.subspan(slice.in_model, slice.size), part.subspan(slice.in_stage).begin());
-}
-
-void TensorMap::to_whole(std::span<const float> part, std::span<float> whole) const {
-  for (const Slice& slice : slices_)
-    std::ranges::copy(part.subspan(slice.in_stage, slice.size), whole.subspan(slice.in_model).begin());
-}
-
-void TensorMap::difference(std::span<const float> part, std::span<const float> base,
-                           std::span<float> update) const {
-  for (const Slice& slice : slices_) {
-    for (std::size_t i = 0; i < slice.size; ++i)
-      update[slice.in_model + i] = part[slice.in_stage + i] - base[slice.in_model + i];
-  }
-}
-
 }  // namespace gossamer

@@ -41,18 +41,4 @@ struct SplitPlan {
 // The exit's tensors as companions of the whole model; empty without an exit.
 std::vector<TensorSpec> exit_tensors(const SplitPlan& plan);
 
-// Copies tensors between a part of a model and the whole, by their names.
-class TensorMap {
- public:
-  TensorMap(const ParameterLayout& part, const ParameterLayout& whole) : slices_(slices_of(part, whole)) {}
-
-  void to_part(std::span<const float> whole, std::span<float> part) const;
-  void to_whole(std::span<const float> part, std::span<float> whole) const;
-  // update = part - base, at the part's places in the whole.
-  void difference(std::span<const float> part, std::span<const float> base, std::span<float> update) const;
-
- private:
-  std::vector<Slice> slices_;
-};
-
 }  // namespace gossamer

@@ -21,8 +21,10 @@ std::vector<at::Tensor> lstm_results(const LstmCase& given, bool replaced) {
       "def f(x, h: List[Tensor], w: List[Tensor], b: bool, layers: int, p: float, both: bool, first: bool):\n"
       "  y, hidden, cell = torch.lstm(x, h, w, b, layers, p, True, both, first)\n"
       "  return [y.mul_(2), hidden, cell]\n");
-  const auto graph = torch::jit::toGraphFunction(unit->get_function("f")).graph()->copy();
-  EXPECT_TRUE(!replaced || replace_lstms(*graph));
+  auto graph = torch::jit::toGraphFunction(unit->get_function("f")).graph()->copy();
+  const auto fast = with_fast_layers(*graph);
+  EXPECT_NE(fast, nullptr);
+  if (replaced && fast) graph = fast;
   torch::manual_seed(1);
   const std::int64_t n = 3, inputs = 5, states = given.layers * (given.bidirectional ? 2 : 1);
   const std::vector<at::Tensor> weights = torch::nn::LSTM(torch::nn::LSTMOptions(inputs, given.width)

@@ -181,6 +181,16 @@ TEST(PipelineKeys, AreRefusedByName) {
               ThrowsMessage<ConfigError>(HasSubstr("only used with pipeline.stages")));
 }
 
+#ifdef GOSSAMER_HAVE_ZMQ
+TEST(PipelineKeys, OfNeighboursNeedTheStagesOwn) {
+  RunSetup setup{staged_options("pipeline.stages 2")};
+  setup.options.set("security.clients", "keys");
+  ScalarHost host({1, 1}, {1});
+  EXPECT_THAT([&] { join_pipelines(setup, host); },
+              ThrowsMessage<ConfigError>(HasSubstr("security.key_file")));
+}
+#endif
+
 StageMessage command_of(Node from, StageControl control) {
   StageMessage message = control_message(std::move(control), 1);
   message.from = from;

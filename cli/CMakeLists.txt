@@ -21,7 +21,7 @@ set(sources
   plot.cpp
   prediction/array_predictions.cpp
   prediction/predict.cpp
-  run/privacy_notices.cpp
+  run/notices.cpp
   program.cpp
   run/program_run.cpp
   run/seeds.cpp
@@ -63,8 +63,7 @@ set(sources
   experiment/tables.cpp
   experiment/words.cpp
   run/teacher_setup.cpp
-  run/initial_scale.cpp
-  run/overfitting.cpp)
+  run/initial_scale.cpp)
 if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()

@@ -6,7 +6,6 @@
 #endif
 #include "cli/bench_compression.h"
 #include "cli/bench_privacy.h"
-#include "cli/bench_secagg.h"
 #include "cli/bench_server.h"
 #include "cli/bench_train.h"
 #endif

@@ -22,6 +22,7 @@
 
 #include "cli/bench_gloo.h"
 #include "cli/bench_job.h"
+#include "cli/bench_parts.h"
 #include "cli/bench_sockets.h"
 #include "comms/collectives/mpi_link.h"
 #ifdef GOSSAMER_HAVE_ZMQ
@@ -48,28 +49,13 @@ struct Implementation {
   bool has_io_thread = false;
 };
 
-// A folder that all ranks of this machine see, for sockets and rendezvous; rank 0 removes it at the end.
-class MeetingPlace {
- public:
-  explicit MeetingPlace(Rank self) : self_(self) {
-    std::string path = (std::filesystem::temp_directory_path() / "gossamer-bench-XXXXXX").string();
-    path.resize(256);
-    if (self == 0 && mkdtemp(path.data()) == nullptr) throw RunError("bench: no temporary folder: " + path);
-    MPI_Bcast(path.data(), static_cast<int>(path.size()), MPI_CHAR, 0, MPI_COMM_WORLD);
-    path_ = path.c_str();
-  }
-  ~MeetingPlace() {
-    std::error_code ignored;
-    if (self_ == 0) std::filesystem::remove_all(path_, ignored);
-  }
-  MeetingPlace(const MeetingPlace&) = delete;
-  MeetingPlace& operator=(const MeetingPlace&) = delete;
-  const std::filesystem::path& path() const noexcept { return path_; }
-
- private:
-  Rank self_;
-  std::filesystem::path path_;
-};
+// A folder that all ranks of this machine see, for sockets and rendezvous. Rank 0 has it in `own`.
+std::filesystem::path meeting_place(Rank self, std::optional<ScratchFolder>& own) {
+  std::string path = self == 0 ? own.emplace().path().string() : "";
+  path.resize(256);
+  MPI_Bcast(path.data(), static_cast<int>(path.size()), MPI_CHAR, 0, MPI_COMM_WORLD);
+  return path.c_str();
+}
 
 SumInPlace sum_with(std::shared_ptr<AllReduce> all_reduce) {
   return [held = std::move(all_reduce)](std::span<float> values) {
@@ -96,7 +82,8 @@ std::unique_ptr<Link> zmq_link(const MpiSession& session, const Topology& topolo
 }
 #endif
 
-std::vector<Implementation> implementations(MpiSession& session, [[maybe_unused]] const MeetingPlace& place) {
+std::vector<Implementation> implementations(MpiSession& session,
+                                            [[maybe_unused]] const std::filesystem::path& place) {
   const auto ring = [] {
     OptionSchema schema;
     add_methods(schema, topologies().describe());
@@ -107,7 +94,7 @@ std::vector<Implementation> implementations(MpiSession& session, [[maybe_unused]
   std::vector<Implementation> all;
   all.push_back({"ring_mpi", sum_with(make_all_reduce(*ring, make_mpi_link(session, *ring))), false});
 #ifdef GOSSAMER_HAVE_ZMQ
-  const std::string path = place.path() / ("rank-" + std::to_string(session.rank()));
+  const std::string path = place / ("rank-" + std::to_string(session.rank()));
   all.push_back(
       {"ring_zmq_ipc", sum_with(make_all_reduce(*ring, zmq_link(session, *ring, "ipc://" + path))), true});
   all.push_back({"ring_zmq_tcp",
@@ -123,9 +110,9 @@ std::vector<Implementation> implementations(MpiSession& session, [[maybe_unused]
                    false});
   all.push_back({"mpi_allreduce", sum_with(make_mpi_all_reduce(session)), false});
 #ifdef GOSSAMER_HAVE_GLOO
-  std::filesystem::create_directories(place.path() / "gloo");
+  std::filesystem::create_directories(place / "gloo");
   all.push_back(
-      {"gloo", make_gloo_all_reduce(session.rank(), session.world_size(), place.path() / "gloo"), true});
+      {"gloo", make_gloo_all_reduce(session.rank(), session.world_size(), place / "gloo"), true});
 #endif
   return all;
 }
@@ -244,8 +231,8 @@ std::vector<std::size_t> sizes_of(const CommandLine& line) {
 void run(MpiSession& session, const std::vector<std::size_t>& sizes, bool kept_memory, std::ofstream* json) {
   const bool prints = session.rank() == 0;
   const int ranks = session.world_size();
-  const MeetingPlace place(session.rank());
-  const std::vector<Implementation> all = implementations(session, place);
+  std::optional<ScratchFolder> folder;
+  const std::vector<Implementation> all = implementations(session, meeting_place(session.rank(), folder));
   if (prints) {
     std::printf(
         "All-reduce between %d ranks, the slowest rank's time; busbw = algbw * 2 (p - 1) / p.\n"

@@ -6,13 +6,13 @@
 #include <array>
 #include <chrono>
 #include <cstdio>
-#include <fstream>
 #include <functional>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
+#include "cli/bench_parts.h"
 #include "client/models/models.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/clipped_gradients.h"
@@ -179,11 +179,7 @@ std::int64_t batch_size_of(const Options& options) {
 int bench_clipping(const CommandLine& line) {
   const std::vector<std::string> models = models_of(line.options);
   const std::int64_t batch_size = batch_size_of(line.options);
-  std::ofstream json;
-  if (const auto given = line.extra.find("json"); given != line.extra.end()) {
-    json.open(given->second);
-    if (!json) throw ConfigError("--json " + given->second + ": cannot be written");
-  }
+  std::ofstream json = open_json(line);
   std::printf(
       "A step of DP-SGD without its noise, ms: median of %d; beside a step of plain SGD and a loop over the\n"
       "examples, one thread.\n\n%-9s %5s %10s %10s %10s %15s %15s\n",

@@ -2,10 +2,10 @@
 
 #include <torch/torch.h>
 
-#include <fstream>
 #include <iostream>
 #include <nlohmann/json.hpp>
 
+#include "cli/bench_parts.h"
 #include "compression/bench.h"
 #include "core/error.h"
 
@@ -114,47 +114,39 @@ class TernaryTwin final : public TorchTwin {
   torch::Tensor codes_, random_, scale_;
 };
 
-class TopKTwin final : public TorchTwin {
+class TopKTwin : public TorchTwin {
  public:
   TopKTwin(const torch::Tensor& values, double density)
       : TorchTwin(values),
         residual_(torch::zeros_like(values)),
         kept_(static_cast<std::int64_t>(density * static_cast<double>(values.numel()))) {}
-  void encode() override {
-    residual_.add_(values_);
+  void encode() override { send_largest(values_); }
+  void decode_add() override { sum_.index_add_(0, indices_, sent_, 0.5); }
+
+ protected:
+  void send_largest(const torch::Tensor& added) {
+    residual_.add_(added);
     torch::abs_out(scratch_, residual_);
     indices_ = std::get<1>(scratch_.topk(kept_, 0, true, false));
     sent_ = residual_.index_select(0, indices_);
     residual_.index_fill_(0, indices_, 0.0);
   }
-  void decode_add() override { sum_.index_add_(0, indices_, sent_, 0.5); }
 
- private:
   torch::Tensor residual_, indices_, sent_;
   std::int64_t kept_;
 };
 
-class DgcTwin final : public TorchTwin {
+class DgcTwin final : public TopKTwin {
  public:
   DgcTwin(const torch::Tensor& values, double density)
-      : TorchTwin(values),
-        velocity_(torch::zeros_like(values)),
-        residual_(torch::zeros_like(values)),
-        kept_(static_cast<std::int64_t>(density * static_cast<double>(values.numel()))) {}
+      : TopKTwin(values, density), velocity_(torch::zeros_like(values)) {}
   void encode() override {
-    velocity_.mul_(0.9).add_(values_);
-    residual_.add_(velocity_);
-    torch::abs_out(scratch_, residual_);
-    indices_ = std::get<1>(scratch_.topk(kept_, 0, true, false));
-    sent_ = residual_.index_select(0, indices_);
-    residual_.index_fill_(0, indices_, 0.0);
+    send_largest(velocity_.mul_(0.9).add_(values_));
     velocity_.index_fill_(0, indices_, 0.0);
   }
-  void decode_add() override { sum_.index_add_(0, indices_, sent_, 0.5); }
 
  private:
-  torch::Tensor velocity_, residual_, indices_, sent_;
-  std::int64_t kept_;
+  torch::Tensor velocity_;
 };
 
 std::unique_ptr<CompressionTwin> twin_of(const std::string& row, std::span<const float> values) {
@@ -176,11 +168,7 @@ std::unique_ptr<CompressionTwin> twin_of(const std::string& row, std::span<const
 }  // namespace
 
 int bench_compression(const CommandLine& line) {
-  std::ofstream json;
-  if (const auto given = line.extra.find("json"); given != line.extra.end()) {
-    json.open(given->second);
-    if (!json) throw ConfigError("--json " + given->second + ": cannot be written");
-  }
+  std::ofstream json = open_json(line);
   const auto device = line.extra.find("device");
   const bool on_cuda = device != line.extra.end() && device->second == "cuda";
   if (device != line.extra.end() && device->second != "cpu" && !on_cuda)

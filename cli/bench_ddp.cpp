@@ -13,7 +13,8 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/bench_job.h"
-#include "client/datasets/example_sets.h"
+#include "cli/bench_parts.h"
+#include "cli/bench_train.h"
 #include "client/models/models.h"
 #include "client/models/native_model.h"
 #include "client/trainers/gradient_exchange.h"
@@ -63,16 +64,8 @@ class WideMlp final : public NativeModel {
 };
 
 std::shared_ptr<const ExampleSet> random_examples() {
-  const ExampleShape shape{FeatureKind::pixels, {1, 28, 28}, 1, 10};
   Rng rng(1, Purpose::test);
-  PixelBytes pixels;
-  std::vector<std::int32_t> labels;
-  for (std::int64_t i = 0; i < kExamples; ++i) {
-    labels.push_back(static_cast<std::int32_t>(rng.below(10)));
-    for (std::int64_t j = 0; j < shape.feature_count(); ++j)
-      pixels.bytes.push_back(static_cast<std::uint8_t>(rng() >> 24U));
-  }
-  return std::make_shared<PixelExamples>(shape, std::move(pixels), std::move(labels));
+  return random_pictures({FeatureKind::pixels, {1, 28, 28}, 1, 10}, kExamples, rng);
 }
 
 // The slowest rank's seconds, from a moment at which all begin. Who is done serves `link`, where others wait.
@@ -96,11 +89,6 @@ struct Sums {
   Link* link;  // owned by ...
   std::unique_ptr<AllReduce> all_reduce;
 };
-
-double median(std::vector<double> values) {
-  std::ranges::sort(values);
-  return values[values.size() / 2];
-}
 
 // A model and its examples on this rank, and the links to the others.
 class Stepper {
@@ -190,7 +178,7 @@ nlohmann::ordered_json measure(MpiSession& session, Options options, const std::
   const double bytes = 2 * (ranks - 1) / ranks * static_cast<double>(stepper.parameters() * sizeof(float));
   std::vector<double> first;
   for (int i = 0; i < 3; ++i) first.push_back(stepper.alone(steps));
-  const double wire = median(first);
+  const double wire = median_of(first);
   Sums slow = stepper.over(make_paced_link(stepper.link(), bytes / wire));
 
   std::vector<double> alone, together, paced, paced_shorter;
@@ -205,22 +193,22 @@ nlohmann::ordered_json measure(MpiSession& session, Options options, const std::
     same = same && stepper.same_everywhere();
   }
   const double examples = static_cast<double>(batch_size) * ranks;
-  const double slower = std::max(wire, median(alone));
+  const double slower = std::max(wire, median_of(alone));
   return {{"model", model},
           {"parameters", stepper.parameters()},
           {"batch_size", batch_size},
           {"ranks", session.world_size()},
           {"bucket_kb", options.integer("algorithm.sync_sgd.bucket_kb")},
-          {"step_ms", median(together) * 1e3},
-          {"samples_per_s", examples / median(together)},
-          {"alone_ms", median(alone) * 1e3},
-          {"alone_samples_per_s", examples / median(alone)},
-          {"alone_ratio", median(alone) / median(together)},
+          {"step_ms", median_of(together) * 1e3},
+          {"samples_per_s", examples / median_of(together)},
+          {"alone_ms", median_of(alone) * 1e3},
+          {"alone_samples_per_s", examples / median_of(alone)},
+          {"alone_ratio", median_of(alone) / median_of(together)},
           {"wire_ms", wire * 1e3},
-          {"wired_step_ms", median(paced) * 1e3},
-          {"wired_ratio", median(paced) / slower},
-          {"wired_shorter_step_ms", median(paced_shorter) * 1e3},
-          {"wired_shorter_ratio", median(paced_shorter) / slower},
+          {"wired_step_ms", median_of(paced) * 1e3},
+          {"wired_ratio", median_of(paced) / slower},
+          {"wired_shorter_step_ms", median_of(paced_shorter) * 1e3},
+          {"wired_shorter_ratio", median_of(paced_shorter) / slower},
           {"same", same}};
 }
 

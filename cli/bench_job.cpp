@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <exception>
 
+#include "cli/bench_parts.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -17,12 +18,7 @@ void run_bench_job(const CommandLine& line, const std::string& alone,
     };
     if (session.world_size() > 1) {
       try {
-        std::ofstream json;
-        const auto given = line.extra.find("json");
-        if (session.rank() == 0 && given != line.extra.end()) {
-          json.open(given->second);
-          if (!json) throw ConfigError("--json " + given->second + ": cannot be written");
-        }
+        std::ofstream json = session.rank() == 0 ? open_json(line) : std::ofstream();
         run(session, json.is_open() ? &json : nullptr);
       } catch (const Error& error) {
         fail(error.what(), error.exit_code());

@@ -3,13 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <fstream>
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "cli/bench_parts.h"
 #include "core/buffers.h"
-#include "core/error.h"
 #include "privacy/noise/noise.h"
 
 namespace gossamer {
@@ -25,19 +24,10 @@ double milliseconds_of(const std::function<void()>& work) {
   return std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - start).count();
 }
 
-double median_of(std::vector<double> times) {
-  std::ranges::sort(times);
-  return times[times.size() / 2];
-}
-
 }  // namespace
 
 int bench_privacy(const CommandLine& line) {
-  std::ofstream json;
-  if (const auto given = line.extra.find("json"); given != line.extra.end()) {
-    json.open(given->second);
-    if (!json) throw ConfigError("--json " + given->second + ": cannot be written");
-  }
+  std::ofstream json = open_json(line);
   const auto source = make_secure_noise_source();
   FloatBuffer values(kElements);
   std::ranges::fill(values, 0.25F);

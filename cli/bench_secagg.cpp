@@ -1,15 +1,14 @@
-#include "cli/bench_secagg.h"
-
 #include <sodium.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <ctime>
-#include <fstream>
 #include <nlohmann/json.hpp>
 #include <numeric>
 
+#include "cli/bench_parts.h"
+#include "cli/bench_privacy.h"
+#include "cli/flags.h"
 #include "core/error.h"
 #include "privacy/secure_sum/sum_client.h"
 #include "privacy/secure_sum/sum_server.h"
@@ -172,14 +171,8 @@ class SecureSumBench {
 };
 
 std::vector<std::uint32_t> cohorts_to_bench(const CommandLine& line) {
-  const auto given = line.extra.find("cohort");
-  if (given == line.extra.end()) return {100, 1000};
-  const std::string& text = given->second;
-  std::uint32_t clients = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), clients);
-  if (error != std::errc() || end != text.data() + text.size() || clients < 10 || clients > 2000)
-    throw ConfigError("--cohort " + text + ": expected a whole number from 10 to 2000");
-  return {clients};
+  if (!line.extra.contains("cohort")) return {100, 1000};
+  return {static_cast<std::uint32_t>(count_of_flag(line, "cohort", 10, 2000))};
 }
 
 }  // namespace
@@ -187,11 +180,7 @@ std::vector<std::uint32_t> cohorts_to_bench(const CommandLine& line) {
 
 int bench_secagg(const CommandLine& line) {
   const std::vector<std::uint32_t> cohorts = secure_sum::cohorts_to_bench(line);
-  std::ofstream json;
-  if (const auto given = line.extra.find("json"); given != line.extra.end()) {
-    json.open(given->second);
-    if (!json) throw ConfigError("--json " + given->second + ": cannot be written");
-  }
+  std::ofstream json = open_json(line);
   auto rows = nlohmann::ordered_json::array();
   std::printf("%7s %5s %4s %10s %9s %10s %6s %10s %6s\n", "clients", "lost", "bits", "neighbours",
               "threshold", "client_ms", "ratio", "server_ms", "ratio");

@@ -1,10 +1,9 @@
 #pragma once
 
-#include <algorithm>
-#include <chrono>
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "cli/bench_parts.h"
 #include "core/buffers.h"
 #include "core/options.h"
 
@@ -19,16 +18,6 @@ void measure_transfers(BenchRows& rows);
 void measure_aggregation(const Options& defaults, BenchRows& rows);
 // Events a second of the queue of virtual time (bench_virtual_time.cpp).
 void measure_virtual_time(const Options& defaults, BenchRows& rows);
-
-inline double seconds_since(std::chrono::steady_clock::time_point start) {
-  return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
-}
-
-inline double median_of(std::vector<double> values) {
-  const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
-  std::ranges::nth_element(values, middle);
-  return *middle;
-}
 
 // Floats that a decoder takes, and that no page shares.
 inline SharedFloats bench_floats(std::size_t count, float from) {

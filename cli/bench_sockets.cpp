@@ -6,7 +6,6 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -16,6 +15,7 @@
 
 #include "core/buffers.h"
 #include "core/error.h"
+#include "core/files.h"
 #include "core/simd.h"
 
 namespace gossamer {
@@ -31,32 +31,20 @@ void add_to(float* __restrict sum, const float* __restrict values, std::size_t c
   for (std::size_t i = 0; i < count; ++i) sum[i] += values[i];
 }
 
-class PlainSocket {
- public:
-  explicit PlainSocket(int descriptor) : descriptor_(descriptor) {}
-  ~PlainSocket() { close(descriptor_); }
-  PlainSocket(const PlainSocket&) = delete;
-  PlainSocket& operator=(const PlainSocket&) = delete;
-  int get() const noexcept { return descriptor_; }
-
- private:
-  int descriptor_;
-};
-
-std::shared_ptr<PlainSocket> meet(Rank self, const std::function<int(int port)>& share) {
-  const auto end = std::make_shared<PlainSocket>(checked(socket(AF_INET, SOCK_STREAM, 0), "socket"));
+std::shared_ptr<Descriptor> meet(Rank self, const std::function<int(int port)>& share) {
+  const auto end = std::make_shared<Descriptor>(checked(socket(AF_INET, SOCK_STREAM, 0), "socket"));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   socklen_t length = sizeof address;
   auto* const raw = reinterpret_cast<sockaddr*>(&address);
-  std::shared_ptr<PlainSocket> connection = end;
+  std::shared_ptr<Descriptor> connection = end;
   if (self == 0) {
     checked(bind(end->get(), raw, length), "bind");
     checked(listen(end->get(), 1), "listen");
     checked(getsockname(end->get(), raw, &length), "getsockname");
     share(ntohs(address.sin_port));
-    connection = std::make_shared<PlainSocket>(checked(accept(end->get(), nullptr, nullptr), "accept"));
+    connection = std::make_shared<Descriptor>(checked(accept(end->get(), nullptr, nullptr), "accept"));
   } else {
     address.sin_port = htons(static_cast<std::uint16_t>(share(0)));
     checked(connect(end->get(), raw, length), "connect");

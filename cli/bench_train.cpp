@@ -11,7 +11,6 @@
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
-#include <fstream>
 #include <functional>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -20,6 +19,7 @@
 #include <vector>
 
 #include "cli/bench_clipping.h"
+#include "cli/bench_parts.h"
 #include "client/datasets/example_sets.h"
 #include "client/models/models.h"
 #include "client/trainers/trainer.h"
@@ -55,18 +55,6 @@ struct Case {
   bool is_large() const { return is_file() || is_text() || model == "resnet18"; }
 };
 
-std::shared_ptr<const ExampleSet> make_pictures(const ExampleShape& shape, Rng& rng) {
-  PixelBytes pixels;
-  std::vector<std::int32_t> labels;
-  for (std::int64_t i = 0; i < kExamplesPerClient; ++i) {
-    labels.push_back(static_cast<std::int32_t>(rng.below(10)));
-    for (std::int64_t j = 0; j < shape.feature_count(); ++j) {
-      pixels.bytes.push_back(static_cast<std::uint8_t>(rng() >> 24U));
-    }
-  }
-  return std::make_shared<PixelExamples>(shape, std::move(pixels), std::move(labels));
-}
-
 std::shared_ptr<const ExampleSet> make_text(const ExampleShape& shape, Rng& rng) {
   auto text = std::make_shared<std::vector<std::uint8_t>>();
   std::vector<std::uint32_t> starts;
@@ -95,7 +83,8 @@ class Worker {
     }
     for (std::int64_t client = 0; client < kClients; ++client) {
       Rng rng(1, Purpose::test, static_cast<std::uint64_t>(client));
-      clients_.push_back(row.is_text() ? make_text(shape, rng) : make_pictures(shape, rng));
+      clients_.push_back(row.is_text() ? make_text(shape, rng)
+                                       : random_pictures(shape, kExamplesPerClient, rng));
     }
     auto model = make_model(options, shape);
     global_.assign(model->values().begin(), model->values().end());
@@ -318,14 +307,22 @@ std::vector<Case> cases_of(const Options& options) {
 
 }  // namespace
 
+std::shared_ptr<const ExampleSet> random_pictures(const ExampleShape& shape, std::int64_t count, Rng& rng) {
+  PixelBytes pixels;
+  std::vector<std::int32_t> labels;
+  for (std::int64_t i = 0; i < count; ++i) {
+    labels.push_back(static_cast<std::int32_t>(rng.below(10)));
+    for (std::int64_t j = 0; j < shape.feature_count(); ++j) {
+      pixels.bytes.push_back(static_cast<std::uint8_t>(rng() >> 24U));
+    }
+  }
+  return std::make_shared<PixelExamples>(shape, std::move(pixels), std::move(labels));
+}
+
 int bench_train(const CommandLine& line) {
   if (line.extra.contains("privacy")) return bench_clipping(line);
   std::signal(SIGPIPE, SIG_IGN);  // a process that ended early is seen when its answer is missing
-  std::ofstream json;
-  if (const auto given = line.extra.find("json"); given != line.extra.end()) {
-    json.open(given->second);
-    if (!json) throw ConfigError("--json " + given->second + ": cannot be written");
-  }
+  std::ofstream json = open_json(line);
   std::printf(
       "Local training, samples/s: median of %d (best); the reference is a plain libtorch loop,\n"
       "and for 2 threads two processes of our own. CPU: ratio by CPU time.\n\n"

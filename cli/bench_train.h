@@ -1,6 +1,8 @@
 #pragma once
 
 #include "cli/command_line.h"
+#include "client/datasets/dataset.h"
+#include "core/rng.h"
 
 namespace gossamer {
 
@@ -10,5 +12,8 @@ namespace gossamer {
 // processes of their own, in turn, five times each. Throws RunError where one of them ends early. With
 // `--privacy` bench_clipping() instead.
 int bench_train(const CommandLine& line);
+
+// Of ten classes.
+std::shared_ptr<const ExampleSet> random_pictures(const ExampleShape& shape, std::int64_t count, Rng& rng);
 
 }  // namespace gossamer

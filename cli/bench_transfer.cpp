@@ -2,8 +2,6 @@
 #include <array>
 #include <barrier>
 #include <cstdio>
-#include <cstdlib>
-#include <filesystem>
 #include <functional>
 #include <memory>
 #include <string>
@@ -91,28 +89,6 @@ Message expect(Transport& transport) {
     if (message.value().frame.header.type != FrameType::heartbeat) return std::move(message).value();
   }
 }
-
-// Keys that go with the benchmark.
-class PassingKeys {
- public:
-  explicit PassingKeys(int workers) {
-    std::string path = std::filesystem::temp_directory_path() / "gossamer_bench_XXXXXX";
-    if (mkdtemp(path.data()) == nullptr) throw RunError("bench server: no temporary folder for keys");
-    path_ = path;
-    folder().fill(workers);
-  }
-  ~PassingKeys() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  PassingKeys(const PassingKeys&) = delete;
-  PassingKeys& operator=(const PassingKeys&) = delete;
-
-  KeyFolder folder() const { return KeyFolder(path_); }
-
- private:
-  std::filesystem::path path_;
-};
 
 // As the product does it: encoded, checksums and all.
 class OurExchange final : public Exchange {
@@ -238,8 +214,9 @@ void measure_transfers(BenchRows& rows) {
   for (const int workers : {1, 2}) {
     OurExchange ours(workers, values);
     PlainExchange plain(workers, values);
-    const PassingKeys keys(workers);
-    const KeyFolder folder = keys.folder();
+    const ScratchFolder scratch;
+    const KeyFolder folder(scratch.path());
+    folder.fill(workers);
     OurExchange encrypted(workers, values, &folder);
     std::array<std::vector<double>, 6> seconds;
     for (int sample = -2; sample < kTransfers; ++sample) {

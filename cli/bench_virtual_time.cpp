@@ -2,8 +2,6 @@
 #include <unistd.h>
 
 #include <cstdio>
-#include <cstdlib>
-#include <filesystem>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -60,25 +58,6 @@ class IdleClients final : public VirtualClients {
   SharedFloats answer_;
   FloatBuffer model_;
   std::vector<Frame> models_;
-};
-
-class ScratchFolder {
- public:
-  ScratchFolder() {
-    std::string path = (std::filesystem::temp_directory_path() / "gossamer-bench-XXXXXX").string();
-    if (mkdtemp(path.data()) == nullptr) throw RunError("bench: no temporary folder: " + path);
-    path_ = path;
-  }
-  ~ScratchFolder() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  ScratchFolder(const ScratchFolder&) = delete;
-  ScratchFolder& operator=(const ScratchFolder&) = delete;
-  const std::filesystem::path& path() const noexcept { return path_; }
-
- private:
-  std::filesystem::path path_;
 };
 
 // One federation from its start to its end; returns its events and their seconds.

@@ -1,12 +1,12 @@
 // gossamer pca: a data set of the examples along their principal directions, found with or without noise.
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <cstdio>
 #include <filesystem>
 
 #include "cli/commands.h"
 #include "cli/export/directions_file.h"
+#include "cli/flags.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/shared_scale.h"
@@ -18,18 +18,6 @@
 
 namespace gossamer {
 namespace {
-
-template <class Number>
-Number number_of(const CommandLine& line, const std::string& flag, Number least,
-                 const std::string& expected) {
-  const std::string& text = line.extra.at(flag);
-  Number value = 0;
-  const auto [end, fault] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (fault != std::errc() || end != text.data() + text.size() || !(value >= least) ||
-      value > Number(1000000))
-    throw ConfigError("--" + flag + " = " + text + ": expected " + expected);
-  return value;
-}
 
 void write_examples(const std::filesystem::path& folder, const std::string& part,
                     const at::Tensor& directions, const ExampleSet& examples) {
@@ -52,7 +40,7 @@ int pca_command(const CommandLine& line) {
     throw ConfigError("data.clients = " + options.raw("data.clients") +
                       ": gossamer pca needs all examples in one place; expected 1");
   check_settled(options);
-  const auto noise = number_of<double>(line, "noise", 0, "a number of at least 0");
+  const auto noise = number_of_flag(line, "noise", 0.0, 1e6, "a number of at least 0");
   const std::string& dataset = options.text("data.dataset");
   if (noise > 0 && dataset != "digits" && dataset != "shakespeare" && options.text("data.split") != "position")
     options.set("data.split", "content");
@@ -61,7 +49,8 @@ int pca_command(const CommandLine& line) {
   if (shape.kind == FeatureKind::tokens || shape.labels != 1)
     throw ConfigError("data.dataset = " + options.text("data.dataset") +
                       ": gossamer pca takes examples of numbers with one label each");
-  const auto dimensions = number_of<std::int64_t>(line, "dimensions", 1, "a whole number above 0");
+  const auto dimensions =
+      number_of_flag<std::int64_t>(line, "dimensions", 1, 1000000, "a whole number above 0");
   if (dimensions > shape.feature_count())
     throw ConfigError("--dimensions = " + std::to_string(dimensions) + ": expected at most " +
                       std::to_string(shape.feature_count()) + ", the features of an example");

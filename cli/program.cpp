@@ -11,8 +11,7 @@
 
 #include "cli/commands.h"
 #include "cli/failure.h"
-#include "cli/help/completion.h"
-#include "cli/help/man_page.h"
+#include "cli/help/help.h"
 #include "cli/list.h"
 #include "cli/plot.h"
 #include "cli/stop_signal.h"

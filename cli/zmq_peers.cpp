@@ -7,6 +7,7 @@
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "comms/collectives/zmq_link_source.h"
+#include "comms/final_model.h"
 #include "core/error.h"
 #include "core/run_ended.h"
 #include "core/settings/agreed_digest.h"
@@ -24,13 +25,13 @@ struct NoRoundIsLeft {};
 
 // A neighbour may fail in its first round, or hear of the end, and leave before this peer has met the others.
 // The server knows why, so the peer reads ahead on that connection meanwhile.
-class ServerLine final : public Transport {
+class ServerLine final : public ForwardingTransport {
  public:
-  explicit ServerLine(Transport& transport) : transport_(transport) {}
+  using ForwardingTransport::ForwardingTransport;
 
   void throw_if_run_ended(Clock::time_point deadline) {
     for (;;) {
-      Result<Message> item = transport_.receive(deadline);
+      Result<Message> item = ForwardingTransport::receive(deadline);
       if (!item && item.fault().kind == FaultKind::timeout) return;
       if (item && item.value().frame.header.type == FrameType::finish) {
         if (!is_failure(item.value().frame)) throw NoRoundIsLeft{};
@@ -40,22 +41,14 @@ class ServerLine final : public Transport {
     }
   }
 
-  Rank self() const noexcept override { return transport_.self(); }
-  Clock::time_point last_heard() const noexcept override { return transport_.last_heard(); }
-  Result<std::monostate> flush(Clock::time_point deadline) override { return transport_.flush(deadline); }
   Result<Message> receive(Clock::time_point deadline) override {
-    if (ahead_.empty()) return transport_.receive(deadline);
+    if (ahead_.empty()) return ForwardingTransport::receive(deadline);
     Result<Message> first = std::move(ahead_.front());
     ahead_.pop_front();
     return first;
   }
 
  private:
-  Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
-    return transport_.send(to, frame);
-  }
-
-  Transport& transport_;
   std::deque<Result<Message>> ahead_;
 };
 

@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "cli/export/directions_file.h"
 #include "cli/export/export_report.h"
+#include "cli/flags.h"
 #include "cli/run/model_files.h"
 #include "client/export/onnx_file.h"
 #include "client/models/calibration.h"
@@ -24,11 +25,7 @@ namespace {
 using NamedRanges = std::map<std::string, ValueRange>;
 
 void check_export_flags(const CommandLine& line) {
-  for (const char* flag : {"out", "calibration", "pca"}) {
-    if (const auto values = line.all_extra.find(flag);
-        values != line.all_extra.end() && values->second.size() > 1)
-      throw ConfigError(std::string("--") + flag + " is given more than once; gossamer export takes one");
-  }
+  check_given_once(line, {"out", "calibration", "pca"});
   if (const std::string& out = line.extra.at("out"); !in_lower_case(out).ends_with(".onnx"))
     throw ConfigError("--out = " + out + ": expected a name that ends with .onnx");
   if (line.extra.contains("calibration") && !line.extra.contains("int8"))

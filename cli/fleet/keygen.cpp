@@ -1,27 +1,16 @@
 // gossamer keygen: key pairs for a server and its clients, signing keys and their roster.
-#include <charconv>
 #include <iostream>
 
 #include "cli/commands.h"
+#include "cli/flags.h"
 #include "core/error.h"
 #include "engine/key_folder.h"
 
 namespace gossamer {
 namespace {
 
-std::int64_t number_of_flag(const CommandLine& line, const std::string& flag, std::int64_t least) {
-  const std::string& text = line.extra.find(flag)->second;
-  const std::int64_t most = kMostKeyedClients - 1 + least;
-  std::int64_t number = 0;
-  const auto [end, fault] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (fault != std::errc() || end != text.data() + text.size() || number < least || number > most)
-    throw ConfigError("--" + flag + " = " + text + ": expected a whole number from " + std::to_string(least) +
-                      " to " + std::to_string(most));
-  return number;
-}
-
 int make_key_of_site(const CommandLine& line, const KeyFolder& folder) {
-  const ClientId client = number_of_flag(line, "site", 0);
+  const ClientId client = count_of_flag(line, "site", 0, kMostKeyedClients - 1);
   if (line.extra.contains("clients"))
     throw ConfigError("--site makes one client's signing key; leave --clients out");
   const std::string entry = make_site_key(folder, client);
@@ -37,8 +26,9 @@ int keygen_command(const CommandLine& line) {
   const std::string& path = line.positional.at(0);
   const KeyFolder folder(path);
   if (line.extra.contains("site")) return make_key_of_site(line, folder);
-  const std::int64_t clients = line.extra.contains("clients") ? number_of_flag(line, "clients", 1)
-                                                              : line.options.integer("data.clients");
+  const std::int64_t clients = line.extra.contains("clients")
+                                   ? count_of_flag(line, "clients", 1, kMostKeyedClients)
+                                   : line.options.integer("data.clients");
   const auto [made, listed] = make_keys(folder, clients);
   if (made + listed == 0)
     throw ConfigError(path + ": has keys for the server and " + std::to_string(clients) +

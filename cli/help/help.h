@@ -3,6 +3,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cli/command_line.h"
 
@@ -21,5 +22,12 @@ std::span<const CommonFlag> common_flags();
 inline constexpr CommonFlag kDryRunFlag{"--dry-run",
                                         "print the configuration and the expected cost, and stop"};
 inline constexpr CommonFlag kVersionFlag{"-V, --version", "version and what was built in"};
+
+// A script that bash reads to complete commands, flags, keys and the values that a key accepts; anything else
+// is completed as a file.
+std::string bash_completion(const std::vector<CommandSpec>& specs, const OptionSchema& schema);
+
+// The manual page (section 1, in man(7)'s macros): what `--help` says of each command, and every key.
+std::string man_page(const std::vector<CommandSpec>& specs, const OptionSchema& schema);
 
 }  // namespace gossamer

@@ -1,5 +1,3 @@
-#include "cli/help/man_page.h"
-
 #include "cli/help/help.h"
 #include "core/text.h"
 

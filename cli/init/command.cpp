@@ -8,8 +8,7 @@
 #include <string>
 
 #include "cli/commands.h"
-#include "cli/init/data_settings.h"
-#include "cli/init/training_settings.h"
+#include "cli/init/settings.h"
 #include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/files.h"

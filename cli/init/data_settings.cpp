@@ -1,4 +1,4 @@
-#include "cli/init/data_settings.h"
+#include "cli/init/settings.h"
 
 #include <algorithm>
 #include <bit>

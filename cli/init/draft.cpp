@@ -36,12 +36,13 @@ void Draft::put(Setting setting) {
   }
 }
 
+void Draft::put_unless_given(Setting setting) {
+  if (given_.given(setting.key)) setting = {setting.key, given_.raw(setting.key), ""};
+  put(std::move(setting));
+}
+
 void Draft::guess(const std::string& key, std::string value, std::string comment) {
-  if (given_.given(key)) {
-    put({key, given_.raw(key), ""});
-  } else {
-    put({key, std::move(value), std::move(comment)});
-  }
+  put_unless_given({key, std::move(value), std::move(comment)});
 }
 
 void Draft::settle(const std::string& key, std::string value, std::string comment) {
@@ -49,19 +50,11 @@ void Draft::settle(const std::string& key, std::string value, std::string commen
 }
 
 void Draft::suggest(const std::string& key, std::string value, std::string comment) {
-  if (given_.given(key)) {
-    put({key, given_.raw(key), ""});
-  } else {
-    put({key, std::move(value), std::move(comment), State::suggested});
-  }
+  put_unless_given({key, std::move(value), std::move(comment), State::suggested});
 }
 
 void Draft::prefer(const std::string& key, std::string value, std::string comment, std::string fallback) {
-  if (given_.given(key)) {
-    put({key, given_.raw(key), ""});
-  } else {
-    put({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
-  }
+  put_unless_given({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
 }
 
 std::optional<std::string> Draft::yield_to(std::string_view error) {

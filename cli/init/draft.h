@@ -47,6 +47,7 @@ class Draft {
     std::string fallback{};
   };
   void put(Setting setting);
+  void put_unless_given(Setting setting);
 
   Options given_;
   std::vector<Setting> settings_;

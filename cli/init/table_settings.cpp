@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "cli/init/column_roles.h"
-#include "cli/init/data_settings.h"
+#include "cli/init/settings.h"
 #include "cli/init/table_profile.h"
 #include "client/datasets/csv_files.h"
 #include "client/datasets/data_file.h"

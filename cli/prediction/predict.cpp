@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cli/commands.h"
+#include "cli/flags.h"
 #include "cli/prediction/array_predictions.h"
 #include "cli/prediction/csv_field.h"
 #include "cli/prediction/saved_model.h"
@@ -139,11 +140,7 @@ void predict_into(Table& table, const SavedModel& saved, const NewExamples& foun
 }  // namespace
 
 int predict_command(const CommandLine& line) {
-  for (const std::string flag : {"model", "input"}) {
-    if (const auto values = line.all_extra.find(flag);
-        values != line.all_extra.end() && values->second.size() > 1)
-      throw ConfigError("--" + flag + " is given more than once; gossamer predict takes one");
-  }
+  check_given_once(line, {"model", "input"});
   const SavedModel saved = open_model_or_device(line, line.extra.at("model"));
   if (saved.lacks_personal_layers()) {
     if (saved.is_safetensors) throw ConfigError(lack_of_personal_layers(saved));

@@ -6,6 +6,7 @@
 #include <exception>
 #include <utility>
 
+#include "cli/stages/program_stages.h"
 #include "client/models/losses.h"
 #include "client/models/native_model.h"
 #include "client/models/stages/stage_models.h"
@@ -66,14 +67,7 @@ class DeviceSide final : public NativeModel {
   }
 
   at::Tensor forward(const at::Tensor& features) override {
-    const auto size = static_cast<std::size_t>(features.numel());
-    StageInput input{.examples = features.size(0)};
-    if (features.is_floating_point()) {
-      input.floats = {features.data_ptr<float>(), size};
-    } else {
-      input.tokens = {features.data_ptr<std::int64_t>(), size};
-    }
-    FloatBuffer logits = predictor_.predict(input, threshold_);
+    FloatBuffer logits = predictor_.predict(stage_input_of(features), threshold_);
     return at::from_blob(logits.data(), {std::ssize(logits) / row_, row_}, at::kFloat).clone();
   }
 

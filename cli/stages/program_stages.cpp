@@ -24,12 +24,6 @@ std::span<const T> elements_of(const at::Tensor& tensor) {
   return {tensor.data_ptr<T>(), static_cast<std::size_t>(tensor.numel())};
 }
 
-// `features` is contiguous.
-StageInput stage_input_of(const at::Tensor& features) {
-  if (features.scalar_type() == at::kLong) return {features.size(0), {}, elements_of<std::int64_t>(features)};
-  return {features.size(0), elements_of<float>(features)};
-}
-
 class ClientSource final : public BatchSource {
  public:
   ClientSource(const Options& options, const FederatedData& data, ClientId client, std::int64_t smallest)
@@ -156,6 +150,11 @@ class ProgramStages final : public PipelineHost {
 };
 
 }  // namespace
+
+StageInput stage_input_of(const at::Tensor& features) {
+  if (features.scalar_type() == at::kLong) return {features.size(0), {}, elements_of<std::int64_t>(features)};
+  return {features.size(0), elements_of<float>(features)};
+}
 
 std::unique_ptr<BatchSource> make_batch_source(const Options& options, const FederatedData& data,
                                                ClientId client, std::int64_t smallest_batch) {

@@ -7,6 +7,9 @@
 
 namespace gossamer {
 
+// `features` is contiguous.
+StageInput stage_input_of(const at::Tensor& features);
+
 // The batches of one client, in the order and with the augmentation of any other training. `smallest_batch`:
 // as Model::smallest_batch(). `options` outlive the result.
 std::unique_ptr<BatchSource> make_batch_source(const Options& options, const FederatedData& data,

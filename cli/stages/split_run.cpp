@@ -6,7 +6,7 @@
 #include <sstream>
 #include <utility>
 
-#include "cli/run/privacy_notices.h"
+#include "cli/run/notices.h"
 #include "cli/stages/early_exit.h"
 #include "cli/stages/program_stages.h"
 #include "client/evaluator.h"

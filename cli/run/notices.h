@@ -4,6 +4,7 @@
 #include "core/layout.h"
 #include "core/model.h"
 #include "core/options.h"
+#include "core/run_folder.h"
 
 namespace gossamer {
 
@@ -12,5 +13,9 @@ void check_example_gradients(const Options& options, Model& model);
 
 // Warns of the limits of a private run, before any of its budget is spent.
 void announce_privacy(const Options& options, const FederatedData& data, const ParameterLayout& layout);
+
+// Warns if the test loss of the run in this folder has risen far above its minimum while its training loss
+// fell.
+void warn_of_overfitting(const Options& options, const RunFolder& folder, bool has_images);
 
 }  // namespace gossamer

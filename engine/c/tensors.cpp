@@ -45,23 +45,23 @@ std::string text_of(TensorRole role) {
 }
 
 // A loop's tensor whose fields are valid.
-struct Checked {
+struct CheckedTensor {
   TensorSpec spec;
   std::span<std::byte> bytes;
 };
 
-Checked checked(const gossamer_tensor& tensor) {
+CheckedTensor checked(const gossamer_tensor& tensor) {
   TensorSpec spec = declared_tensor(tensor);
   if (spec.size > 0 && tensor.data == nullptr) throw fault_of(GOSSAMER_ERROR_CALL, spec.name, "data is null");
   const std::span bytes(static_cast<std::byte*>(tensor.data), spec.size * element_bytes(spec.type));
   return {std::move(spec), bytes};
 }
 
-std::map<std::string, Checked> by_name(LoopTensors loop, bool with_frozen) {
-  std::map<std::string, Checked> all;
+std::map<std::string, CheckedTensor> by_name(LoopTensors loop, bool with_frozen) {
+  std::map<std::string, CheckedTensor> all;
   for (const gossamer_tensor& tensor : loop) {
     if (!with_frozen && tensor.role == GOSSAMER_FROZEN) continue;
-    Checked one = checked(tensor);
+    CheckedTensor one = checked(tensor);
     if (!all.emplace(tensor.name, std::move(one)).second)
       throw fault_of(GOSSAMER_ERROR_TENSOR, tensor.name, "comes twice; expected each name once");
   }
@@ -79,7 +79,7 @@ void require_equal(const std::string& tensor, const char* property, const Proper
 // The loop's bytes of each tensor of the run; empty for a frozen one unless it is needed. Frozen tensors
 // that the run does not list are left to frozen_checksum().
 std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool needs_frozen) {
-  std::map<std::string, Checked> unmatched = by_name(loop, needs_frozen);
+  std::map<std::string, CheckedTensor> unmatched = by_name(loop, needs_frozen);
   std::vector<std::span<std::byte>> bytes(run.size());
   const TensorSpec* missing = nullptr;
   for (std::size_t i = 0; i < run.size(); ++i) {

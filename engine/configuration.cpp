@@ -88,7 +88,7 @@ void check_given_settings(const Options& options, RunsIn place) {
 
 // Returns the algorithm's traits, with any state that clients keep.
 AlgorithmTraits apply_presets(Options& options) {
-  settle_split(options);
+  settle_split_learning(options);
   set_pipeline_defaults(options);
   settle_stages(options);
   const AlgorithmRules& algorithm = rules_of_algorithm(options);

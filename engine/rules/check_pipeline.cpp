@@ -56,7 +56,7 @@ void check_pipeline(const Options& options) {
                 " needs sync.mode = bsp; use a method without one, such as fp16 or qsgd");
 }
 
-void settle_split(Options& options) {
+void settle_split_learning(Options& options) {
   if (!is_split_learning(options)) return;
   refuse_if(options.text("client.class_weights") == "balanced", options, "client.class_weights",
             "with split.cut all devices have the same weights; list them");

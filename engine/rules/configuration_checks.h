@@ -37,7 +37,7 @@ std::string key_of_client_state(const Options& options);
 void settle_data_parallel(Options& options);
 
 // Sets the keys that split learning implies, before any preset.
-void settle_split(Options& options);
+void settle_split_learning(Options& options);
 // Sets pipeline.stages by pipeline.cuts.
 void settle_stages(Options& options);
 void check_pipeline(const Options& options);

@@ -60,7 +60,12 @@ bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& sto
       log_info("waiting for " + names_of_shards(plan_.all() & ~registry_.present()));
       remind_at = Clock::time_point::max();
     }
+    const std::size_t before = set_aside_.size();
     listen(now + kDriverPoll);
+    // The driver would refuse it, but only begins once that shard is here.
+    if (set_aside_.size() > before && set_aside_.back() &&
+        registry_.refuses_stranger(set_aside_.back().value()))
+      set_aside_.pop_back();
     // Nobody is admitted yet, and clients repeat their hellos.
     constexpr std::size_t kMostEarlyHellos = 4096;
     if (set_aside_.size() > kMostEarlyHellos) set_aside_.clear();

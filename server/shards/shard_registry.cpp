@@ -55,18 +55,32 @@ ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   return Heard{*shard, frame};
 }
 
+std::optional<std::string> ShardRegistry::objection_to(const Frame& hello) const {
+  const auto content = decode_hello(hello);
+  return content ? refusal_of(content.value(), options_, layout_) : content.fault().reason;
+}
+
+bool ShardRegistry::refuses_stranger(const Message& message) {
+  if (message.frame.header.type != FrameType::hello) return false;
+  const auto reason = objection_to(message.frame);
+  if (reason)
+    refuse("a shard or client", message.from,
+           *reason + " (the server has data.clients = " + options_.raw("data.clients") + ")");
+  return reason.has_value();
+}
+
 ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello) {
-  const auto content = decode_hello(hello.frame);
-  const auto reason = content ? refusal_of(content.value(), options_, layout_) : content.fault().reason;
+  const auto reason = objection_to(hello.frame);
   if (reason || is_closed_) {
-    refuse(shard, hello.from, reason.value_or("the run has lost a shard"));
+    refuse("shard " + std::to_string(shard), hello.from, reason.value_or("the run has lost a shard"));
     return {};
   }
   News news;
   if (const Claims::Holder holder = entries_[shard].holder; holder.rank >= 0 && holder.rank != hello.from) {
     const Claims::Answer answer = has_copies_ ? claims_.judge(holder, hello) : Claims::Answer::is_refused;
     if (answer == Claims::Answer::is_refused)
-      refuse(shard, hello.from, "server.id = " + std::to_string(shard) + " is taken by another shard");
+      refuse("shard " + std::to_string(shard), hello.from,
+             "server.id = " + std::to_string(shard) + " is taken by another shard");
     if (answer != Claims::Answer::takes_over) return {};
     transport_.disconnect(holder.rank);
     news = vacate(shard, "its connection broke");
@@ -87,7 +101,7 @@ ShardRegistry::News ShardRegistry::enrol(std::size_t shard, const CopyRegistrati
   const char* const reason = is_address
                                  ? "it has another server.replicas than shard 0; start both with the same"
                                  : "its address is invalid";
-  refuse(shard, rank_of(shard), reason);
+  refuse("shard " + std::to_string(shard), rank_of(shard), reason);
   // Without copies its loss ends the run, and it has to hear why before that.
   return has_copies_ ? vacate(shard, reason) : News{};
 }
@@ -99,8 +113,8 @@ void ShardRegistry::meet(std::size_t shard, const std::string& address, std::uin
   log_info("shard " + std::to_string(shard) + " has joined");
 }
 
-void ShardRegistry::refuse(std::size_t shard, Rank rank, const std::string& reason) {
-  log_warning("refused shard " + std::to_string(shard) + ": " + reason);
+void ShardRegistry::refuse(const std::string& whom, Rank rank, const std::string& reason) {
+  log_warning("refused " + whom + ": " + reason);
   static_cast<void>(transport_.send(rank, encode_text(FrameType::refuse, run_id_, 0, reason)));
 }
 

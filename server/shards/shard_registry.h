@@ -42,6 +42,9 @@ class ShardRegistry {
 
   // Takes any result of Transport::receive().
   News take(const Result<Message>& received);
+  // For a message that is Other: refuses a hello with another configuration, and returns whether it has. A
+  // shard's id counts from data.clients, so one with another value is not known as a shard.
+  bool refuses_stranger(const Message& message);
   void meet(std::size_t shard, const std::string& address, std::uint64_t position = 0);
   Lost vacate(std::size_t shard, std::string reason);
   // A failure ends the connection, and take() reports the loss.
@@ -68,9 +71,10 @@ class ShardRegistry {
     std::uint64_t position = 0;
   };
 
+  std::optional<std::string> objection_to(const Frame& hello) const;
   News admit(std::size_t shard, const Message& hello);
   News enrol(std::size_t shard, const CopyRegistration& registration, bool has_copies);
-  void refuse(std::size_t shard, Rank rank, const std::string& reason);
+  void refuse(const std::string& whom, Rank rank, const std::string& reason);
   void say_goodbye(const Finish& end);
 
   const Options& options_;

@@ -5,9 +5,10 @@
 
 #include "core/error.h"
 #include "server/copies/holder_process.h"
+#include "server/copies/replicated_shards.h"
 #include "server/remote_shards.h"
 #include "tests/comms/scripted_transport.h"
-#include "tests/server/coordinator_support.h"
+#include "tests/server/driver_parts.h"
 
 namespace gossamer {
 namespace {
@@ -90,6 +91,27 @@ TEST_P(RegisteredShards, HearOfAFailureUnlessToldOtherwise) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Copies, RegisteredShards, ::testing::Bool());
+
+// Its id counts from its own data.clients, so it is that of a client, or of nobody.
+TEST(AShardWithAnotherNumberOfClients, IsRefusedWhileShardZeroWaitsForItsHolders) {
+  const TemporaryFolder folder;
+  DriverParts server(folder, {{"server.shards", "2"}, {"data.clients", "5"}});
+  ScriptedTransport& transport = server.transport;
+  transport.inbox.emplace_back(server.hello(7, 0));
+  for (const Rank clients : {2, 100}) {
+    Options other = server.options;
+    other.set("data.clients", std::to_string(clients));
+    const Hello hello{other.digest(), server.initial->layout->fingerprint(), 0, kProtocolVersion, 2};
+    transport.inbox.emplace_back(Message{clients, encode_hello(0, id_of_shard(other, 1), hello)});
+  }
+  ReplicatedShards shards(server.options, *server.initial->layout, transport, {std::chrono::hours(1), {}});
+  Journal journal(server.keeper.folder().journal(), server.options.digest(), 0, std::nullopt, 2);
+  EXPECT_EQ(shards.run(journal, server.keeper, [&] { return transport.inbox.empty(); }, {}), "signal");
+  EXPECT_EQ(transport.count(FrameType::refuse, 2), 1);
+  ASSERT_EQ(transport.count(FrameType::refuse, 100), 1);
+  EXPECT_THAT(decode_text(transport.sent.back().frame).value(), ::testing::HasSubstr("data.clients = 5"));
+  EXPECT_EQ(transport.count(FrameType::refuse, 7), 0) << "a client that fits waits";
+}
 
 // A resumed shard 0 sends both with its welcome.
 TEST(AHolder, RefusesTheOrdersAndSectionsOfAShardZeroWithoutCopies) {

@@ -144,7 +144,7 @@ std::optional<std::string> why_not_summable(const Options& options) {
   return "compression.up = " + chosen +
          ": not linear, so the server would have to decode each update, which secure aggregation hides; "
          "expected one of " +
-         names + ", or fewer privacy.sum_bits";
+         names + "; in its place, fewer privacy.sum_bits save bytes too";
 }
 
 std::unique_ptr<SummedForm> make_summed_form(const Options& options, const ParameterLayout& layout) {

@@ -111,6 +111,8 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   check_features(options, Checked::before_presets);
   const AlgorithmTraits traits = apply_presets(options);
   options.check_methods();
+  if (is_pipelined(options))
+    check_feature(options, "pipeline");  // before advice that pipelines cannot follow
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
   if (const auto reason = refusal_of_combination(options.text("topology.name"), options.text("sync.mode"),

@@ -1,5 +1,6 @@
 #include <algorithm>
-#include <map>
+#include <set>
+#include <utility>
 
 #include "core/text.h"
 #include "engine/configuration.h"
@@ -37,51 +38,89 @@ std::string table_of_aggregators() {
   return table;
 }
 
-// Columns have the numbers of the rows, since the names would make the table too wide.
-std::string matrix_of_features() {
-  std::map<std::pair<const Feature*, const Feature*>, bool> allowed;
-  for (const FeaturePair& pair : feature_pairs())
-    allowed[{pair.first, pair.second}] = allowed[{pair.second, pair.first}] = pair.refusal.empty();
-  std::string head = "| feature |", rule = "|---|", rows, examples = "| feature | example |\n|---|---|\n";
-  int number = 0;
-  for (const Feature& row : feature_table()) {
-    if (row.example.empty()) continue;
-    head += ' ' + std::to_string(++number) + " |";
-    rule += ":-:|";
-    rows += "| " + std::to_string(number) + " " + row.name + " |";
-    for (const Feature& column : feature_table()) {
-      if (!column.example.empty())
-        rows += &row == &column ? " |" : allowed.at({&row, &column}) ? " ✓ |" : " - |";
-    }
-    rows += '\n';
-    MethodNames settings;
-    for (const auto& [key, value] : row.example) settings.push_back(joined({key, value}, " = "));
-    examples += "| " + row.name + " | " + cell_of(settings) + " |\n";
-  }
-  return head + '\n' + rule + '\n' + rows + '\n' + examples;
+std::string words_of(const Feature& feature) {
+  std::string words = feature.name == "foreign_loop" ? "own loop" : feature.name;
+  std::ranges::replace(words, '_', ' ');
+  return words;
 }
 
-std::string table_of_requirements() {
-  const auto schema = full_schema();
-  std::string table = "| feature | setting | accepted | reason |\n|---|---|---|---|\n";
+// Each row names the fewer: those that go with its feature, or those that do not.
+std::string table_of_features() {
+  const std::vector<FeaturePair> pairs = feature_pairs();
+  std::string table = "| feature | example | goes with |\n|---|---|---|\n";
   for (const Feature& feature : feature_table()) {
-    for (const Requirement& requirement : feature.requirements) {
-      const auto specs = settings_of(requirement, *schema);
-      MethodNames keys, accepted = accepted_values(requirement, *specs.front());
-      // A mode's list is the shorter the other way round.
-      for (const OptionSpec& spec : schema->specs()) {
-        const bool is_meant = std::ranges::count(specs, &spec) > 0;
-        if (requirement.keys.empty() ? !is_meant && spec.choosers.empty() : is_meant)
-          keys.push_back(spec.key);
-      }
-      const std::string values = requirement.is_exclusion ? "all but " + cell_of(requirement.values)
-                                 : accepted.empty()       ? "the default"
-                                                          : cell_of(accepted);
-      table += "| " + feature.name + (requirement.keys.empty() ? " | all but " : " | ") + cell_of(keys) +
-               " | " + values + " | " + reason_of(requirement, '`' + feature.setting + '`') + " |\n";
+    if (feature.example.empty()) continue;
+    MethodNames settings, allowed, refused;
+    for (const auto& [key, value] : feature.example) settings.push_back(joined({key, value}, " = "));
+    for (const FeaturePair& pair : pairs) {
+      if (pair.first != &feature && pair.second != &feature) continue;
+      (pair.refusal.empty() ? allowed : refused)
+          .push_back(words_of(pair.first == &feature ? *pair.second : *pair.first));
     }
+    table += "| " + words_of(feature) + " | " + cell_of(settings) + " | " +
+             (allowed.size() <= refused.size() ? "**only** " + joined(allowed)
+                                               : "**all but** " + joined(refused)) +
+             " |\n";
   }
   return table;
+}
+
+using SpecSet = std::set<const OptionSpec*>;
+
+// Whole sections as "section.*", and without the methods' own settings.
+MethodNames short_names(const OptionSchema& schema, const SpecSet& specs) {
+  const auto section_of = [](const OptionSpec& spec) {
+    return spec.key.substr(0, spec.key.find('.')) + ".*";
+  };
+  std::set<std::string> partial, names;
+  for (const OptionSpec& spec : schema.specs()) {
+    if (spec.choosers.empty() && !specs.contains(&spec)) partial.insert(section_of(spec));
+  }
+  for (const OptionSpec* spec : specs) {
+    if (spec->choosers.empty())
+      names.insert(partial.contains(section_of(*spec)) ? spec->key : section_of(*spec));
+  }
+  return {names.begin(), names.end()};
+}
+
+// `listed`: those that the page has refused above, for the same topic.
+std::string settings_outside_mode(const OptionSchema& schema, Mode mode, SpecSet& listed) {
+  SpecSet refused, accepted;
+  for (const OptionSpec& spec : schema.specs()) {
+    if (spec.is_in_any(mode)) {
+      accepted.insert(&spec);
+    } else if (listed.insert(&spec).second) {
+      refused.insert(&spec);
+    }
+  }
+  const MethodNames these = short_names(schema, refused), others = short_names(schema, accepted);
+  return these.size() <= others.size() ? cell_of(these) : "All settings but " + cell_of(others);
+}
+
+std::string lists_of_requirements() {
+  const auto schema = full_schema();
+  std::string text, topic;
+  SpecSet listed;
+  for (const Feature& feature : feature_table()) {
+    if (feature.requirements.empty()) continue;
+    if (std::exchange(topic, feature.topic) != feature.topic) {
+      text += "\n### " + topic + '\n';
+      listed.clear();
+    }
+    text += "\nIf " + feature.condition + ":\n\n";
+    for (const Requirement& requirement : feature.requirements) {
+      MethodNames keys = requirement.keys;
+      for (std::string& key : keys) key += key.ends_with('.') ? "*" : "";
+      const std::string values = '`' + joined(requirement.values, "` or `") + '`';
+      text += "- " +
+              (keys.empty() ? settings_outside_mode(*schema, requirement.unless_in, listed) : cell_of(keys));
+      text += requirement.values.empty()
+                  ? " must not be changed"
+                  : (requirement.is_exclusion ? " must not be " : " must be ") + values;
+      text += ": " + reason_of(requirement, '`' + feature.setting + '`') + ".\n";
+    }
+  }
+  return text;
 }
 
 }  // namespace
@@ -92,12 +131,18 @@ std::string combinations_page() {
   std::string page =
       "# Combinations\n\nThe program refuses whatever does not go together at the start, in one line that "
       "names "
-      "an alternative.\n\n## Features\n\nA tick means that the examples of the two features, listed below, "
-      "are "
-      "accepted together. Other values may have another verdict. `gossamer list --json` has the reason for "
-      "each "
-      "refused pair.\n\n" +
-      matrix_of_features() +
+      "an alternative.\n\n## Features\n\nThe last column is for the examples, with `data.clients = 8`; other "
+      "values may "
+      "have another verdict. `gossamer list --json` has the reason for each refused pair.\n\n" +
+      table_of_features() +
+      "\n- An own loop is a training loop in [Python](python.md) or [C](c_interface.md). It goes with "
+      "all-reduce and "
+      "gossip only in a simulation.\n"
+      "- [Data parallel](data_parallel.md) is `gossamer.torch.data_parallel`, or `gossamer_peer_open()` in "
+      "C.\n"
+      "- Several pipelines have `topology.name = parameter_server` by default, which asynchronous modes, "
+      "robust "
+      "aggregation and compression need. A single one has `ring`.\n"
       "\n## Algorithms\n\nEach cell has the values of `sync.mode` that work with `algorithm.name` (rows) and "
       "`topology.name` (columns). `mpi_allreduce` runs under mpirun only.\n\n"
       "| |";
@@ -119,8 +164,8 @@ std::string combinations_page() {
   return page + "\n## Aggregators\n\n" + table_of_aggregators() +
          "\n## Requirements\n\nA method's own settings follow the setting that chooses it. The program names "
          "further "
-         "requirements if they are not met, such as the size of a cohort.\n\n" +
-         table_of_requirements() +
+         "requirements if they are not met, such as the size of a cohort.\n" +
+         lists_of_requirements() +
          "\n`gossamer list --combinations docs/combinations.md` writes this page.\n";
 }
 

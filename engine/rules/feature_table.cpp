@@ -25,22 +25,32 @@ std::vector<std::string> words_in(const std::string& text) {
 struct Condition {
   std::string setting;
   FeatureTest test;
+  std::string text, negated{};  // for the manual
 };
-Condition operator!(const Condition& condition) { return {condition.setting, std::not_fn(condition.test)}; }
+Condition operator!(const Condition& a) { return {a.setting, std::not_fn(a.test), a.negated, a.text}; }
 Condition operator&&(const Condition& a, const Condition& b) {
-  return {a.setting, [first = a.test, second = b.test](const Options& options) {
-            return first(options) && second(options);
-          }};
+  const auto both = [first = a.test, second = b.test](const Options& options) {
+    return first(options) && second(options);
+  };
+  return {a.setting, both, a.text + " and " + b.text};
 }
 
+// "`key` is `state`".
+Condition stated(const std::string& key, FeatureTest test, const std::string& state) {
+  return {key, std::move(test), '`' + key + "` is " + state, '`' + key + "` is not " + state};
+}
 Condition is(const char* key, const std::string& values) {
-  return {key, [key, listed = words_in(values)](const Options& options) {
-            return std::ranges::count(listed, options.raw(key)) > 0;
-          }};
+  const std::vector<std::string> listed = words_in(values);
+  const auto test = [key, listed](const Options& options) {
+    return std::ranges::count(listed, options.raw(key)) > 0;
+  };
+  return stated(key, test, '`' + joined(listed, "` or `") + '`');
 }
 Condition is_set(const char* key) {
-  return {key, [key](const Options& options) { return options.changed(key); }};
+  return stated(
+      key, [key](const Options& options) { return options.changed(key); }, "set");
 }
+Condition known_to_caller(const std::string& text) { return {"", nullptr, text}; }
 Condition is_topology(TopologyKind kind) {
   std::vector<std::string> names = topologies().names();
   std::erase_if(names, [&](const std::string& name) { return kind_of_topology(name) != kind; });
@@ -54,7 +64,7 @@ struct FeatureList {
   using Text = const std::string&;
 
   void feature(Text name, const Condition& condition, const ExampleSettings& example = {}) {
-    features.push_back({name, condition.setting, condition.test, {}, example, when});
+    features.push_back({name, condition.setting, condition.test, {}, example, when, topic, condition.text});
   }
   void require(Text keys, Text values, Text reason, Text otherwise = {}) {
     features.back().requirements.push_back({words_in(keys), words_in(values), reason, otherwise});
@@ -72,6 +82,7 @@ struct FeatureList {
 
   std::vector<Feature> features;
   Checked when = Checked::before_presets;
+  std::string topic;
 };
 
 std::string algorithms_that(bool (*fits)(const AlgorithmRules&)) {
@@ -92,8 +103,9 @@ constexpr const char* kOneServer = "topology.name = parameter_server";
 constexpr const char* kPlainServerOptimizers = "sgd momentum adam yogi adagrad";
 
 void add_split_features(FeatureList& t) {
-  const Condition split{"split.cut", is_split_learning};
+  const Condition split = stated("split.cut", is_split_learning, "set");
   const Condition dense = !is("split.compression", "top_k") && !is("split.gradient_compression", "top_k");
+  t.topic = "Split learning";
   t.feature("no_split", !split);
   t.require_default("split.", "only used with split.cut");
 
@@ -101,6 +113,8 @@ void add_split_features(FeatureList& t) {
   t.require_default("split.density", "only used with split.compression = top_k");
 
   t.feature("split_learning", split, {{"split.cut", "conv2"}});
+  // First, since the defaults of pipelines would be blamed otherwise.
+  t.require_default("pipeline.stages pipeline.cuts", "with {} the model is cut between device and edge");
   t.require("algorithm.name", "fedavg fedsgd local_sgd", "with {} both sides make plain local steps");
   t.require("server.optimizer", kPlainServerOptimizers, "with {} no device can compute a gradient alone");
   t.require("server.evaluate", "server never", "with {} no device has the whole model");
@@ -129,24 +143,25 @@ void add_split_features(FeatureList& t) {
 }
 
 void add_pipeline_features(FeatureList& t) {
-  const Condition pipeline{"pipeline.stages", is_pipelined};
-  const std::string impossible = "not possible with {}";
+  const Condition pipeline = stated("pipeline.stages", is_pipelined, "above 1");
+  t.topic = "Pipelines";
   t.feature("no_pipeline", !pipeline);
   t.require_default("pipeline.", "only used with pipeline.stages above 1, or pipeline.cuts");
 
   t.feature("pipeline", pipeline, {{"pipeline.stages", "2"}});
   t.require("algorithm.name", "fedavg fedsgd local_sgd sync_sgd diloco downpour dc_asgd fedasync fedbuff",
-            impossible);
-  t.require("topology.name", "ring parameter_server", impossible);
-  t.require("server.optimizer", kPlainServerOptimizers, impossible);
-  t.require("server.evaluate", "server never", impossible);
-  t.require("data.standardize", "false true", impossible);
+            "with {} stages make plain local steps");
+  t.require("topology.name", "ring parameter_server", "with {} stages average in a ring or at one server");
+  t.require("server.optimizer", kPlainServerOptimizers, "with {} no stage can compute a gradient alone");
+  t.require("server.evaluate", "server never", "with {} no client has the whole model");
+  t.require("data.standardize", "false true", "with {} stages send no sums of their features");
   t.exclude("compression.up", "auto adacomp", "needs whole updates, and with {} each stage sends its part");
-  t.require_default("sync.backup_workers sync.late sync.local_steps sync.pull", impossible);
-  t.require_declared(Mode::pipeline, impossible);
+  t.require_default("sync.backup_workers sync.late sync.local_steps sync.pull",
+                    "with {} all stages of a pipeline do the same work in each round");
+  t.require_declared(Mode::pipeline, "with {} the stages do not support it");
 
   t.feature("pipeline_ring", pipeline && is("topology.name", "ring"));
-  t.require_declared(Mode::pipeline_ring, impossible + " and topology.name = ring", kOneServer);
+  t.require_declared(Mode::pipeline_ring, "needs a server, and with {} the stages form a ring", kOneServer);
 
   t.feature("pipedream", is("pipeline.schedule", "pipedream"));
   t.require_default("pipeline.micro_batches", "{} has whole batches in flight", "gpipe or 1f1b");
@@ -164,12 +179,14 @@ void add_topology_features(FeatureList& t) {
   const Condition elastic = !is("topology.min_peers", "0"), one_shard = is("server.shards", "1");
   const std::string alone = "{} has no server that could go on without a peer";
   const std::string unweighed = "{} has no server that could weigh old updates";
+  t.topic = "Trees";
   t.feature("tree", is("topology.name", "tree"), {{"topology.name", "tree"}});
   t.require_default("cohort.size", "{} draws a cohort at each of the lowest aggregators", "cohort.fraction");
   t.require_default("cohort.deadline_s", "{} has rounds on several levels, and no deadline for them");
   t.require_default("sync.backup_workers", "{} starts all its aggregators in every round", kOneServer);
   t.require_default("server.start_clients", "{} begins when all its aggregators are there");
 
+  t.topic = "Peers";
   t.feature("peers", peers);
   t.require("server.aggregator", linear_aggregators(), "{} uses all-reduce or gossip in place of a server",
             kOneServer);
@@ -201,6 +218,7 @@ void add_topology_features(FeatureList& t) {
   t.feature("fixed_peers", !elastic);
   t.require_default("server.peers_timeout_s", "only used with topology.min_peers");
 
+  t.topic = "Shards";
   t.feature("shards", !one_shard, {{"server.shards", "3"}});
   t.require("topology.name", "parameter_server",
             "{} divides a server's model, but a tree divides the clients, and peers have no server");
@@ -221,6 +239,7 @@ void add_gossip_features(FeatureList& t) {
   const std::string learners = algorithms_that(
       [](const AlgorithmRules& rules) { return rules.traits.needs == AlgorithmTraits::Needs::neighbours; });
   const std::string async = "sync.mode = async", bsp = "sync.mode = bsp";
+  t.topic = "Gossip";
   t.feature("gossip", gossip, {{"topology.name", "gossip"}});
   t.require("compression.up", "none", "{} sends models", "compression.down");
 
@@ -239,7 +258,7 @@ void add_gossip_features(FeatureList& t) {
   t.feature("asynchronous_gaia", gaia && !lockstep);
   t.require_default("run.resume", "with {} no checkpoint has the updates under way", bsp);
 
-  t.feature("gaia_with_momentum", gaia && Condition{"client.optimizer", has_momentum});
+  t.feature("gaia_with_momentum", gaia && stated("client.optimizer", has_momentum, "one with momentum"));
   t.require("client.optimizer_state", "reset", "with {} a peer keeps its residual alone");
 
   t.feature("codistillation", is(method, "codistillation"));
@@ -260,6 +279,7 @@ void add_round_features(FeatureList& t) {
   const std::string weighing = "sync.mode = async or buffered";
   const std::string draws = "{} draws the cohorts of one server's synchronous rounds";
   const std::string uniform = "cohort.sampler = uniform";
+  t.topic = "Rounds and cohorts";
   t.feature("bounded_staleness", is("sync.mode", "bsp ssp"));
   t.require("sync.staleness_weight", "constant", "{} bounds staleness in place of weighing it", weighing);
   t.require("sync.correction", "none", "{} bounds staleness in place of correcting it", weighing);
@@ -304,6 +324,7 @@ void add_privacy_features(FeatureList& t) {
   const char* const placement = "privacy.placement";
   const Condition noise = has_noise_mechanism();
   const std::string local = "privacy.placement = client";
+  t.topic = "Differential privacy";
   t.feature("no_privacy", !noise);
   t.exclude("data.split", "content", "only used with noise; here {}");
 
@@ -339,6 +360,7 @@ void add_secure_sum_features(FeatureList& t) {
   const char* const scheme = "privacy.secure_aggregation";
   const Condition secure = !is(scheme, "none");
   const std::string unsummed = "with {} the root of a tree cannot ask clients";
+  t.topic = "Secure aggregation";
   t.feature("plain_sum", !secure);
   t.require_default(
       "privacy.colluding privacy.least_colluding privacy.lost privacy.signed privacy.least_cohort "
@@ -375,8 +397,10 @@ void add_secure_sum_features(FeatureList& t) {
 
 void add_compression_features(FeatureList& t) {
   const std::string whole = "compression.down = fp16, bf16 or int8 with compression.down_form = model";
-  const Condition differences{"compression.down", sends_differences};
+  const Condition differences =
+      stated("compression.down", sends_differences, "applied to differences of models");
   const std::string sends = "{} sends differences between models, and ";
+  t.topic = "Compression";
   t.feature("compression", !is("compression.up", "none"), {{"compression.up", "int8"}});
 
   t.feature("automatic_compression", is("compression.up", "auto"));
@@ -404,6 +428,7 @@ void add_pruning_features(FeatureList& t) {
   const std::string own_masks = "{} gives each client a mask of its own in each round";
   const std::string no_matrices = "needs matrices, but {} leaves single weights";
   const std::string pruning = "pruning.method = magnitude or filters";
+  t.topic = "Pruning";
   t.feature("no_pruning", is(method, "none"));
   t.require_default("pruning.", "not used with {}", pruning);
 
@@ -445,6 +470,7 @@ void add_training_features(FeatureList& t) {
   const char* const teacher = "distillation.teacher";
   const std::string afterwards = "gossamer export --int8 with public data";
   const std::string calibrate = "quantization.method = calibrate";
+  t.topic = "GPUs";
   t.feature("gpu", !is("run.device", "cpu"));
   t.require("algorithm.name", algorithms_of(&AlgorithmTraits::trains_on_device),
             "trains on the CPU only, not with {}");
@@ -454,6 +480,7 @@ void add_training_features(FeatureList& t) {
   t.require_default("model.file", "a module's constants lie where it was made, which may not be {}",
                     "model.name");
 
+  t.topic = "Distillation";
   // With a checksum, the teacher's host names the missing file.
   t.feature("no_teacher", !is_set(teacher) && !is_set("distillation.teacher_checksum"));
   t.require_default("distillation.", "has no effect unless you give distillation.teacher");
@@ -470,6 +497,7 @@ void add_training_features(FeatureList& t) {
   t.feature("public_distillation", is("distillation.public", "data") && is_set(teacher));
   t.require_default("model.initial", "the teacher's guarantee, which {} passes on, does not cover it");
 
+  t.topic = "Quantization";
   t.feature("no_rounded_steps", !is(method, "aware"));
   t.require_default("quantization.warmup_rounds", "not used with {}", "quantization.method = aware");
 
@@ -490,6 +518,7 @@ void add_training_features(FeatureList& t) {
 
 void add_simulated_features(FeatureList& t) {
   const char* const attack = "attack.name";
+  t.topic = "Attacks";
   t.feature("no_attack", is(attack, "none"));
   t.require_default("attack.clients", "only used with attack.name");
 
@@ -500,6 +529,7 @@ void add_simulated_features(FeatureList& t) {
   t.feature("flipped_labels", is(attack, "label_flip"));
   t.exclude("data.target", "number", "{} needs classes to flip", "attack.name = sign_flip");
 
+  t.topic = "Energy";
   t.feature("energy", is("energy.modelled", "true"), {{"energy.modelled", "true"}});
   t.require("topology.name", kServerTopologies, "{} does not model the radio of peers");
   t.require("privacy.mechanism", "none", "the figures of {} reveal who took part with how many examples");
@@ -508,8 +538,9 @@ void add_simulated_features(FeatureList& t) {
 // The engine sees only the model that a loop returns, so a promise about the local steps would be false.
 void add_loop_features(FeatureList& t) {
   const std::string own = ", which only Gossamer's own training loop supports";
-  const std::string peers = "needs peers, which run the local steps" + own;
-  t.feature("foreign_loop", {}, {{"server.tensors_only", "true"}});
+  t.topic = "Your own loop";
+  t.feature("foreign_loop", known_to_caller("a loop in Python or C trains"),
+            {{"server.tensors_only", "true"}});
   // The algorithm comes first: its presets explain several of the others.
   t.require("algorithm.name",
             algorithms_that([](const AlgorithmRules& rules) { return rules.plain_training; }),
@@ -518,7 +549,7 @@ void add_loop_features(FeatureList& t) {
             "adds its noise inside the local steps" + own);
   t.require_default("privacy.sampling_rate privacy.lot_size privacy.setup_noise",
                     "is for noise inside the local steps" + own);
-  t.require_default("topology.min_peers server.peers_timeout_s", peers);
+  t.require_default("topology.min_peers server.peers_timeout_s", "is for peers that may fail" + own);
   t.require("server.optimizer", kPlainServerOptimizers, "needs exact gradients and losses" + own);
   t.require("sync.correction", "none mixing", "takes each update for one plain gradient step" + own);
   t.require("sync.local_steps", "configured", "needs reports from inside the local steps" + own);
@@ -535,43 +566,45 @@ void add_loop_features(FeatureList& t) {
   t.require_declared(Mode::loop | Mode::advice | Mode::built_in,
                      "only Gossamer's own training loop is known to honour it");
 
-  t.feature("foreign_loop_in_fleet", {});
-  t.require("topology.name", kServerTopologies, peers);
+  t.feature("foreign_loop_in_fleet", known_to_caller("the run is no simulation"));
+  t.require("topology.name", kServerTopologies, "with your own loop, peers work only in a simulation");
 
-  t.feature("foreign_loop_client", {});
+  t.feature("foreign_loop_client", known_to_caller("the process is a client"));
   t.require_default("client.processes", "starts processes that train" + own);
   t.require_default("client.standby", "loads the model and the data late" + own);
 
-  t.feature("foreign_loop_server", {});
+  t.feature("foreign_loop_server", known_to_caller("the process is a server or a simulation"));
   t.require_declared(Mode::loop | Mode::advice,
                      "only used with built-in models and data, and this process has neither");
 
-  t.feature("foreign_loop_client_without_evaluation", {});
+  t.feature("foreign_loop_client_without_evaluation", known_to_caller("a client cannot evaluate"));
   t.require("server.evaluate", "server never", "this client evaluates no models");
 
-  t.feature("foreign_loop_server_without_evaluation", {});
+  t.feature("foreign_loop_server_without_evaluation", known_to_caller("the server cannot evaluate"));
   t.require("server.evaluate", "clients never", "this server cannot run the model");
 
-  t.feature("foreign_loop_without_evaluation", {});
+  t.feature("foreign_loop_without_evaluation", known_to_caller("a simulation cannot evaluate"));
   t.require("server.evaluate", "never", "the loop evaluates no models");
 }
 
 void add_data_parallel_features(FeatureList& t) {
   const std::string unused = "not used in data-parallel training",
                     impossible = "not in data-parallel training";
-  t.feature("data_parallel", {}, {{"algorithm.name", "local_sgd"}});
+  t.topic = "Data-parallel training";
+  t.feature("data_parallel", known_to_caller("the process is a data-parallel peer"),
+            {{"algorithm.name", "local_sgd"}});
   t.require_declared(Mode::data_parallel | Mode::peer, unused);
   t.require_default("algorithm.sync_sgd.", unused);
   t.require("topology.name", "ring all_to_all", impossible);
   t.require("algorithm.name", "sync_sgd local_sgd diloco", impossible);
   t.exclude("compression.up", "auto", "needs a server that times the rounds");
 
-  t.feature("data_parallel_gradients", {});
+  t.feature("data_parallel_gradients", known_to_caller("its algorithm is `sync_sgd`"));
   t.require_default("client.local_steps server.optimizer server.lr",
                     "algorithm.name = sync_sgd all-reduces the gradients of each step",
                     "local_sgd or diloco");
 
-  t.feature("rendezvous", {});
+  t.feature("rendezvous", known_to_caller("the process is their rendezvous"));
   t.require_declared(Mode::rendezvous, "a setting of the peers, which is not used by a rendezvous");
 }
 

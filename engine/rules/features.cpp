@@ -3,10 +3,29 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
 namespace {
+
+// Returns whether the algorithm rules out the accepted values, so that advising them would lead in a circle.
+bool is_fixed_by_algorithm(const Options& options, const std::string& key,
+                           const std::vector<std::string>& accepted) {
+  const AlgorithmRules& algorithm = rules_of_algorithm(options);
+  if (key == "topology.name") {
+    const std::string mode =
+        algorithm.traits.sync_modes.empty() ? "bsp" : algorithm.traits.sync_modes.front();
+    return std::ranges::all_of(accepted, [&](const std::string& topology) {
+      return refusal_of_combination(topology, mode, algorithm.info.name).has_value();
+    });
+  }
+  Options preset(full_schema());
+  preset.set("algorithm.name", algorithm.info.name);
+  algorithm.preset(preset);
+  return key != "algorithm.name" && preset.schema().find(key) != nullptr && preset.given(key) &&
+         preset.raw(key) == options.raw(key);
+}
 
 void check_requirements(const Options& options, const Feature& feature) {
   for (const Requirement& requirement : feature.requirements) {
@@ -16,6 +35,9 @@ void check_requirements(const Options& options, const Feature& feature) {
       if (accepted.empty() ? !options.changed(key) : std::ranges::count(accepted, options.raw(key)) > 0)
         continue;
       const std::string subject = feature.setting.empty() ? "" : with_value(options, feature.setting);
+      if (feature.when == Checked::after_presets && is_fixed_by_algorithm(options, key, accepted))
+        refuse(with_value(options, "algorithm.name") + ": goes with " + with_value(options, key) +
+               ", which is refused: " + reason_of(requirement, subject) + "; use algorithm.name = fedavg");
       refuse(with_value(options, key) + ": " + reason_of(requirement, subject) +
              (accepted.empty() ? "; leave it out" : "; use " + key + " = " + enumerated(accepted)) +
              (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));

@@ -37,6 +37,8 @@ struct Feature {
   std::vector<Requirement> requirements;
   ExampleSettings example;  // if it has one, it is in the manual's matrix
   Checked when;
+  std::string topic;      // its heading in the manual
+  std::string condition;  // the test in words, as Markdown
 };
 
 // In the order of the checks.

@@ -56,8 +56,12 @@ void check_round_phase(const Options& options, const std::string& setting, const
   };
   const auto require_lockstep = [&](const std::string& key) {
     const std::string& modes = options.text(key);
-    if (!std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; }))
-      refuse("with " + key + " = " + modes + " no round begins and ends for all; use " + key + " = bsp");
+    if (std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; })) return;
+    // A preset is given, and is the default too.
+    if (key == "sync.mode" && options.given(key) && !options.changed(key))
+      refuse("with algorithm.name = " + options.text("algorithm.name") +
+             " no round begins and ends for all; use algorithm.name = fedavg");
+    refuse("with " + key + " = " + modes + " no round begins and ends for all; use " + key + " = bsp");
   };
   require_lockstep("sync.mode");
   const std::string& topology = options.text("topology.name");

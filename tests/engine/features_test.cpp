@@ -64,6 +64,32 @@ TEST(FeatureTable, ARefusalHasSettingValueReasonAndRemedy) {
               ThrowsMessage<ConfigError>(HasSubstr("; use compression.error_feedback = auto or on")));
 }
 
+TEST(FeatureTable, AValueThatTheAlgorithmFixesIsBlamedOnTheAlgorithm) {
+  const std::pair<std::string, std::string> secure{"privacy.secure_aggregation", "bonawitz"};
+  const std::vector<testing::GivenKeys> cases{
+      {{"algorithm.name", "sync_sgd"}, {"topology.name", "ring"}, secure},
+      {{"algorithm.name", "fedbuff"}, {"pruning.method", "magnitude"}},
+      {{"algorithm.name", "fedbuff"}, {"sync.mode", "buffered"}, {"pruning.method", "magnitude"}},
+      {{"algorithm.name", "fedasync"}, secure},
+      {{"algorithm.name", "fedasync"}, {"server.evaluate", "clients"}}};
+  for (const testing::GivenKeys& keys : cases) {
+    EXPECT_THAT([&] { testing::resolved_for(RunsIn::simulation, keys); },
+                ThrowsMessage<ConfigError>(::testing::AllOf(HasSubstr("algorithm.name = " + keys[0].second),
+                                                            HasSubstr("; use algorithm.name = fedavg"))));
+  }
+}
+
+TEST(FeatureTable, ADefaultOfPipelinesIsNotBlamed) {
+  for (const auto& other : testing::GivenKeys{{"split.cut", "fc1"}, {"model.personal", "fc3"}}) {
+    Options options = testing::configured({{"pipeline.stages", "2"}, other});
+    set_pipeline_defaults(options);  // as the program does before it reads the data
+    EXPECT_THAT(
+        [&] { resolve(options, RunsIn::simulation); },
+        ThrowsMessage<ConfigError>(::testing::AllOf(HasSubstr("pipeline.stages = 2"), HasSubstr(other.first),
+                                                    ::testing::EndsWith("; leave it out"))));
+  }
+}
+
 TEST(FeatureTable, EachRestrictedModeRefusesASettingThatDoesNotDeclareIt) {
   int modes = 0;
   for (const Feature& feature : feature_table()) {

@@ -105,7 +105,7 @@ class SecureSumEncoder final : public UpdateEncoder {
   }
 
   SiteSums* sums() const noexcept override { return sums_.get(); }
-  void share_sums(std::shared_ptr<SiteSums> sums) override { sums_ = std::move(sums); }
+  void share_sums(std::shared_ptr<SiteSums>&& sums) override { sums_ = std::move(sums); }
 
   std::optional<CompressedUpdate> answer_step(const Assignment& work, const SharedBytes& question) override {
     if (work.terms.task != WorkTerms::kSum) return std::nullopt;

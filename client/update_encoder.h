@@ -31,7 +31,7 @@ class UpdateEncoder {
   virtual std::size_t choices() const noexcept { return 1; }
   // As Journey's.
   virtual SiteSums* sums() const noexcept { return nullptr; }
-  virtual void share_sums(std::shared_ptr<SiteSums> /*sums*/) {}
+  virtual void share_sums(std::shared_ptr<SiteSums>&& /*sums*/) {}
 
   // Not set unless the question is a step of a secure sum.
   virtual std::optional<CompressedUpdate> answer_step(const Assignment&, const SharedBytes& /*question*/) {

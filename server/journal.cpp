@@ -103,7 +103,7 @@ std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
 }
 
 // The text of the entry at `offset`, whose head is filled in. Not set if the entry is not whole.
-std::optional<ByteBuffer> read_text(const InputFile& file, std::uint64_t offset, Head& head) {
+std::optional<ByteBuffer> read_entry_text(const InputFile& file, std::uint64_t offset, Head& head) {
   const std::uint64_t left = file.size() - offset;
   if (left < sizeof head) return std::nullopt;
   file.read(offset, std::as_writable_bytes(std::span(&head, 1)));
@@ -119,8 +119,8 @@ std::optional<ByteBuffer> read_text(const InputFile& file, std::uint64_t offset,
 std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset,
                                    std::vector<std::string>* records = nullptr) {
   Head head;
-  auto found = read_text(file, offset, head);
-  for (; found && head.kind == Kind::orders; found = read_text(file, offset, head)) {
+  auto found = read_entry_text(file, offset, head);
+  for (; found && head.kind == Kind::orders; found = read_entry_text(file, offset, head)) {
     if (records != nullptr) records->emplace_back(as_text(*found));
     offset += sizeof head + head.text_bytes + head.payload_bytes;
   }

@@ -294,7 +294,7 @@ gossamer_status gossamer_account(const char* const* settings, size_t count, cons
 // secure aggregation it has the path of the "roster", and those of the clients' "signing_keys".
 gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json);
 
-// Runs `gossamer list --json`. The object has the settings under "keys", the "registries" of methods, and
+// Gets part of `gossamer list --json`: the settings under "keys", the "registries" of methods, and
 // Gossamer's "version". Each setting also has its "use" with a loop of your own: "honoured", "advice",
 // "limited" or "built_in".
 gossamer_status gossamer_list(const char** json);

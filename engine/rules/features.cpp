@@ -27,6 +27,17 @@ bool is_fixed_by_algorithm(const Options& options, const std::string& key,
          preset.raw(key) == options.raw(key);
 }
 
+std::string remedy(const Options& options, const Requirement& requirement, const std::string& key,
+                   std::vector<std::string> accepted) {
+  if (accepted.empty()) return "; leave it out";
+  if (key == "algorithm.name" && requirement.is_exclusion) {
+    // Most of the other algorithms would not fit the remaining settings.
+    const std::string& nearest = rules_of_algorithm(options).traits.alternative;
+    if (std::ranges::count(accepted, nearest) > 0) accepted = {nearest};
+  }
+  return "; use " + key + " = " + enumerated(accepted);
+}
+
 void check_requirements(const Options& options, const Feature& feature) {
   for (const Requirement& requirement : feature.requirements) {
     for (const OptionSpec* spec : settings_of(requirement, options.schema())) {
@@ -39,7 +50,7 @@ void check_requirements(const Options& options, const Feature& feature) {
         refuse(with_value(options, "algorithm.name") + ": goes with " + with_value(options, key) +
                ", which is refused: " + reason_of(requirement, subject) + "; use algorithm.name = fedavg");
       refuse(with_value(options, key) + ": " + reason_of(requirement, subject) +
-             (accepted.empty() ? "; leave it out" : "; use " + key + " = " + enumerated(accepted)) +
+             remedy(options, requirement, key, accepted) +
              (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));
     }
   }

@@ -177,7 +177,10 @@ void LoopMeeting::end_long_waits() {
 void LoopMeeting::enter(const membership::Membership& formed) {
   group_ = formed.group;
   votes_.clear();
-  for (const ClientId member : group_.members) peers_.at(member).introduction.is_running = true;
+  for (const ClientId member : group_.members) {
+    if (const auto peer = peers_.find(member); peer != peers_.end())
+      peer->second.introduction.is_running = true;
+  }
 }
 
 // The group is gone. Those who are here are met as by a new meeting point.

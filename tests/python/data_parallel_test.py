@@ -391,7 +391,25 @@ class Refusals(Groups):
         state = {0: torch.tensor(1.5, dtype=torch.bfloat16), "steps": collections.Counter([3]), "rule": print}
         found = states.completed(states.loads(states.dumps(state)), {"rule": len})
         self.assertEqual(found, state | {"rule": len})
-        self.assertRaisesRegex(gossamer.RunError, "names builtins.print", states.loads, pickle.dumps(print))
+        code = pickle.dumps(print)
+        for data, line in ((len(code).to_bytes(8, "little") + code, "names builtins.print"),
+                           (states.dumps(torch.ones(3))[:-1], "another length"), (b"", "invalid state")):
+            self.assertRaisesRegex(gossamer.RunError, line, states.loads, data)
+
+    def test_a_state_keeps_types_strides_and_devices(self):
+        def passed(state, own=None):
+            return states.completed(states.loads(states.dumps(state)), own)
+
+        plain = torch.arange(120.0).view(2, 3, 4, 5)
+        last = plain.contiguous(memory_format=torch.channels_last)
+        for tensor in (last, plain.permute(2, 0, 3, 1), plain > 7, plain.long() + 2**60, plain.half(), plain[:0],
+                       (plain * 1j).conj()):
+            torch.testing.assert_close(passed(tensor), tensor, rtol=0, atol=0, check_stride=tensor.numel() > 0)
+        for tensor in plain[:, 1, ::2], plain[0, 0, :1, 3], plain[0, 0, 0].expand(2, 5):
+            self.assertTrue(passed(tensor).equal(tensor))
+        torch.testing.assert_close(passed([plain], [last * 0]), [last], check_stride=True)
+        found = passed({"mean": plain, "count": plain}, {"mean": plain.to("meta")})
+        self.assertEqual([tensor.device.type for tensor in found.values()], ["meta", "cpu"])
 
 
 if __name__ == "__main__":

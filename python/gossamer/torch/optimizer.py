@@ -338,7 +338,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         self.steps, self._unsummed_steps = state["steps"], state["unsummed"]
         self._is_between_steps = state["is_between_steps"]
         for one, theirs in zip([self._inner, *self._shared], [state["optimizer"], *state["shared"]]):
-            one.load_state_dict(states.completed(theirs, one.state_dict()))
+            one.load_state_dict(states.completed(theirs, one.state_dict(), next(self._net.parameters()).device))
 
     def _load(self, tensors: list[Any], news: News) -> None:
         means = []

@@ -144,8 +144,10 @@ void PeerProcess::wait_for_step(int turns) {
 void PeerProcess::perform(const PeerProtocol::Sum& sum) {
   if (sums_) {
     summed_ = sum.vector;
-    if (protocol_->repeatable_mean(sum.client) == nullptr) return sums_->start({summed_});
-    return sums_->start({summed_.first(summed_.size() - 1), sum.weight, sum.context});
+    if (protocol_->repeatable_mean(sum.client) == nullptr)
+      return sums_->start(ElasticAllReduce::Input::of(summed_));
+    return sums_->start(
+        ElasticAllReduce::Input::of(summed_.first(summed_.size() - 1), sum.weight, sum.context));
   }
   bool has_begun = false;
   for (int idle = 0;;) {

@@ -34,9 +34,9 @@ void PeerProcess::begin_surviving() {
   };
   // The model, and a trainer's moments, residuals and count of steps.
   const std::size_t most_floats = (kMostPeerVectors + 1) * client_.model().layout()->size() + 1;
-  sums_.emplace(*topology_, *place_.links,
-                ElasticAllReduce::Callbacks{self(), most_floats, read_state, tell, keeps_waiting,
-                                            protocol_->repeatable_mean(self())});
+  ElasticAllReduce::Callbacks callbacks{self(), most_floats, read_state, tell, keeps_waiting};
+  if (RepeatableMean* mean = protocol_->repeatable_mean(self())) callbacks.means = {mean};
+  sums_.emplace(*topology_, *place_.links, std::move(callbacks));
 }
 
 // Returns false if the peer is free to train. So it answers a call between two rounds of work, and nobody
@@ -90,7 +90,7 @@ void PeerProcess::apply(const ElasticAllReduce::Counted& counted) {
     work_.pop_front();
     return perform(protocol_->trained(self(), *std::exchange(common_update_, std::nullopt), counted.bytes));
   }
-  std::ranges::copy(counted.sum, summed_.begin());
+  std::ranges::copy(counted.sums.front(), summed_.begin());
   perform(protocol_->summed(self(), counted.bytes));
 }
 

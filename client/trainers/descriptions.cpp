@@ -22,6 +22,20 @@ std::vector<OptionSpec> eamsgd_options() {
   return options;
 }
 
+std::vector<OptionSpec> diloco_options() {
+  return {integer_option("algorithm.diloco.fragments", 1,
+                         "DistributedDataParallel: parts of the model that are averaged in turns, each once "
+                         "per client.local_steps")
+              .at_least(1)
+              .newer()
+              .in(Mode::data_parallel),
+          integer_option("algorithm.diloco.overlap_steps", 0,
+                         "DistributedDataParallel: steps that training goes on while a fragment is averaged")
+              .at_least(0)
+              .newer()
+              .in(Mode::data_parallel)};
+}
+
 }  // namespace
 
 const std::vector<AlgorithmRules>& algorithm_rules() {
@@ -84,7 +98,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
       {.info = {"diloco",
                 "workers that exchange every few hundred AdamW steps, and a server with Nesterov momentum",
                 "Douillard et al.: DiLoCo: distributed low-communication training of language models, 2023",
-                {}},
+                diloco_options()},
        .traits = {.needs = Needs::server,
                   .sync_modes = {"bsp"},
                   .why = "workers keep their optimizer from round to round"},

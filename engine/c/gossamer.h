@@ -14,7 +14,7 @@
 // A program that is built for version 1.x runs with every later libgossamer.so.1. A minor version only adds
 // functions, constants, and fields at the end of gossamer_request and gossamer_result.
 #define GOSSAMER_INTERFACE_MAJOR 1
-#define GOSSAMER_INTERFACE_MINOR 3
+#define GOSSAMER_INTERFACE_MINOR 4
 
 #ifdef __cplusplus
 extern "C" {
@@ -326,10 +326,13 @@ enum {
 // _start() or _close().
 typedef struct gossamer_news {
   gossamer_event event;
-  const void* state;  // _ADOPTED: the bytes that a member's loop has given
+  const void* state;  // _ADOPTED: the bytes that a member's loop has given; _SUMMED: see gossamer_peer_end()
   size_t state_size;
   int64_t members;              // _SUMMED: the number of peers in the all-reduce
   const uint8_t* has_gradient;  // _SUMMED: per declared tensor, 1 if any of them had a gradient
+  // Since 1.4, for _SUMMED.
+  const uint8_t* ranks;  // per client.id: 0 if absent, 1 if its weight was 0, and 2 otherwise
+  int32_t is_void;       // see gossamer_peer_end()
 } gossamer_news;
 
 // A peer's part in an all-reduce. `model` and `gradients` have a pointer per declared tensor, in that order
@@ -370,6 +373,40 @@ gossamer_status gossamer_peer_setting(gossamer_peer* peer, const char* key, cons
 gossamer_status gossamer_peer_leave(gossamer_peer* peer);
 // Leaves at once, and frees the peer, which may be null.
 void gossamer_peer_close(gossamer_peer* peer);
+
+// Since 1.4: a peer whose all-reduces run while it computes. In place of gossamer_peer_start(), call
+// gossamer_peer_add() for each bucket in the order of their indices, and then gossamer_peer_end(). With local
+// steps a bucket is a fragment (algorithm.diloco.fragments), and an all-reduce has one; they take turns.
+// Gradients that are not finite reach all peers; with compression the whole mean is then NaN.
+typedef struct gossamer_bucket {
+  size_t size;  // sizeof(gossamer_bucket)
+  int64_t index;
+  // A pointer per declared tensor, of which the bucket's are read. Gradients may be null, and must stay until
+  // GOSSAMER_PEER_SUMMED or _ADOPTED. With local steps they are the parameters, and are read at once.
+  void* const* tensors;
+  double weight;  // this and the following are equal for all buckets of an all-reduce
+  double loss;
+  double scale;           // the factor on the loss, or 1; residuals are kept without it
+  int32_t is_overlapped;  // local steps go on until gossamer_peer_load(), which keeps half of their effect
+} gossamer_bucket;
+
+// As gossamer_peer_open(), for tensors without buffers, in the order of the forward pass. Buckets have about
+// `bucket_bytes`. A new group takes the state of the peer with the most `all_reduces` behind it. Unless
+// topology.min_peers is given, the group needs a majority of its last members.
+gossamer_status gossamer_peer_open_buckets(const char* const* settings, size_t count,
+                                           const gossamer_tensor* tensors, size_t tensor_count,
+                                           const char* terms, size_t bucket_bytes, int64_t all_reduces,
+                                           gossamer_peer** peer);
+// Gets the bucket of each declared tensor, or -1 if it is frozen. Valid until gossamer_peer_close().
+gossamer_status gossamer_peer_buckets(gossamer_peer* peer, const int32_t** buckets);
+gossamer_status gossamer_peer_add(gossamer_peer* peer, const gossamer_bucket* bucket);
+// Completes the all-reduce. All peers give `size` bytes, such as their buffers, and get those of the lowest
+// member. If any sets `is_void`, gossamer_peer_load() changes nothing, and residuals stay as they were.
+gossamer_status gossamer_peer_end(gossamer_peer* peer, const void* bytes, size_t size, int32_t is_void,
+                                  const char* terms);
+// Between all-reduces, for any peer: asks for the group's state again. Wait for GOSSAMER_PEER_ADOPTED, which
+// comes at the others' next all-reduce, or for _JOINED if no other peer has it.
+gossamer_status gossamer_peer_refresh(gossamer_peer* peer);
 
 // A rendezvous for data-parallel peers, hosted without a peer. It runs on a thread of the library, stores
 // nothing, and serves one group after the other.

@@ -11,9 +11,10 @@
 #include "engine/c/tensors.h"
 #include "engine/configuration.h"
 #include "engine/limits.h"
+#include "engine/rules/features.h"
 #include "engine/rules/notices.h"
 #include "engine/security.h"
-#include "peers/data_parallel/loop_replica.h"
+#include "peers/data_parallel/loop_buckets.h"
 #include "peers/data_parallel/peer_thread.h"
 
 namespace gossamer {
@@ -59,10 +60,24 @@ std::optional<ZmqServerKeys> keys_of_host(const Options& options) {
   return ZmqServerKeys{read_secret_key(secret), options.text("security.clients")};
 }
 
-PeerSums::Settings settings_of_peer(const Options& options, std::string terms) {
+// What gossamer_peer_open_buckets() adds.
+struct Bucketing {
+  std::size_t bytes;
+  Round first_step;
+};
+
+PeerSums::Settings settings_of_peer(const Options& options, std::string terms,
+                                    std::optional<Bucketing> bucketing) {
   const auto keys = keys_of_host(options);
-  return {std::move(terms), meeting_at("server.connect", options, keys),
-          keys || options.text("security.key_file").empty(), client_keys(options), peer_keys(options)};
+  PeerSums::Settings settings{std::move(terms), meeting_at("server.connect", options, keys),
+                              keys || options.text("security.key_file").empty(), client_keys(options),
+                              peer_keys(options)};
+  if (bucketing) settings.first_step = bucketing->first_step;
+  return settings;
+}
+
+void check_size(std::size_t size, std::size_t expected, const std::string& name) {
+  if (size < expected) throw wrong_call("size = " + std::to_string(size) + "; expected sizeof(" + name + ")");
 }
 
 }  // namespace
@@ -70,13 +85,15 @@ PeerSums::Settings settings_of_peer(const Options& options, std::string terms) {
 // Checks the order of calls, and keeps the loop's memory on the loop's thread.
 class LoopPeer {
  public:
-  LoopPeer(Options given, LoopTensors tensors, const char* terms)
-      : options_(options_of_peer(std::move(given))),
-        replica_(options_, has_local_steps(options_), model_of_loop(tensors)),
-        thread_(options_, replica_.layout(),
-                settings_of_peer(
-                    options_, checked_terms(terms_of_keys(options_) + replica_.terms() + lines_of(terms)))) {
-    announce_uncompressed(options_, replica_.layout());
+  LoopPeer(Options given, LoopTensors tensors, const char* terms, std::optional<Bucketing> bucketing = {})
+      : options_(options_of_peer(std::move(given), bucketing.has_value())),
+        buckets_(options_, has_local_steps(options_), model_of_loop(tensors),
+                 bucketing ? std::optional(bucketing->bytes) : std::nullopt),
+        thread_(options_, buckets_.layouts(),
+                settings_of_peer(options_,
+                                 checked_terms(terms_of_keys(options_) + buckets_.terms() + lines_of(terms)),
+                                 bucketing)) {
+    announce_uncompressed(options_, ParameterLayout(tensors_by_name(tensors)));
   }
 
   const gossamer_news& wait(std::int32_t timeout_ms) {
@@ -92,14 +109,18 @@ class LoopPeer {
                    [&](PeerThread::Left) { announce(GOSSAMER_PEER_LEFT, Phase::left); },
                    [&](const ElasticAllReduce::Adopted& adopted) {
                      phase_ = Phase::left;  // if the state is invalid
-                     const auto bytes = replica_.loop_bytes_in(adopted.state);
+                     const auto bytes = buckets_.loop_bytes_in(adopted.state);
                      news_.state = bytes.data();
                      news_.state_size = bytes.size();
                      announce(GOSSAMER_PEER_ADOPTED, Phase::loading);
                    },
                    [&](const ElasticAllReduce::Counted& counted) {
-                     has_gradient_ = replica_.gradients_in(counted.sum);
-                     news_.has_gradient = has_gradient_.data();
+                     summary_ = buckets_.summary(counted.sums);
+                     news_.has_gradient = summary_.has_gradient.data();
+                     news_.ranks = summary_.ranks.data();
+                     news_.is_void = summary_.is_void ? 1 : 0;
+                     news_.state = summary_.bytes.data();
+                     news_.state_size = summary_.bytes.size();
                      news_.members = counted.members;
                      announce(GOSSAMER_PEER_SUMMED, Phase::loading);
                    },
@@ -109,48 +130,65 @@ class LoopPeer {
   }
 
   void start(const gossamer_step& step) {
-    constexpr double kLeastWeight = 1e-9, kMostWeight = 1e12;
     expect(Phase::resting, "gossamer_peer_start");
-    if (step.size < sizeof step)
-      throw wrong_call("size = " + std::to_string(step.size) + "; expected sizeof(gossamer_step)");
-    if (step.weight != 0 && !(step.weight >= kLeastWeight && step.weight <= kMostWeight))
-      throw wrong_call("weight = " + shortest(step.weight) + "; expected 0, or 1e-9 to 1e12");
-    const bool has_loss = std::isfinite(step.loss);
-    if (options_.text("compression.up") == "esgd" && !has_loss && step.weight > 0)
-      throw wrong_call("compression.up = esgd: needs the training loss, which is missing");
-    const auto weight = static_cast<float>(step.weight);
+    if (!buckets_.is_whole()) throw wrong_call("the peer has buckets; expected gossamer_peer_add()");
+    check_size(step.size, sizeof step, "gossamer_step");
+    const LoopBuckets::Share share = checked_share(step.weight, step.loss);
     std::string terms;
     if (!has_local_steps(options_))
       terms = checked_terms(lines_of(step.terms) + "the checksum of the parameters = " +
-                            std::to_string(replica_.checksum_of_parameters(step.model)));
-    thread_.start({replica_.input(step.model, step.gradients, weight),
-                   replica_.is_plain() ? std::nullopt : std::optional(weight), has_loss ? step.loss : 0,
-                   std::move(terms)});
-    last_ = {};
+                            std::to_string(buckets_.checksum_of_parameters(step.model)));
+    thread_.add(buckets_.add(0, step.model, step.gradients, share));
+    end_step({}, false, std::move(terms));
+  }
+
+  void add(const gossamer_bucket& bucket) {
+    if (phase_ != Phase::adding) expect(Phase::resting, "gossamer_peer_add");
+    if (buckets_.is_whole()) throw wrong_call("the peer has no buckets; expected gossamer_peer_start()");
+    check_size(bucket.size, sizeof bucket, "gossamer_bucket");
+    LoopBuckets::Share share = checked_share(bucket.weight, bucket.loss);
+    share.scale = static_cast<float>(bucket.scale);
+    share.is_overlapped = bucket.is_overlapped != 0;
+    if (!std::isnormal(share.scale))
+      throw wrong_call("scale = " + shortest(bucket.scale) + "; expected a finite number other than 0");
+    thread_.add(buckets_.add(static_cast<std::size_t>(bucket.index), bucket.tensors, bucket.tensors, share));
+    phase_ = Phase::adding;
+  }
+
+  void end(std::span<const std::byte> bytes, bool is_void, const char* terms) {
+    expect(Phase::adding, "gossamer_peer_end");
+    end_step(bytes, is_void, checked_terms(lines_of(terms)));
+  }
+
+  void refresh() {
+    expect(Phase::resting, "gossamer_peer_refresh");
+    thread_.drop_state();
     phase_ = Phase::waiting;
   }
 
+  const std::vector<std::int32_t>& bucket_of() const noexcept { return buckets_.bucket_of(); }
+
   void give(LoopReplica::Data model, std::span<const std::byte> state) {
     expect(Phase::asked, "gossamer_peer_give");
-    thread_.give(replica_.pack(model, state));
+    thread_.give(buckets_.pack(model, state));
     phase_ = Phase::waiting;
   }
 
   void load(LoopReplica::Data model, LoopReplica::Data gradients) {
     expect(Phase::loading, "gossamer_peer_load");
     if (const auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&last_)) {
-      replica_.adopt(adopted->state, model);
+      buckets_.adopt(adopted->state, model);
     } else {
-      replica_.apply(std::get<ElasticAllReduce::Counted>(last_).sum, model, gradients);
+      buckets_.apply(std::get<ElasticAllReduce::Counted>(last_).sums, model, gradients);
     }
     phase_ = Phase::resting;
   }
 
-  std::span<const float> save() { return moments_ = replica_.moments(); }
+  std::span<const float> save() { return moments_ = buckets_.moments(); }
 
   void restore(std::span<const float> moments) {
     expect(Phase::opened, "gossamer_peer_restore");
-    replica_.restore(moments);
+    buckets_.restore(moments);
   }
 
   const std::string& setting(const std::string& key) const {
@@ -165,13 +203,30 @@ class LoopPeer {
   }
 
  private:
-  enum class Phase : std::uint8_t { opened, waiting, asked, loading, resting, left };
+  enum class Phase : std::uint8_t { opened, waiting, asked, loading, resting, adding, left };
 
   void expect(Phase phase, const std::string& call) const {
-    constexpr std::array kNext{"wait", "wait", "give", "load", "start", "close"};
+    constexpr std::array kNext{"wait", "wait", "give", "load", "start", "end", "close"};
     if (phase_ == phase) return;
     throw wrong_call(call + "() is out of order; expected gossamer_peer_" +
                      kNext.at(static_cast<std::size_t>(phase_)) + "()");
+  }
+
+  LoopBuckets::Share checked_share(double weight, double loss) const {
+    constexpr double kLeastWeight = 1e-9, kMostWeight = 1e12;
+    if (weight != 0 && !(weight >= kLeastWeight && weight <= kMostWeight))
+      throw wrong_call("weight = " + shortest(weight) + "; expected 0, or 1e-9 to 1e12");
+    const bool has_loss = std::isfinite(loss);
+    if (!has_loss && weight > 0 && options_.text("compression.up") == "esgd")
+      throw wrong_call("compression.up = esgd: needs the training loss, which is missing");
+    return {.weight = static_cast<float>(weight), .loss = has_loss ? loss : 0};
+  }
+
+  void end_step(std::span<const std::byte> bytes, bool is_void, std::string terms) {
+    for (LoopBuckets::Input& input : buckets_.end(bytes, is_void)) thread_.add(std::move(input));
+    thread_.end_step(std::move(terms));
+    last_ = {};
+    phase_ = Phase::waiting;
   }
 
   void announce(gossamer_event event, Phase next) {
@@ -180,12 +235,12 @@ class LoopPeer {
   }
 
   const Options options_;
-  LoopReplica replica_;
-  PeerThread thread_;  // after the replica, whose input it reads
+  LoopBuckets buckets_;
+  PeerThread thread_;  // after the buckets, whose inputs it reads
   Phase phase_ = Phase::opened;
   PeerThread::News last_;
   gossamer_news news_{};
-  std::vector<std::uint8_t> has_gradient_;
+  LoopBuckets::Summary summary_;
   FloatBuffer moments_;
 };
 
@@ -221,6 +276,40 @@ gossamer_status gossamer_peer_open(const char* const* settings, size_t count, co
                                             array_of(tensors, tensor_count, "tensors"), terms)
                 .release();
   });
+}
+
+gossamer_status gossamer_peer_open_buckets(const char* const* settings, size_t count,
+                                           const gossamer_tensor* tensors, size_t tensor_count,
+                                           const char* terms, size_t bucket_bytes, int64_t all_reduces,
+                                           gossamer_peer** peer) {
+  return gossamer::status_of([&] {
+    *not_null(peer, "peer") = nullptr;
+    if (all_reduces < 0 || all_reduces >= std::int64_t{1} << 61U)
+      throw gossamer::wrong_call("all_reduces = " + std::to_string(all_reduces) + "; expected a count");
+    *peer = std::make_unique<gossamer_peer>(gossamer::options_of(settings, count),
+                                            array_of(tensors, tensor_count, "tensors"), terms,
+                                            gossamer::Bucketing{bucket_bytes, all_reduces})
+                .release();
+  });
+}
+
+gossamer_status gossamer_peer_buckets(gossamer_peer* peer, const int32_t** buckets) {
+  return with_peer(peer, [&](LoopPeer& own) { *not_null(buckets, "buckets") = own.bucket_of().data(); });
+}
+
+gossamer_status gossamer_peer_add(gossamer_peer* peer, const gossamer_bucket* bucket) {
+  return with_peer(peer, [&](LoopPeer& own) { own.add(*not_null(bucket, "bucket")); });
+}
+
+gossamer_status gossamer_peer_end(gossamer_peer* peer, const void* bytes, size_t size, int32_t is_void,
+                                  const char* terms) {
+  return with_peer(peer, [&](LoopPeer& own) {
+    own.end(array_of(static_cast<const std::byte*>(bytes), size, "bytes"), is_void != 0, terms);
+  });
+}
+
+gossamer_status gossamer_peer_refresh(gossamer_peer* peer) {
+  return with_peer(peer, [](LoopPeer& own) { own.refresh(); });
 }
 
 gossamer_status gossamer_peer_wait(gossamer_peer* peer, int32_t timeout_ms, const gossamer_news** news) {

@@ -79,9 +79,10 @@ void be_patient(Options& options) { options.set_default("client.server_timeout_s
 
 }  // namespace
 
-Options options_of_peer(Options given) {
+Options options_of_peer(Options given, bool has_buckets) {
   be_patient(given);
   settle_data_parallel(given);
+  check_feature(given, has_buckets ? "data_parallel_buckets" : "data_parallel_whole");
   const std::int64_t peers = given.integer("data.clients");
   refuse_if(given.integer("client.id") < 0 || given.integer("client.id") >= peers, given, "client.id",
             "expected 0 to " + std::to_string(peers - 1));

@@ -8,7 +8,7 @@
 namespace gossamer {
 
 // Both refuse the keys that would be ignored, and fill in defaults. Addresses become numeric.
-Options options_of_peer(Options given);
+Options options_of_peer(Options given, bool has_buckets);
 Options options_of_meeting(Options given);
 
 // Whether peers sum the changes of their models, and not gradients.

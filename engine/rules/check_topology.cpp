@@ -83,6 +83,13 @@ void settle_data_parallel(Options& options) {
   } else {
     rules_of_algorithm(options).preset(options);
     refuse_if(options.integer("client.local_steps") < 1, options, "client.local_steps", "expected 1 or more");
+    const std::int64_t between =
+        options.integer("client.local_steps") / options.integer("algorithm.diloco.fragments");
+    refuse_if(between < 1, options, "algorithm.diloco.fragments",
+              "expected at most " + with_value(options, "client.local_steps"));
+    refuse_if(options.integer("algorithm.diloco.overlap_steps") > between, options,
+              "algorithm.diloco.overlap_steps",
+              "expected at most " + std::to_string(between) + ", the steps between two fragments");
   }
   options.check_methods();
   check_compression(options, *topologies().make(options));

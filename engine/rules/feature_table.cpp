@@ -470,6 +470,10 @@ void add_training_features(FeatureList& t) {
   const char* const teacher = "distillation.teacher";
   const std::string afterwards = "gossamer export --int8 with public data";
   const std::string calibrate = "quantization.method = calibrate";
+  t.topic = "DiLoCo";
+  t.feature("diloco", is("algorithm.name", "diloco"));
+  t.require_default("algorithm.diloco.", "only gossamer.torch.DistributedDataParallel sends fragments");
+
   t.topic = "GPUs";
   t.feature("gpu", !is("run.device", "cpu"));
   t.require("algorithm.name", algorithms_of(&AlgorithmTraits::trains_on_device),
@@ -603,6 +607,12 @@ void add_data_parallel_features(FeatureList& t) {
   t.require_default("client.local_steps server.optimizer server.lr",
                     "algorithm.name = sync_sgd all-reduces the gradients of each step",
                     "local_sgd or diloco");
+
+  t.feature("data_parallel_whole", known_to_caller("the peer is made by `data_parallel()`"));
+  t.require_default("algorithm.diloco.", "only gossamer.torch.DistributedDataParallel sends fragments");
+
+  t.feature("data_parallel_buckets", known_to_caller("it is made by `DistributedDataParallel`"));
+  t.exclude("compression.up", "esgd", "needs the loss, which a backward pass does not show");
 
   t.feature("rendezvous", known_to_caller("the process is their rendezvous"));
   t.require_declared(Mode::rendezvous, "a setting of the peers, which is not used by a rendezvous");

@@ -4,6 +4,7 @@
 #include <array>
 #include <bit>
 #include <cstring>
+#include <limits>
 #include <numeric>
 
 #include "compression/compressor.h"
@@ -125,6 +126,28 @@ void LoopReplica::read(const Tensor& tensor, Data data, std::span<const float> a
   }
 }
 
+bool LoopReplica::read_gradients(Data gradients, float weight, float scale, std::span<float> vector) const {
+  const float share = is_plain_ ? weight : 1, factor = is_plain_ ? weight : 1 / scale;
+  float* has_gradient = vector.data() + layout_.parameter_count();
+  for (const Tensor& tensor : by_gradient_) {
+    const std::span<float> values = vector.subspan(tensor.spec.offset, tensor.spec.size);
+    const bool counts = weight > 0 && gradients[tensor.index] != nullptr;
+    *has_gradient++ = counts ? share : 0;
+    if (!counts) {
+      std::ranges::fill(values, 0.0F);
+    } else if (to_floats(tensor.spec.type, bytes_of(tensor, gradients), values)) {
+      std::ranges::fill(values, std::numeric_limits<float>::infinity());  // beyond float32
+    } else if (factor != 1) {
+      std::ranges::for_each(values, [factor](float& value) { value *= factor; });
+    }
+  }
+  if (is_plain_) vector.back() = weight;
+  const std::span<float> values = vector.first(layout_.parameter_count());
+  if (is_plain_ || all_finite(std::as_bytes(values))) return true;
+  std::ranges::fill(values, 0.0F);
+  return false;
+}
+
 std::uint64_t LoopReplica::checksum_of_parameters(Data model) const {
   std::vector<std::uint64_t> checksums;
   checksums.reserve(by_gradient_.size());
@@ -139,11 +162,12 @@ std::vector<std::uint8_t> LoopReplica::gradients_in(std::span<const float> sum) 
   return flags;
 }
 
-void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients) {
+void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, float scale,
+                        float own_share) {
   const std::vector<std::uint8_t> has_gradient = gradients_in(sum);
   for (const Tensor& tensor : by_change_) bytes_of(tensor, model);  // before anything is changed
-  const float scale = scale_of(sum);
-  const auto scaled = [scale](float value) { return value * scale; };
+  const float factor = !is_plain_ ? scale : sum.back() > 0 ? 1 / sum.back() : 0;
+  const auto scaled = [factor](float value) { return value * factor; };
   std::array<float, kPieceFloats> piece;
   for (const Tensor& tensor : by_gradient_) {
     if (has_gradient[tensor.index] == 0) continue;
@@ -167,7 +191,7 @@ void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients) 
   if (is_local_) optimizer_->step(std::span(anchor_).first(parameters), change.first(parameters));
   for (std::size_t i = parameters; i < anchor_.size(); ++i) anchor_[i] += change[i];
   for (const Tensor& tensor : by_change_) round_to(tensor.spec.type, anchor_of(tensor));
-  write_anchor(model);
+  own_share == 0 ? write_anchor(model) : mix_with_anchor(model, own_share);
 }
 
 FloatBuffer LoopReplica::pack(Data model, std::span<const std::byte> of_loop) const {
@@ -253,9 +277,14 @@ void LoopReplica::write_anchor(Data model) {
     from_floats(tensor.spec.type, anchor_of(tensor), bytes_of(tensor, model));
 }
 
-float LoopReplica::scale_of(std::span<const float> sum) const noexcept {
-  if (!is_plain_) return 1;
-  return sum.back() > 0 ? 1 / sum.back() : 0;
+void LoopReplica::mix_with_anchor(Data model, float own_share) {
+  for (const Tensor& tensor : by_change_) {
+    const std::span<float> own = std::span(input_).subspan(tensor.spec.offset, tensor.spec.size);
+    const std::span<const float> common = anchor_of(tensor);
+    const bool is_valid = !to_floats(tensor.spec.type, bytes_of(tensor, model), own);
+    for (std::size_t i = 0; i < own.size(); ++i) own[i] = own_share * own[i] + (1 - own_share) * common[i];
+    from_floats(tensor.spec.type, is_valid ? own : common, bytes_of(tensor, model));
+  }
 }
 
 std::size_t LoopReplica::moment_floats() const noexcept {

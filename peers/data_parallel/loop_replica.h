@@ -44,10 +44,16 @@ class LoopReplica {
 
   // The vector stays until the next call. If a value is not finite, the model returns to the anchor.
   std::span<const float> input(Data model, Data gradients, float weight);
+  // The same vector without a copy, for a replica of parameters alone. It accepts any value, and may run on
+  // another thread. Unless sums are plain, gradients are divided by `scale`, and are replaced by zeros and
+  // reported by the result `false` if one is not finite.
+  bool read_gradients(Data gradients, float weight, float scale, std::span<float> vector) const;
+  std::size_t input_floats() const noexcept { return input_.size(); }
   std::uint64_t checksum_of_parameters(Data model) const;
   // Per declared tensor.
   std::vector<std::uint8_t> gradients_in(std::span<const float> sum) const;
-  void apply(std::span<const float> sum, Data model, Data gradients);
+  // Unless sums are plain, gradients are multiplied by `scale`. The model keeps `own_share` of its values.
+  void apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share);
 
   // The state for a newcomer, with the loop's own bytes at its end.
   FloatBuffer pack(Data model, std::span<const std::byte> of_loop) const;
@@ -59,6 +65,7 @@ class LoopReplica {
   // The moments of server.optimizer, one after the other.
   FloatBuffer moments() const;
   void restore(std::span<const float> moments);
+  std::size_t moment_floats() const noexcept;
 
  private:
   struct Tensor {
@@ -74,8 +81,7 @@ class LoopReplica {
   std::span<float> anchor_of(const Tensor& tensor);
   void read(const Tensor& tensor, Data data, std::span<const float> anchor, float factor);
   void write_anchor(Data model);
-  float scale_of(std::span<const float> sum) const noexcept;
-  std::size_t moment_floats() const noexcept;
+  void mix_with_anchor(Data model, float own_share);
   Packed unpack(std::span<const float> state) const;
 
   const bool is_local_, is_plain_;

@@ -31,7 +31,7 @@ std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums
 
 }  // namespace
 
-PeerSums::PeerSums(const Options& options, const ParameterLayout& layout, Settings settings, Caller caller)
+PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings settings, Caller caller)
     : options_(options),
       settings_(std::move(settings)),
       self_(options.integer("client.id")),
@@ -51,8 +51,6 @@ PeerSums::PeerSums(const Options& options, const ParameterLayout& layout, Settin
       handshake_({self_}, settings_.meeting.patience, Clock::now()),
       topology_(topologies().make(options)),
       links_(links_of_peer(options, settings_)),
-      mean_(options, layout, *topology_, static_cast<Rank>(self_),
-            static_cast<int>(introduction_.population)),
       sums_(*topology_, *links_,
             {.self = self_,
              .most_state_floats = usable_memory() / sizeof(float),
@@ -63,9 +61,23 @@ PeerSums::PeerSums(const Options& options, const ParameterLayout& layout, Settin
                    listen();
                    return caller_.keeps_waiting();
                  },
-             .mean = &mean_}) {
-  // No two first models count as equal, so all take that of the lowest id.
-  sums_.hold({0, handshake_.attempt() + static_cast<std::uint64_t>(self_)});
+             .means = make_means(layouts)}) {
+  sums_.hold(own_state(settings_.first_step));
+}
+
+// No two first models count as equal, so all take that of the lowest id.
+membership::StateId PeerSums::own_state(Round step) const noexcept {
+  return {step, handshake_.attempt() + static_cast<std::uint64_t>(self_) +
+                    static_cast<std::uint64_t>(Clock::now().time_since_epoch().count())};
+}
+
+std::vector<RepeatableMean*> PeerSums::make_means(const Layouts& layouts) {
+  std::vector<RepeatableMean*> all;
+  for (const ParameterLayout* layout : layouts) {
+    all.push_back(&means_.emplace_back(options_, *layout, *topology_, static_cast<Rank>(self_),
+                                       static_cast<int>(introduction_.population)));
+  }
+  return all;
 }
 
 ElasticAllReduce::Outcome PeerSums::advance() {
@@ -77,9 +89,14 @@ ElasticAllReduce::Outcome PeerSums::advance() {
   return outcome;
 }
 
-void PeerSums::start(Input input) {
-  step_terms_ = std::move(input.terms);
-  sums_.start({input.values, input.weight, {sums_.state()->step + 1, input.loss}});
+void PeerSums::add(Input input) {
+  input.context.round = sums_.state()->step + 1;
+  sums_.add(std::move(input));
+}
+
+void PeerSums::end_step(std::string terms) {
+  step_terms_ = std::move(terms);
+  sums_.end_step();
 }
 
 void PeerSums::leave(const std::string& reason) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -18,26 +19,24 @@ class PeerSums {
  public:
   using Clock = Transport::Clock;
 
-  struct Input {
-    std::span<const float> values;  // they stay until an outcome
-    std::optional<float> weight;    // set for a compressed mean
-    double loss = 0;
-    std::string terms;
-  };
+  using Input = ElasticAllReduce::Input;
+  using Layouts = std::vector<const ParameterLayout*>;  // of the compressed means
+
   struct Settings {
     std::string terms;
     MeetingThread::Settings meeting;  // its address, limits and patience hold for the peer too
     bool may_host = true;
     std::optional<ZmqClientKeys> client_keys{};
     std::optional<ZmqServerKeys> link_keys{};
+    Round first_step = 0;  // a new group takes the state with the highest
   };
   struct Caller {
     std::function<FloatBuffer()> read_state;
     std::function<bool()> keeps_waiting;
   };
 
-  // Both references outlive it. Throws ConfigError.
-  PeerSums(const Options& options, const ParameterLayout& layout, Settings settings, Caller caller);
+  // The options and the layouts outlive it. Throws ConfigError.
+  PeerSums(const Options& options, const Layouts& layouts, Settings settings, Caller caller);
 
   // Both throw if the peer is refused or sent away, or if nobody answers for client.server_timeout_s.
   // Takes the frames that have come. It keeps the last outcome valid.
@@ -45,7 +44,11 @@ class PeerSums {
   // Waits for milliseconds at most, unless it makes a link.
   ElasticAllReduce::Outcome advance();
 
-  void start(Input input);
+  void add(Input input);
+  void end_step(std::string terms);
+  // At rest: asks for the group's state.
+  void drop_state() { sums_.drop_state(own_state(0)); }
+  bool waits_for_input() const noexcept { return sums_.waits_for_input(); }
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
   void leave(const std::string& reason);
   // Whether others train with the meeting point that this peer hosts.
@@ -53,6 +56,8 @@ class PeerSums {
 
  private:
   void listen(Clock::time_point deadline);
+  membership::StateId own_state(Round step) const noexcept;
+  std::vector<RepeatableMean*> make_means(const Layouts& layouts);
   void greet();
   void try_to_host();
   void hear(const Frame& frame);
@@ -70,7 +75,7 @@ class PeerSums {
   Handshake handshake_;
   const std::unique_ptr<Topology> topology_;
   const std::unique_ptr<LinkSource> links_;
-  RepeatableMean mean_;
+  std::deque<RepeatableMean> means_;
   ElasticAllReduce sums_;
   std::string step_terms_;
   std::int64_t seniority_ = 0;

@@ -20,8 +20,9 @@ void PeerThread::change(Change make) {
   changed_.notify_all();
 }
 
-PeerThread::PeerThread(const Options& options, const ParameterLayout& layout, PeerSums::Settings settings)
-    : sums_(options, layout, std::move(settings), {[this] { return ask(); }, [this] { return goes_on(); }}) {}
+PeerThread::PeerThread(const Options& options, const PeerSums::Layouts& layouts, PeerSums::Settings settings)
+    : sums_(options, layouts, std::move(settings), {[this] { return ask(); }, [this] { return goes_on(); }}) {
+}
 
 PeerThread::~PeerThread() {
   change([&] { leaves_ = closes_ = true; });
@@ -33,11 +34,20 @@ PeerThread::News PeerThread::next(PeerSums::Clock::time_point deadline) {
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, deadline, [&] { return news_.index() > 0 || error_; });
   if (news_.index() == 0 && error_) std::rethrow_exception(error_);  // a sum that counts comes first
+  if (std::holds_alternative<ElasticAllReduce::Adopted>(news_)) orders_ = {};
   return std::exchange(news_, {});
 }
 
-void PeerThread::start(PeerSums::Input input) {
-  change([&] { input_ = std::move(input); });
+void PeerThread::add(PeerSums::Input input) {
+  change([&] { orders_.inputs.push_back(std::move(input)); });
+}
+
+void PeerThread::end_step(std::string terms) {
+  change([&] { orders_.terms = std::move(terms); });
+}
+
+void PeerThread::drop_state() {
+  change([&] { orders_.drops_state = true; });
 }
 
 void PeerThread::give(FloatBuffer state) {
@@ -74,22 +84,32 @@ void PeerThread::run() noexcept {
 
 void PeerThread::take_part() {
   for (bool is_awaited = true; goes_on();) {
-    if (is_awaited) {
-      ElasticAllReduce::Outcome outcome = sums_.advance();
-      is_awaited = outcome.index() == 0 && !sums_.is_at_rest();
-      if (!is_awaited) {
-        post(std::visit(Overloaded{[](std::monostate) { return News{Joined{}}; },
-                                   [](auto& one) { return News{std::move(one)}; }},
-                        outcome));
-      }
+    is_awaited |= take_orders(!is_awaited || sums_.waits_for_input());
+    if (!is_awaited) {
+      sums_.listen();
       continue;
     }
-    sums_.listen();
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, kIdleLook, [&] { return input_ || leaves_; });
-    is_awaited = input_.has_value();
-    if (is_awaited) sums_.start(*std::exchange(input_, std::nullopt));
+    ElasticAllReduce::Outcome outcome = sums_.advance();
+    is_awaited = outcome.index() == 0 && !sums_.is_at_rest();
+    if (!is_awaited) {
+      post(std::visit(Overloaded{[](std::monostate) { return News{Joined{}}; },
+                                 [](auto& one) { return News{std::move(one)}; }},
+                      outcome));
+    }
   }
+}
+
+// Returns whether there were any.
+bool PeerThread::take_orders(bool may_sleep) {
+  std::unique_lock lock(mutex_);
+  const auto has_orders = [&] { return !orders_.empty() && news_.index() == 0; };
+  if (may_sleep) changed_.wait_for(lock, kIdleLook, [&] { return has_orders() || leaves_; });
+  if (!has_orders()) return false;
+  Orders orders = std::exchange(orders_, {});
+  if (orders.drops_state) sums_.drop_state();
+  for (PeerSums::Input& input : orders.inputs) sums_.add(std::move(input));
+  if (orders.terms) sums_.end_step(std::move(*orders.terms));
+  return true;
 }
 
 FloatBuffer PeerThread::ask() {

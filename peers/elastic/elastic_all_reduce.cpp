@@ -59,12 +59,39 @@ class BorrowedLink final : public Link {
 
 }  // namespace
 
+ElasticAllReduce::Input ElasticAllReduce::Input::of(std::span<const float> values,
+                                                    std::optional<float> weight, MessageContext context) {
+  return {values.size(), [values](std::span<float> copy) { std::ranges::copy(values, copy.begin()); }, weight,
+          context};
+}
+
 ElasticAllReduce::ElasticAllReduce(const Topology& topology, LinkSource& links, Callbacks callbacks)
     : topology_(topology), links_(links), callbacks_(std::move(callbacks)), member_(callbacks_.self) {}
 
 void ElasticAllReduce::hold(const membership::StateId& state) {
   member_.hold(state);
-  input_.reset();
+  drop_inputs();
+}
+
+void ElasticAllReduce::drop_state(const membership::StateId& state) {
+  hold(state);
+  member_.broke(-1);
+}
+
+void ElasticAllReduce::start(Input input) {
+  drop_inputs();
+  add(std::move(input));
+  end_step();
+}
+
+void ElasticAllReduce::drop_inputs() noexcept {
+  inputs_.clear();
+  has_all_inputs_ = false;
+}
+
+bool ElasticAllReduce::waits_for_input() const noexcept {
+  const std::size_t complete = under_way_ == UnderWay::step ? attempt_.complete : 0;
+  return member_.duty() == Duty::sum && !has_all_inputs_ && complete == inputs_.size();
 }
 
 Result<std::monostate> ElasticAllReduce::heard(const Frame& order) {
@@ -90,7 +117,7 @@ ElasticAllReduce::Outcome ElasticAllReduce::progress(Link::Clock::time_point unt
     case Duty::copy:
       return copy();
     case Duty::sum:
-      if (input_) input_->weight ? average() : sum();
+      if (!inputs_.empty()) sum();
       break;
     case Duty::apply:
       return apply();
@@ -117,7 +144,7 @@ void ElasticAllReduce::connect() {
   ++links_made_;
   member_.connected();
   count_ranks_from(member_.duty() == Duty::copy ? rank_in(ranked_, group().members.front()) : 0);
-  if (callbacks_.mean != nullptr) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
+  if (!callbacks_.means.empty()) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
 }
 
 void ElasticAllReduce::count_ranks_from(Rank first) {
@@ -161,45 +188,87 @@ ElasticAllReduce::Outcome ElasticAllReduce::copy() {
   const bool adopts = member_.lacks_state();
   member_.copied();
   if (!adopts) return {};
-  input_.reset();
-  if (callbacks_.mean != nullptr) static_cast<void>(callbacks_.mean->restore({}));
+  drop_inputs();
+  for (RepeatableMean* mean : callbacks_.means) static_cast<void>(mean->restore({}));
   return adopted;
 }
 
 void ElasticAllReduce::sum() {
-  if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) {
-    values_.assign(input_->values.begin(), input_->values.end());
-    all_reduce_->start(values_);
+  if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) attempt_ = {};
+  // A mean has the link to itself, since only its sender knows the length of a message.
+  while (attempt_.begun < inputs_.size() && attempt_.mean == nullptr &&
+         (!inputs_[attempt_.begun].weight || attempt_.complete == attempt_.begun))
+    begin_input();
+  if (attempt_.complete < attempt_.begun) {
+    const std::size_t complete = attempt_.mean != nullptr ? advance_mean() : advance_sums();
+    for (; attempt_.complete < complete; ++attempt_.complete) {
+      constexpr std::uint64_t kOddFactor = 0x9E3779B97F4A7C15;
+      const auto bytes = std::as_bytes(std::span(values_[attempt_.complete]));
+      attempt_.checksum = attempt_.checksum * kOddFactor + checksum_of(bytes);
+    }
   }
-  if (!is_complete()) return;
-  vote(checksum_of(std::as_bytes(std::span(values_))),
-       all_reduce_bytes(topology_, link_->self(), link_->world_size(), values_.size()));
+  if (has_all_inputs_ && attempt_.complete == inputs_.size()) vote(attempt_.checksum, attempt_.bytes);
 }
 
-void ElasticAllReduce::average() {
-  if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) {
-    values_.assign(input_->values.begin(), input_->values.end());
-    mean_ = &callbacks_.mean->attempt(link_->self(), link_->world_size());
-    mean_->begin(values_, *input_->weight, input_->context);
-    messages_->start(mean_->routes(), *mean_);
+void ElasticAllReduce::begin_input() {
+  const Input& input = inputs_[attempt_.begun];
+  if (values_.size() == attempt_.begun) values_.emplace_back();
+  FloatBuffer& values = values_[attempt_.begun++];
+  values.resize(input.floats);
+  input.read(values);
+  if (input.weight) {
+    attempt_.mean = &callbacks_.means.at(input.mean)->attempt(link_->self(), link_->world_size());
+    attempt_.mean->begin(values, *input.weight, input.context);
+    messages_->start(attempt_.mean->routes(), *attempt_.mean);
+  } else if (input.is_broadcast) {
+    all_reduce_->start_gather(values, values.size());
+  } else {
+    all_reduce_->start(values);
+    attempt_.bytes += all_reduce_bytes(topology_, link_->self(), link_->world_size(), values.size());
   }
+}
+
+// Both return the number of complete inputs.
+std::size_t ElasticAllReduce::advance_sums() {
+  const auto sums = all_reduce_->progress();
+  if (!sums) {
+    broke(sums.fault().peer);
+    return 0;
+  }
+  const std::size_t complete = attempt_.counted_from + sums.value();
+  if (complete == attempt_.begun) {
+    static_cast<void>(all_reduce_->finish({}));
+    attempt_.counted_from = complete;
+  }
+  return complete;
+}
+
+std::size_t ElasticAllReduce::advance_mean() {
   const auto complete = messages_->progress();
-  if (!complete) return broke(complete.fault().peer);
-  if (!complete.value()) return;
-  if (const auto finished = mean_->finish(); !finished) return broke(finished.fault().peer);
-  vote(checksum_of(std::as_bytes(std::span(values_))), messages_->bytes());
+  if (!complete) broke(complete.fault().peer);
+  if (!complete || !complete.value()) return 0;
+  if (const auto finished = std::exchange(attempt_.mean, nullptr)->finish(); !finished) {
+    broke(finished.fault().peer);
+    return 0;
+  }
+  attempt_.bytes += messages_->bytes();
+  return attempt_.counted_from = attempt_.begun;
 }
 
 void ElasticAllReduce::vote(std::uint64_t checksum, ExchangeBytes bytes) {
   under_way_ = UnderWay::nothing;
-  voted_for_ = {input_ ? std::span(values_) : std::span<float>{}, bytes, link_->world_size()};
+  voted_for_ = {{values_.begin(), values_.begin() + std::ssize(inputs_)}, bytes, link_->world_size()};
   callbacks_.tell(member_.summed(checksum));
 }
 
 ElasticAllReduce::Counted ElasticAllReduce::apply() {
-  if (input_ && input_->weight) callbacks_.mean->commit();
+  bool is_vetoed = false;
+  for (std::size_t i = 0; i < inputs_.size(); ++i) is_vetoed |= inputs_[i].has_veto && values_[i].back() != 0;
+  for (const Input& input : inputs_) {
+    if (input.weight && !is_vetoed) callbacks_.means[input.mean]->commit();
+  }
   member_.applied();
-  input_.reset();
+  drop_inputs();
   return voted_for_;
 }
 

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <variant>
+#include <vector>
 
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/link_source.h"
@@ -25,23 +27,32 @@ class ElasticAllReduce {
     std::function<void(membership::Answer)> tell;  // queues it for the leader
     // Called while a link is being made. It passes the leader's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
-    RepeatableMean* mean = nullptr;  // for inputs with a weight; outlives the sums
+    std::vector<RepeatableMean*> means{};  // for inputs with a weight; they outlive the sums
   };
 
+  // One vector of a step.
   struct Input {
-    std::span<const float> values;  // only read, once per attempt; they stay until an outcome
+    std::size_t floats = 0;
+    std::function<void(std::span<float>)> read;  // called once per attempt, in the order of the inputs
     std::optional<float>
         weight{};  // set for a weighted mean of compressed inputs, as CompressedMean::begin()
     MessageContext context{};
+    std::size_t mean = 0;       // in Callbacks::means, which a step uses once each
+    bool is_broadcast = false;  // the result is the vector of the lowest id
+    bool has_veto = false;      // unless the result ends with 0, the step leaves all residuals unchanged
+
+    // The values stay until an outcome.
+    static Input of(std::span<const float> values, std::optional<float> weight = {},
+                    MessageContext context = {});
   };
 
   // The step counts for all members. The caller applies it before the next progress().
   struct Counted {
-    std::span<const float> sum;  // with a weight the mean; empty after vote()
-    ExchangeBytes bytes;         // in the attempt that counted
-    int members = 0;             // in that attempt
+    std::vector<std::span<const float>> sums;  // per input, with a weight the mean; none after vote()
+    ExchangeBytes bytes;                       // in the attempt that counted
+    int members = 0;                           // in that attempt
   };
-  // The caller takes this state instead of its own. An input that was started is dropped, and the residual.
+  // The caller takes this state instead of its own. The inputs of its step are dropped, and the residuals.
   struct Adopted {
     Round step;
     FloatBuffer state;
@@ -53,14 +64,20 @@ class ElasticAllReduce {
 
   // As membership::Member's. heard() only takes note, so it may be called at any time.
   void hold(const membership::StateId& state);
+  // At rest: takes another state, and so asks for the group's.
+  void drop_state(const membership::StateId& state);
   void reconnected() noexcept { member_.reconnected(); }
   Result<std::monostate> heard(const Frame& order);
   const std::optional<membership::StateId>& state() const noexcept { return member_.state(); }
   // The newest membership. Its first member holds the state; ranks are in the order of the ids.
   const LinkGroup& group() const noexcept { return member_.membership().group; }
 
-  // The next step is a sum at all members, or a mean at all.
-  void start(const Input& input) { input_ = input; }
+  // A step has the same kinds and lengths of inputs at all members. Each is summed as soon as it is added,
+  // and all count together, after end_step().
+  void add(Input input) { inputs_.push_back(std::move(input)); }
+  void end_step() noexcept { has_all_inputs_ = true; }
+  // A step of one input.
+  void start(Input input);
   // Waits while it makes a link, and for the next segment up to `until`. Throws RunError if the input of a
   // mean is not finite.
   Outcome progress(Link::Clock::time_point until = Link::Clock::time_point::min());
@@ -74,7 +91,9 @@ class ElasticAllReduce {
   void broke(Rank rank);
 
   // Whether progress() has nothing to do until start(): the time to compute the next input.
-  bool is_at_rest() const noexcept { return member_.duty() == Duty::sum && !input_; }
+  bool is_at_rest() const noexcept { return member_.duty() == Duty::sum && inputs_.empty(); }
+  // Whether it has nothing to do until add() or end_step().
+  bool waits_for_input() const noexcept;
   // Whether the caller has the state with which the newest membership began.
   bool is_up_to_date() const noexcept { return !member_.lacks_state() && member_.duty() != Duty::apply; }
   // Whether the caller may sleep until heard(), but only for milliseconds: progress() sends segments again
@@ -90,7 +109,10 @@ class ElasticAllReduce {
   void count_ranks_from(Rank first);
   Outcome copy();
   void sum();
-  void average();
+  void begin_input();
+  std::size_t advance_sums();
+  std::size_t advance_mean();
+  void drop_inputs() noexcept;
   Counted apply();
   bool is_complete();
 
@@ -98,15 +120,24 @@ class ElasticAllReduce {
   LinkSource& links_;
   Callbacks callbacks_;
   membership::Member member_;
-  std::optional<Input> input_;
+  std::vector<Input> inputs_;
+  bool has_all_inputs_ = false;
+  // The inputs of an attempt: those before `counted_from` are not in all_reduce_'s count any more.
+  struct Attempt {
+    std::size_t begun = 0, complete = 0, counted_from = 0;
+    CompressedMean* mean = nullptr;  // under way, and then nothing else is
+    std::uint64_t checksum = 0;
+    ExchangeBytes bytes{};
+  } attempt_;
   Counted voted_for_;
   UnderWay under_way_ = UnderWay::nothing;
   std::uint64_t links_made_ = 0;
   LinkGroup ranked_;                                                // the link's ranks
   Rank first_rank_ = 0;                                             // among them, all_reduce_'s rank 0
   Link::Clock::time_point until_ = Link::Clock::time_point::min();  // from the last progress()
-  CompressedMean* mean_ = nullptr;                                  // the attempt's
-  FloatBuffer values_, length_, state_;  // before the link, which may read them until it is destroyed
+  // Before the link, which may read them until it is destroyed.
+  std::deque<FloatBuffer> values_;
+  FloatBuffer length_, state_;
   std::unique_ptr<Link> link_;
   std::unique_ptr<AllReduce> all_reduce_;  // both borrow the link
   std::optional<MessageExchange> messages_;

@@ -11,7 +11,7 @@ from typing import Any
 from . import errors
 from .layout import ROLES, TYPES, Array, Spec
 
-MAJOR, MINOR = 1, 3
+MAJOR, MINOR = 1, 4
 
 
 class CTensor(ctypes.Structure):
@@ -38,7 +38,12 @@ class CResult(ctypes.Structure):
 
 class CNews(ctypes.Structure):
     _fields_ = [("event", c_int32), ("state", c_void_p), ("state_size", c_size_t), ("members", c_int64),
-                ("has_gradient", c_void_p)]
+                ("has_gradient", c_void_p), ("ranks", c_void_p), ("is_void", c_int32)]
+
+
+class CBucket(ctypes.Structure):
+    _fields_ = [("size", c_size_t), ("index", c_int64), ("tensors", POINTER(c_void_p)), ("weight", c_double),
+                ("loss", c_double), ("scale", c_double), ("is_overlapped", c_int32)]
 
 
 class CStep(ctypes.Structure):
@@ -69,6 +74,11 @@ _CHECKED: dict[str, list[Any]] = {
     "keygen": [c_char_p, c_int64, _P],
     "list": [_P],
     "peer_open": [_P, c_size_t, _P, c_size_t, c_char_p, _P],
+    "peer_open_buckets": [_P, c_size_t, _P, c_size_t, c_char_p, c_size_t, c_int64, _P],
+    "peer_buckets": [_P, _P],
+    "peer_add": [_P, _P],
+    "peer_end": [_P, c_char_p, c_size_t, c_int32, c_char_p],
+    "peer_refresh": [_P],
     "peer_wait": [_P, c_int32, _P],
     "peer_start": [_P, _P],
     "peer_give": [_P, _P, c_char_p, c_size_t],

@@ -3,22 +3,25 @@
 import atexit
 import contextlib
 import ctypes
+import math
 import os
 import sys
-from collections.abc import Sequence
+import time
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
 from . import log
 from .config import Config, settings_of
-from .errors import RunError, UsageError
+from .errors import ConfigError, RunError, UsageError
 from .handle import WAIT_MS
 from .layout import Array, Layout
-from .library import CNews, CStep, TensorTable, copied, encoded, library, texts
+from .library import CBucket, CNews, CStep, TensorTable, copied, encoded, library, texts
 from .resources import Resource
 
 WAITS, JOINED, ASKED, ADOPTED, SUMMED, LEFT = range(6)
+ABSENT, WITHOUT_WEIGHT, COUNTED = range(3)
 
 # The innermost launcher comes first: srun may start mpirun or torchrun.
 _LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
@@ -32,6 +35,15 @@ class News(NamedTuple):
     state: bytes
     members: int
     has_gradient: bytes  # per entry of Layout.sent
+    ranks: bytes  # per rank: ABSENT, WITHOUT_WEIGHT or COUNTED
+    is_void: bool
+
+
+class Bucketing(NamedTuple):
+    """As in gossamer_peer_open_buckets()."""
+
+    bucket_bytes: int
+    all_reduces: int
 
 
 def launcher_keys() -> dict[str, str]:
@@ -42,12 +54,30 @@ def launcher_keys() -> dict[str, str]:
     return {}
 
 
+def keys_of_peer(address: str, config: Config, rank: int | None, world_size: int | None) -> Config:
+    given = {"server.connect": address, "client.id": rank, "data.clients": world_size}
+    return [launcher_keys(), config, {key: value for key, value in given.items() if value is not None}]
+
+
+@contextlib.contextmanager
+def naming_ranks() -> Iterator[None]:
+    """Rewords the error of missing settings for callers that take `rank` and `world_size`."""
+    try:
+        yield
+    except ConfigError as error:
+        if not str(error).startswith(("data.clients: not set", "client.id = -1")):
+            raise
+        raise ConfigError("the rank or the number of peers is not set; pass rank and world_size, set RANK and "
+                          "WORLD_SIZE, or start with torchrun or mpirun") from None
+
+
 class Peer:
     """It stays in its group until leave(), close() or the interpreter's exit."""
 
     _open: ClassVar[set["Peer"]] = set()
 
-    def __init__(self, config: Config, layout: Layout, arrays: Sequence[Array], terms: str) -> None:
+    def __init__(self, config: Config, layout: Layout, arrays: Sequence[Array], terms: str,
+                 bucketing: Bucketing | None = None) -> None:
         """`arrays` has one host array per entry of layout.specs."""
         self._c = library()
         log.keep()
@@ -55,33 +85,70 @@ class Peer:
         # Frozen tensors come last, so that their pointers are the null ones at the end of _all().
         specs, hosts = zip(*sorted(zip(layout.specs, arrays), key=lambda pair: pair[0].role == "frozen"))
         settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
-        self._c.gossamer_peer_open(settings, len(settings), TensorTable(specs).at(hosts), len(specs), encoded(terms),
-                                   ctypes.byref(pointer))
+        open_peer = self._c.gossamer_peer_open_buckets if bucketing else self._c.gossamer_peer_open
+        open_peer(settings, len(settings), TensorTable(specs).at(hosts), len(specs), encoded(terms), *bucketing or (),
+                  ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_peer_close)
         self._last_moments: Array = np.empty(0, np.float32)
+        self._held: list[object] = []  # what the library's thread may read
         self._open.add(self)
+        self._ranks = int(self.setting("data.clients"))
 
     @property
     def is_usable(self) -> bool:
         return self._resource.is_usable
 
-    def wait(self) -> News:
-        """Returns the next event other than WAITS. Python handles signals meanwhile."""
-        pointer = ctypes.POINTER(CNews)()
+    @classmethod
+    def groups(cls) -> int:
+        """Returns the number of groups that this process is in."""
+        return sum(peer.is_usable for peer in cls._open)
+
+    def wait(self, timeout_s: float = math.inf) -> News:
+        """Returns the next event, or WAITS after the timeout. Python handles signals meanwhile."""
+        pointer, deadline = ctypes.POINTER(CNews)(), time.monotonic() + timeout_s
         while True:
             with self._resource.locked():
                 try:
                     self._resource.call(self._c.gossamer_peer_wait, WAIT_MS, ctypes.byref(pointer))
                     c = pointer.contents
-                    if c.event != WAITS:
+                    if c.event in (ADOPTED, SUMMED):
+                        self._held.clear()
+                    if c.event != WAITS or time.monotonic() > deadline:
                         return News(c.event, copied(c.state, c.state_size), c.members,
-                                    copied(c.has_gradient, self._sent))
+                                    copied(c.has_gradient, self._sent), copied(c.ranks, self._ranks), bool(c.is_void))
                 finally:
                     log.pull()
 
     def start(self, model: Addresses, gradients: Addresses, weight: float, loss: float, terms: str) -> None:
         step = CStep(ctypes.sizeof(CStep), self._all(model), self._all(gradients), weight, loss, encoded(terms))
         self._resource.call(self._c.gossamer_peer_start, ctypes.byref(step))
+
+    def buckets(self) -> list[list[int]]:
+        """Returns for each bucket its indices in Layout.sent."""
+        pointer = ctypes.POINTER(ctypes.c_int32)()
+        with self._resource.locked():
+            self._resource.call(self._c.gossamer_peer_buckets, ctypes.byref(pointer))
+            numbers = pointer[:self._sent]
+        buckets: list[list[int]] = [[] for _ in range(max(numbers) + 1)]
+        for index, number in enumerate(numbers):
+            buckets[number].append(index)
+        return buckets
+
+    def add(self, bucket: int, addresses: Mapping[int, int | None], owner: object, weight: float, scale: float,
+            is_overlapped: bool) -> None:
+        """`addresses` are by the index in Layout.sent. Their `owner` is kept until the all-reduce has ended."""
+        tensors = self._all(())
+        for index, address in addresses.items():
+            tensors[index] = address
+        self._held.append(owner)
+        fields = CBucket(ctypes.sizeof(CBucket), bucket, tensors, weight, math.nan, scale, is_overlapped)
+        self._resource.call(self._c.gossamer_peer_add, ctypes.byref(fields))
+
+    def end(self, data: bytes, is_void: bool, terms: str) -> None:
+        self._resource.call(self._c.gossamer_peer_end, data, len(data), is_void, encoded(terms))
+
+    def refresh(self) -> None:
+        self._resource.call(self._c.gossamer_peer_refresh)
 
     def give(self, model: Addresses, state: bytes) -> None:
         self._resource.call(self._c.gossamer_peer_give, self._all(model), state, len(state))
@@ -128,6 +195,7 @@ class Peer:
     def close(self) -> None:
         self._last_moments = self.save()
         self._resource.close()
+        self._held.clear()
         self._open.discard(self)
 
     @classmethod

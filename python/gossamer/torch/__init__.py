@@ -1,6 +1,8 @@
-"""Distributed training for PyTorch: data_parallel() and pipeline()."""
+"""Distributed training for PyTorch: DistributedDataParallel, data_parallel() and pipeline()."""
 
+from .ddp import DistributedDataParallel
+from .loader import DistributedLoader
 from .optimizer import DataParallelOptimizer, data_parallel
 from .pipelines import pipeline
 
-__all__ = ["DataParallelOptimizer", "data_parallel", "pipeline"]
+__all__ = ["DataParallelOptimizer", "DistributedDataParallel", "DistributedLoader", "data_parallel", "pipeline"]

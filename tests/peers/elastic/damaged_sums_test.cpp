@@ -93,11 +93,11 @@ class DamagedSums : public ::testing::Test {
     for (bool is_linked = false; hear();) {
       // No bit changes before both have heard the other's hello.
       if (sums->is_at_rest() && !std::exchange(is_linked, true)) ++linked_;
-      if (sums->is_at_rest() && linked_ == 2) sums->start({input});
+      if (sums->is_at_rest() && linked_ == 2) sums->start(ElasticAllReduce::Input::of(input));
       const auto outcome = sums->progress(Link::Clock::now() + std::chrono::milliseconds(1));
       if (const auto* counted = std::get_if<ElasticAllReduce::Counted>(&outcome)) {
-        EXPECT_EQ(std::ranges::count(counted->sum, counted->sum[0]), std::ssize(input));
-        return {counted->sum[0], sums->group().number};
+        EXPECT_EQ(std::ranges::count(counted->sums.front(), counted->sums.front()[0]), std::ssize(input));
+        return {counted->sums.front()[0], sums->group().number};
       }
       std::this_thread::yield();
     }

@@ -202,12 +202,12 @@ class Story {
       return false;
     };
     if (compresses_) life.mean.emplace(options_, layout_, *topology_, id, count_);
-    life.sums.emplace(*topology_, life,
-                      ElasticAllReduce::Callbacks{id, 2 * floats_ + 1000, [&life] { return life.state; },
-                                                  [&life](const membership::Answer& answer) {
-                                                    life.up.push_back(membership::encode(0, answer));
-                                                  },
-                                                  [] { return true; }, life.mean ? &*life.mean : nullptr});
+    life.sums.emplace(
+        *topology_, life,
+        ElasticAllReduce::Callbacks{
+            id, 2 * floats_ + 1000, [&life] { return life.state; },
+            [&life](const membership::Answer& answer) { life.up.push_back(membership::encode(0, answer)); },
+            [] { return true; }, life.mean ? std::vector{&*life.mean} : std::vector<RepeatableMean*>{}});
     return life;
   }
 
@@ -281,8 +281,8 @@ class Story {
     life.input.resize(floats_);
     for (std::size_t i = 0; i < floats_; ++i) life.input[i] = input_of(id, life.step + 1, i);
     FloatBuffer& arriving = arriving_[{id, life.step + 1}] = life.input;
-    if (!compresses_) return life.sums->start({life.input});
-    life.sums->start({life.input, 1.0F, {life.step + 1}});
+    if (!compresses_) return life.sums->start(ElasticAllReduce::Input::of(life.input));
+    life.sums->start(ElasticAllReduce::Input::of(life.input, 1.0F, {life.step + 1}));
     const auto compressor = up_compressors().make(options_, layout_);
     life.residual.resize(compressor->state_floats(), 0.0F);
     life.next_residual = life.residual;
@@ -312,7 +312,7 @@ class Story {
   }
 
   void apply(int id, const ElasticAllReduce::Counted& counted) {
-    const std::span<const float> sum = counted.sum;
+    const std::span<const float> sum = counted.sums.front();
     Life& life = at(id);
     ++life.step;
     life.residual = life.next_residual;

@@ -1,0 +1,92 @@
+"""Follows autograd's backward passes over a module's parameters."""
+
+import functools
+import threading
+import weakref
+from collections.abc import Callable, Sequence
+from typing import Any, Protocol
+
+import torch
+from torch.utils._pytree import tree_flatten
+
+
+class Listener(Protocol):
+    def send(self, bucket: int) -> None: ...
+
+    def end_backward(self, is_void: bool) -> None:
+        """After all buckets were sent. `is_void`: a gradient has changed after its bucket was sent."""
+
+
+class BackwardHooks:
+    """Sends each bucket as soon as its gradients have been accumulated as often as in any pass before."""
+
+    def __init__(self, parameters: Sequence[Any], buckets: Sequence[Sequence[int]], begin: Callable[[], bool],
+                 listener: Listener) -> None:
+        """`begin` is called once per pass, and returns whether the pass ends with an all-reduce."""
+        self._begin, self._listener, self._buckets = begin, listener, buckets
+        self._bucket_of = {index: number for number, bucket in enumerate(buckets) for index in bucket}
+        self._expected: list[int] | None = None  # the first pass sends everything at its end
+        self._counts = [0] * len(parameters)
+        self._sent, self._is_void = 0, False
+        self._has_begun = self._syncs = False
+        self._queued: Callable[[], object] = lambda: None  # the callback, while its pass lives
+        self._lock = threading.Lock()  # each device has a thread
+        self._accumulators: list[Any] = []
+        self._handles = [self._register(tensor, functools.partial(self._accumulated, index))
+                         for index, tensor in enumerate(parameters)]
+
+    def watch(self, outputs: Any) -> None:
+        """Finds the outermost pass by the outputs, since reentrant checkpoints run passes within it."""
+        for tensor in tree_flatten(outputs)[0]:
+            if isinstance(tensor, torch.Tensor) and tensor.grad_fn is not None:
+                tensor.register_hook(lambda _: self._queue())
+
+    def remove(self) -> None:
+        while self._handles:
+            self._handles.pop().remove()
+
+    def _register(self, tensor: Any, hook: Any) -> Any:
+        if hasattr(tensor, "register_post_accumulate_grad_hook"):
+            return tensor.register_post_accumulate_grad_hook(hook)
+        self._accumulators.append(tensor.expand_as(tensor).grad_fn.next_functions[0][0])  # PyTorch before 2.1
+        return self._accumulators[-1].register_hook(hook)
+
+    def _queue(self) -> None:
+        if self._queued() is not None:
+            return
+        engine: Any = torch.autograd.Variable._execution_engine
+
+        def callback() -> None:
+            engine.queue_callback(self._end)  # after the callbacks of a wrapper inside the module
+        self._queued = weakref.ref(callback)
+        self._has_begun = False
+        engine.queue_callback(callback)
+
+    def _accumulated(self, index: int, *_: object) -> None:
+        with self._lock:
+            self._queue()
+            if not self._has_begun:
+                self._counts = [0] * len(self._counts)
+                self._is_void = self._sent > 0  # an exception has ended the last pass
+                self._syncs, self._has_begun = self._begin(), True
+            self._counts[index] += 1
+            if not self._syncs or self._expected is None:
+                return
+            self._is_void |= self._bucket_of[index] < self._sent
+            while self._sent < len(self._buckets) and all(self._counts[one] >= self._expected[one]
+                                                          for one in reversed(self._buckets[self._sent])):
+                self._send()
+
+    def _send(self) -> None:
+        self._listener.send(self._sent)
+        self._sent += 1
+
+    def _end(self) -> None:
+        has_begun, self._has_begun, self._queued = self._has_begun, False, lambda: None
+        if not has_begun or not self._syncs:  # autograd.grad() accumulates nothing
+            return
+        self._expected = list(map(max, self._counts, self._expected or self._counts))
+        while self._sent < len(self._buckets):
+            self._send()
+        self._sent = 0
+        self._listener.end_backward(self._is_void)

@@ -1,0 +1,214 @@
+"""A module whose gradients all peers average during the backward pass."""
+
+import contextlib
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+import torch
+from torch.utils._pytree import tree_map
+
+from ..config import Config
+from ..errors import UsageError
+from ..peer import Bucketing, Peer, keys_of_peer, naming_ranks
+from .backward import BackwardHooks
+from .exchange import Exchange
+from .gradient_exchange import GradientExchange
+from .local_steps import LocalSteps
+from .member import Member
+from .progress import Progress
+
+_LEAST_BUCKET_BYTES, _MOST_BUCKETS = 1 << 20, 64
+_CHECKPOINT_VERSION = 1
+
+
+class DistributedDataParallel(torch.nn.Module):
+    """Replaces PyTorch's `DistributedDataParallel` (DDP), in a group whose peers may fail and join.
+
+    The gradients are the mean over all peers when `backward()` returns, and the buffers are those of the lowest rank.
+    The constructor waits for the other peers. A new group begins with the state of its lowest rank, or of its newest
+    checkpoint. A peer that joins a running group gets that group's. No process group is needed.
+
+    Args:
+        module: The module, on its device and in its type.
+        address: The rendezvous, such as `"tcp://127.0.0.1:5555"`. The first peer that can bind it hosts it.
+        optimizers: The optimizers, in the order of their steps. Newcomers get their state.
+        state: Further objects with `state_dict()` and `load_state_dict()` that newcomers get, such as schedulers and a
+            `GradScaler`. Tensors, numbers, strings and containers travel.
+        config: Settings, as for `data_parallel()`, with `algorithm.diloco.fragments` and
+            `algorithm.diloco.overlap_steps`. Unless `topology.min_peers` is given, the group needs a majority.
+        rank: This peer's number, from 0. By default it comes from `RANK`, torchrun, mpirun or srun.
+        world_size: The most peers in the group. By default it comes from `WORLD_SIZE` or the launcher.
+        checkpoint: A result of `checkpoint()`, to resume from.
+        device_ids: As in DDP: inputs are moved to the first.
+        broadcast_buffers: Whether each all-reduce sends the buffers.
+        init_sync: Whether newcomers get the frozen parameters. If not, all peers must begin with equal ones.
+        bucket_cap_mb: The size of a bucket; by default a 64th of the gradients, and at least 1.
+        output_device: Accepted as in DDP, without an effect. So are the next three.
+        find_unused_parameters: Unused parameters always work.
+        gradient_as_bucket_view: Gradients keep their memory.
+        static_graph: Reentrant checkpoints always work.
+
+    Raises:
+        ConfigError: A setting is refused, or the model or a setting differs between ranks.
+        RunError: The group has not formed within `client.server_timeout_s`.
+        UsageError: The module or an optimizer is not supported.
+    """
+
+    module: Any
+    """The wrapped module."""
+    rank: int
+    """This peer's number, from 0."""
+    world_size: int
+    """The most peers that the group can have."""
+    require_backward_grad_sync: bool
+    """False within `no_sync()`."""
+
+    def __init__(self, module: Any, address: str, optimizers: Iterable[Any] = (), state: Iterable[Any] = (),
+                 config: Config = None, *, rank: int | None = None, world_size: int | None = None,
+                 checkpoint: Mapping[str, Any] | None = None, device_ids: Any = None, broadcast_buffers: bool = True,
+                 init_sync: bool = True, bucket_cap_mb: float | None = None, output_device: Any = None,
+                 find_unused_parameters: bool = False, gradient_as_bucket_view: bool = False,
+                 static_graph: bool = False) -> None:
+        super().__init__()
+        if not isinstance(module, torch.nn.Module) or not isinstance(address, str):
+            raise UsageError(f"got {type(module).__name__} and {type(address).__name__}; expected a torch.nn.Module "
+                             "and the address of the rendezvous")
+        if any(isinstance(part, (torch.nn.parallel.DistributedDataParallel, DistributedDataParallel))
+               for part in module.modules()):
+            raise UsageError("the module is wrapped already; pass it without DistributedDataParallel")
+        if Peer.groups():
+            raise UsageError("this process is a peer already; close() that group, or wrap all modules at once, as in "
+                             "torch.nn.ModuleList([generator, critic])")
+        self.module, self.require_backward_grad_sync = module, True
+        self._input_device = device_ids[0] if device_ids else None
+        self._syncs_forward: bool | None = None  # the flag at the last forward pass, which decides as in DDP
+        self._is_closed = False
+        self._progress = progress = Progress(self._after_step)
+        for one in [*_listed(optimizers), *_listed(state)]:
+            progress.add(one)
+        if checkpoint is not None:
+            self._resume(checkpoint)
+        gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
+        size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
+        with naming_ranks():
+            self._member = member = Member(module, keys_of_peer(address, config, rank, world_size),
+                                           Bucketing(size, progress.all_reduces), init_sync, broadcast_buffers)
+        self.rank, self.world_size = member.rank, member.world_size
+        try:
+            self._exchange: Exchange = (LocalSteps if member.is_local else GradientExchange)(member, progress)
+            if checkpoint is not None:
+                member.peer.restore(checkpoint["moments"].cpu().numpy())
+                self._exchange.first_state = checkpoint
+            progress.position.regroup(self.world_size)
+            self._exchange.join()
+        except BaseException:
+            self._is_closed = True
+            member.peer.close()
+            raise
+        self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange)
+
+    @property
+    def steps(self) -> int:
+        """The number of steps that the group has made, or its scaler has skipped. A newcomer's loop begins here."""
+        self._progress.has_jumped = False
+        return self._progress.steps + self._progress.was_skipped()
+
+    @property
+    def members(self) -> list[int]:
+        """The ranks in the last all-reduce."""
+        return list(self._progress.position.members)
+
+    @property
+    def weight(self) -> float:
+        """This peer's weight in the mean, 1 by default. For unequal batches, set it to the batch's size."""
+        return self._exchange.weight
+
+    @weight.setter
+    def weight(self, value: float) -> None:
+        self._exchange.weight = float(value)
+
+    def forward(self, *inputs: Any, **named: Any) -> Any:
+        """Calls the module. Calling it or its parts directly works too."""
+        if self._input_device is not None:
+            inputs, named = tree_map(lambda one: one.to(self._input_device) if torch.is_tensor(one) else one,
+                                     (inputs, named))
+        outputs = self.module(*inputs, **named)
+        if torch.is_grad_enabled() and not self._is_closed:
+            self._syncs_forward = self.require_backward_grad_sync
+            self._hooks.watch(outputs)
+        return outputs
+
+    @contextlib.contextmanager
+    def no_sync(self) -> Iterator[None]:
+        """Accumulates gradients without an all-reduce. It must enclose the forward pass too."""
+        before, self.require_backward_grad_sync = self.require_backward_grad_sync, False
+        try:
+            yield
+        finally:
+            self.require_backward_grad_sync = before
+
+    def share(self, *objects: Any) -> None:
+        """Adds optimizers or objects of `state` that were made after the wrapper.
+
+        All peers share the same objects in the same order, before their first backward pass. In a new group the call
+        may wait for that pass at the lowest rank.
+        """
+        if self._exchange.has_trained:
+            raise UsageError("share() comes after a backward pass; call it before the loop")
+        for one in objects:
+            self._progress.add(one)
+        self._exchange.share()
+
+    def synchronize(self) -> None:
+        """With local steps, averages the models now, for an evaluation or a checkpoint. Call it at all peers."""
+        self._progress.notice_skip()
+        self._exchange.synchronize()
+
+    def checkpoint(self) -> dict[str, Any]:
+        """Returns the module's state and all that a newcomer gets, for `torch.save()`. Call it between two steps."""
+        self._progress.notice_skip()
+        return self._progress.save() | {
+            "version": _CHECKPOINT_VERSION, "module": self.module.state_dict(),
+            "moments": torch.from_numpy(self._member.peer.save())}
+
+    def close(self) -> None:
+        """Leaves the group, after `synchronize()`. The host of the rendezvous waits until the others have left."""
+        try:
+            if self._member.peer.is_usable:
+                self.synchronize()
+        finally:
+            self._is_closed = True
+            self._hooks.remove()
+            Peer.leave(self._member.peer)
+
+    def __enter__(self) -> "DistributedDataParallel":
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if kind is not None:
+            self._member.peer.close()
+        self.close()
+
+    def __getstate__(self) -> Any:
+        raise UsageError("a DistributedDataParallel cannot be copied or pickled; use its module, or checkpoint()")
+
+    def _resume(self, checkpoint: Mapping[str, Any]) -> None:
+        if not isinstance(checkpoint, Mapping) or checkpoint.get("version") != _CHECKPOINT_VERSION:
+            raise UsageError(f"checkpoint: expected a result of checkpoint(), of version {_CHECKPOINT_VERSION}")
+        if checkpoint["phase"]:
+            raise UsageError("the checkpoint is from within a step; call checkpoint() after the last optimizer's step")
+        self.module.load_state_dict(checkpoint["module"])
+        self._progress.load(checkpoint)
+        self._progress.load_objects(checkpoint)
+
+    def _begin_backward(self) -> bool:
+        syncs, self._syncs_forward = self._syncs_forward, None
+        return self._exchange.begin_backward(self.require_backward_grad_sync if syncs is None else syncs)
+
+    def _after_step(self) -> None:
+        if not self._is_closed:
+            self._exchange.after_step()
+
+
+def _listed(objects: Any) -> list[Any]:
+    return [objects] if hasattr(objects, "state_dict") else list(objects)

@@ -1,0 +1,94 @@
+"""All-reduces of the model's changes, every few steps: local SGD and DiLoCo, whole or in fragments."""
+
+from typing import Any
+
+from ..errors import UsageError
+from .exchange import Exchange
+from .member import Member
+from .progress import Progress
+
+
+class LocalSteps(Exchange):
+    """The group's nth all-reduce has fragment n modulo their number, whichever call each peer is in."""
+
+    def __init__(self, member: Member, progress: Progress) -> None:
+        super().__init__(member, progress)
+        self._fragments = len(member.buckets)
+        self._period = int(member.setting("client.local_steps"))
+        self._overlap = int(member.setting("algorithm.diloco.overlap_steps"))
+        self._weights = [0.0] * self._fragments  # of the steps since each one's last all-reduce
+        self._steps = self._begun = 0  # steps and all-reduces since the models were equal
+        self._ends_at: int | None = None  # in _steps, if an all-reduce is under way
+        self._left = 0  # further all-reduces of synchronize()
+        self._waits_in = ""  # "step" or "synchronize"
+
+    def join(self) -> None:
+        state = self.wait().state
+        if state is not None and state["local"]["waits_in"]:
+            self._catch_up(state)
+            if self._waits_in == "step":
+                # The others' loops have yet to finish that step, for instance with their schedulers.
+                self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
+                self.progress.rewind(state["local"]["rows"])
+        self._waits_in = ""
+
+    def begin_backward(self, syncs: bool) -> bool:
+        if not self.progress.optimizers:
+            raise UsageError("local steps follow the optimizer; pass it in `optimizers`, or to share()")
+        super().begin_backward(syncs)
+        self.progress.open_step()
+        return False
+
+    def after_step(self) -> None:
+        weight = self.checked_weight()
+        self._weights = [one + weight for one in self._weights]
+        self._steps += 1
+        if self._ends_at is not None and self._steps >= self._ends_at:
+            self._finish("step")
+        if self._steps >= (self._begun + 1) * self._period // self._fragments:
+            self._begun += 1
+            self._begin(self._overlap)
+            if not self._overlap:
+                self._finish("step")
+
+    def synchronize(self) -> None:
+        if self._ends_at is not None:
+            self._finish("synchronize")
+        if self._steps > (0 if self._fragments > 1 or self._overlap else self._begun * self._period):
+            self._steps, self._begun, self._left = 0, 0, self._fragments
+            while self._left:
+                self._left -= 1
+                self._begin(0)
+                self._finish("synchronize")
+
+    def save(self) -> dict[str, Any]:
+        return super().save() | {"local": {
+            "steps": self._steps, "begun": self._begun, "left": self._left, "waits_in": self._waits_in,
+            "rows": self.progress.position.rows - self.progress.rows_before_step}}
+
+    def _begin(self, overlap: int) -> None:
+        fragment = self.progress.all_reduces % self._fragments
+        self.member.add(fragment, self._weights[fragment], is_overlapped=overlap > 0)
+        self.member.end()
+        self._weights[fragment], self._ends_at = 0, self._steps + overlap
+
+    def _finish(self, call: str) -> None:
+        self._waits_in = call
+        # After an overlap the buffers are older than this peer's own.
+        state = self.wait(takes_buffers=not self._overlap or call == "synchronize").state
+        if state is not None:
+            self._catch_up(state)
+        self._ends_at, self._waits_in = None, ""
+
+    def _catch_up(self, state: Any) -> None:
+        """Takes part, without a weight, in the all-reduces for which the giver of the state waits."""
+        self._weights = [0.0] * self._fragments
+        while state is not None or self._left:
+            if state is not None:
+                self._steps, self._begun, self._left, self._waits_in = (
+                    state["local"][key] for key in ("steps", "begun", "left", "waits_in"))
+            else:
+                self._left -= 1
+            self._begin(0)
+            state = self.wait().state
+        self._ends_at = None

@@ -1,0 +1,171 @@
+"""A module's tensors in a group of peers."""
+
+import zlib
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+
+from ..adapters.pytorch import to_host, type_of
+from ..config import Config
+from ..errors import TensorError
+from ..layout import TYPES, Layout, Spec
+from ..peer import ADOPTED, ASKED, COUNTED, SUMMED, Bucketing, News, Peer
+from . import states
+from .staging import Staged, assign_bytes, bytes_of
+
+_WINDOW = 64  # values per tensor that each step compares
+_WHOLE_EVERY = 100  # all-reduces between two comparisons of all values
+
+
+class Outcome(NamedTuple):
+    state: Any = None  # a member's, if this peer has taken it in place of a sum
+    ranks: bytes = b""
+    is_void: bool = False
+
+
+class Member:
+    """Moves parameters, gradients and buffers between a module and the library."""
+
+    def __init__(self, module: Any, config: Config, bucketing: Bucketing, sends_frozen: bool,
+                 sends_buffers: bool) -> None:
+        named = dict(module.named_parameters())
+        self._module, self._sends_frozen = module, sends_frozen
+        self._owners = [one for one in module.modules() if one._buffers and sends_buffers]
+        self._frozen = {name: tensor for name, tensor in named.items() if not tensor.requires_grad}
+        declared = {name: tensor for name, tensor in named.items() if tensor.requires_grad or not sends_frozen}
+        self.parameters = [tensor for tensor in named.values() if tensor.requires_grad]
+        for name, tensor in declared.items():
+            if type_of(tensor) not in TYPES:
+                raise TensorError(f"tensor {name}: type {type_of(tensor)}; expected real numbers")
+        if not self.parameters:
+            raise TensorError("the module has no parameter that requires a gradient")
+        layout = Layout(Spec(name, type_of(tensor), "parameter" if tensor.requires_grad else "frozen",
+                             tuple(tensor.shape)) for name, tensor in declared.items())
+        self._specs, self._types = layout.sent, [tensor.dtype for tensor in self.parameters]
+        arrays = [np.ascontiguousarray(to_host(tensor)[0]) for tensor in declared.values()]
+        names = zlib.crc32("\n".join(module.state_dict()).encode())
+        self.peer = Peer(config, layout, arrays, f"the checksum of the names in state_dict() = {names:x}\n"
+                         f"broadcast_buffers = {sends_buffers}", bucketing)
+        self.buckets = self.peer.buckets()
+        self.rank, self.world_size = int(self.setting("client.id")), int(self.setting("data.clients"))
+        self.is_local = self.setting("algorithm.name") != "sync_sgd"
+        self._added: list[int] = []  # the indices of the all-reduce's parameters
+
+    def setting(self, key: str) -> str:
+        return self.peer.setting(key)
+
+    def add(self, bucket: int, weight: float, scale: float = 1, is_overlapped: bool = False) -> None:
+        """Begins the all-reduce of a bucket's gradients, or with local steps of its parameters' changes."""
+        indices = self.buckets[bucket]
+        tensors = [self.parameters[index] if self.is_local else self.parameters[index].grad for index in indices]
+        for index, tensor in zip(indices, tensors):
+            self._check(index, tensor)
+        staged = Staged(tensors)
+        self.peer.add(bucket, dict(zip(indices, staged.addresses)), staged, weight, scale, is_overlapped)
+        self._added = indices if self.is_local else self._added + indices
+
+    def end(self, terms: str = "", is_void: bool = False) -> None:
+        for name, tensor in self._frozen.items():
+            if tensor.requires_grad:
+                raise TensorError(f"tensor {name}: was frozen when the module was wrapped; to train it later, freeze "
+                                  "it only after that")
+        self.peer.end(bytes_of(self._buffers()), is_void, terms)
+
+    def checksum(self, all_reduces: int) -> int:
+        """Returns a checksum of a window of each parameter, which moves on with each all-reduce."""
+        if all_reduces % _WHOLE_EVERY == _WHOLE_EVERY - 1:
+            return zlib.crc32(b"".join(zlib.crc32(bytes_of([tensor])).to_bytes(4, "big") for tensor in self.parameters))
+        windows: dict[Any, list[Any]] = {}
+        for tensor in self.parameters:
+            begin = all_reduces * _WINDOW % max(1, tensor.numel())
+            windows.setdefault(tensor.device, []).append(tensor.data.reshape(-1)[begin:begin + _WINDOW])
+        return zlib.crc32(bytes_of([torch.cat(parts) for parts in windows.values()]))
+
+    def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
+        """Waits for the all-reduce or for a membership, and serves newcomers. Writes the result into the module."""
+        try:
+            while (news := self.peer.wait()).event == ASKED:
+                model = Staged([] if self.is_local else self.parameters)
+                self.peer.give(model.addresses, states.dumps((self._other_tensors(), read_state())))
+            if news.event == ADOPTED:
+                return Outcome(self._adopt(news))
+            if news.event == SUMMED:
+                self._load(news, takes_buffers)
+            return Outcome(None, news.ranks, news.is_void)
+        except BaseException:  # the all-reduce cannot be called back
+            self.peer.close()
+            raise
+
+    def refresh(self) -> None:
+        """The next wait() gets the group's state."""
+        self.peer.refresh()
+
+    def _check(self, index: int, tensor: Any) -> None:
+        spec = self._specs[index]
+        if tensor is None:
+            return
+        if tensor.layout is not torch.strided:
+            raise TensorError(f"the gradient of {spec.name} is sparse; expected a dense one, as with sparse=False")
+        if tensor.dtype is not self._types[index] or tensor.shape != spec.shape:
+            raise TensorError(f"tensor {spec.name}: is {tensor.dtype} {list(tensor.shape)}, and was {spec.type} "
+                              f"{list(spec.shape)} when the module was wrapped; convert the module before that")
+
+    def _buffers(self) -> list[Any]:
+        return [tensor for one in self._owners for name, tensor in one._buffers.items()
+                if tensor is not None and name not in one._non_persistent_buffers_set]
+
+    def _other_tensors(self) -> dict[str, Any]:
+        """Returns the entries of state_dict() that the library does not send."""
+        known = {id(tensor) for tensor in [*self.parameters, *(() if self._sends_frozen else self._frozen.values())]}
+        return {name: value for name, value in self._module.state_dict(keep_vars=True).items()
+                if id(value) not in known}
+
+    def _adopt(self, news: News) -> Any:
+        others, state = states.loads(news.state)
+        for index, tensor in enumerate(self.parameters):
+            self._check(index, tensor)
+        model = Staged(self.parameters, reads=False)
+        self.peer.load(model.addresses, [])
+        model.write_back()
+        self._load_others(others)
+        self._added = []
+        return state
+
+    def _load_others(self, others: Mapping[str, Any]) -> None:
+        own = self._module.state_dict()  # for the versions that it carries
+        for name in list(own):
+            if name in others:
+                own[name] = states.completed(others[name], own[name])
+            else:
+                del own[name]
+        self._module.load_state_dict(own, strict=False)
+
+    def _load(self, news: News, takes_buffers: bool) -> None:
+        targets: list[Any] = [None] * len(self.parameters)
+        for index in [] if news.is_void else self._added:
+            targets[index] = self.parameters[index] if self.is_local else self._gradient_for(index, news)
+            self._check(index, targets[index])
+        staged = [Staged([targets[index] for index in bucket], reads=self.is_local) for bucket in self.buckets]
+        addresses: list[int | None] = [None] * len(targets)
+        for bucket, hosts in zip(self.buckets, staged):
+            for index, address in zip(bucket, hosts.addresses):
+                addresses[index] = address
+        self.peer.load(addresses, addresses)
+        for hosts in staged:
+            hosts.write_back()
+        if takes_buffers and any(news.ranks[:self.rank]):
+            assign_bytes(self._buffers(), news.state)
+        self._added = []
+
+    def _gradient_for(self, index: int, news: News) -> Any:
+        """Returns the tensor that takes the mean. An unused parameter has no gradient at any peer."""
+        tensor = self.parameters[index]
+        if not news.has_gradient[index]:
+            # Without any batch the step still needs gradients, since GradScaler refuses to go on without.
+            tensor.grad = torch.zeros_like(tensor) if COUNTED not in news.ranks and tensor.requires_grad else None
+            return None
+        if tensor.grad is None:
+            tensor.grad = torch.empty_like(tensor)
+        return tensor.grad

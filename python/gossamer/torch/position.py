@@ -1,0 +1,64 @@
+"""Which batches a group has trained, and who trains which next. Equal at all members."""
+
+import dataclasses
+import itertools
+from collections.abc import Iterator
+
+from ..peer import ABSENT, COUNTED
+
+
+@dataclasses.dataclass
+class Position:
+    """Batches are numbered through all epochs. A *row* has one for each member of the last all-reduce."""
+
+    members: list[int]
+    epoch: int = 0
+    taken: int = 0  # rows of this epoch
+    rows: int = 0  # since the last all-reduce; a newcomer that repeats a local step begins below 0
+    fresh: int = 0  # the first batch that nobody has had
+    returned: list[int] = dataclasses.field(default_factory=list)  # by lost peers; they come first
+    end: int | None = None  # the first batch of the next epoch, unless epochs have a fixed length
+    division: list[int] | None = None
+
+    def batch(self, row: int, rank: int) -> int | None:
+        if row < 0 or rank not in self.members:
+            return None
+        slot = row * len(self.members) + self.members.index(rank)
+        number = self.returned[slot] if slot < len(self.returned) else self.fresh + slot - len(self.returned)
+        return number if self.end is None or number < self.end else None
+
+    def has_row(self, row: int, length: int) -> bool:
+        """`length` is the fixed number of rows of an epoch, if there is no `end`."""
+        if self.end is None:
+            return self.taken + row - self.rows < length
+        return row < 0 or self.batch(row, self.members[0]) is not None
+
+    def plan(self, rank: int, length: int) -> Iterator[int | None]:
+        """Yields the rank's batches to the end of the epoch, as long as the members stay."""
+        for row in itertools.takewhile(lambda row: self.has_row(row, length), itertools.count(self.rows)):
+            yield self.batch(row, rank)
+
+    def settle(self, ranks: bytes) -> None:
+        """After an all-reduce of these ranks."""
+        lost = [self.batch(row, rank) for rank in self.members if ranks[rank] != COUNTED for row in range(self.rows)]
+        used = max(0, self.rows) * len(self.members)
+        self.fresh += max(0, used - len(self.returned))
+        self.returned = sorted([*self.returned[used:], *(number for number in lost if number is not None)])
+        self.members = [rank for rank, part in enumerate(ranks) if part != ABSENT]
+        self.rows = 0
+
+    def regroup(self, ranks: int) -> None:
+        """For a new group, which may go on from a checkpoint."""
+        if self.rows:  # of local steps
+            self.settle(bytes(COUNTED if rank in self.members else ABSENT for rank in range(max(self.members) + 1)))
+        self.members = list(range(ranks))
+
+    def divide(self, ranks: int, length: int) -> None:
+        """Numbers the batches for so many ranks and rows per epoch. Other ones begin the epoch again."""
+        if self.division != [ranks, length]:
+            self.division, self.fresh, self.returned, self.taken = [ranks, length], self.epoch * ranks * length, [], 0
+
+    def end_epoch(self) -> None:
+        if self.end is not None:
+            self.fresh, self.returned, self.rows = self.end, [], 0
+        self.epoch, self.taken = self.epoch + 1, 0

@@ -1,14 +1,20 @@
-"""The parts of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
-examples/python/data_parallel.py with fused AdamW, from the same weights and on the same batches.
+"""One part of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
+examples/python/data_parallel.py, with 5.1 M parameters and fused AdamW, from the same weights and on the same batches.
 
-wire      Two processes hold all subjects, which take turns of ten steps. The goal is DDP's held-out loss after --steps.
-          Times leave out the start and the evaluations. Bars: one_bit or powersgd reaches the goal in a fifth of DDP's
-          time, and no later than DDP with its PowerSGD hook.
-loopback  The same on one host, without compression. Bar: 0.85 of DDP's speed.
+Two processes hold all subjects of a part, which take turns of 20 steps. Times leave out the start and the evaluations.
+The goal is the held-out loss of the part's first subject after --steps.
+
+loopback  No compression. Bar: 0.97 of the speed of DDP with its best size of buckets.
+gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
+          than DDP with its PowerSGD hook.
+slow      100 Mbit/s. PowerSGD reaches the goal in a fifth of DDP's time, and no later than DDP with its hook.
+diloco    100 Mbit/s, 20 local steps. Streaming keeps 0.9 of the steps per second of a process without all-reduces, and
+          reaches the goal sooner than plain DiLoCo. Their losses are those of copies of the peers' mean model.
 kill      Three processes on one host, one of which is killed in a step. The time lost is the longest wait of a survivor
           for its next step, less its median one.
 """
 import argparse
+import copy
 import importlib.util
 import json
 import multiprocessing
@@ -22,9 +28,16 @@ import time
 from pathlib import Path
 from typing import Any
 
-BATCH = 3  # for steps of about 0.1 s
-TURN, KILLED_AT, AFTER_KILL = 10, 8, 8
-SUBJECTS = {"wire": ["alone", "DDP", "DDP, PowerSGD hook", "powersgd", "one_bit"], "loopback": ["DDP", "none"]}
+BATCH = 3  # for steps of about 0.15 s
+TURN, KILLED_AT, AFTER_KILL = 20, 8, 8
+DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
+HOOK = "DDP, PowerSGD hook"
+DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # of a bucket
+CONFIGS: dict[str, dict[str, Any]] = {
+    "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
+    "DiLoCo": DILOCO, "streaming": DILOCO | {"algorithm.diloco.fragments": 4, "algorithm.diloco.overlap_steps": 5}}
+SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, HOOK, "uncompressed", "powersgd", "int8"],
+            "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
 
 
 class Subject:
@@ -35,7 +48,7 @@ class Subject:
 
         import gossamer
         torch.manual_seed(0)
-        self.net = self.module = Transformer()
+        self.net = self.module = Transformer(264, 6)
         self.optimizer = torch.optim.AdamW(self.net.parameters(), lr=1e-3, fused=True)
         self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: min(1, (step + 1) / 10))
         self.rank, self.world_size = rank, world_size
@@ -44,16 +57,16 @@ class Subject:
         if name.startswith("DDP"):
             # One bucket for the hook: with two, Gloo's ranks may begin their sums in different orders, and abort.
             self.module = torch.nn.parallel.DistributedDataParallel(self.net, gradient_as_bucket_view=True,
-                                                                    bucket_cap_mb=100 if "hook" in name else None)
-            if "hook" in name:  # our rank, and its earliest start
+                                                                    bucket_cap_mb=100 if name == HOOK else DDP[name])
+            if name == HOOK:  # our rank, and its earliest start
                 state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=4, start_powerSGD_iter=2)
                 self.module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
         elif name.startswith("torchft"):
             self.optimizer = with_torchft(self.net, self.optimizer, address, rank)
         elif name != "alone":
-            config = {"compression.up": name, "security.insecure": True}
-            self.optimizer = gossamer.torch.data_parallel(self.net, self.optimizer, address, config, rank=rank,
-                                                          world_size=world_size)
+            self.module = gossamer.torch.DistributedDataParallel(
+                self.net, address, [self.optimizer], [self.schedule], CONFIGS[name] | {"security.insecure": True},
+                rank=rank, world_size=world_size)
 
     def step(self, text: Any, dies: bool = False) -> None:
         from data_parallel import batch_of
@@ -96,12 +109,12 @@ def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
 
 
 def race(args: argparse.Namespace) -> None:
-    """One of the two processes of `wire` or `loopback`."""
+    """One of the two processes of a part."""
     import torch
     from data_parallel import batch_of, read
-    part, rank = args.parts[0], args.rank
-    host = "host0" if part == "wire" else "127.0.0.1"
-    os.environ["GLOO_SOCKET_IFNAME"] = "eth0" if part == "wire" else "lo"
+    part, rank = args.part, args.rank
+    host = "127.0.0.1" if part == "loopback" else "host0"
+    os.environ["GLOO_SOCKET_IFNAME"] = "lo" if part == "loopback" else "eth0"
     torch.distributed.init_process_group("gloo", f"file:///run/{part}.store", rank=rank, world_size=2)
     text = read(args.folder)
     text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 32).chunk(2)[rank]
@@ -109,11 +122,9 @@ def race(args: argparse.Namespace) -> None:
 
     def goes_on(name: str, subject: Subject) -> bool:
         steps = len(subject.seconds)
-        if name == "alone":  # for the time of a step without sums
-            return steps < 2 * TURN
-        if steps < args.steps or name == "DDP" or part == "loopback":
+        if steps < args.steps or name in (*DDP, "uncompressed", "DiLoCo", "alone"):
             return steps < args.steps
-        return steps < 2 * args.steps and min(subject.losses) > subjects["DDP"].losses[-1]
+        return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
 
     while due := [subject for name, subject in subjects.items() if goes_on(name, subject)]:
         for subject in due:
@@ -121,7 +132,10 @@ def race(args: argparse.Namespace) -> None:
             for _ in range(TURN):
                 subject.step(text)
             with torch.no_grad():
-                loss = subject.net(held_out) / 2
+                net = copy.deepcopy(subject.net)
+                for parameter in net.parameters() if part == "diloco" else ():
+                    torch.distributed.all_reduce(parameter.div_(2))
+                loss = net(held_out) / 2
             torch.distributed.all_reduce(loss)
             subject.losses.append(loss.item())
     if rank == 0:
@@ -138,7 +152,7 @@ def mortal(args: argparse.Namespace, name: str, address: str, rank: int, start: 
     while counted < KILLED_AT + AFTER_KILL:
         dies = rank == 2 and counted >= KILLED_AT
         subject.step(text, dies)
-        if (steps := manager.current_step() if manager else subject.optimizer.steps) > counted:
+        if (steps := manager.current_step() if manager else subject.module.steps) > counted:
             counted = steps
             ends.append(time.perf_counter())
     waits = [after - before for before, after in zip(ends[2:], ends[3:])]
@@ -156,7 +170,7 @@ def lighthouse(port: int, heartbeat_ms: int | None) -> None:
 def kills(args: argparse.Namespace) -> None:
     import torch._dynamo  # noqa: F401 - the first optimizer would import it in each process
     os.environ["GLOO_SOCKET_IFNAME"] = "lo"
-    cases: list[tuple[str, int | None]] = [("none", None)]
+    cases: list[tuple[str, int | None]] = [("uncompressed", None)]
     if importlib.util.find_spec("torchft"):
         importlib.import_module("torchft")  # an error shows at once
         cases += [("torchft", None), ("torchft, heartbeat time-out 0.5 s", 500)]
@@ -165,10 +179,10 @@ def kills(args: argparse.Namespace) -> None:
     context, lost = multiprocessing.get_context("fork"), {}
     for k, (name, heartbeat_ms) in enumerate(cases):
         start, pauses = context.Barrier(3), context.Queue()
-        address = f"{'tcp' if name == 'none' else 'http'}://127.0.0.1:{5100 + k}"
+        address = f"{'tcp' if name == 'uncompressed' else 'http'}://127.0.0.1:{5100 + k}"
         processes = [context.Process(target=mortal, args=(args, name, address, rank, start, pauses))
                      for rank in range(3)]
-        if name != "none":
+        if name != "uncompressed":
             processes.insert(0, context.Process(target=lighthouse, args=(5100 + k, heartbeat_ms)))
         for process in processes:
             process.start()
@@ -181,7 +195,7 @@ def kills(args: argparse.Namespace) -> None:
 
 
 def run(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
-    words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", "--parts", part]
+    words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", part]
     processes = [subprocess.Popen([os.environ["GOSSAMER_ON_HOST"], host, shlex.join([*words, f"--rank={rank}"])],
                                   stdout=subprocess.PIPE) for rank, host in enumerate(hosts)]
     outputs = [process.communicate()[0] for process in processes]
@@ -200,39 +214,43 @@ def reached(seconds: list[float], losses: list[float], goal: float) -> tuple[flo
 
 
 def table(args: argparse.Namespace) -> bool:
-    bars = []
-    if "wire" in args.parts:
-        results = run(args, "wire", ["host0", "host1"])
-        goal, times = results["DDP"][1][-1], {}
-        print(f"100 Mbit/s, to a loss of {goal:.3f}:")
-        print(f"  without sums {1000 * statistics.median(results.pop('alone')[0]):.0f} ms per step")
-        for name, (seconds, losses) in results.items():
-            steps, times[name] = reached(seconds, losses, goal)
-            print(f"  {name:20} {1000 * statistics.median(seconds):6.0f} ms per step {steps:5.0f} steps "
-                  f"{times[name]:6.1f} s   losses", *(f"{loss:.3f}" for loss in losses))
-        best = min(times["powersgd"], times["one_bit"])
-        bars += [("time, of DDP's", best / times["DDP"], 0.2),
-                 ("time, of the hook's", best / times["DDP, PowerSGD hook"], 1)]
-    if "loopback" in args.parts:
-        medians = {name: statistics.median(seconds)
-                   for name, (seconds, _) in run(args, "loopback", ["host0", "host0"]).items()}
-        print("loopback, ms per step:", ", ".join(f"{name} {1000 * value:.1f}" for name, value in medians.items()))
-        bars.append(("DDP's speed on loopback, of ours", medians["none"] / medians["DDP"], 1 / 0.85))
-    if "kill" in args.parts:
+    part = args.part
+    if part == "kill":
         lost = run(args, "kill", ["host0"])
         print("lost by a kill:", "; ".join(f"{name} {seconds:.2f} s" for name, seconds in lost.items()))
-    for name, ratio, most in bars:
-        print(f"{name}: {ratio:.3f} (at most {most:.2f}) {'ok' if ratio <= most else 'MISSED'}")
-    return all(ratio <= most for _, ratio, most in bars)
+        return True
+    results = run(args, part, ["host0", "host0" if part == "loopback" else "host1"])
+    goal, step, times = results[SUBJECTS[part][0]][1][-1], {}, {}
+    print(f"{part}, to a loss of {goal:.3f}:")
+    for name, (seconds, losses) in results.items():
+        steps, times[name] = reached(seconds, losses, goal + 1e-4)
+        # With local steps the waits lie in few steps.
+        step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[TURN:])
+        print(f"  {name:20} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
+              *(f"{loss:.3f}" for loss in losses))
+    bars = []  # with their least values
+    if "uncompressed" in step:
+        bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.97))
+    if HOOK in step:
+        best = min(times.get(name, float("inf")) for name in ("powersgd", "int8"))
+        plain = min(times.get(name, float("inf")) for name in DDP)
+        bars += [("speed to the goal, of the best DDP's", plain / best, 1.25 if part == "gigabit" else 5),
+                 ("speed to the goal, of the hook's", times[HOOK] / best, 1)]
+    if part == "diloco":
+        bars += [("steps per second, of a lone process's", step["alone"] / step["streaming"], 0.9),
+                 ("speed to the goal, of plain DiLoCo's", times["DiLoCo"] / times["streaming"], 1)]
+    for name, ratio, least in bars:
+        print(f"  {name}: {ratio:.3f} (at least {least:.2f}) {'ok' if ratio >= least else 'MISSED'}")
+    return all(ratio >= least for _, ratio, least in bars)
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("folder", type=Path)
-    parser.add_argument("--steps", type=int, default=80)
-    parser.add_argument("--parts", nargs="+", choices=[*SUBJECTS, "kill"], default=[*SUBJECTS, "kill"])
+    parser.add_argument("part", choices=[*SUBJECTS, "kill"])
+    parser.add_argument("--steps", type=int, default=100)
     parser.add_argument("--rank", type=int, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.rank is None:
         sys.exit(0 if table(arguments) else 1)
-    (kills if arguments.parts == ["kill"] else race)(arguments)
+    (kills if arguments.part == "kill" else race)(arguments)

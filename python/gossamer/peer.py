@@ -103,6 +103,12 @@ class Peer:
         """Returns the number of groups that this process is in."""
         return sum(peer.is_usable for peer in cls._open)
 
+    def has_twin(self) -> bool:
+        """Returns whether this process has another peer of the same rank at the same rendezvous."""
+        places = [(peer.setting("server.connect"), peer.setting("client.id")) for peer in list(self._open)
+                  if peer.is_usable]
+        return places.count((self.setting("server.connect"), self.setting("client.id"))) > 1
+
     def wait(self, timeout_s: float = math.inf) -> News:
         """Returns the next event, or WAITS after the timeout. Python handles signals meanwhile."""
         pointer, deadline = ctypes.POINTER(CNews)(), time.monotonic() + timeout_s

@@ -76,14 +76,11 @@ class DistributedDataParallel(torch.nn.Module):
         if any(isinstance(part, (torch.nn.parallel.DistributedDataParallel, DistributedDataParallel))
                for part in module.modules()):
             raise UsageError("the module is wrapped already; pass it without DistributedDataParallel")
-        if Peer.groups():
-            raise UsageError("this process is a peer already; close() that group, or wrap all modules at once, as in "
-                             "torch.nn.ModuleList([generator, critic])")
         self.module, self.require_backward_grad_sync = module, True
         self._input_device = device_ids[0] if device_ids else None
         self._syncs_forward: bool | None = None  # the flag at the last forward pass, which decides as in DDP
         self._is_closed = False
-        self._progress = progress = Progress(self._after_step)
+        self._progress = progress = Progress(self._after_step, next((one.device for one in module.parameters()), "cpu"))
         for one in [*_listed(optimizers), *_listed(state)]:
             progress.add(one)
         if checkpoint is not None:

@@ -9,7 +9,7 @@ import torch
 
 from ..adapters.pytorch import to_host, type_of
 from ..config import Config
-from ..errors import TensorError
+from ..errors import TensorError, UsageError
 from ..layout import TYPES, Layout, Spec
 from ..peer import ADOPTED, ASKED, COUNTED, SUMMED, Bucketing, News, Peer
 from . import states
@@ -48,6 +48,10 @@ class Member:
         names = zlib.crc32("\n".join(module.state_dict()).encode())
         self.peer = Peer(config, layout, arrays, f"the checksum of the names in state_dict() = {names:x}\n"
                          f"broadcast_buffers = {sends_buffers}", bucketing)
+        if self.peer.has_twin():
+            self.peer.close()
+            raise UsageError("this process is that peer already; close() its group, or wrap all modules at once, as "
+                             "in torch.nn.ModuleList([generator, critic])")
         self.buckets = self.peer.buckets()
         self.rank, self.world_size = int(self.setting("client.id")), int(self.setting("data.clients"))
         self.is_local = self.setting("algorithm.name") != "sync_sgd"

@@ -44,7 +44,7 @@ def _after_step(optimizer: Any, hook: Callable[[], None]) -> None:
 class Progress:
     """A step ends with the step() of the last optimizer, or when the scaler skips that."""
 
-    def __init__(self, after_step: Callable[[], None]) -> None:
+    def __init__(self, after_step: Callable[[], None], device: Any) -> None:
         self.optimizers: list[Any] = []
         self.objects: list[Any] = []
         self.steps = self.all_reduces = 0
@@ -54,7 +54,7 @@ class Progress:
         self.has_loader = False
         self.has_batch = True  # False while this peer only keeps step with the others
         self.trained_rows = self.rows_before_step = 0  # position.rows at the last backward pass, and the last step
-        self._after_step = after_step
+        self._after_step, self._device = after_step, device
         self._scaler: Any = None
         self._open_scale: float | None = None  # of a backward pass whose step has not ended
 
@@ -128,7 +128,7 @@ class Progress:
             if kind != type(one).__name__:
                 raise RunError(f"this peer shares a {type(one).__name__}, and the group or the checkpoint a {kind}; "
                                "give the same optimizers and state in the same order")
-            one.load_state_dict(states.completed(theirs, one.state_dict()))
+            one.load_state_dict(states.completed(theirs, one.state_dict(), self._device))
         if self._open_scale is not None:
             self._open_scale = self.scale()
 

@@ -1,0 +1,142 @@
+"""DistributedLoader: the batches of DistributedSampler, and each of them once whoever is lost."""
+
+import random
+import unittest
+
+import torch
+from torch import nn
+from torch.utils import data
+
+import gossamer
+from forked_peers import FORK, ForkedPeers, die
+from gossamer.peer import ABSENT, COUNTED, WITHOUT_WEIGHT
+from gossamer.torch.position import Position
+
+
+class Counts(nn.Module):
+    """The gradient of each example is a 1 at its own place."""
+
+    def __init__(self, examples):
+        super().__init__()
+        self.values = nn.Parameter(torch.zeros(examples))
+
+    def forward(self, indices):
+        return self.values[indices].sum()
+
+
+class Batches(ForkedPeers):
+    def test_with_all_ranks_they_are_those_of_distributed_sampler(self):
+        def loader_of(rank, shuffle, drops):
+            sampler = data.DistributedSampler(range(17), 3, rank, shuffle, seed=5, drop_last=drops)
+            return data.DataLoader(range(17), 2, sampler=sampler, drop_last=drops)
+
+        def train(rank, *case):
+            with self.ddp(Counts(17), rank, count=3) as ddp:
+                loader, found = gossamer.torch.DistributedLoader(loader_of(rank, *case), ddp), []
+                next(iter(loader))  # a look at a batch changes nothing
+                for epoch in loader.epochs(2):
+                    for indices in loader:
+                        ddp(indices).backward()
+                        found.append((epoch, len(loader), indices.tolist()))
+            return found
+
+        for case in (True, False), (False, True):
+            for rank, found in enumerate(self.together(lambda rank: train(rank, *case), 3)):
+                loader, expected = loader_of(rank, *case), []
+                for epoch in range(2):
+                    loader.sampler.set_epoch(epoch)
+                    expected += [(epoch, len(loader), indices.tolist()) for indices in loader]
+                self.assertEqual(found, expected)
+
+    def trained(self, rank, dies_at=None, before=lambda ddp: None, **named):
+        net = Counts(36)
+        with self.ddp(net, rank, count=3) as ddp:
+            loader = gossamer.torch.DistributedLoader(data.DataLoader(range(36), 2, shuffle=True), ddp, **named)
+            found = []
+            for epoch in loader.epochs(3):
+                for indices in loader:
+                    if ddp.steps == dies_at:
+                        die()
+                    before(ddp)
+                    net.zero_grad()
+                    ddp(indices).backward()
+                    found.append((epoch, net.values.grad.nonzero().flatten().tolist()))
+        return found
+
+    def test_the_share_of_a_lost_peer_goes_to_the_others_until_it_is_back(self):
+        missed, is_back = FORK.Event(), FORK.Event()
+
+        def wait_for_restart(ddp):
+            if ddp.steps == 9:
+                missed.set()
+                is_back.wait()
+
+        def restart():
+            missed.wait()
+            wait = gossamer.peer.Peer.wait
+
+            def announcing(peer):  # once it has had time to ask for its admission
+                news = wait(peer, 0.3)
+                is_back.set()
+                return news if news.event != gossamer.peer.WAITS else wait(peer)
+            gossamer.peer.Peer.wait = announcing
+            return self.trained(1)
+
+        peers = [self.fork(self.trained, 0, None, wait_for_restart), self.fork(self.trained, 1, 2),
+                 self.fork(self.trained, 2), self.fork(restart)]
+        steps, later = peers[0].result(), peers[3].result()
+        for epoch in range(3):
+            self.assertEqual(sorted(index for at, indices in steps if at == epoch for index in indices), [*range(36)])
+        self.assertEqual(sum(at == 0 for at, _ in steps), 8)
+        self.assertEqual(later, steps[-len(later):])
+        self.assertEqual(len(later[1][1]), 6)
+
+    def test_with_a_fixed_length_the_data_run_on(self):
+        peers = [self.fork(lambda r: self.trained(r, 2 if r == 1 else None, fixed_length=True), r) for r in range(3)]
+        steps = peers[0].result()
+        self.assertEqual([epoch for epoch, _ in steps], [0] * 6 + [1] * 6 + [2] * 6)
+        for first, last in (0, 8), (8, 17):
+            self.assertEqual(sorted(index for _, indices in steps[first:last] for index in indices), [*range(36)])
+
+    def test_a_restarted_loop_that_begins_at_the_first_epoch_is_refused(self):
+        def train(rank, dies_in):
+            with self.ddp(Counts(4), rank) as ddp:
+                loader = gossamer.torch.DistributedLoader(data.DataLoader(range(4), num_workers=rank), ddp)
+                for epoch in range(3):
+                    for indices in loader:
+                        if epoch == dies_in:
+                            die()
+                        ddp(indices).backward()
+        first, survivor = self.fork(train, 0, 1), self.fork(train, 1, None)
+        self.assertEqual(first.outcome()[0], "killed")
+        self.assertIn("the group is in epoch 1, and this peer's loop has not", self.fork(train, 0, None).outcome()[1])
+        survivor.result()
+
+    def test_other_samplers_are_refused(self):
+        def train():
+            with self.ddp(Counts(4), 0, count=1) as ddp:
+                for named in ({"sampler": data.WeightedRandomSampler([1] * 4, 4)}, {"batch_sampler": [[0]]}):
+                    with self.assertRaisesRegex(gossamer.UsageError, "expected batch_size"):
+                        gossamer.torch.DistributedLoader(data.DataLoader(range(4), **named), ddp)
+        self.fork(train).result()
+
+
+class Positions(unittest.TestCase):
+    def test_each_batch_counts_once_whoever_is_lost_or_joins(self):
+        for seed in range(300):
+            draw = random.Random(seed)
+            ranks, length = draw.randint(1, 5), draw.randint(1, 6)
+            position, counted = Position(list(range(ranks)), end=ranks * length), []
+            while position.has_row(0, length):
+                while position.has_row(position.rows, length) and (not position.rows or draw.random() < 0.4):
+                    position.rows += 1
+                parts = [draw.choice([ABSENT, WITHOUT_WEIGHT, COUNTED, COUNTED]) for _ in range(ranks)]
+                parts[draw.randrange(ranks)] = COUNTED
+                counted += [position.batch(row, rank) for row in range(position.rows) for rank in range(ranks)
+                            if parts[rank] == COUNTED]
+                position.settle(bytes(parts))
+            self.assertEqual(sorted(number for number in counted if number is not None), [*range(ranks * length)])
+
+
+if __name__ == "__main__":
+    unittest.main()

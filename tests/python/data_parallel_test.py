@@ -162,6 +162,18 @@ class Steps(Groups):
             residuals -= messages
             self.assert_near(found, messages.mean(0))
 
+    def test_one_bit_has_short_blocks_for_gradients(self):
+        def train(config):
+            net = nn.Linear(256, 4, bias=False)
+            config |= {"compression.up": "one_bit", "compression.min_size": 64}
+            with self.wrap(net, momentum(net), 0, 1, config) as own:
+                net.weight.grad = torch.arange(1.0, 5).view(4, 1).repeat(1, 256)
+                own.synchronize()
+            return net.weight.grad[:, 0].tolist()
+
+        self.assertEqual(train({}), [1, 2, 3, 4])
+        self.assertEqual(train({"compression.one_bit.block": 8192}), [2.5] * 4)
+
     def test_local_steps_and_resuming(self):
         def train(rank, config, steps, saved=None):
             net = small_net()

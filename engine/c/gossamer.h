@@ -345,6 +345,7 @@ typedef struct gossamer_step {
   double weight;           // in the mean, such as the number of examples; 0: the peer only receives
   double loss;             // only esgd needs it; otherwise it may be NaN
   const char* terms;       // for this step, such as the learning rate; not compared with local steps
+  int32_t is_void;         // since 1.4: as in gossamer_peer_end()
 } gossamer_step;
 
 // Opens peer client.id, whose rendezvous is at server.connect. The peer hosts the rendezvous whenever it can

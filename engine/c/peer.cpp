@@ -132,14 +132,14 @@ class LoopPeer {
   void start(const gossamer_step& step) {
     expect(Phase::resting, "gossamer_peer_start");
     if (!buckets_.is_whole()) throw wrong_call("the peer has buckets; expected gossamer_peer_add()");
-    check_size(step.size, sizeof step, "gossamer_step");
+    check_size(step.size, offsetof(gossamer_step, is_void), "gossamer_step");
     const LoopBuckets::Share share = checked_share(step.weight, step.loss);
     std::string terms;
     if (!has_local_steps(options_))
       terms = checked_terms(lines_of(step.terms) + "the checksum of the parameters = " +
                             std::to_string(buckets_.checksum_of_parameters(step.model)));
     thread_.add(buckets_.add(0, step.model, step.gradients, share));
-    end_step({}, false, std::move(terms));
+    end_step({}, step.size >= sizeof step && step.is_void != 0, std::move(terms));
   }
 
   void add(const gossamer_bucket& bucket) {

@@ -48,7 +48,7 @@ class CBucket(ctypes.Structure):
 
 class CStep(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("model", POINTER(c_void_p)), ("gradients", POINTER(c_void_p)),
-                ("weight", c_double), ("loss", c_double), ("terms", c_char_p)]
+                ("weight", c_double), ("loss", c_double), ("terms", c_char_p), ("is_void", c_int32)]
 
 
 _P = c_void_p

@@ -125,8 +125,10 @@ class Peer:
                 finally:
                     log.pull()
 
-    def start(self, model: Addresses, gradients: Addresses, weight: float, loss: float, terms: str) -> None:
-        step = CStep(ctypes.sizeof(CStep), self._all(model), self._all(gradients), weight, loss, encoded(terms))
+    def start(self, model: Addresses, gradients: Addresses, weight: float, loss: float, terms: str,
+              is_void: bool = False) -> None:
+        step = CStep(ctypes.sizeof(CStep), self._all(model), self._all(gradients), weight, loss, encoded(terms),
+                     is_void)
         self._resource.call(self._c.gossamer_peer_start, ctypes.byref(step))
 
     def buckets(self) -> list[list[int]]:

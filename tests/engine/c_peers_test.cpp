@@ -53,7 +53,7 @@ class ScalarPeer {
 
   gossamer_status start(float gradient, double weight) {
     gradient_ = gradient;
-    const gossamer_step step{sizeof step, model_.data(), gradients_.data(), weight, 0, "rate = 1"};
+    const gossamer_step step{sizeof step, model_.data(), gradients_.data(), weight, 0, "rate = 1", 0};
     return gossamer_peer_start(peer_, &step);
   }
 

@@ -69,7 +69,7 @@ class Exchange:
             progress.has_jumped |= not is_own_step
             progress.load(state)
             # With local steps each peer has optimizers of its own, which a checkpoint of this step has restored.
-            if not (is_own_step and self.member.is_local):
+            if not (is_own_step and progress.steps and self.member.is_local):
                 progress.load_objects(state)
                 self.first_state = None if self.has_trained else state
             self.has_adopted = True

@@ -80,7 +80,8 @@ class LocalSteps(ForkedPeers):
     def test_a_restarted_peer_ends_with_the_model_of_its_group(self):
         for config, dies_at in (DILOCO, 5), (STREAMING, 5), (STREAMING | {"compression.up": "int8"}, 4), (DILOCO, 13):
             with self.subTest(config=config, dies_at=dies_at):
-                first, survivor = self.fork(self.trained, 0, config, 14, dies_at), self.fork(self.trained, 1, config, 14)
+                first = self.fork(self.trained, 0, config, 14, dies_at)
+                survivor = self.fork(self.trained, 1, config, 14)
                 self.assertEqual(first.outcome()[0], "killed")
                 self.assert_same_bits(self.fork(self.trained, 0, config, 14).result()[1], survivor.result()[1])
 

@@ -85,7 +85,7 @@ class BackwardHooks:
         has_begun, self._has_begun, self._queued = self._has_begun, False, lambda: None
         if not has_begun or not self._syncs:  # autograd.grad() accumulates nothing
             return
-        self._expected = list(map(max, self._counts, self._expected or self._counts))
+        self._expected = [max(pair) for pair in zip(self._counts, self._expected or self._counts)]
         while self._sent < len(self._buckets):
             self._send()
         self._sent = 0

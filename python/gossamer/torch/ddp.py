@@ -39,6 +39,7 @@ class DistributedDataParallel(torch.nn.Module):
         rank: This peer's number, from 0. By default it comes from `RANK`, torchrun, mpirun or srun.
         world_size: The most peers in the group. By default it comes from `WORLD_SIZE` or the launcher.
         checkpoint: A result of `checkpoint()`, to resume from.
+        steps: The steps made so far, if the script resumes from a checkpoint of its own.
         device_ids: As in DDP: inputs are moved to the first.
         broadcast_buffers: Whether each all-reduce sends the buffers.
         init_sync: Whether newcomers get the frozen parameters. If not, all peers must begin with equal ones.
@@ -68,7 +69,7 @@ class DistributedDataParallel(torch.nn.Module):
                  checkpoint: Mapping[str, Any] | None = None, device_ids: Any = None, broadcast_buffers: bool = True,
                  init_sync: bool = True, bucket_cap_mb: float | None = None, output_device: Any = None,
                  find_unused_parameters: bool = False, gradient_as_bucket_view: bool = False,
-                 static_graph: bool = False) -> None:
+                 static_graph: bool = False, steps: int = 0) -> None:
         super().__init__()
         if not isinstance(module, torch.nn.Module) or not isinstance(address, str):
             raise UsageError(f"got {type(module).__name__} and {type(address).__name__}; expected a torch.nn.Module "
@@ -83,13 +84,15 @@ class DistributedDataParallel(torch.nn.Module):
         self._progress = progress = Progress(self._after_step, next((one.device for one in module.parameters()), "cpu"))
         for one in [*_listed(optimizers), *_listed(state)]:
             progress.add(one)
+        progress.steps = int(steps)
         if checkpoint is not None:
             self._resume(checkpoint)
         gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
         size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
         with naming_ranks():
             self._member = member = Member(module, keys_of_peer(address, config, rank, world_size),
-                                           Bucketing(size, progress.all_reduces), init_sync, broadcast_buffers)
+                                           Bucketing(size, progress.all_reduces or progress.steps), init_sync,
+                                           broadcast_buffers)
         self.rank, self.world_size = member.rank, member.world_size
         try:
             self._exchange: Exchange = (LocalSteps if member.is_local else GradientExchange)(member, progress)

@@ -56,6 +56,7 @@ class Member:
         self.rank, self.world_size = int(self.setting("client.id")), int(self.setting("data.clients"))
         self.is_local = self.setting("algorithm.name") != "sync_sgd"
         self._added: list[int] = []  # the indices of the all-reduce's parameters
+        self._is_overlapped = False  # if so, the result is mixed with the parameters
 
     def setting(self, key: str) -> str:
         return self.peer.setting(key)
@@ -69,6 +70,7 @@ class Member:
         staged = Staged(tensors)
         self.peer.add(bucket, dict(zip(indices, staged.addresses)), staged, weight, scale, is_overlapped)
         self._added = indices if self.is_local else self._added + indices
+        self._is_overlapped = is_overlapped
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
         for name, tensor in self._frozen.items():
@@ -151,7 +153,7 @@ class Member:
         for index in [] if news.is_void else self._added:
             targets[index] = self.parameters[index] if self.is_local else self._gradient_for(index, news)
             self._check(index, targets[index])
-        staged = [Staged([targets[index] for index in bucket], reads=self.is_local) for bucket in self.buckets]
+        staged = [Staged([targets[index] for index in bucket], reads=self._is_overlapped) for bucket in self.buckets]
         addresses: list[int | None] = [None] * len(targets)
         for bucket, hosts in zip(self.buckets, staged):
             for index, address in zip(bucket, hosts.addresses):

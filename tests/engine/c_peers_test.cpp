@@ -1,10 +1,12 @@
 // Data-parallel peers through gossamer.h, for the sanitizers. tests/python/data_parallel_test.py has the
 // rest.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <array>
 #include <cmath>
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -96,6 +98,49 @@ TEST(CPeers, AWeightedMeanAndANewcomer) {
   first.leave();
   second.join();
   gossamer_meeting_close(meeting);
+}
+
+TEST(CPeers, BucketsOutOfOrderAreRefusedAndTheStepGoesOn) {
+  const std::string connect = "server.connect=" + meeting_address();
+  const std::array keys{connect.c_str(), "client.id=0", "data.clients=1"};
+  std::array<float, 2> values{1, 2};
+  const std::array<void*, 2> data{&values.front(), &values.back()};
+  const std::array<gossamer_tensor, 2> tensors{
+      {{.name = "a", .data = data[0]}, {.name = "b", .data = data[1]}}};
+  gossamer_peer* peer = nullptr;
+  ASSERT_EQ(gossamer_peer_open_buckets(keys.data(), keys.size(), tensors.data(), 2, nullptr, 4, 0, &peer),
+            GOSSAMER_OK);
+  const std::unique_ptr<gossamer_peer, decltype(&gossamer_peer_close)> owner(peer, gossamer_peer_close);
+  const auto add = [&](std::int64_t index, double scale = 1) {
+    const gossamer_bucket bucket{sizeof bucket, index, data.data(), 2, 0, scale, 0};
+    return gossamer_peer_add(peer, &bucket);
+  };
+  const auto end = [&] { return gossamer_peer_end(peer, nullptr, 0, 0, nullptr); };
+  const auto refusal = [](gossamer_status status) {
+    return std::string(status == GOSSAMER_OK ? "" : gossamer_last_error());
+  };
+  using testing::HasSubstr;
+  const gossamer_news* news = nullptr;
+
+  EXPECT_THAT(refusal(add(0)), HasSubstr("expected gossamer_peer_wait()"));
+  ASSERT_EQ(gossamer_peer_wait(peer, -1, &news), GOSSAMER_OK);
+  ASSERT_EQ(news->event, GOSSAMER_PEER_JOINED);
+  EXPECT_THAT(refusal(end()), HasSubstr("gossamer_peer_end() is out of order"));
+  EXPECT_THAT(refusal(add(1)), HasSubstr("bucket 1 is out of order"));
+  EXPECT_THAT(refusal(add(-1)), HasSubstr("is out of order"));
+  EXPECT_THAT(refusal(add(0, 0)), HasSubstr("scale = 0"));
+  ASSERT_EQ(add(0), GOSSAMER_OK);
+  EXPECT_THAT(refusal(end()), HasSubstr("lacks bucket 1"));
+  EXPECT_THAT(refusal(gossamer_peer_refresh(peer)), HasSubstr("out of order"));
+  EXPECT_THAT(refusal(gossamer_peer_wait(peer, 0, &news)), HasSubstr("out of order"));
+  ASSERT_EQ(add(1), GOSSAMER_OK);
+  ASSERT_EQ(end(), GOSSAMER_OK);
+  EXPECT_THAT(refusal(add(0)), HasSubstr("expected gossamer_peer_wait()"));
+  ASSERT_EQ(gossamer_peer_wait(peer, -1, &news), GOSSAMER_OK);
+  ASSERT_EQ(news->event, GOSSAMER_PEER_SUMMED);
+  values = {};
+  ASSERT_EQ(gossamer_peer_load(peer, data.data(), data.data()), GOSSAMER_OK);
+  EXPECT_THAT(values, testing::ElementsAre(1, 2));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@ gossamer_test(membership_tests LABELS unit
   SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp meeting_members_test.cpp
           elastic/membership_host_test.cpp elastic/repeatable_mean_test.cpp elastic/earlier_rounds_test.cpp
   LINKS gossamer_peers)
+gossamer_test(loop_buckets_tests LABELS unit SOURCES data_parallel/loop_buckets_test.cpp LINKS gossamer_peers)
 gossamer_test(loop_meeting_tests LABELS unit SOURCES data_parallel/loop_meeting_test.cpp LINKS gossamer_peers)
 if(GOSSAMER_HAVE_ZMQ)
   gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES elastic/damaged_sums_test.cpp LINKS gossamer_peers

@@ -54,9 +54,30 @@ TEST(Memberships, SurvivorsHoldTheMeanOfOneSetWheneverAPeerDies) {
   std::map<std::string, int> seen;
   for (std::uint64_t seed = 0; seed < seeds; ++seed)
     ASSERT_EQ(testing::tell_story_of_sums(seed, seen), "") << "seed " << seed;
-  for (const char* event : {"call", "ready", "membership", "state segment", "segment", "vote", "verdict",
-                            "death", "hang", "damage", "restart", "newcomer", "missed verdict", "smaller sum",
-                            "left behind", "gather", "reduce_scatter"}) {
+  for (const char* event : {"call",
+                            "ready",
+                            "membership",
+                            "state segment",
+                            "segment",
+                            "vote",
+                            "verdict",
+                            "death",
+                            "hang",
+                            "damage",
+                            "restart",
+                            "newcomer",
+                            "missed verdict",
+                            "smaller sum",
+                            "left behind",
+                            "gather",
+                            "reduce_scatter",
+                            "several under way",
+                            "repeated with several under way",
+                            "begun before the end",
+                            "broadcast",
+                            "broadcast without peer 0",
+                            "vetoed mean",
+                            "new residual"}) {
     EXPECT_GT(seen[event], 0) << event;
     RecordProperty(event, seen[event]);
   }

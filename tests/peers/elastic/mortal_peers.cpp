@@ -6,6 +6,7 @@
 #include <deque>
 #include <set>
 #include <stdexcept>
+#include <tuple>
 #include <vector>
 
 #include "comms/codec.h"
@@ -21,6 +22,8 @@ using membership::Leader;
 
 constexpr Round kStorySteps = 6;
 constexpr int kMostMortals = 6;
+// The lengths of inputs, and a mean for each. A ring sums short vectors in one exchange.
+constexpr std::array<std::size_t, 3> kInputFloats{18, 300, 1100};
 constexpr std::array kKindsOfFrame{"call",    "ready", "membership", "state segment",
                                    "segment", "vote",  "verdict"};
 
@@ -83,12 +86,25 @@ class WireLink final : public Link {
   std::uint64_t staying_ = 0;
 };
 
+// An input of a step, as all members have it.
+struct PlannedInput {
+  enum class Kind : std::uint8_t { sum, mean, broadcast, veto };
+  Kind kind;
+  std::size_t length;  // in kInputFloats
+  int vetoing = -1;    // a peer's id
+
+  std::size_t floats() const { return kInputFloats.at(length); }
+  // The last elements show who is in a sum. The veto follows them.
+  std::size_t place_of(int id) const { return floats() - kMostMortals + static_cast<std::size_t>(id); }
+};
+
 // One life of a peer.
 struct Life final : LinkSource {
   explicit Life(Wires& given) : wires(given) {}
 
   std::string listen() override {
     wires.closed.insert(address);
+    read = 0;
     return address = "wire:" + std::to_string(++wires.addresses);
   }
   Result<std::unique_ptr<Link>> connect(const Topology&, const LinkGroup& group, Rank self,
@@ -99,14 +115,16 @@ struct Life final : LinkSource {
   Wires& wires;
   std::string address;
   std::function<bool()> passes;
-  std::optional<RepeatableMean> mean;
+  std::deque<RepeatableMean> means;
   std::optional<ElasticAllReduce> sums;
   std::deque<Frame> up, down;
   bool is_alive = true, is_connected = false, is_missed = false, is_copying = false;
   bool is_cut_off = false, has_verdict = false;
   Round step = -1;
-  FloatBuffer state, input;
-  FloatBuffer residual, next_residual;  // as they have to be
+  FloatBuffer state;
+  std::size_t added = 0, read = 0;  // inputs of this step, and of this attempt
+  bool has_ended = false, has_overlap = false;
+  std::array<FloatBuffer, kInputFloats.size()> residuals, next_residuals;  // as they have to be
 };
 
 class Story {
@@ -117,23 +135,26 @@ class Story {
         count_(2 + draw(kMostMortals - 1)),
         least_(1 + draw(count_)),
         immortal_(draw(count_)),
-        floats_(draw(3) == 0 ? 1100 : 18),  // a ring sums short vectors in one exchange
         damages_(draw(Leader::kAttempts)),
         restarts_(draw(3)),
         cuts_(draw(3)),
         options_(draw_options()),
         compresses_(options_.text("compression.up") != "none"),
-        layout_({{"values", {static_cast<std::int64_t>(floats_) - kMostMortals}, 0, 0, TensorRole::parameter},
-                 {"who", {kMostMortals}, 0, 0, TensorRole::buffer}}),
         topology_(topologies().make(options_)) {
-    for (int kill = draw(4); kill >= 0; --kill)
-      kills_.emplace(kKindsOfFrame.at(static_cast<std::size_t>(draw(kKindsOfFrame.size()))),
-                     draw(2 * count_));
+    for (const std::size_t floats : kInputFloats) {
+      layouts_.push_back(ParameterLayout(
+          {{"values", {static_cast<std::int64_t>(floats) - kMostMortals}, 0, 0, TensorRole::parameter},
+           {"who", {kMostMortals}, 0, 0, TensorRole::buffer}}));
+    }
+    for (int kill = draw(4); kill >= 0; --kill) {
+      const std::string kind = kKindsOfFrame.at(static_cast<std::size_t>(draw(kKindsOfFrame.size())));
+      kills_.emplace(kind, draw((kind == "segment" ? 40 : 2) * count_));
+    }
     lives_.resize(static_cast<std::size_t>(count_));
     for (int id = 0; id < count_; ++id) {
       Life& life = begin_life(id);
       life.step = 0;
-      life.state.assign(floats_, 0.0F);
+      life.state.assign(kInputFloats.back(), 0.0F);
       life.sums->hold({0, 0});
     }
     start_leader();
@@ -170,6 +191,25 @@ class Story {
   int draw(int bound) { return static_cast<int>(rng_.below(static_cast<std::uint64_t>(bound))); }
   Life& at(ClientId id) { return *lives_.at(static_cast<std::size_t>(id)); }
 
+  // Steps differ. The last input is no broadcast, so it shows the members.
+  const std::vector<PlannedInput>& plan_of(Round step) {
+    using Kind = PlannedInput::Kind;
+    std::vector<PlannedInput>& plan = plans_[step];
+    if (!plan.empty()) return plan;
+    std::set<std::size_t> means;
+    for (int left = draw(draw(8) == 0 ? 16 : 5); left >= 0; --left) {
+      const auto length = static_cast<std::size_t>(draw(kInputFloats.size()));
+      if (compresses_ && draw(3) > 0 && means.insert(length).second) {
+        plan.push_back({Kind::mean, length});
+      } else if (left > 0 && draw(4) == 0) {
+        plan.push_back({Kind::broadcast, length});
+      } else {
+        plan.push_back({draw(3) == 0 ? Kind::veto : Kind::sum, length, draw(2 * count_)});
+      }
+    }
+    return plan;
+  }
+
   Options draw_options() {
     const bool is_ring = draw(2) == 0;
     mean_ring::Keys keys{{"topology.name", is_ring ? "ring" : "all_to_all"}};
@@ -196,18 +236,20 @@ class Story {
     Life& life = at(id);
     life.passes = [this, id, &life] {
       if (!survives(id, life.is_copying ? "state segment" : "segment")) return false;
-      if (damages_ == 0 || draw(40) > 0) return true;
+      if (damages_ == 0 || draw(30 * count_) > 0) return true;
       --damages_;
       ++seen_["damage"];
       return false;
     };
-    if (compresses_) life.mean.emplace(options_, layout_, *topology_, id, count_);
+    std::vector<RepeatableMean*> means;
+    for (std::size_t i = 0; compresses_ && i < layouts_.size(); ++i)
+      means.push_back(&life.means.emplace_back(options_, layouts_[i], *topology_, id, count_));
     life.sums.emplace(
         *topology_, life,
         ElasticAllReduce::Callbacks{
-            id, 2 * floats_ + 1000, [&life] { return life.state; },
+            id, 2 * kInputFloats.back() + 1000, [&life] { return life.state; },
             [&life](const membership::Answer& answer) { life.up.push_back(membership::encode(0, answer)); },
-            [] { return true; }, life.mean ? std::vector{&*life.mean} : std::vector<RepeatableMean*>{}});
+            [] { return true; }, means});
     return life;
   }
 
@@ -267,90 +309,185 @@ class Story {
     }
   }
 
-  // Whole numbers, so that sums are exact. The last elements show who is in a sum.
-  std::size_t place_of(int id) const { return layout_.parameter_count() + static_cast<std::size_t>(id); }
-  float input_of(int id, Round step, std::size_t i) const {
-    if (i >= place_of(0)) return i == place_of(id) ? 1.0F : 0.0F;
-    return static_cast<float>((id + 1) * (step + static_cast<Round>(i % 17)));
+  // Whole numbers, so that sums are exact.
+  FloatBuffer input_of(int id, Round step, std::size_t index) {
+    const PlannedInput& planned = plan_of(step).at(index);
+    FloatBuffer values(planned.floats(), 0.0F);
+    for (std::size_t i = 0; i < planned.place_of(0); ++i)
+      values[i] = static_cast<float>((id + 1) * (step + static_cast<Round>((i + index) % 17)));
+    values[planned.place_of(id)] = 1;
+    if (planned.kind == PlannedInput::Kind::veto) values.push_back(id == planned.vetoing ? 1 : 0);
+    return values;
   }
 
   // However often the step is repeated, a gathered input is compressed as if it were once.
-  void start_step(int id) {
+  ElasticAllReduce::Input next_input(int id) {
+    Life& life = at(id);
+    const Round step = life.step + 1;
+    const std::size_t index = life.added++;
+    const PlannedInput& planned = plan_of(step)[index];
+    const FloatBuffer values = input_of(id, step, index);
+    FloatBuffer& arriving = arriving_[{id, step, index}] = values;
+    ElasticAllReduce::Input input{values.size(), [this, id, index, values](std::span<float> copy) {
+                                    note_read(id, index);
+                                    std::ranges::copy(values, copy.begin());
+                                  }};
+    input.is_broadcast = planned.kind == PlannedInput::Kind::broadcast;
+    input.has_veto = planned.kind == PlannedInput::Kind::veto;
+    if (planned.kind != PlannedInput::Kind::mean) return input;
+    input.weight = 1.0F;
+    input.context = {step};
+    input.mean = planned.length;
+    const auto compressor = up_compressors().make(options_, layouts_[input.mean]);
+    FloatBuffer& residual = life.next_residuals.at(input.mean) = life.residuals.at(input.mean);
+    residual.resize(compressor->state_floats(), 0.0F);
+    const Compressed message = compressor->compress({nullptr, values}, residual, {}, rng_);
+    promise(compressor->decompress(message, arriving).ok(), "an invalid message");
+    return input;
+  }
+
+  // The sum before this input is still under way if another member has not begun it.
+  void note_read(int id, std::size_t index) {
     Life& life = at(id);
     life.is_copying = false;
-    life.input.resize(floats_);
-    for (std::size_t i = 0; i < floats_; ++i) life.input[i] = input_of(id, life.step + 1, i);
-    FloatBuffer& arriving = arriving_[{id, life.step + 1}] = life.input;
-    if (!compresses_) return life.sums->start(ElasticAllReduce::Input::of(life.input));
-    life.sums->start(ElasticAllReduce::Input::of(life.input, 1.0F, {life.step + 1}));
-    const auto compressor = up_compressors().make(options_, layout_);
-    life.residual.resize(compressor->state_floats(), 0.0F);
-    life.next_residual = life.residual;
-    const Compressed message = compressor->compress({nullptr, life.input}, life.next_residual, {}, rng_);
-    promise(compressor->decompress(message, arriving).ok(), "an invalid message");
+    promise(index == life.read++, "an input is read out of order");
+    if (index == 0 && std::exchange(life.has_overlap, false)) ++seen_["repeated with several under way"];
+    if (!life.has_ended) ++seen_["begun before the end"];
+    if (index == 0 || plan_of(life.step + 1)[index - 1].kind == PlannedInput::Kind::broadcast) return;
+    const LinkGroup& group = life.sums->group();
+    const auto lags = [&](ClientId other) {
+      const Life& theirs = at(other);
+      return theirs.is_alive && theirs.step == life.step && theirs.sums->group().number == group.number &&
+             !theirs.sums->waits_for_leader() && theirs.read < index;
+    };
+    if (std::ranges::none_of(group.members, lags)) return;
+    life.has_overlap = true;
+    ++seen_["several under way"];
+  }
+
+  // A loop adds its inputs whatever its peer is doing.
+  void feed(int id) {
+    Life& life = at(id);
+    while (life.step >= 0 && !life.has_ended && draw(2) == 0) {
+      const std::size_t inputs = plan_of(life.step + 1).size();
+      life.has_ended = inputs == 1 || life.added == inputs;
+      if (inputs == 1) {
+        life.sums->start(next_input(id));
+      } else if (life.has_ended) {
+        life.sums->end_step();
+      } else {
+        life.sums->add(next_input(id));
+      }
+    }
+  }
+
+  static std::vector<FloatBuffer> residuals_in(const Life& life) {
+    std::vector<FloatBuffer> all;
+    all.reserve(life.means.size());
+    for (const RepeatableMean& mean : life.means)
+      all.emplace_back(mean.residual().begin(), mean.residual().end());
+    return all;
   }
 
   void work(int id) {
     Life& life = at(id);
-    if (life.sums->is_at_rest()) start_step(id);
+    feed(id);
+    const std::vector<FloatBuffer> before = residuals_in(life);
     ElasticAllReduce::Outcome outcome = life.sums->progress();
     if (!life.is_alive) return;
     if (const auto* counted = std::get_if<ElasticAllReduce::Counted>(&outcome)) {
       if (!std::exchange(life.has_verdict, false)) ++seen_["missed verdict"];
-      apply(id, *counted);
+      promise(life.has_ended, "a step counts before its end");
+      ++life.step;
+      check_residuals(life, before, apply(id, *counted));
     } else if (auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&outcome)) {
       ++seen_[life.step < 0 ? "newcomer" : "left behind"];
-      life.residual.clear();
+      life.residuals = {};
+      promise(residuals_in(life) == std::vector<FloatBuffer>(before.size()), "a residual of another state");
       promise(adopted->step > life.step, "a survivor loses a step");
       life.step = adopted->step;
       life.state = std::move(adopted->state);
     } else {
-      return;
+      return promise(residuals_in(life) == before, "a residual changes without a verdict");
     }
+    life.added = life.read = 0;
+    life.has_ended = life.has_overlap = false;
     promise(history_.try_emplace(life.step, life.state).first->second == life.state,
             "peers differ after step " + std::to_string(life.step));
   }
 
-  void apply(int id, const ElasticAllReduce::Counted& counted) {
-    const std::span<const float> sum = counted.sums.front();
+  // Returns whether a member has vetoed.
+  bool apply(int id, const ElasticAllReduce::Counted& counted) {
     Life& life = at(id);
-    ++life.step;
-    life.residual = life.next_residual;
+    const std::vector<PlannedInput>& plan = plan_of(life.step);
+    promise(counted.sums.size() == plan.size(), "a wrong number of sums");
     std::vector<int> set;
     for (int other = 0; other < count_; ++other) {
-      if (sum[place_of(other)] != 0) set.push_back(other);
+      if (counted.sums.back()[plan.back().place_of(other)] != 0) set.push_back(other);
     }
     promise(std::ssize(set) >= least_ && std::ranges::count(set, id) == 1, "a sum of the wrong peers");
     promise(std::ssize(set) == counted.members, "a wrong number of members");
     if (std::ssize(set) < count_) ++seen_["smaller sum"];
+    bool is_vetoed = false;
+    for (std::size_t index = 0; index < plan.size(); ++index) {
+      const std::span<const float> sum = counted.sums[index];
+      check_sum(sum, set, life.step, index);
+      is_vetoed |= plan[index].kind == PlannedInput::Kind::veto && sum.back() != 0;
+      for (std::size_t i = 0; i < plan[index].floats(); ++i) life.state[i] += sum[i];
+    }
+    life.state.push_back(static_cast<float>(set.size()));  // a state of any length
+    return is_vetoed;
+  }
+
+  void check_sum(std::span<const float> sum, std::vector<int> set, Round step, std::size_t index) {
+    const PlannedInput& planned = plan_of(step)[index];
+    const bool is_mean = planned.kind == PlannedInput::Kind::mean;
     const std::string& form = options_.text("compression.all_reduce");
-    if (compresses_) ++seen_[form];
-    FloatBuffer expected(floats_, 0.0F);
+    if (is_mean) ++seen_[form];
+    if (planned.kind == PlannedInput::Kind::broadcast) {
+      ++seen_[set.front() == 0 ? "broadcast" : "broadcast without peer 0"];
+      set.resize(1);
+    }
+    FloatBuffer expected(sum.size(), 0.0F);
     for (const int other : set) {
-      const FloatBuffer& arriving = arriving_.at({other, life.step});
-      for (std::size_t i = 0; i < floats_; ++i) expected[i] += arriving[i];
+      const FloatBuffer& arriving = arriving_.at({other, step, index});
+      promise(arriving.size() == sum.size(), "a sum of another length");
+      for (std::size_t i = 0; i < sum.size(); ++i) expected[i] += arriving[i];
     }
     const auto members = static_cast<float>(set.size());
-    for (std::size_t i = 0; i < floats_; ++i) {
-      const bool is_known = form != "reduce_scatter" || i >= place_of(0);
-      const bool fits =
-          compresses_ ? std::abs(sum[i] * members - expected[i]) < 1e-3F : sum[i] == expected[i];
-      if (is_known && !fits) promise(false, "not the sum of one set");
-      life.state[i] += sum[i];
+    for (std::size_t i = is_mean && form == "reduce_scatter" ? planned.place_of(0) : 0; i < sum.size(); ++i) {
+      const bool fits = is_mean ? std::abs(sum[i] * members - expected[i]) < 1e-3F : sum[i] == expected[i];
+      if (!fits) promise(false, "input " + std::to_string(index) + " is not the sum of the step's set");
     }
-    life.state.push_back(members);  // a state of any length
+  }
+
+  // After a step that counts.
+  void check_residuals(Life& life, const std::vector<FloatBuffer>& before, bool is_vetoed) {
+    std::vector<FloatBuffer> expected = before;
+    const std::vector<FloatBuffer> after = residuals_in(life);
+    for (const PlannedInput& planned : plan_of(life.step)) {
+      if (planned.kind != PlannedInput::Kind::mean) continue;
+      ++seen_[is_vetoed ? "vetoed mean" : "new residual"];
+      if (is_vetoed) continue;
+      const std::size_t mean = planned.length;
+      life.residuals.at(mean) = life.next_residuals.at(mean);
+      const bool is_known = options_.text("compression.all_reduce") == "gather";
+      expected[mean] = is_known ? life.residuals.at(mean) : after[mean];
+    }
+    promise(after == expected, is_vetoed ? "a residual changes despite a veto" : "a wrong residual");
   }
 
   Rng rng_;
   std::map<std::string, int>& seen_;
   const int count_, least_, immortal_;
-  const std::size_t floats_;
   int damages_, restarts_, cuts_;
   const Options options_;
   const bool compresses_;
-  const ParameterLayout layout_;
+  std::vector<ParameterLayout> layouts_;  // of the means
   const std::unique_ptr<Topology> topology_;
-  std::map<std::pair<int, Round>, FloatBuffer> arriving_;  // each peer's input, as the others get it
+  std::map<Round, std::vector<PlannedInput>> plans_;
+  // Each input of each peer and step, as the others get it.
+  std::map<std::tuple<int, Round, std::size_t>, FloatBuffer> arriving_;
   std::multimap<std::string, int> kills_;  // the kind of frame, and how many of them pass before
   Wires wires_;
   std::vector<std::unique_ptr<Life>> lives_;

@@ -168,9 +168,9 @@ class Group:
 
 def draw_events(rng):
     """Returns the times, methods of Group and ranks of some faults that overlap, and of their ends."""
-    events = []
+    events, kinds = [], [("stop", "wake"), ("cut", "connect"), ("kill", "start")]
     for index, rank in enumerate(rng.sample(range(PEERS), rng.randint(1, MOST_VICTIMS))):
-        fault, remedy = rng.choice([("stop", "wake"), ("cut", "connect"), ("kill", "start")][:2 + (index < MOST_KILLED)])
+        fault, remedy = rng.choice(kinds if index < MOST_KILLED else kinds[:2])
         begin = rng.uniform(0, rng.choice([STEP_S, TIMEOUT_S]))
         events += [(begin, fault, rank), (begin + rng.uniform(0, 2 * TIMEOUT_S), remedy, rank)]
     return sorted(events)
@@ -220,7 +220,7 @@ def check(records):
     epochs, trained = 0, collections.Counter()
     for step, one in sorted(steps.items()):
         trained.update(one["examples"])
-        require(max(trained.values()) == 1, f"step {step} repeats an example, while {len(trained)} of {EXAMPLES} are done")
+        require(max(trained.values()) == 1, f"step {step} repeats an example after {len(trained)} of {EXAMPLES}")
         if len(trained) == EXAMPLES:
             epochs, trained = epochs + 1, collections.Counter()
     require(not trained, "the last epoch is incomplete")

@@ -18,3 +18,10 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
   set_tests_properties(network.status_page PROPERTIES LABELS "integration;slow" TIMEOUT 600 SKIP_RETURN_CODE 77
                        ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
 endif()
+if(TARGET gossamer_c AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
+  add_test(NAME network.mortal_ddp COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mortal_ddp_test.py)
+  add_test(NAME network.slurm_ddp COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/slurm_ddp_test.sh)
+  set_tests_properties(network.mortal_ddp network.slurm_ddp PROPERTIES LABELS "integration;slow" TIMEOUT 1200
+    SKIP_RETURN_CODE 77 RUN_SERIAL ON ENVIRONMENT
+    "PYTHONPATH=${PROJECT_SOURCE_DIR}/python;PYTHONDONTWRITEBYTECODE=1;GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c>")
+endif()

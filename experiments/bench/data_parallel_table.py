@@ -28,7 +28,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-BATCH = 3  # for steps of about 0.15 s
+BATCH = 4  # for steps of about 0.15 s
 TURN, KILLED_AT, AFTER_KILL = 20, 8, 8
 DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
 HOOK = "DDP, PowerSGD hook"

@@ -286,6 +286,12 @@ std::shared_ptr<const OptionSchema> full_schema() {
                   .at_least(0)
                   .newer()
                   .in(Mode::data_parallel));
+  schema->add(real_option("topology.stuck_timeout_s", 1800,
+                          "data-parallel training: seconds that peers wait for another one's loop before it "
+                          "is expelled; 0: no limit")
+                  .at_least(0)
+                  .newer()
+                  .in(Mode::data_parallel));
   schema->add(real_option("server.peers_timeout_s", 60,
                           "with topology.min_peers: seconds that a run waits if too few peers are left, and "
                           "that a resumed run waits for missing ones")

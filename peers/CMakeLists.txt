@@ -2,7 +2,8 @@ set(sources
   compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
   peer_protocol.cpp peer_recorder.cpp peer_registration.cpp public_copies.cpp shared_scaler_mean.cpp
   elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp
-  elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/repeatable_mean.cpp
+  elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/quorum.cpp
+  elastic/repeatable_mean.cpp
   data_parallel/loop_buckets.cpp data_parallel/loop_meeting.cpp data_parallel/loop_replica.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources data_parallel/meeting_thread.cpp data_parallel/peer_sums.cpp data_parallel/peer_thread.cpp)

@@ -218,6 +218,10 @@ void add_topology_features(FeatureList& t) {
   t.feature("fixed_peers", !elastic);
   t.require_default("server.peers_timeout_s", "only used with topology.min_peers");
 
+  t.feature("no_data_parallel", stated("topology.stuck_timeout_s", is_set("topology.stuck_timeout_s").test,
+                                       "set outside data-parallel training"));
+  t.require_default("topology.stuck_timeout_s", "only used in data-parallel training");
+
   t.topic = "Shards";
   t.feature("shards", !one_shard, {{"server.shards", "3"}});
   t.require("topology.name", "parameter_server",

@@ -14,7 +14,16 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::seconds kSilentWait{10};
+using FloatSeconds = std::chrono::duration<double>;
+
+constexpr FloatSeconds kSilentWait{10}, kSilentStep{30};
+
+// "peer 1", or "peers 1, 2".
+std::string named(const std::set<ClientId>& peers) {
+  std::string text;
+  for (const ClientId peer : peers) text += (text.empty() ? " " : ", ") + std::to_string(peer);
+  return (peers.size() == 1 ? "peer" : "peers") + text;
+}
 
 const ParameterLayout& layout_of_hellos() {
   static const ParameterLayout layout({{"data_parallel", {1}, 0, 0, TensorRole::parameter}});
@@ -77,6 +86,7 @@ void LoopMeeting::take(Result<Message> received, Clock::time_point now) {
              connections_.take(std::move(received)));
   if (!host_.has_leader()) begin_if_complete();
   end_long_waits();
+  find_stuck_peers();
 }
 
 bool LoopMeeting::is_needed() const {
@@ -89,7 +99,13 @@ void LoopMeeting::check(const membership::Answer& answer) {
                    if (!peers_.contains(own.from)) introduce(own);
                  },
                  [&](const membership::Ready& ready) {
-                   if (peers_.contains(ready.from) && !ready.state) expel(ready.from, "it has no model");
+                   if (!peers_.contains(ready.from)) return;
+                   peers_.at(ready.from).introduction.is_running = ready.number > 0;
+                   if (!ready.state) expel(ready.from, "it has no model");
+                 },
+                 [&](const membership::Waiting& loop) {
+                   if (peers_.contains(loop.from))
+                     peers_.at(loop.from).waits_since = loop.waits ? std::optional(now_) : std::nullopt;
                  },
                  [&](const membership::Vote& vote) { compare(vote); },
              },
@@ -137,10 +153,12 @@ void LoopMeeting::send_away(ClientId client, const std::string& reason, FrameTyp
 
 void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_loss) {
   connections_.remove(client);
+  const bool was_needed = is_needed();
   if (peers_.erase(client) == 0) return;
   const std::string name = "peer " + std::to_string(client);
   is_loss ? log_warning(name + " is out: " + reason) : log_info(name + " has left: " + reason);
-  if (peers_.empty()) host_.stop_leader();
+  // Restarted peers must not found a group of their own when the last one that has trained is gone.
+  if (peers_.empty() || (was_needed && !is_needed())) start_anew();
 }
 
 // A peer that was started again must not begin anew while members of a running group are on their way.
@@ -152,26 +170,83 @@ void LoopMeeting::begin_if_complete() {
     return (may_start || entry.second.introduction.is_running) && now_ - entry.second.since >= kGrace;
   };
   if (std::ssize(peers_) < group.population && std::ranges::none_of(peers_, has_waited)) return;
-  host_.start_leader(group.min_peers);
+  group_ = {};
+  host_.start_leader(group.min_peers, std::nullopt,
+                     group.needs_majority ? membership::Majority::always : membership::Majority::to_found);
+}
+
+std::string LoopMeeting::lack_of_peers(const std::string& after) const {
+  const membership::Introduction& group = peers_.begin()->second.introduction;
+  const auto missing = host_.has_leader() ? host_.leader()->missing() : membership::Quorum::Ids{};
+  if (missing.empty()) {
+    return "only " + std::to_string(peers_.size()) + " of " +
+           (host_.has_leader() ? "topology.min_peers = " + std::to_string(group.min_peers)
+                               : "data.clients = " + std::to_string(group.population)) +
+           " peers are here" + after;
+  }
+  return "no majority of the group's last members is here" + after + "; start " + named(missing) + " again" +
+         (group_.members.empty() ? ", or all peers from a checkpoint" : "") +
+         (group.needs_majority
+              ? "; with topology.min_peers fewer may go on, unless the rendezvous is lost too"
+              : "");
 }
 
 void LoopMeeting::end_long_waits() {
   auto& wait = host_.wait(now_);
-  if (!wait) return;
-  const membership::Introduction& group = peers_.begin()->second.introduction;
-  const std::string count = std::to_string(peers_.size()) + " of " +
-                            (host_.has_leader() ? "topology.min_peers = " + std::to_string(group.min_peers)
-                                                : "data.clients = " + std::to_string(group.population));
-  if (now_ - wait->since > kSilentWait && !std::exchange(wait->is_logged, true))
-    log_warning("waiting for peers: " + count + " are here");
+  const auto silence = std::min(kSilentWait, patience_ / 2);
+  if (wait && now_ - wait->since > silence && !std::exchange(wait->is_logged, true))
+    log_info("waiting for peers: " + lack_of_peers(""));
   std::vector<ClientId> impatient;
-  for (const auto& [client, peer] : peers_) {
-    if (now_ - std::max(wait->since, peer.since) > patience_) impatient.push_back(client);
+  for (auto& [client, peer] : peers_) {
+    auto since = peer.waits_since && !is_member(peer) ? *peer.waits_since : now_;
+    if (wait) since = std::max(wait->since, peer.since);
+    const bool is_long = now_ - since > silence;
+    if (!std::exchange(peer.knows_why, is_long) && is_long)
+      warn(client, wait ? "waiting for peers: " + lack_of_peers("")
+                        : "waiting to join after the group's next all-reduce");
+    if (wait && now_ - since > patience_) impatient.push_back(client);
   }
-  for (const ClientId client : impatient) {
-    expel(client,
-          "only " + count + " peers are here after client.server_timeout_s = " + shortest(patience_.count()));
+  if (impatient.empty()) return;
+  const std::string reason = lack_of_peers(" after client.server_timeout_s = " + shortest(patience_.count()));
+  for (const ClientId client : impatient) expel(client, reason);
+}
+
+void LoopMeeting::find_stuck_peers() {
+  if (!host_.has_leader()) return;
+  const FloatSeconds limit(peers_.begin()->second.introduction.stuck_timeout_s);
+  const FloatSeconds silence = limit.count() > 0 ? std::min(kSilentStep, limit / 2) : kSilentStep;
+  const bool member_waits = std::ranges::any_of(
+      peers_, [&](const auto& entry) { return entry.second.waits_since && is_member(entry.second); });
+  std::set<ClientId> slow, stuck;
+  for (auto& [client, peer] : peers_) {
+    const bool is_awaited = member_waits && !peer.waits_since && host_.leader()->needs(client);
+    peer.slow_since = is_awaited ? std::optional(peer.slow_since.value_or(now_)) : std::nullopt;
+    const FloatSeconds time = now_ - peer.slow_since.value_or(now_);
+    if (!std::exchange(peer.is_named, time > silence) && time > silence) slow.insert(client);
+    if (limit.count() > 0 && time > limit) stuck.insert(client);
   }
+  if (slow.empty() && stuck.empty()) return;
+  const std::string setting = "topology.stuck_timeout_s = " + shortest(limit.count());
+  if (!slow.empty()) {
+    const std::string text = "the group has waited " + shortest(silence.count()) + " s for the loop of " +
+                             named(slow) +
+                             (limit.count() > 0 ? "; a stuck peer is expelled after " + setting : "");
+    log_info(text);
+    for (const auto& entry : peers_) warn(entry.first, text);
+  }
+  for (const ClientId client : stuck)
+    expel(client, "its loop is stuck: the group has waited for it longer than " + setting +
+                      "; raise that if a loop may take so long");
+}
+
+// Before the leader's first membership, each peer that has trained.
+bool LoopMeeting::is_member(const Peer& peer) const {
+  return peer.introduction.is_running &&
+         (group_.members.empty() || std::ranges::count(group_.members, peer.introduction.from) > 0);
+}
+
+void LoopMeeting::warn(ClientId client, const std::string& text) {
+  tell(client, membership::encode(0, client, membership::Warning{text}));
 }
 
 void LoopMeeting::enter(const membership::Membership& formed) {
@@ -183,9 +258,13 @@ void LoopMeeting::enter(const membership::Membership& formed) {
   }
 }
 
-// The group is gone. Those who are here are met as by a new meeting point.
 void LoopMeeting::lose_state() {
   log_warning("no peer that is here holds the group's newest model; those that are left may start again");
+  start_anew();
+}
+
+// The group is gone. Those who are here are met as by a new meeting point.
+void LoopMeeting::start_anew() {
   host_.stop_leader();
   for (auto& entry : peers_) entry.second.since = now_;
 }

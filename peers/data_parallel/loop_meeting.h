@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "peers/elastic/membership_host.h"
@@ -12,7 +13,7 @@ namespace gossamer {
 Hello loop_hello(const Options& plain);
 
 // The meeting point of peers whose training loops are their own (docs/internals/memberships.md). It keeps
-// those with equal terms. It stores nothing and has no clock. One thread.
+// those with equal terms, and expels those that are stuck. It stores nothing and has no clock. One thread.
 class LoopMeeting : private MembershipHost::Owner {
  public:
   using Clock = Transport::Clock;
@@ -31,13 +32,22 @@ class LoopMeeting : private MembershipHost::Owner {
   struct Peer {
     membership::Introduction introduction;
     Clock::time_point since;
+    std::optional<Clock::time_point> waits_since{};  // its loop is blocked
+    std::optional<Clock::time_point> slow_since{};   // a member waits for its loop
+    bool knows_why = false;                          // it waits
+    bool is_named = false;                           // as slow
   };
 
   void introduce(const membership::Introduction& own);
   void compare(const membership::Vote& vote);
   void send_away(ClientId client, const std::string& reason, FrameType as);
+  void start_anew();
   void begin_if_complete();
+  std::string lack_of_peers(const std::string& after) const;
   void end_long_waits();
+  void find_stuck_peers();
+  bool is_member(const Peer& peer) const;
+  void warn(ClientId client, const std::string& text);
   void tell(ClientId client, const Frame& frame) override { connections_.send(client, frame); }
   void check(const membership::Answer& answer) override;
   void expel(ClientId client, const std::string& reason) override {

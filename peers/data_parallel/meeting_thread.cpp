@@ -12,14 +12,18 @@ MeetingThread::MeetingThread(const Settings& settings)
       thread_([this, settings](const std::stop_token& stop) { serve(stop, settings); }) {}
 
 void MeetingThread::serve(const std::stop_token& stop, const Settings& settings) {
-  constexpr std::chrono::milliseconds kLook{20};
+  constexpr std::chrono::milliseconds kLook{20}, kLastLooks{200};
   try {
     LoopMeeting meeting(settings.plain, *transport_, settings.patience);
-    while (!stop.stop_requested()) {
+    const auto look = [&] {
       auto received = transport_->receive(Transport::Clock::now() + kLook);
       meeting.take(std::move(received), Transport::Clock::now());
       is_needed_ = meeting.is_needed();
-    }
+    };
+    while (!stop.stop_requested()) look();
+    // If the host's own peer has just left, the others must hear of it: they may be no majority otherwise.
+    const auto end = Transport::Clock::now() + kLastLooks;
+    while (is_needed_ && Transport::Clock::now() < end) look();
   } catch (const std::exception& error) {
     log_error(std::string("the rendezvous has failed: ") + error.what());
     transport_.reset();

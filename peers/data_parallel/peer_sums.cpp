@@ -7,6 +7,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/memory.h"
+#include "core/printable.h"
 
 namespace gossamer {
 namespace {
@@ -42,7 +43,9 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
                     options.integer("topology.min_peers"),
                     options.integer("server.start_clients"),
                     false,
-                    settings_.terms},
+                    settings_.terms,
+                    settings_.needs_majority,
+                    options.real("topology.stuck_timeout_s")},
       transport_(make_zmq_client({.connect = options.text("server.connect"),
                                   .reconnect_min = 20ms,
                                   .reconnect_max = kBetweenTries,
@@ -99,6 +102,15 @@ void PeerSums::end_step(std::string terms) {
   sums_.end_step();
 }
 
+void PeerSums::set_waiting(bool waits) noexcept {
+  waits_since_ = waits ? std::min(waits_since_.load(), Clock::now()) : Clock::time_point::max();
+}
+
+void PeerSums::report_waiting() {
+  const bool waits = waits_since_.load() < Clock::now() - 1s;  // so a fast step costs no frame
+  if (std::exchange(is_known_to_wait_, waits) != waits) tell(membership::Waiting{self_, waits});
+}
+
 void PeerSums::leave(const std::string& reason) {
   if (!handshake_.is_welcome(self_)) return;
   static_cast<void>(transport_->send(0, encode_text(FrameType::leave, 0, self_, reason)));
@@ -106,13 +118,14 @@ void PeerSums::leave(const std::string& reason) {
 }
 
 void PeerSums::listen(Clock::time_point deadline) {
-  if (!handshake_.is_welcome(self_)) greet();
+  handshake_.is_welcome(self_) ? report_waiting() : greet();
   for (;; deadline = Clock::now()) {
     const Result<Message> received = transport_->receive(deadline);
     const Handshake::News news = handshake_.hear(received, Clock::now());
     if (news == Handshake::News::lost) {
       log_info("the rendezvous is lost: " + received.fault().reason);
       sums_.reconnected();
+      is_known_to_wait_ = false;
     }
     if (news == Handshake::News::welcome) tell(introduction_);
     if (received) hear(received.value().frame);
@@ -150,6 +163,9 @@ void PeerSums::hear(const Frame& frame) {
   if (frame.header.type != FrameType::membership) return;
   if (const auto heard = sums_.heard(frame); !heard)
     throw RunError("an invalid frame from the rendezvous: " + heard.fault().reason);
+  const membership::Order order = membership::decode_order(frame).value();
+  if (const auto* warning = std::get_if<membership::Warning>(&order))
+    log_warning("peer " + std::to_string(self_) + ": " + printable(warning->text));
 }
 
 void PeerSums::tell(membership::Answer answer) {

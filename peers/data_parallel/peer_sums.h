@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -29,6 +30,7 @@ class PeerSums {
     std::optional<ZmqClientKeys> client_keys{};
     std::optional<ZmqServerKeys> link_keys{};
     Round first_step = 0;  // a new group takes the state with the highest
+    bool needs_majority = false;
   };
   struct Caller {
     std::function<FloatBuffer()> read_state;
@@ -50,6 +52,8 @@ class PeerSums {
   void drop_state() { sums_.drop_state(own_state(0)); }
   bool waits_for_input() const noexcept { return sums_.waits_for_input(); }
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
+  // Whether the loop is blocked until an outcome. Any thread.
+  void set_waiting(bool waits) noexcept;
   void leave(const std::string& reason);
   // Whether others train with the meeting point that this peer hosts.
   bool hosts_others() const noexcept { return host_ && host_->is_needed(); }
@@ -58,6 +62,7 @@ class PeerSums {
   void listen(Clock::time_point deadline);
   membership::StateId own_state(Round step) const noexcept;
   std::vector<RepeatableMean*> make_means(const Layouts& layouts);
+  void report_waiting();
   void greet();
   void try_to_host();
   void hear(const Frame& frame);
@@ -79,6 +84,8 @@ class PeerSums {
   ElasticAllReduce sums_;
   std::string step_terms_;
   std::int64_t seniority_ = 0;
+  std::atomic<Clock::time_point> waits_since_ = Clock::time_point::max();
+  bool is_known_to_wait_ = false;  // on this connection
 };
 
 }  // namespace gossamer

@@ -32,7 +32,9 @@ PeerThread::~PeerThread() {
 PeerThread::News PeerThread::next(PeerSums::Clock::time_point deadline) {
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
   std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, deadline, [&] { return news_.index() > 0 || error_; });
+  sums_.set_waiting(true);
+  if (changed_.wait_until(lock, deadline, [&] { return news_.index() > 0 || error_; }))
+    sums_.set_waiting(false);
   if (news_.index() == 0 && error_) std::rethrow_exception(error_);  // a sum that counts comes first
   if (std::holds_alternative<ElasticAllReduce::Adopted>(news_)) orders_ = {};
   return std::exchange(news_, {});

@@ -2,11 +2,14 @@
 #include "peers/elastic/leader.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace gossamer::membership {
 
-Leader::Leader(std::size_t min_members, std::set<ClientId> awaited)
-    : min_members_(std::max<std::size_t>(1, min_members)), awaited_(std::move(awaited)) {}
+Leader::Leader(std::size_t min_members, std::set<ClientId> awaited, Majority majority)
+    : min_members_(std::max<std::size_t>(1, min_members)),
+      majority_(majority),
+      awaited_(std::move(awaited)) {}
 
 Leader::Actions Leader::came(ClientId client) {
   if (here_.insert(client).second) actions_.emplace_back(Send{client, Call{}});
@@ -17,6 +20,15 @@ Leader::Actions Leader::lost(ClientId client) {
   forget(client);
   form();
   return take_actions();
+}
+
+Leader::Actions Leader::left(ClientId client) {
+  const Quorum before = quorum_;
+  quorum_.remove(client);
+  for (const ClientId other : here_) {
+    if (other != client && quorum_ != before) actions_.emplace_back(Send{other, Shrunk{state_, quorum_}});
+  }
+  return lost(client);
 }
 
 Leader::Actions Leader::heard(const Answer& answer) {
@@ -93,6 +105,7 @@ void Leader::decide() {
   failures_ = 0;
   blamed_.clear();
   votes_.clear();
+  if (quorum_.memberships.size() > 1) quorum_.memberships = {members_};
   const bool is_last = !ready_.empty();
   for (const ClientId member : members_)
     actions_.emplace_back(Send{member, Verdict{number_, state_, is_last}});
@@ -102,17 +115,22 @@ void Leader::decide() {
 void Leader::form() {
   if (!members_.empty() || !awaited_.empty()) return;
   if (failures_ >= kAttempts) expel_worst();
+  missing_.clear();
   if (ready_.size() < min_members_) return;
-  const std::optional<StateId> state = has_state_ ? state_ : newest_state();
+  const Ready* const founder = has_state_ ? nullptr : newest();
+  const std::optional<StateId> state = has_state_ ? state_ : state_after(founder);
   // A member that has missed the last verdict still has the sum, and applies it.
   const auto has_it = [&](const auto& entry) {
     return state && (entry.second.state == state || entry.second.in_doubt == state);
   };
   const auto first = std::ranges::find_if(ready_, has_it);
   if (first == ready_.end()) {
+    if (quorum_.has_ended()) expel_stale();
     actions_.emplace_back(StateIsLost{});
     return;
   }
+  if (!has_majority(founder != nullptr ? founder->quorum : quorum_)) return;
+  if (founder != nullptr) quorum_ = founder->quorum;
   begin_with(*state);
   Membership formed{
       {0, {first->first}, {first->second.address}}, state_, !std::ranges::all_of(ready_, has_it)};
@@ -124,8 +142,33 @@ void Leader::form() {
     formed.group.addresses.push_back(ready.address);
   }
   formed.group.number = ++number_;
+  if (majority_ != Majority::always) quorum_ = {};
+  if (majority_ != Majority::never) quorum_.memberships.insert(members_);
+  formed.quorum = quorum_;
   ready_.clear();
   for (const ClientId member : members_) actions_.emplace_back(Send{member, formed});
+}
+
+// A restarted peer cannot tell a new leader of later memberships, in which an absent peer may have finished.
+// So it helps to found a group only if no member is absent.
+bool Leader::has_majority(const Quorum& quorum) {
+  if (has_state_ && majority_ != Majority::always) return true;
+  Quorum::Ids voters, present;
+  for (const auto& [client, ready] : ready_) {
+    present.insert(client);
+    if (has_state_ || ready.number > 0) voters.insert(client);
+  }
+  missing_ = quorum.missing(voters, present);
+  return missing_.empty();
+}
+
+// They would wait in vain for a majority, and the host of the leader for them.
+void Leader::expel_stale() {
+  for (const auto& [client, ready] : std::map(ready_)) {
+    if (ready.number == 0) continue;
+    forget(client);
+    actions_.emplace_back(Expel{client, "the other members have gone on without it, and have all left"});
+  }
 }
 
 // A peer without the state goes first: the others have summed without it.
@@ -143,17 +186,29 @@ void Leader::expel_worst() {
                                          " times in a row; can the peers reach each other's client.listen?"});
 }
 
+// Memberships without a verdict may have higher numbers than those of a later leader, so steps come first.
+// Only the server's peers may have gone back to a checkpoint.
+const Ready* Leader::newest() const {
+  const Ready* found = nullptr;
+  const auto age = [this](const Ready& ready) {
+    const bool by_steps = majority_ != Majority::never && ready.number > 0;
+    return std::tuple(by_steps ? ready.state->step : -1, by_steps && ready.in_doubt, ready.number,
+                      ready.state->step);
+  };
+  for (const auto& [client, ready] : ready_) {
+    if (ready.state && (found == nullptr || age(ready) > age(*found))) found = &ready;
+  }
+  return found;
+}
+
 // The verdict of an earlier leader may have reached some members only, and they may be absent. So a sum
 // counts if all present members are in doubt about it. If one is not, there was no verdict.
-std::optional<StateId> Leader::newest_state() const {
-  const Ready* newest = nullptr;
-  const auto age = [](const Ready& ready) { return std::pair(ready.number, ready.state->step); };
-  for (const auto& [client, ready] : ready_) {
-    if (ready.state && (newest == nullptr || age(ready) > age(*newest))) newest = &ready;
-  }
+std::optional<StateId> Leader::state_after(const Ready* newest) const {
   if (newest == nullptr) return std::nullopt;
   const auto agrees = [&](const auto& entry) {
-    return entry.second.number != newest->number || entry.second.in_doubt == newest->in_doubt;
+    const Ready& other = entry.second;
+    return other.number != newest->number || other.quorum != newest->quorum ||
+           other.in_doubt == newest->in_doubt;
   };
   const bool counts =
       newest->in_doubt && newest->in_doubt->step <= allowed_ && std::ranges::all_of(ready_, agrees);

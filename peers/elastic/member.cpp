@@ -22,7 +22,7 @@ void Member::heard(const Order& order) {
     if (state_ != formed->state && (!formed->copies || members.front() == self_)) return;
     voted_for_.reset();
     membership_ = *formed;
-    if (!lacks_state()) number_of_state_ = membership_.group.number;
+    if (!lacks_state()) hold_in_membership();
     phase_ = Phase::connecting;
   } else if (const auto* verdict = std::get_if<Verdict>(&order)) {
     if (phase_ != Phase::voted || verdict->number != membership_.group.number ||
@@ -32,7 +32,11 @@ void Member::heard(const Order& order) {
     voted_for_.reset();
     has_verdict_ = true;
     phase_ = verdict->is_last ? Phase::called : Phase::summing;
-  } else if (phase_ != Phase::ready) {  // otherwise the call has crossed the answer
+    const auto& members = membership_.group.members;
+    if (!quorum_.memberships.empty()) quorum_.memberships = {Quorum::Ids(members.begin(), members.end())};
+  } else if (const auto* shrunk = std::get_if<Shrunk>(&order)) {
+    if (state_ == shrunk->state) quorum_ = shrunk->quorum;
+  } else if (std::holds_alternative<Call>(order) && phase_ != Phase::ready) {  // or it crossed the answer
     phase_ = Phase::called;
   }
 }
@@ -61,13 +65,19 @@ Ready Member::listening(std::string address) {
   phase_ = Phase::ready;
   Ready ready{self_, std::move(address), state_, number_of_state_, std::exchange(suspect_, std::nullopt)};
   if (is_in_doubt_) ready.in_doubt = voted_for_;
+  ready.quorum = quorum_;
   return ready;
 }
 
-void Member::copied() noexcept {
+void Member::copied() {
   state_ = membership_.state;
-  number_of_state_ = membership_.group.number;
+  hold_in_membership();
   phase_ = Phase::summing;
+}
+
+void Member::hold_in_membership() {
+  number_of_state_ = membership_.group.number;
+  quorum_ = membership_.quorum;
 }
 
 Vote Member::summed(std::uint64_t checksum) noexcept {

@@ -33,7 +33,7 @@ class Member {
 
   Ready listening(std::string address);
   void connected() noexcept { phase_ = membership_.copies ? Phase::copying : Phase::summing; }
-  void copied() noexcept;
+  void copied();
   Vote summed(std::uint64_t checksum) noexcept;
   void applied() noexcept { has_verdict_ = false; }
   // `rank`: in the membership, as a link's Fault::peer.
@@ -41,6 +41,8 @@ class Member {
 
  private:
   enum class Phase : std::uint8_t { apart, called, ready, connecting, copying, summing, voted };
+
+  void hold_in_membership();
 
   ClientId self_;
   Phase phase_ = Phase::apart;
@@ -50,6 +52,7 @@ class Member {
   std::optional<StateId> voted_for_;  // until a verdict or the next membership
   bool is_in_doubt_ = false;          // that vote's verdict may have been lost with a connection
   std::uint64_t number_of_state_ = 0;
+  Quorum quorum_;
   std::optional<ClientId> suspect_;
 };
 

@@ -1,6 +1,7 @@
 #include "peers/elastic/membership.h"
 
 #include <algorithm>
+#include <cereal/types/set.hpp>
 #include <limits>
 #include <set>
 
@@ -18,10 +19,15 @@ bool are_counts(std::uint64_t number, Round step) {
 
 bool is_id(ClientId id) { return id >= 0 && id <= std::numeric_limits<Rank>::max(); }
 
+bool are_ids(const Quorum& quorum) {
+  return std::ranges::all_of(quorum.memberships,
+                             [](const auto& ids) { return std::ranges::all_of(ids, is_id); });
+}
+
 // `peer` is the sender or the receiver.
 bool is_valid(const Ready& ready, ClientId /*peer*/) {
   return is_address(ready.address) && are_counts(ready.number, ready.state ? ready.state->step : 0) &&
-         is_id(ready.suspect.value_or(0)) &&
+         is_id(ready.suspect.value_or(0)) && are_ids(ready.quorum) &&
          (!ready.in_doubt || (ready.state && ready.in_doubt->step == ready.state->step + 1));
 }
 
@@ -31,8 +37,10 @@ bool is_valid(const Vote& vote, ClientId /*peer*/) {
 
 bool is_valid(const Introduction& own, ClientId peer) {
   return own.population <= kMostLoopPeers && peer < own.population && own.min_peers >= 1 &&
-         own.min_peers <= own.population && own.start_clients >= 0;
+         own.min_peers <= own.population && own.start_clients >= 0 && own.stuck_timeout_s >= 0;
 }
+
+bool is_valid(const Waiting& /*waiting*/, ClientId /*peer*/) { return true; }
 
 bool is_valid(const Call& /*call*/, ClientId /*peer*/) { return true; }
 
@@ -40,13 +48,17 @@ bool is_valid(const Membership& formed, ClientId peer) {
   const LinkGroup& group = formed.group;
   const std::set<ClientId> ids(group.members.begin(), group.members.end());
   return group.number > 0 && are_counts(group.number, formed.state.step) && ids.contains(peer) &&
-         ids.size() == group.members.size() && std::ranges::all_of(ids, is_id) &&
+         ids.size() == group.members.size() && std::ranges::all_of(ids, is_id) && are_ids(formed.quorum) &&
          group.addresses.size() == ids.size() && std::ranges::all_of(group.addresses, is_address);
 }
 
 bool is_valid(const Verdict& verdict, ClientId /*peer*/) {
   return are_counts(verdict.number, verdict.state.step);
 }
+
+bool is_valid(const Shrunk& shrunk, ClientId /*peer*/) { return are_ids(shrunk.quorum); }
+
+bool is_valid(const Warning& /*warning*/, ClientId /*peer*/) { return true; }
 
 template <class Kinds>
 Result<Kinds> decode(const Frame& frame) {

@@ -8,6 +8,7 @@
 #include "comms/collectives/link_source.h"
 #include "comms/frame.h"
 #include "core/options.h"
+#include "peers/elastic/quorum.h"
 
 // The messages between the members of an elastic all-reduce and their leader (docs/internals/memberships.md).
 // They are control messages (comms/control_message.h); `from` is the frame's client.
@@ -44,8 +45,9 @@ struct Ready {
   std::uint64_t number = 0;           // of the last membership that had this state
   std::optional<ClientId> suspect{};  // set if its link broke
   std::optional<StateId> in_doubt{};  // the next state, if its connection broke between vote and verdict
+  Quorum quorum{};                    // as it was with this state
 
-  void serialize(auto& archive) { archive(address, state, number, suspect, in_doubt); }
+  void serialize(auto& archive) { archive(address, state, number, suspect, in_doubt, quorum); }
 };
 // The member holds the complete sum of a step.
 struct Vote {
@@ -65,11 +67,22 @@ struct Introduction {
   std::int64_t min_peers = 0;      // 1 or more
   std::int64_t start_clients = 0;  // 0: all
   bool is_running = false;         // it has been a member, maybe at an earlier meeting point
-  std::string terms;               // they cover the three numbers
+  std::string terms;               // they cover the four numbers
+  bool needs_majority = false;     // for each membership, and not only for a new leader's first
+  double stuck_timeout_s = 0;      // 0: never
 
-  void serialize(auto& archive) { archive(population, min_peers, start_clients, is_running, terms); }
+  void serialize(auto& archive) {
+    archive(population, min_peers, start_clients, is_running, terms, needs_majority, stuck_timeout_s);
+  }
 };
-using Answer = std::variant<Ready, Vote, Introduction>;
+// To a LoopMeeting: the peer's loop has been blocked for a second, or is not any more.
+struct Waiting {
+  ClientId from = 0;
+  bool waits = false;
+
+  void serialize(auto& archive) { archive(waits); }
+};
+using Answer = std::variant<Ready, Vote, Introduction, Waiting>;
 
 // Ends a membership, and asks for Ready. A sum without a verdict does not count.
 struct Call {
@@ -80,8 +93,11 @@ struct Membership {
   LinkGroup group;
   StateId state;
   bool copies = false;  // a member lacks the state, so the first one sends it
+  Quorum quorum{};      // until its first verdict
 
-  void serialize(auto& archive) { archive(group.number, group.members, group.addresses, state, copies); }
+  void serialize(auto& archive) {
+    archive(group.number, group.members, group.addresses, state, copies, quorum);
+  }
 };
 // The sum counts, and leads to this state.
 struct Verdict {
@@ -91,7 +107,20 @@ struct Verdict {
 
   void serialize(auto& archive) { archive(number, state, is_last); }
 };
-using Order = std::variant<Call, Membership, Verdict>;
+// A member has left. Only for peers with this state: an older one must not become a majority.
+struct Shrunk {
+  StateId state;
+  Quorum quorum;
+
+  void serialize(auto& archive) { archive(state, quorum); }
+};
+// For the peer's log.
+struct Warning {
+  std::string text;
+
+  void serialize(auto& archive) { archive(text); }
+};
+using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning>;
 
 Frame encode(std::uint64_t run_id, const Answer& answer);
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order);

@@ -22,7 +22,7 @@ void MembershipHost::add(ClientId client) {
 
 void MembershipHost::dismiss(ClientId client, const std::string& reason, bool is_loss) {
   owner_.forget(client, reason, is_loss);
-  if (peers_.erase(client) > 0 && leader_) perform(leader_->lost(client));
+  if (peers_.erase(client) > 0 && leader_) perform(is_loss ? leader_->lost(client) : leader_->left(client));
 }
 
 void MembershipHost::hear(const Frame& frame) {
@@ -38,7 +38,8 @@ void MembershipHost::hear(const Frame& frame) {
   if (leader_) perform(leader_->heard(answer.value()));
 }
 
-void MembershipHost::start_leader(std::int64_t min_members, std::optional<membership::StateId> first) {
+void MembershipHost::start_leader(std::int64_t min_members, std::optional<membership::StateId> first,
+                                  membership::Majority majority) {
   std::set<ClientId> here;
   std::vector<membership::Ready> answers;  // to an earlier leader; they are not given twice
   for (const auto& [client, ready] : peers_) {
@@ -47,7 +48,7 @@ void MembershipHost::start_leader(std::int64_t min_members, std::optional<member
   }
   min_members_ = min_members;
   state_is_lost_ = false;
-  leader_.emplace(static_cast<std::size_t>(min_members), here);
+  leader_.emplace(static_cast<std::size_t>(min_members), here, majority);
   if (first) leader_->begin_with(*first);
   for (const ClientId client : here) perform(leader_->came(client));
   for (const membership::Ready& ready : answers) {
@@ -56,7 +57,8 @@ void MembershipHost::start_leader(std::int64_t min_members, std::optional<member
 }
 
 std::optional<MembershipHost::Wait>& MembershipHost::wait(Clock::time_point now) {
-  const bool waits = leader_ ? peers() < min_members_ || state_is_lost_ : !peers_.empty();
+  const bool waits =
+      leader_ ? peers() < min_members_ || state_is_lost_ || !leader_->missing().empty() : !peers_.empty();
   return wait_ = waits ? std::optional(wait_.value_or(Wait{now})) : std::nullopt;
 }
 

@@ -47,14 +47,16 @@ class MembershipHost {
   void hear(const Frame& frame);
 
   // Starts a leader, which waits for all added peers. `first`: as Leader::begin_with().
-  void start_leader(std::int64_t min_members, std::optional<membership::StateId> first = std::nullopt);
+  void start_leader(std::int64_t min_members, std::optional<membership::StateId> first = std::nullopt,
+                    membership::Majority majority = membership::Majority::never);
   void stop_leader() noexcept { leader_.reset(); }
   bool has_leader() const noexcept { return leader_.has_value(); }
+  const std::optional<membership::Leader>& leader() const noexcept { return leader_; }
   void allow(Round step) { perform(leader_->allow(step)); }
 
   bool has(ClientId client) const { return peers_.contains(client); }
   std::int64_t peers() const noexcept { return std::ssize(peers_); }
-  // Set while peers wait for a leader, for more peers, or for one that holds the state.
+  // Set while peers wait for a leader, for more peers, for a majority, or for one that holds the state.
   std::optional<Wait>& wait(Clock::time_point now);
 
  private:

@@ -40,11 +40,18 @@ void meet(std::span<const std::uint8_t> rest) {
     switch (item[0] % 6) {
       case 0:
         say(encode_hello(0, peer, hello, item[4] / 128U));
-        say(membership::encode(0, membership::Introduction{peer, a, b, c, item[2] > 127, terms}));
+        say(membership::encode(
+            0, membership::Introduction{peer, a, b, c, item[2] > 127, terms, item[3] > 127, item[3] / 4.0}));
         break;
       case 1:
-        say(membership::encode(0,
-                               membership::Ready{peer, "there", membership::StateId{a, item[3] / 128U}, c}));
+        say(membership::encode(0, membership::Ready{peer,
+                                                    "there",
+                                                    membership::StateId{a, item[3] / 128U},
+                                                    c,
+                                                    {},
+                                                    {},
+                                                    {{{peer, b}, {item[2] / 64}}}}));
+        say(membership::encode(0, membership::Waiting{peer, item[4] > 127}));
         break;
       case 2:
         say(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U, c, terms}));

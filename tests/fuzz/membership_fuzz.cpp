@@ -47,12 +47,13 @@ Frame frame_of(std::span<const std::uint8_t> item, std::span<const std::uint8_t>
       Ready ready{client, text, std::nullopt, number, other};
       if (flags > 0) ready.state = state;
       if (flags > 1) ready.in_doubt = state.next(0);
+      ready.quorum.memberships = {{client, other}, {item[3] / 4 % 4}};
       return encode(0, ready);
     }
     case 1:
       return encode(0, Vote{client, number, state.step, state.hash});
     case 2:
-      return encode(0, client, Call{});
+      return flags == 0 ? encode(0, client, Call{}) : encode(0, client, Shrunk{state, {{{client, other}}}});
     case 3:
       return encode(0, client, Membership{{number, {other, client}, {text, text}}, state, flags > 0});
     case 4:
@@ -69,7 +70,7 @@ Frame frame_of(std::span<const std::uint8_t> item, std::span<const std::uint8_t>
 
 // An item: kind, client, step, number, hash and flags, another client, length of the payload; the payload.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  Leader leader(kLeast, {0, 1});
+  Leader leader(kLeast, {0, 1}, static_cast<Majority>(size % 3));
   Member member(0);
   for (std::span rest(data, size); rest.size() >= kItemBytes;) {
     const auto item = rest.first(kItemBytes);
@@ -77,7 +78,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     rest = rest.subspan(kItemBytes + payload.size());
     const ClientId client = item[1] % 4;
     if (const int kind = item[0] % 8; kind > 5) {
-      check(kind == 6 ? leader.came(client) : leader.lost(client), member);
+      check(kind == 6       ? leader.came(client)
+            : item[2] < 128 ? leader.lost(client)
+                            : leader.left(client),
+            member);
       continue;
     }
     const Frame frame = frame_of(item, payload);

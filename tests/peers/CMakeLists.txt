@@ -7,7 +7,9 @@ gossamer_test(membership_tests LABELS unit
           elastic/membership_host_test.cpp elastic/repeatable_mean_test.cpp elastic/earlier_rounds_test.cpp
   LINKS gossamer_peers)
 gossamer_test(loop_buckets_tests LABELS unit SOURCES data_parallel/loop_buckets_test.cpp LINKS gossamer_peers)
-gossamer_test(loop_meeting_tests LABELS unit SOURCES data_parallel/loop_meeting_test.cpp LINKS gossamer_peers)
+gossamer_test(loop_meeting_tests LABELS unit
+  SOURCES data_parallel/loop_meeting_test.cpp data_parallel/one_model_test.cpp elastic/quorum_test.cpp
+  LINKS gossamer_peers)
 if(GOSSAMER_HAVE_ZMQ)
   gossamer_test(damaged_sums_tests THREADS LABELS zmq SOURCES elastic/damaged_sums_test.cpp LINKS gossamer_peers
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"

@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include <cmath>
 #include <cstdlib>
 
 #include "peers/elastic/leader.h"
@@ -212,14 +213,36 @@ TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
   EXPECT_EQ(member.duty(), Member::Duty::listen);
 }
 
+TEST(Memberships, AMemberKeepsTheQuorumOfItsOwnState) {
+  Member member(0);
+  member.hold(kFirstState);
+  member.heard(Call{});
+  member.listening("here");
+  const Quorum before{{{0, 1, 2}, {0, 1}}};
+  member.heard(Membership{{2, {0, 1}, {"a", "b"}}, kFirstState, false, before});
+  member.connected();
+  member.heard(Warning{"no call"});
+  EXPECT_EQ(member.duty(), Member::Duty::sum);
+  EXPECT_EQ(Member(member).listening("here").quorum, before);
+  member.summed(5);
+  member.heard(Verdict{2, kFirstState.next(5)});
+  member.heard(Shrunk{kFirstState.next(5).next(5), {{{0}}}});
+  EXPECT_EQ(Member(member).listening("here").quorum, (Quorum{{{0, 1}}}));
+  member.heard(Shrunk{kFirstState.next(5), {{{0}}}});
+  EXPECT_EQ(member.listening("here").quorum, Quorum{{{0}}});
+}
+
 TEST(Memberships, AnswersArriveAsTheyWereSent) {
   const auto passed = [](const auto& answer) {
     return std::get<std::decay_t<decltype(answer)>>(decode_answer(encode(0, answer)).value());
   };
-  const Ready ready = passed(Ready{1, "here", StateId{2, 3}, 4, 0, StateId{3, 5}});
-  EXPECT_THAT(ready, FieldsAre(1, "here", (StateId{2, 3}), 4U, 0, (StateId{3, 5})));
+  const Quorum quorum{{{0, 1}, {1}}};
+  const Ready ready = passed(Ready{1, "here", StateId{2, 3}, 4, 0, StateId{3, 5}, quorum});
+  EXPECT_THAT(ready, FieldsAre(1, "here", (StateId{2, 3}), 4U, 0, (StateId{3, 5}), quorum));
   EXPECT_THAT(passed(Vote{1, 2, 3, 4, 5, "a = 1"}), FieldsAre(1, 2U, 3, 4U, 5, "a = 1"));
-  EXPECT_THAT(passed(Introduction{1, 4, 3, 2, true, "a = 1"}), FieldsAre(1, 4, 3, 2, true, "a = 1"));
+  EXPECT_THAT(passed(Introduction{1, 4, 3, 2, true, "a = 1", true, 9}),
+              FieldsAre(1, 4, 3, 2, true, "a = 1", true, 9));
+  EXPECT_THAT(passed(Waiting{1, true}), FieldsAre(1, true));
 }
 
 TEST(Memberships, TheLongestTermsFitIntoAMessage) {
@@ -241,6 +264,8 @@ TEST(Memberships, InvalidOrdersAreRefused) {
                                    Membership{{1, {INT64_MAX, 0}, {"a", "b"}}, kFirstState},
                                    Membership{{1, {3, 0}, {"a"}}, kFirstState},
                                    Membership{{1, {3, 0}, {"", "a"}}, kFirstState},
+                                   Membership{{1, {0}, {"a"}}, kFirstState, false, Quorum{{{0, -1}}}},
+                                   Shrunk{kFirstState, Quorum{{{0, INT64_MAX}}}},
                                    Verdict{1, {INT64_MAX, 0}},
                                    Verdict{UINT64_MAX, {1, 0}}};
   for (std::size_t i = 0; i < invalid.size(); ++i)
@@ -248,22 +273,26 @@ TEST(Memberships, InvalidOrdersAreRefused) {
 }
 
 TEST(Memberships, InvalidAnswersAreRefused) {
-  const std::vector<Answer> invalid{Ready{0, ""},
-                                    Ready{0, "a b"},
-                                    Ready{0, std::string(257, 'a')},
-                                    Ready{0, "a", StateId{INT64_MAX, 0}},
-                                    Ready{0, "a", kFirstState, UINT64_MAX},
-                                    Ready{0, "a", kFirstState, 1, -1},
-                                    Ready{0, "a", std::nullopt, 1, std::nullopt, StateId{1, 0}},
-                                    Ready{0, "a", kFirstState, 1, std::nullopt, StateId{2, 0}},
-                                    Vote{0, UINT64_MAX, 1, 0},
-                                    Vote{0, 1, -1, 0},
-                                    Vote{0, 1, 1, 0, -1},
-                                    Introduction{0, kMostLoopPeers + 1, 1, 0, false, ""},
-                                    Introduction{2, 2, 1, 0, false, ""},
-                                    Introduction{0, 2, 0, 0, false, ""},
-                                    Introduction{0, 2, 3, 0, false, ""},
-                                    Introduction{0, 2, 1, -1, false, ""}};
+  const std::vector<Answer> invalid{
+      Ready{0, ""},
+      Ready{0, "a b"},
+      Ready{0, std::string(257, 'a')},
+      Ready{0, "a", StateId{INT64_MAX, 0}},
+      Ready{0, "a", kFirstState, UINT64_MAX},
+      Ready{0, "a", kFirstState, 1, -1},
+      Ready{0, "a", std::nullopt, 1, std::nullopt, StateId{1, 0}},
+      Ready{0, "a", kFirstState, 1, std::nullopt, StateId{2, 0}},
+      Ready{0, "a", kFirstState, 1, std::nullopt, std::nullopt, Quorum{{{0, -1}}}},
+      Vote{0, UINT64_MAX, 1, 0},
+      Vote{0, 1, -1, 0},
+      Vote{0, 1, 1, 0, -1},
+      Introduction{0, kMostLoopPeers + 1, 1, 0, false, ""},
+      Introduction{2, 2, 1, 0, false, ""},
+      Introduction{0, 2, 0, 0, false, ""},
+      Introduction{0, 2, 3, 0, false, ""},
+      Introduction{0, 2, 1, -1, false, ""},
+      Introduction{0, 2, 1, 0, false, "", false, -1},
+      Introduction{0, 2, 1, 0, false, "", false, std::nan("")}};
   for (std::size_t i = 0; i < invalid.size(); ++i)
     EXPECT_FALSE(decode_answer(encode(0, invalid[i])).ok()) << i;
 }

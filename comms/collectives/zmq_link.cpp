@@ -42,6 +42,9 @@ class ZmqLink final : public Link {
   ZmqLink(std::unique_ptr<Socket> socket, const Topology& topology, Rank self,
           std::span<const std::string> addresses)
       : socket_(std::move(socket)), self_(self), peers_(addresses.size()) {
+    const auto is_here = [](const std::string& address) { return parse_zmq_address("a rank", address).loopback; };
+    // CURVE ends a connection that damages a message.
+    is_intact_ = socket_->zap || (socket_->settings.trusts_loopback && std::ranges::all_of(addresses, is_here));
     const int world_size = static_cast<int>(addresses.size());
     const auto out = largest_segments(topology, self, world_size, settings());
     for (Rank rank = 0; rank < world_size; ++rank) {
@@ -98,7 +101,7 @@ class ZmqLink final : public Link {
     zmq::message_t header = header_for(peer, SegmentKind::data, peer.sent, checksum(segment));
     if (!peer.out.send(header, zmq::send_flags::sndmore | zmq::send_flags::dontwait)) return false;
     // Room was found with the first part. libzmq takes a mutable pointer and does not write through it.
-    const bool resends = socket_->settings.resends && !socket_->zap;  // CURVE ends the connection instead
+    const bool resends = socket_->settings.resends && !is_intact_;
     const bool copies = resends || !stays || segment.size() < kWorthNotCopying;
     zmq::message_t payload = copies ? zmq::message_t(segment.data(), segment.size())
                                     : zmq::message_t(const_cast<std::byte*>(segment.data()), segment.size(),
@@ -201,7 +204,7 @@ class ZmqLink final : public Link {
   }
 
   std::uint64_t checksum(std::span<const std::byte> segment) const {
-    return socket_->zap ? 0 : checksum_of(segment);
+    return is_intact_ ? 0 : checksum_of(segment);
   }
 
   zmq::message_t header_for(Peer& to, SegmentKind kind, std::uint64_t sequence,
@@ -404,6 +407,7 @@ class ZmqLink final : public Link {
 
   std::unique_ptr<Socket> socket_;
   Rank self_;
+  bool is_intact_ = false;  // segments need no checksums
   std::vector<std::unique_ptr<Peer>> peers_;  // null: none of our routes leads there
   std::deque<Rank> staying_;                  // whose segments stay and are not counted as settled, in order
   std::uint64_t settled_ = 0;

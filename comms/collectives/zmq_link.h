@@ -29,6 +29,8 @@ struct ZmqLinkSettings {
   // Segments are copied and kept, so that one with a damaged payload is sent again. The sender must go on
   // calling the link until its peers have their sums. All ranks agree on it.
   bool resends = false;
+  // If all ranks are on this machine, segments get neither checksums nor copies. All ranks agree on it.
+  bool trusts_loopback = false;
 };
 
 // A rank's place among peers that exchange segments over ZeroMQ: first it listens, then, when everybody knows

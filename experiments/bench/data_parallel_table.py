@@ -16,6 +16,7 @@ kill      Three processes on one host, one of which is killed in a step. The tim
 import argparse
 import copy
 import importlib.util
+import itertools
 import json
 import multiprocessing
 import os
@@ -28,14 +29,15 @@ import time
 from pathlib import Path
 from typing import Any
 
-BATCH = 4  # for steps of about 0.15 s
+BATCH = 5  # for steps of about 0.15 s
 TURN, KILLED_AT, AFTER_KILL = 20, 8, 8
+OVERLAP = 4
 DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
 HOOK = "DDP, PowerSGD hook"
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # of a bucket
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
-    "DiLoCo": DILOCO, "streaming": DILOCO | {"algorithm.diloco.fragments": 4, "algorithm.diloco.overlap_steps": 5}}
+    "DiLoCo": DILOCO, "streaming": DILOCO | {"algorithm.diloco.fragments": 4, "algorithm.diloco.overlap_steps": OVERLAP}}
 SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, HOOK, "uncompressed", "powersgd", "int8"],
             "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
 
@@ -51,7 +53,7 @@ class Subject:
         self.net = self.module = Transformer(264, 6)
         self.optimizer = torch.optim.AdamW(self.net.parameters(), lr=1e-3, fused=True)
         self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: min(1, (step + 1) / 10))
-        self.rank, self.world_size = rank, world_size
+        self.batches = itertools.count(rank, world_size)
         self.seconds: list[float] = []
         self.losses: list[float] = []  # after each turn
         if name.startswith("DDP"):
@@ -70,7 +72,7 @@ class Subject:
 
     def step(self, text: Any, dies: bool = False) -> None:
         from data_parallel import batch_of
-        batch = batch_of(text, len(self.seconds) * self.world_size + self.rank, BATCH)
+        batch = batch_of(text, next(self.batches), BATCH)
         start = time.perf_counter()
         self.optimizer.zero_grad()
         loss = self.module(batch)
@@ -126,6 +128,11 @@ def race(args: argparse.Namespace) -> None:
             return steps < args.steps
         return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
 
+    # So no all-reduce is under way between two turns, where its time would not count.
+    for subject in subjects.values() if part == "diloco" else ():
+        for _ in range(OVERLAP):
+            subject.step(text)
+        subject.seconds.clear()
     while due := [subject for name, subject in subjects.items() if goes_on(name, subject)]:
         for subject in due:
             torch.distributed.barrier()

@@ -21,9 +21,10 @@ class BackwardHooks:
     """Sends each bucket as soon as its gradients have been accumulated as often as in any pass before."""
 
     def __init__(self, parameters: Sequence[Any], buckets: Sequence[Sequence[int]], begin: Callable[[], bool],
-                 listener: Listener) -> None:
+                 listener: Listener, overlaps: bool) -> None:
         """`begin` is called once per pass, and returns whether the pass ends with an all-reduce."""
         self._begin, self._listener, self._buckets = begin, listener, buckets
+        self._overlaps = overlaps
         self._bucket_of = {index: number for number, bucket in enumerate(buckets) for index in bucket}
         self._expected: list[int] | None = None  # the first pass sends everything at its end
         self._counts = [0] * len(parameters)
@@ -85,7 +86,8 @@ class BackwardHooks:
         has_begun, self._has_begun, self._queued = self._has_begun, False, lambda: None
         if not has_begun or not self._syncs:  # autograd.grad() accumulates nothing
             return
-        self._expected = [max(pair) for pair in zip(self._counts, self._expected or self._counts)]
+        if self._overlaps:
+            self._expected = [max(pair) for pair in zip(self._counts, self._expected or self._counts)]
         while self._sent < len(self._buckets):
             self._send()
         self._sent = 0

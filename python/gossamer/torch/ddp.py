@@ -1,6 +1,7 @@
 """A module whose gradients all peers average during the backward pass."""
 
 import contextlib
+import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -105,7 +106,8 @@ class DistributedDataParallel(torch.nn.Module):
             self._is_closed = True
             member.peer.close()
             raise
-        self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange)
+        self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange,
+                                    overlaps=bool(bucket_cap_mb) or not _shares_busy_cores(member))
 
     @property
     def steps(self) -> int:
@@ -208,6 +210,13 @@ class DistributedDataParallel(torch.nn.Module):
     def _after_step(self) -> None:
         if not self._is_closed:
             self._exchange.after_step()
+
+
+def _shares_busy_cores(member: Any) -> bool:
+    """Over loopback an all-reduce is work for the CPU. Without an idle core, overlap only interrupts the pass."""
+    return (member.setting("client.listen").startswith(("tcp://127.", "tcp://[::1]"))
+            and all(tensor.is_cpu for tensor in member.parameters)
+            and member.world_size * torch.get_num_threads() >= (os.cpu_count() or 1))
 
 
 def _listed(objects: Any) -> list[Any]:

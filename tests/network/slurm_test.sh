@@ -31,7 +31,8 @@ job=$(submit parts)
 until_true "a checkpoint" has_checkpoint parts
 on host0 scancel "$job"
 until_true "the cancelled job to end" ended "$job"
-[[ ! -e $work/parts/summary.json ]] || fail "the job was done before it could be cancelled"
+[[ ! -e $work/parts/summary.json ]] || grep -q '"stopped_by": "signal"' "$work/parts/summary.json" ||
+  fail "the job was done before it could be cancelled"
 job=$(submit parts)
 until_true "the second job to end" ended "$job"
 [[ $(model_of parts) == "$(model_of simulated)" ]] || {

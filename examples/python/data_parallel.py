@@ -7,6 +7,7 @@ from pathlib import Path
 
 import torch
 from torch import nn
+from torch.utils.data import DataLoader, TensorDataset
 
 import gossamer
 
@@ -45,33 +46,48 @@ def batch_of(text: torch.Tensor, seed: int, size: int = BATCH) -> torch.Tensor:
     return text[starts + torch.arange(CONTEXT + 1)]
 
 
+def save(ddp: gossamer.torch.DistributedDataParallel, file: Path) -> None:
+    ddp.synchronize()  # with local steps the models differ
+    if ddp.rank == ddp.members[0]:
+        partial = file.with_name(f"{file.name}.partial")  # a kill must not leave half a checkpoint
+        torch.save(ddp.checkpoint(), partial)
+        partial.replace(file)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="has input.txt")
     parser.add_argument("keys", nargs="*", metavar="KEY=VALUE", help="such as compression.up=powersgd")
     parser.add_argument("--address", default="tcp://127.0.0.1:5555")
     parser.add_argument("--steps", type=int, default=100)
+    parser.add_argument("--checkpoint", type=Path, help="a file to resume from, written every 20 steps")
     args = parser.parse_intermixed_args()
     text = read(args.folder)
+    passages = TensorDataset(text.unfold(0, CONTEXT + 1, CONTEXT))
 
     net = Transformer()
     adam = torch.optim.AdamW(net.parameters(), lr=1e-3)
     schedule = torch.optim.lr_scheduler.LambdaLR(adam, lambda step: min(1, (step + 1) / 10))
     config = dict(key.partition("=")[::2] for key in args.keys)
-    with gossamer.torch.data_parallel(net, adam, args.address, config) as optimizer:
-        optimizer.share(schedule)
-        while optimizer.steps < args.steps:
-            loss = net(batch_of(text, optimizer.steps * optimizer.world_size + optimizer.rank))
-            optimizer.zero_grad()
-            loss.backward()
-            optimizer.step(loss=loss)
-            schedule.step()
-            if optimizer.steps % 20 == 0:
-                print(f"peer {optimizer.rank}: step {optimizer.steps}, loss {loss.item():.3f}", flush=True)
-        if "algorithm.name" in config:
-            optimizer.synchronize()  # the local steps since the last sum
+    saved = torch.load(args.checkpoint) if args.checkpoint and args.checkpoint.exists() else None
+    with gossamer.torch.DistributedDataParallel(net, args.address, [adam], [schedule], config, checkpoint=saved) as ddp:
+        loader = gossamer.torch.DistributedLoader(DataLoader(passages, BATCH, shuffle=True), ddp)
+        while ddp.steps < args.steps:
+            for (batch,) in loader:
+                adam.zero_grad()
+                loss = ddp(batch)
+                loss.backward()
+                nn.utils.clip_grad_norm_(net.parameters(), 1)
+                adam.step()
+                schedule.step()
+                if ddp.steps % 20 == 0:
+                    print(f"peer {ddp.rank}: step {ddp.steps}, loss {loss.item():.3f}", flush=True)
+                    if args.checkpoint:
+                        save(ddp, args.checkpoint)
+                if ddp.steps >= args.steps:
+                    break
     digest = hashlib.sha256(nn.utils.parameters_to_vector(net.parameters()).detach().numpy().tobytes())
-    print(f"peer {optimizer.rank}: model {digest.hexdigest()[:16]}")
+    print(f"peer {ddp.rank}: model {digest.hexdigest()[:16]}, loss {net(batch_of(text, 0, 16)).item():.3f}")
 
 
 if __name__ == "__main__":

@@ -99,6 +99,7 @@ nav:
       - frameworks.md
       - flower.md
       - data_parallel.md
+      - trainers.md
       - pipelines.md
       - c_interface.md
   - Program guides:

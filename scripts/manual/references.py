@@ -15,7 +15,7 @@ from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[2]
 # Users call these classes. The package makes the others, so their constructors are not shown.
-CONSTRUCTED = {"Compressor", "Run"}
+CONSTRUCTED = {"Accelerator", "Compressor", "GossamerStrategy", "Run", "Trainer"}
 WITH_CONSTRUCTOR = "\n    options:\n      merge_init_into_class: true"
 # In a comment: an identifier with an underscore, a setting such as run.seed or client.*, or *pointer.
 C_NAME = re.compile(r"\b[a-z][a-z_]+(?:\.(?:\w+|\*))+|\*?\b\w*_\w+(?:\(\))?|\*\w+")
@@ -24,7 +24,8 @@ WIDEST_PROTOTYPE = 80
 
 def python_reference(package: str) -> str:
     """Returns mkdocstrings' directives: functions first, then classes, then exceptions."""
-    source = (ROOT / "python" / package.replace(".", "/") / "__init__.py").read_text(encoding="utf-8")
+    path = ROOT / "python" / package.replace(".", "/")
+    source = (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).read_text(encoding="utf-8")
     for node in ast.parse(source).body:
         if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__":
             names = sorted(ast.literal_eval(node.value), key=lambda n: (n[0].isupper(), n.endswith("Error"), n))

@@ -1,0 +1,183 @@
+"""accelerate over DistributedDataParallel."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import accelerate
+import torch
+from accelerate.data_loader import prepare_data_loader
+from accelerate.scheduler import AcceleratedScheduler
+from accelerate.utils import send_to_device
+
+from ..config import Config
+from ..errors import RunError, UsageError
+from .accelerate_parts import ShardedBatches, as_one_process
+from .trainer_peer import TrainerPeer
+
+__all__ = ["Accelerator"]
+
+
+class _Scheduler(AcceleratedScheduler):
+    """Steps once per rank, as accelerate's does under DDP."""
+
+    ranks = 1
+
+    def step(self, *arguments: Any, **named: Any) -> None:
+        for _ in range(self.ranks if self.step_with_optimizer and self.gradient_state.sync_gradients else 1):
+            super().step(*arguments, **named)
+
+
+class _Loader(ShardedBatches):
+    """It is divided while a model trains, and whole in an evaluation."""
+
+    def __init__(self, loader: Any, accelerator: "Accelerator") -> None:
+        super().__init__(loader, accelerator._peer, accelerator)
+        self._accelerator = accelerator
+        self.epoch = self.taken = 0
+        self.steps = 0  # while there is no group
+        self.is_training = self.has_trained = self.must_skip = False
+
+    def state_dict(self) -> dict[str, int]:
+        steps = self.steps if self._peer.ddp is None else self._peer.ddp.steps
+        return {"seed": self.seed, "epoch": self.epoch, "taken": self.taken, "steps": steps}
+
+    def load_state_dict(self, state: dict[str, int]) -> None:
+        if self._peer.ddp is not None:
+            raise UsageError("load_state() comes after training has begun; call it before, or after end_training()")
+        self.seed, self.epoch, self.taken, self.steps = state["seed"], state["epoch"], state["taken"], state["steps"]
+
+    def __iter__(self) -> Iterator[Any]:
+        accelerator, whole = self._accelerator, self.loader
+        if not torch.is_grad_enabled() or not any(model.training for model in accelerator._models):
+            yield from whole
+            return
+        accelerator._join()
+        if self.must_skip:
+            raise RunError(f"training goes on in epoch {self.epoch}, and this peer's loop has not asked for it; write "
+                           "`for epoch in accelerator.epochs(N)`")
+        whole.begin()
+        self.is_training, self.has_trained = True, False
+        try:
+            for batch in self.of_epoch(self.epoch, self.taken):
+                self.taken = self._peer.position()[1]
+                whole.end_of_dataloader = self.taken == len(self)
+                yield batch if whole.device is None else send_to_device(batch, whole.device, accelerator.non_blocking)
+        finally:
+            whole.end()
+            self.is_training = False
+            if self.has_trained or whole.end_of_dataloader:  # and not after a look at one batch
+                self.epoch, self.taken = self.epoch + 1, 0
+
+
+class Accelerator(accelerate.Accelerator):
+    """Replaces accelerate's `Accelerator`, in a group whose peers may fail and join.
+
+    The first prepared `DataLoader` has the training data. Each peer evaluates all data. Newcomers get the prepared
+    objects and those of `register_for_checkpointing()`.
+
+    Args:
+        address: As for `DistributedDataParallel`. So are `config`, `rank` and `world_size`.
+        named: accelerate's arguments.
+    """
+
+    def __init__(self, address: str, config: Config = None, *, rank: int | None = None, world_size: int | None = None,
+                 **named: Any) -> None:
+        self._peer = TrainerPeer(address, config, rank, world_size)
+        self._loader: Any = None
+        self._has_ended = False
+        with as_one_process(self._peer.rank):
+            super().__init__(**named)
+        if self._peer.rank:
+            self.log_with: list[Any] = []
+
+    @property
+    def steps(self) -> int:
+        """The number of steps that the group has made. A counter of your own must begin here."""
+        if not self._has_ended:
+            self._join()
+        return int(self._loader.state_dict()["steps"])
+
+    def epochs(self, count: int) -> Iterator[int]:
+        """Yields the group's epoch until `count` epochs have ended. Use it in place of `range(count)`."""
+        self._join()
+        self._loader.must_skip = False
+        yield from range(self._loader.epoch, count)
+
+    @property
+    def num_processes(self) -> int:
+        return self._peer.world_size
+
+    def prepare_data_loader(self, data_loader: Any, device_placement: Any = None, **_: Any) -> Any:
+        if getattr(data_loader, "_is_accelerate_prepared", False):
+            return data_loader
+        loader = prepare_data_loader(
+            data_loader, self.device, 1, 0, dispatch_batches=False, use_seedable_sampler=self.use_seedable_sampler,
+            put_on_device=self.device_placement if device_placement is None else device_placement,
+            data_seed=self.dataloader_config.data_seed, non_blocking=self.non_blocking)
+        loader._is_accelerate_prepared = True
+        if self._loader is None:
+            loader = self._loader = _Loader(loader, self)
+            self.register_for_checkpointing(loader)
+        return loader
+
+    def prepare_scheduler(self, scheduler: Any) -> Any:
+        prepared = super().prepare_scheduler(scheduler)
+        prepared.__class__, prepared.ranks = _Scheduler, self.num_processes
+        return prepared
+
+    def skip_first_batches(self, dataloader: Any, num_batches: int = 0) -> Any:
+        # The training loader has its position from load_state().
+        return dataloader if dataloader is self._loader else super().skip_first_batches(dataloader, num_batches)
+
+    def backward(self, loss: Any, **named: Any) -> None:
+        if self._loader is None or not self._loader.is_training:
+            raise UsageError("backward() got a batch that is not divided among the ranks; prepare the training loader "
+                             "before the others, and call model.train() before its loop")
+        self._loader.has_trained = True
+        self._peer.before_backward(loss, self._peer.ddp.require_backward_grad_sync)
+        super().backward(loss, **named)
+
+    def no_sync(self, model: Any) -> Any:
+        self._join()
+        return self._peer.ddp.no_sync()
+
+    def gather(self, tensor: Any) -> Any:
+        self._refuse_in_training("gather()")
+        return super().gather(tensor)
+
+    def reduce(self, tensor: Any, *arguments: Any, **named: Any) -> Any:
+        self._refuse_in_training("reduce()")
+        return super().reduce(tensor, *arguments, **named)
+
+    def on_main_process(self, function: Any = None) -> Any:
+        return function if self.is_main_process else lambda *_, **__: None
+
+    def save_state(self, *arguments: Any, **named: Any) -> Any:
+        return super().save_state(*arguments, **named) if self.is_main_process else None
+
+    def end_training(self) -> None:
+        if self._peer.ddp is not None:
+            self._loader.steps, self._has_ended = self._peer.ddp.steps, True
+        self._peer.leave()
+        super().end_training()
+
+    def _join(self) -> None:
+        peer, loader = self._peer, self._loader
+        if peer.ddp is not None:
+            return
+        if loader is None or not self._models or not self._optimizers:
+            raise UsageError("training begins too early; prepare() the model, the optimizer and the loader first")
+        peer.join(self._models, [one.optimizer for one in self._optimizers],
+                  [*self._schedulers, self.scaler, *(one for one in self._custom_objects if one is not loader)],
+                  loader.state_dict, loader.load_state_dict, steps=loader.steps,
+                  broadcast_buffers=getattr(self.ddp_handler, "broadcast_buffers", None) is not False)
+        if peer.has_position():
+            loader.epoch, loader.taken = peer.position()
+        elif loader.taken == len(loader):
+            loader.epoch, loader.taken = loader.epoch + 1, 0
+        loader.must_skip = loader.epoch > 0 and not peer.is_new_group()
+
+    def _refuse_in_training(self, call: str) -> None:
+        loader = self._loader
+        if loader is not None and loader.is_training and self.gradient_state.active_dataloader is loader.loader:
+            raise UsageError(f"{call} in the training loop would see this rank alone; use the rank's own value")

@@ -1,0 +1,81 @@
+"""accelerate's process state and order of batches, without a process group."""
+
+import contextlib
+import copy
+import functools
+import os
+from collections.abc import Iterator
+from typing import Any
+
+import torch
+from accelerate import PartialState
+from torch.utils import data
+
+from ..errors import UsageError
+from .trainer_peer import Batches, TrainerPeer
+
+_STARTS_PROCESS_GROUP = ("LOCAL_RANK", "WORLD_SIZE", "PMI_SIZE", "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")
+
+
+@contextlib.contextmanager
+def as_one_process(rank: int) -> Iterator[None]:
+    """Encloses the creation of accelerate's state. It keeps the rank, so that only rank 0 writes."""
+    if torch.distributed.is_available() and torch.distributed.is_initialized():
+        raise UsageError("a process group exists, which would not survive a rank; use Gossamer's TrainingArguments or "
+                         "Accelerator before any other")
+    if torch.cuda.device_count() > 1:
+        raise UsageError("the process sees several GPUs; start one rank per GPU, with CUDA_VISIBLE_DEVICES")
+    hidden = {name: os.environ.pop(name) for name in _STARTS_PROCESS_GROUP if name in os.environ}
+    try:
+        yield
+        state = PartialState()
+        state.process_index, state.local_process_index = rank, int(hidden.get("LOCAL_RANK", rank))
+    finally:
+        os.environ.update(hidden)
+
+
+def _seed_of(sampler: Any) -> int:
+    if hasattr(sampler, "initial_seed"):
+        return int(sampler.initial_seed)
+    if sampler.generator is not None:
+        return int(sampler.generator.initial_seed())
+    return int(torch.empty((), dtype=torch.int64).random_())
+
+
+class ShardedBatches(Batches):
+    """In accelerate's order: the ranks take the sampler's batches in turn, and the first examples fill the last."""
+
+    def __init__(self, loader: Any, peer: TrainerPeer, accelerator: Any) -> None:
+        if accelerator.split_batches or not accelerator.even_batches:
+            raise UsageError("split_batches or even_batches is changed; expected the defaults, and a batch size per "
+                             "rank")
+        self._sampler = copy.copy(self.sampler_of(loader))
+        shuffles = hasattr(self._sampler, "generator")
+        if not (shuffles or type(self._sampler) is data.SequentialSampler) or len(self._sampler) != len(loader.dataset):
+            raise UsageError(f"the training loader has a {type(self._sampler).__name__}; expected a sampler of the "
+                             "data set's length that is sequential or has a generator")
+        super().__init__(loader, peer, data.DistributedSampler(loader.dataset, peer.world_size, peer.rank, False,
+                                                               drop_last=loader.batch_sampler.drop_last))
+        self.seed = _seed_of(self._sampler) if shuffles else 0  # it must travel to the other peers
+        self._passes = 0  # of the generator
+
+    def _divide(self) -> Any:
+        divided, size, self._passes = super()._divide(), self._plain.batch_size, 0
+        order_of = functools.lru_cache(2)(self._order_of)
+
+        def examples_of(number: int) -> list[int]:
+            data_pass, batch = divmod(number, len(self) * self._peer.world_size)
+            order = order_of(data_pass)
+            return [order[place % len(order)] for place in range(batch * size, (batch + 1) * size)]
+        divided._sampler._examples_of = examples_of
+        return divided
+
+    def _order_of(self, data_pass: int) -> list[int]:
+        sampler = self._sampler
+        if hasattr(sampler, "initial_seed"):
+            sampler.initial_seed, sampler.epoch, self._passes = self.seed, data_pass, data_pass
+        elif not 0 < self._passes <= data_pass:
+            sampler.generator, self._passes = torch.Generator().manual_seed(self.seed), 0
+        for self._passes in range(self._passes + 1, data_pass + 2):
+            order = list(sampler)
+        return order

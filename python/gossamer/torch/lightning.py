@@ -1,0 +1,201 @@
+"""Lightning over DistributedDataParallel."""
+
+import contextlib
+import os
+from collections.abc import Iterator
+from typing import Any
+
+from lightning.fabric.utilities.seed import reset_seed
+from lightning.pytorch import callbacks
+from lightning.pytorch.plugins.environments import LightningEnvironment
+from lightning.pytorch.strategies import ParallelStrategy
+from lightning.pytorch.utilities import rank_zero_only
+from torch.utils import data
+
+from ..config import Config
+from ..errors import RunError, UsageError
+from .trainer_peer import Batches, TrainerPeer
+
+__all__ = ["GossamerStrategy"]
+
+# They decide by a rank's own clock or loss, or hold a model that newcomers would not get.
+_REFUSED = ("Timer", "LearningRateFinder", "BatchSizeFinder", "StochasticWeightAveraging", "WeightAveraging")
+
+
+def _set_count(tracker: Any, count: int) -> None:
+    vars(tracker).update(dict.fromkeys(vars(tracker), count))
+
+
+class _Loader(Batches):
+    def __init__(self, loader: Any, strategy: "GossamerStrategy") -> None:
+        peer, sampler = strategy._peer, self.sampler_of(loader)
+        if not isinstance(sampler, data.DistributedSampler):
+            trainer = strategy._trainer
+            if (type(sampler) not in (data.SequentialSampler, data.RandomSampler)
+                    or not trainer._accelerator_connector.use_distributed_sampler):
+                raise UsageError(f"the training loader has a {type(sampler).__name__}; expected a DistributedSampler, "
+                                 "or no sampler and use_distributed_sampler=True")
+            sampler = data.DistributedSampler(loader.dataset, peer.world_size, peer.rank, not trainer.overfit_batches,
+                                              int(os.getenv("PL_GLOBAL_SEED", 0)))
+        super().__init__(loader, peer, sampler)
+        self._strategy = strategy
+
+    def __iter__(self) -> Iterator[Any]:
+        yield from self.of_epoch(*self._strategy._begin_epoch())
+
+
+class GossamerStrategy(ParallelStrategy):
+    """Replaces Lightning's `DDPStrategy`, in a group whose peers may fail and join. It starts no processes.
+
+    Each peer validates and tests on all data. Rank 0 writes the checkpoints and logs.
+
+    Args:
+        address: As for `DistributedDataParallel`. So are the other arguments.
+    """
+
+    def __init__(self, address: str, config: Config = None, *, rank: int | None = None, world_size: int | None = None,
+                 **named: Any) -> None:
+        super().__init__(cluster_environment=LightningEnvironment())
+        self._peer, self._named = TrainerPeer(address, config, rank, world_size), named
+        self._trainer: Any = None
+        self._syncs = True
+        self._skipped = 0  # the batches of a newcomer's first epoch that the group has trained
+        rank_zero_only.rank = self._peer.rank
+
+    @property
+    def global_rank(self) -> int:
+        return self._peer.rank
+
+    @property
+    def node_rank(self) -> int:
+        return self._peer.rank  # there is no barrier, so each rank calls prepare_data()
+
+    @property
+    def local_rank(self) -> int:
+        return 0
+
+    @property
+    def world_size(self) -> int:
+        return self._peer.world_size
+
+    @property
+    def root_device(self) -> Any:
+        devices: Any = self.parallel_devices
+        return devices[int(os.getenv("LOCAL_RANK", self.global_rank)) % len(devices)]
+
+    def model_to_device(self) -> None:
+        self._trainer.lightning_module.to(self.root_device)
+
+    def setup_environment(self) -> None:
+        super().setup_environment()
+        reset_seed()
+
+    def setup(self, trainer: Any) -> None:
+        self._trainer = trainer
+        kinds = [kind.__name__ for one in trainer.callbacks for kind in type(one).__mro__]
+        refused = [name for name in _REFUSED if name in kinds]
+        refused += ["sync_batchnorm"] * (self._layer_sync is not None)
+        refused += ["a val_check_interval in time"] * (getattr(trainer, "_val_check_time_interval", None) is not None)
+        if refused and trainer.state.fn == "fit":
+            raise UsageError(f"{refused[0]} would differ between the ranks; train without it")
+        super().setup(trainer)
+
+    def process_dataloader(self, dataloader: Any) -> Any:
+        return _Loader(dataloader, self) if self._trainer.training else dataloader
+
+    def on_train_start(self) -> None:
+        trainer, peer, theirs = self._trainer, self._peer, dict[str, Any]()
+        if not isinstance(trainer.train_dataloader, _Loader):
+            raise UsageError("there are several training loaders; expected one DataLoader")
+        schedulers = [one.scheduler for one in self.lr_scheduler_configs]
+        peer.join([self.lightning_module], self.optimizers,
+                  [*schedulers, getattr(self.precision_plugin, "scaler", None)], self._progress, theirs.update,
+                  **self._named)
+        for one in trainer.callbacks:
+            state = theirs.get("callbacks", {}).get(one.state_key)
+            if isinstance(one, callbacks.ModelCheckpoint):  # all ranks name the files as rank 0 does
+                one._enable_version_counter &= self.is_global_zero
+                one.dirpath = state["dirpath"] if state else one.dirpath
+            if state:
+                one.load_state_dict(state)
+        if not peer.is_new_group():
+            self._take_progress(theirs)
+        elif theirs and theirs["steps"] != trainer.global_step:
+            raise RunError(f"the group begins at step {theirs['steps']}, and rank {peer.rank} at step "
+                           f"{trainer.global_step}; pass the same ckpt_path at all ranks")
+
+    @contextlib.contextmanager
+    def block_backward_sync(self) -> Iterator[None]:
+        before, self._syncs = self._syncs, False
+        try:
+            yield
+        finally:
+            self._syncs = before
+
+    def pre_backward(self, closure_loss: Any) -> None:
+        monitors = [one.monitor for one in self._trainer.early_stopping_callbacks]
+        monitors += [one.monitor for one in self.lr_scheduler_configs if one.reduce_on_plateau]
+        for name in (one.meta.name for one in self._trainer.fit_loop.epoch_loop._results.values()):
+            if {name, f"{name}_step", f"{name}_epoch"}.intersection(monitors):
+                raise UsageError(f"the monitored metric {name} is logged in training, where each rank has its own; "
+                                 "monitor one of the validation")
+        self._peer.before_backward(closure_loss, self._syncs)
+
+    def reduce(self, tensor: Any, *_: Any, **__: Any) -> Any:
+        return tensor
+
+    def reduce_boolean_decision(self, decision: bool, all: bool = True) -> bool:
+        return decision
+
+    def broadcast(self, obj: Any, src: int = 0) -> Any:
+        return obj
+
+    def barrier(self, name: str | None = None) -> None:
+        pass
+
+    def all_gather(self, tensor: Any, *_: Any, **__: Any) -> Any:
+        if self._trainer.training:
+            raise UsageError("all_gather() in training would see this rank alone; use the rank's own value")
+        return tensor.unsqueeze(0)
+
+    def load_checkpoint(self, checkpoint_path: Any, *arguments: Any, **named: Any) -> Any:
+        if not self.is_global_zero and self._trainer is not None and any(
+                str(checkpoint_path) in (one.best_model_path, one.last_model_path)
+                for one in self._trainer.checkpoint_callbacks):
+            raise UsageError(f"rank {self.global_rank} cannot wait until rank 0 has written {checkpoint_path}; load it "
+                             "under `if trainer.is_global_zero:`")
+        return super().load_checkpoint(checkpoint_path, *arguments, **named)
+
+    def on_exception(self, exception: BaseException) -> None:
+        self._peer.leave(exception)
+
+    def teardown(self) -> None:
+        self._peer.leave()
+        super().teardown()
+
+    def _progress(self) -> dict[str, Any]:
+        trainer, loop = self._trainer, self._trainer.fit_loop.epoch_loop
+        return {"steps": trainer.global_step, "logged_steps": loop._batches_that_stepped, "stops": trainer.should_stop,
+                "earlier_batches": loop.batch_progress.total.completed - loop.batch_progress.current.completed,
+                "callbacks": {one.state_key: one.state_dict() for one in trainer.callbacks}}
+
+    def _take_progress(self, theirs: dict[str, Any]) -> None:
+        """Lets a newcomer begin the group's epoch, whatever checkpoint it has loaded."""
+        fit, loop = self._trainer.fit_loop, self._trainer.fit_loop.epoch_loop
+        epoch, self._skipped = self._peer.position()
+        for one in fit, loop, loop.val_loop:
+            one.on_iteration_done()
+        _set_count(fit.epoch_progress.total, epoch)
+        _set_count(fit.epoch_progress.current, epoch)
+        _set_count(loop.batch_progress.total, theirs["earlier_batches"] + self._skipped)
+        _set_count(loop.automatic_optimization.optim_progress.optimizer.step.total, theirs["steps"])
+        _set_count(loop.manual_optimization.optim_step_progress.total, theirs["steps"])
+        loop._batches_that_stepped, self._trainer.should_stop = theirs["logged_steps"], theirs["stops"]
+
+    def _begin_epoch(self) -> tuple[int, int]:
+        """Returns the epoch and its batches so far, when Lightning has reset its counters and fetches a batch."""
+        fit = self._trainer.fit_loop
+        if self._skipped:
+            _set_count(fit.epoch_loop.batch_progress.current, self._skipped)
+            fit._data_fetcher.fetched, self._skipped = self._skipped, 0
+        return self._trainer.current_epoch, fit.epoch_loop.batch_progress.current.ready

@@ -1,0 +1,35 @@
+"""Lightning, Hugging Face's Trainer and accelerate against their runs under DDP."""
+
+import unittest
+
+from trainer_ranks import Trainers
+
+
+class Common:
+    def test_equal_to_ddp_and_only_rank_0_writes(self):
+        expected = self.reference()
+        ranks = [self.rank(rank) for rank in range(2)]
+        self.assertEqual(self.assert_one_result(ranks, expected[0][0])[1], 9)
+        self.assertEqual([rank.batches() for rank in ranks], [batches for _, batches in expected])
+        written = [[file for file in rank.folder.glob("output/**/*") if file.is_file()] for rank in ranks]
+        self.assertTrue(written[0])
+        self.assertEqual(written[1], [])
+
+    def test_rank_1_is_killed_within_an_epoch(self):
+        self.assert_survives(1, 5)
+
+
+class Lightning(Common, Trainers):
+    script = "with_lightning"
+
+
+class Trainer(Common, Trainers):
+    script = "with_trainer"
+
+
+class Accelerate(Common, Trainers):
+    script = "with_accelerate"
+
+
+if __name__ == "__main__":
+    unittest.main()

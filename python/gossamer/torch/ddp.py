@@ -10,11 +10,13 @@ from torch.utils._pytree import tree_map
 
 from ..config import Config
 from ..errors import UsageError
-from ..peer import Bucketing, Peer, keys_of_peer, naming_ranks
+from ..peer import Bucketing, keys_of_peer, naming_ranks
+from . import shards
 from .backward import BackwardHooks
 from .exchange import Exchange
 from .gradient_exchange import GradientExchange
 from .local_steps import LocalSteps
+from .machine import Machine
 from .member import Member
 from .progress import Progress
 
@@ -30,7 +32,8 @@ class DistributedDataParallel(torch.nn.Module):
     checkpoint. A peer that joins a running group gets that group's. No process group is needed.
 
     Args:
-        module: The module, on its device and in its type.
+        module: The module, on its device and in its type. If it has PyTorch's DDP or `fully_shard()` over the ranks of
+            one machine, these are one peer, and `rank` and `world_size` count machines and must be given.
         address: The rendezvous, such as `"tcp://127.0.0.1:5555"`. The first peer that can bind it hosts it.
         optimizers: The optimizers, in the order of their steps. Newcomers get their state.
         state: Further objects with `state_dict()` and `load_state_dict()` that newcomers get, such as schedulers and a
@@ -75,9 +78,11 @@ class DistributedDataParallel(torch.nn.Module):
         if not isinstance(module, torch.nn.Module) or not isinstance(address, str):
             raise UsageError(f"got {type(module).__name__} and {type(address).__name__}; expected a torch.nn.Module "
                              "and the address of the rendezvous")
-        if any(isinstance(part, (torch.nn.parallel.DistributedDataParallel, DistributedDataParallel))
-               for part in module.modules()):
+        if any(isinstance(part, DistributedDataParallel) for part in module.modules()):
             raise UsageError("the module is wrapped already; pass it without DistributedDataParallel")
+        if (inner := shards.inner_ranks(module)) and (rank is None or world_size is None):
+            raise UsageError("the module has PyTorch's DDP or FSDP2, so a peer is a machine, which RANK does not name; "
+                             "pass the machine's number as rank and the number of machines as world_size")
         self.module, self.require_backward_grad_sync = module, True
         self._input_device = device_ids[0] if device_ids else None
         self._syncs_forward: bool | None = None  # the flag at the last forward pass, which decides as in DDP
@@ -87,13 +92,14 @@ class DistributedDataParallel(torch.nn.Module):
             progress.add(one)
         progress.steps = int(steps)
         if checkpoint is not None:
-            self._resume(checkpoint)
+            self._resume(checkpoint := shards.unpacked(checkpoint, module))
         gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
         size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
         with naming_ranks():
-            self._member = member = Member(module, keys_of_peer(address, config, rank, world_size),
-                                           Bucketing(size, progress.all_reduces or progress.steps), init_sync,
-                                           broadcast_buffers)
+            keys = keys_of_peer(address, config, rank, world_size)
+            bucketing = Bucketing(size, progress.all_reduces or progress.steps)
+            self._member = member = (Machine(module, inner, keys, bucketing, init_sync, broadcast_buffers) if inner
+                                     else Member(module, keys, bucketing, init_sync, broadcast_buffers))
         self.rank, self.world_size = member.rank, member.world_size
         try:
             self._exchange: Exchange = (LocalSteps if member.is_local else GradientExchange)(member, progress)
@@ -169,9 +175,9 @@ class DistributedDataParallel(torch.nn.Module):
     def checkpoint(self) -> dict[str, Any]:
         """Returns the module's state and all that a newcomer gets, for `torch.save()`. Call it between two steps."""
         self._progress.notice_skip()
-        return self._progress.save() | {
+        return shards.packed(self._progress.save() | {
             "version": _CHECKPOINT_VERSION, "module": self.module.state_dict(),
-            "moments": torch.from_numpy(self._member.peer.save())}
+            "moments": torch.from_numpy(self._member.peer.save())})
 
     def close(self) -> None:
         """Leaves the group, after `synchronize()`. The host of the rendezvous waits until the others have left."""
@@ -181,7 +187,7 @@ class DistributedDataParallel(torch.nn.Module):
         finally:
             self._is_closed = True
             self._hooks.remove()
-            Peer.leave(self._member.peer)
+            self._member.leave()
 
     def __enter__(self) -> "DistributedDataParallel":
         return self

@@ -19,12 +19,13 @@ _KEPT = ("num_workers", "collate_fn", "pin_memory", "timeout", "worker_init_fn",
 class _Sampler:
     """Yields the examples of the batches that a position plans for one rank."""
 
-    def __init__(self, loader: Any, rank: int, ranks: int, seed: int) -> None:
+    def __init__(self, loader: Any, rank: int, ranks: int, seed: int, local_rank: int, local_size: int) -> None:
         sampler = loader.sampler
+        self._local_rank, self._local_size, processes = local_rank, local_size, ranks * local_size
         self._rank, self._ranks, self._size, self._examples = rank, ranks, loader.batch_size, len(loader.dataset)
         self._shuffles = getattr(sampler, "shuffle", isinstance(sampler, data.RandomSampler))
         self._seed = getattr(sampler, "seed", seed)
-        self._share = (self._examples + (0 if getattr(sampler, "drop_last", False) else ranks - 1)) // ranks
+        self._share = (self._examples + (0 if getattr(sampler, "drop_last", False) else processes - 1)) // processes
         self.length: int = (self._share + (0 if loader.drop_last else self._size - 1)) // self._size
         self.position = Position([])
         self._orders: dict[int, Any] = {}
@@ -34,11 +35,11 @@ class _Sampler:
             yield self._examples_of(self.position.epoch * self.length * self._ranks if number is None else number)
 
     def _examples_of(self, number: int) -> list[int]:
-        """Batch n of a pass is DistributedSampler's batch n // ranks at rank n % ranks."""
+        """Batch n of a pass is DistributedSampler's batch n // ranks at rank n % ranks, or at that machine's ranks."""
         rounds, rank = divmod(number, self._ranks)
         data_pass, batch = divmod(rounds, self.length)
         places = torch.arange(batch * self._size, min((batch + 1) * self._size, self._share), device="cpu")
-        places = (places * self._ranks + rank) % self._examples
+        places = ((places * self._ranks + rank) * self._local_size + self._local_rank) % self._examples
         if self._shuffles and data_pass not in self._orders:
             generator = torch.Generator().manual_seed(self._seed + data_pass)
             self._orders = {data_pass: torch.randperm(self._examples, generator=generator, device="cpu")}
@@ -70,7 +71,7 @@ class DistributedLoader:
             raise UsageError(f"the loader has a {type(loader.batch_sampler if loader.batch_size is None else sampler)}"
                              "; expected batch_size, a data set with a length, and shuffle or a DistributedSampler")
         self._given, self._progress, self._rank, self._ranks = loader, ddp._progress, ddp.rank, ddp.world_size
-        self._sampler = _Sampler(loader, ddp.rank, ddp.world_size, seed)
+        self._sampler = _Sampler(loader, ddp.rank, ddp.world_size, seed, ddp._member.local_rank, ddp._member.local_size)
         if not self._sampler.length:
             raise UsageError(f"{len(loader.dataset)} examples make no batch for each of {ddp.world_size} ranks")
         self._loader = data.DataLoader(loader.dataset, batch_sampler=self._sampler,

@@ -1,7 +1,7 @@
 """A module's tensors in a group of peers."""
 
 import zlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -25,11 +25,24 @@ class Outcome(NamedTuple):
     is_void: bool = False
 
 
+def checksum_of(tensors: Sequence[Any], all_reduces: int) -> int:
+    """Returns a checksum of a window of each tensor, which moves on with each all-reduce."""
+    if all_reduces % _WHOLE_EVERY == _WHOLE_EVERY - 1:
+        return zlib.crc32(b"".join(zlib.crc32(bytes_of([tensor])).to_bytes(4, "big") for tensor in tensors))
+    windows: dict[Any, list[Any]] = {}
+    for tensor in tensors:
+        begin = all_reduces * _WINDOW % max(1, tensor.numel())
+        windows.setdefault(tensor.device, []).append(tensor.data.reshape(-1)[begin:begin + _WINDOW])
+    return zlib.crc32(bytes_of([torch.cat(parts) for parts in windows.values()]))
+
+
 class Member:
     """Moves parameters, gradients and buffers between a module and the library."""
 
+    local_rank, local_size = 0, 1
+
     def __init__(self, module: Any, config: Config, bucketing: Bucketing, sends_frozen: bool,
-                 sends_buffers: bool) -> None:
+                 sends_buffers: bool, terms: str = "") -> None:
         named = dict(module.named_parameters())
         self._module, self._sends_frozen = module, sends_frozen
         self._owners = [one for one in module.modules() if one._buffers and sends_buffers]
@@ -47,7 +60,7 @@ class Member:
         arrays = [np.ascontiguousarray(to_host(tensor)[0]) for tensor in declared.values()]
         names = zlib.crc32("\n".join(module.state_dict()).encode())
         self.peer = Peer(config, layout, arrays, f"the checksum of the names in state_dict() = {names:x}\n"
-                         f"broadcast_buffers = {sends_buffers}", bucketing)
+                         f"broadcast_buffers = {sends_buffers}{terms}", bucketing)
         if self.peer.has_twin():
             self.peer.close()
             raise UsageError("this process is that peer already; close() its group, or wrap all modules at once, as "
@@ -80,14 +93,7 @@ class Member:
         self.peer.end(bytes_of(self._buffers()), is_void, terms)
 
     def checksum(self, all_reduces: int) -> int:
-        """Returns a checksum of a window of each parameter, which moves on with each all-reduce."""
-        if all_reduces % _WHOLE_EVERY == _WHOLE_EVERY - 1:
-            return zlib.crc32(b"".join(zlib.crc32(bytes_of([tensor])).to_bytes(4, "big") for tensor in self.parameters))
-        windows: dict[Any, list[Any]] = {}
-        for tensor in self.parameters:
-            begin = all_reduces * _WINDOW % max(1, tensor.numel())
-            windows.setdefault(tensor.device, []).append(tensor.data.reshape(-1)[begin:begin + _WINDOW])
-        return zlib.crc32(bytes_of([torch.cat(parts) for parts in windows.values()]))
+        return checksum_of(self.parameters, all_reduces)
 
     def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
         """Waits for the all-reduce or for a membership, and serves newcomers. Writes the result into the module."""
@@ -107,6 +113,9 @@ class Member:
     def refresh(self) -> None:
         """The next wait() gets the group's state."""
         self.peer.refresh()
+
+    def leave(self) -> None:
+        Peer.leave(self.peer)
 
     def _check(self, index: int, tensor: Any) -> None:
         spec = self._specs[index]

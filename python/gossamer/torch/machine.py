@@ -1,0 +1,284 @@
+"""The ranks of one machine as one peer, with PyTorch's DDP or FSDP2 among them."""
+
+import contextlib
+import datetime
+import itertools
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+import numpy as np
+import torch
+from torch import distributed
+
+from ..config import Config, settings_of
+from ..errors import Error, RunError, TensorError, UsageError
+from ..layout import Array
+from ..peer import Bucketing
+from . import shards, states
+from .member import Member, Outcome, checksum_of
+from .staging import assign_bytes, bytes_of
+
+_TIMEOUT = datetime.timedelta(days=7)  # the first rank has the limits of a peer, and the others wait for it
+
+
+class _Ranks:
+    """Messages among the machine's ranks, apart from those of the inner wrapper. To callers it is the Peer."""
+
+    def __init__(self, ranks: Sequence[int]) -> None:
+        only_these: Any = {"use_local_synchronization": True} if len(ranks) < distributed.get_world_size() else {}
+        self.group: Any = distributed.new_group(list(ranks), _TIMEOUT, "gloo", **only_these)
+        self.ranks, self.own = ranks, ranks.index(distributed.get_rank())
+        self.member: Any = None  # at the first rank
+
+    @property
+    def is_usable(self) -> bool:
+        return self.group is not None
+
+    @contextlib.contextmanager
+    def together(self) -> Iterator[None]:
+        """A failure at one rank closes its connections, and so ends the calls of the others."""
+        if not self.is_usable:
+            raise UsageError("this machine has left its group")
+        try:
+            yield
+        except BaseException:
+            self.close()
+            raise
+
+    def call(self, function: Callable[..., object], *arguments: Any, **named: Any) -> None:
+        try:
+            function(*arguments, group=self.group, **named)
+            return
+        except RuntimeError as error:
+            reason = str(error).partition("\n")[0]
+        raise RunError(f"another rank of this machine has failed or left; restart all its ranks ({reason})")
+
+    def each(self, name: str, function: Callable[[], Any]) -> list[Any]:
+        """Returns the results of all ranks, or raises the error of one at all."""
+        try:
+            own: Any = (name, function(), None)
+        except Error as error:
+            own = (name, None, error)
+        found: list[Any] = [None] * len(self.ranks)
+        self.call(distributed.all_gather_object, found, own)
+        for theirs, _, failure in found:
+            if failure is not None:
+                raise failure
+            if theirs != name:
+                raise UsageError("the ranks of this machine make different calls; all must run the same loop")
+        return [result for _, result, _ in found]
+
+    def first(self, name: str, function: Callable[[], Any]) -> Any:
+        return self.each(name, lambda: None if self.own else function())[0]
+
+    def agree(self, values: dict[str, Any]) -> None:
+        """The keys are the messages for values that differ."""
+        for theirs in self.each("agree", lambda: values):
+            for message, value in values.items():
+                if theirs.get(message) != value:
+                    raise UsageError(f"the ranks of this machine differ in {message}")
+
+    def save(self) -> Array:
+        """Only the first rank has the moments."""
+        return np.full(1, np.nan, np.float32) if self.own else self.member.peer.save()
+
+    def restore(self, moments: Array) -> None:
+        def restore() -> None:
+            if moments.size != 1 or not np.isnan(moments[0]):
+                self.member.peer.restore(moments)
+            elif self.member.is_local:
+                raise UsageError("with local steps a machine's first rank needs a checkpoint of a first rank")
+        with self.together():
+            self.first("restore", restore)
+
+    def close(self) -> None:
+        if self.member is not None:
+            self.member.peer.close()
+        group, self.group = self.group, None
+        if group is not None and distributed.is_initialized():
+            distributed.destroy_process_group(group)
+
+
+class Machine(Member):
+    """Stands in for Member at each rank. The first has the real one, over host copies of all ranks' shards."""
+
+    peer: Any
+
+    def __init__(self, module: Any, ranks: Sequence[int], config: Config, bucketing: Bucketing, sends_frozen: bool,
+                 sends_buffers: bool) -> None:
+        named = dict(module.named_parameters())
+        self._module, self._all = module, list(named.values())
+        self._owners = [one for one in module.modules() if one._buffers and sends_buffers]
+        self._trained = [index for index, tensor in enumerate(self._all) if tensor.requires_grad]
+        self.parameters = [self._all[index] for index in self._trained]
+        self._is_sharded = any(map(shards.is_sharded, self._all))
+        self._pending: tuple[int, float, float, bool] | None = None
+        self.peer = _Ranks(ranks)
+        self.local_rank, self.local_size = self.peer.own, len(ranks)
+        with self.peer.together():
+            self.peer.agree({"rank, world_size or config; rank and world_size count machines": settings_of(config),
+                             "the step of their checkpoints": bucketing.all_reduces})
+            shapes = zip(*self.peer.each("shapes", lambda: [shards.local(tensor).shape for tensor in self._all]))
+            # Per parameter and rank, at the first rank. A replicated parameter stands for all ranks.
+            self._copies: list[list[Any]] = [[] if self.local_rank else [
+                torch.nn.Parameter(torch.empty(shape, dtype=tensor.dtype, device="cpu"), tensor.requires_grad)
+                if shards.is_sharded(tensor) else tensor for shape in parts]
+                for tensor, parts in zip(self._all, shapes)]
+            self._gather(range(len(self._all)))
+
+            def open_member() -> Any:
+                whole = torch.nn.Module()
+                whole._parameters = {
+                    name if copy is named[name] else f"{name} (shard {rank} of {len(ranks)} ranks per machine)": copy
+                    for name, copies in zip(named, self._copies) for rank, copy in enumerate(copies) if copy.numel()}
+                names = zlib.crc32("\n".join(module.state_dict()).encode())
+                self.peer.member = member = Member(whole, config, bucketing, sends_frozen, sends_buffers,
+                                                   f"\nthe ranks per machine = {len(ranks)}\n"
+                                                   f"the checksum of the machine's names = {names:x}")
+                member._owners = self._owners
+                return member.rank, member.world_size, member.is_local, len(member.buckets)
+            self.rank, self.world_size, self.is_local, count = self.peer.first("open", open_member)
+        # Gradients are complete only after the inner wrapper's last reduction, so they form one bucket here.
+        self.buckets = [list(range(len(self.parameters)))] * (count if self.is_local else 1)
+
+    def setting(self, key: str) -> str:
+        with self.peer.together():
+            return str(self.peer.first(key, lambda: self.peer.member.setting(key)))
+
+    def add(self, bucket: int, weight: float, scale: float = 1, is_overlapped: bool = False) -> None:
+        self._pending = (bucket, weight, scale, is_overlapped)
+
+    def checksum(self, all_reduces: int) -> int:
+        with self.peer.together():
+            own = checksum_of([shards.local(tensor) for tensor in self.parameters], all_reduces)
+            return zlib.crc32(str(self.peer.each("checksum", lambda: own)).encode())
+
+    def end(self, terms: str = "", is_void: bool = False) -> None:
+        """Nothing was read before, so nothing is void."""
+        assert self._pending is not None
+        (bucket, *share), member = self._pending, self.peer.member
+        tensors = [tensor if self.is_local else tensor.grad for tensor in self.parameters]
+
+        def begin() -> None:
+            for tensor, copies in zip(self._all, self._copies):
+                copies[0].requires_grad_(tensor.requires_grad)
+            for number in [bucket] if self.is_local else range(len(member.buckets)):
+                member.add(number, *share)
+            member.end(terms)
+        with self.peer.together():
+            if any(one is not None and one.layout is not torch.strided for one in tensors):
+                raise TensorError("a gradient is sparse; expected a dense one, as with sparse=False")
+            whole = [one for one in tensors if one is not None and not shards.is_sharded(one)]
+            self.peer.agree({
+                "their steps, learning rates or loaders; all must run the same loop": terms,
+                "ddp.weight or the scaler's scale; the weight is that of the machine": self._pending,
+                "their gradients; call the inner wrapper, and its no_sync() only within the outer one's":
+                    ([one is None for one in tensors], checksum_of(whole, 0))})
+            if self.is_local:
+                self._gather(self._trained)
+            else:
+                self._gather_gradients()
+            self.peer.first("end", begin)
+
+    def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
+        ranks = self.peer
+        blobs: list[bytes] = []  # the state that a member has given, per rank
+
+        def give() -> list[bytes]:
+            self._gather(range(len(self._all)))
+            found: Any = None if self.local_rank else [b""] * self.local_size
+            others = {name: value for name, value in self._module.state_dict(keep_vars=True).items()
+                      if not isinstance(value, torch.nn.Parameter)}
+            is_needed = self._is_sharded or not self.local_rank
+            own = states.dumps(shards.packed((others, read_state()))) if is_needed else b""
+            ranks.call(distributed.gather_object, own, found, dst=ranks.ranks[0])
+            return list(found or ())
+
+        def ask() -> list[bytes]:
+            ranks.first("wait", lambda: None)
+            return give()
+
+        def wait() -> Any:
+            outcome = ranks.member.wait(ask, takes_buffers)
+            blobs.extend(blob or outcome.state[0] for blob in outcome.state or ())
+            return (outcome._replace(state=bool(blobs) or None), bytes_of(self._buffers()),
+                    [self._copies[index][0].grad is not None for index in self._trained])
+
+        with ranks.together():
+            pending, self._pending = self._pending, None
+            if pending is not None and pending[3]:  # the result is added to the steps since
+                self._gather(self._trained)
+            while (news := ranks.first("wait", wait)) is None:
+                give()
+            outcome, buffers, has_gradient = news
+            if outcome.state is not None:
+                blob: list[Any] = [None]
+                ranks.call(distributed.scatter_object_list, blob, blobs or [None] * self.local_size, src=ranks.ranks[0])
+                self._scatter(range(len(self._all)))
+                others, state = shards.unpacked(states.loads(blob[0]), self._module)
+                self._load_others(others)
+                outcome = Outcome(state)
+            elif pending is not None and not outcome.is_void:
+                if self.is_local:
+                    self._scatter(self._trained)
+                else:
+                    self._scatter_gradients(has_gradient)
+                if takes_buffers and self.local_rank:
+                    assign_bytes(self._buffers(), buffers)
+            ranks.call(distributed.barrier)  # a rank that exits drops what it has not sent yet
+            return Outcome(*outcome)
+
+    def refresh(self) -> None:
+        with self.peer.together():
+            self.peer.first("refresh", lambda: self.peer.member.refresh())
+
+    def leave(self) -> None:
+        try:
+            if self.peer.member is not None:
+                self.peer.member.leave()
+        finally:
+            self.peer.close()
+
+    def _gather_gradients(self) -> None:
+        for index, tensor in zip(self._trained, self.parameters):
+            for copy in self._copies[index] if shards.is_sharded(tensor) else ():
+                if tensor.grad is None or copy.grad is None:
+                    copy.grad = None if tensor.grad is None else torch.empty_like(copy)
+        self._gather([index for index in self._trained if self._all[index].grad is not None], "grad")
+
+    def _scatter_gradients(self, has_gradient: Sequence[bool]) -> None:
+        for tensor, has in zip(self.parameters, has_gradient):
+            if not has or tensor.grad is None:
+                tensor.grad = torch.empty_like(tensor) if has else None
+        self._scatter(list(itertools.compress(self._trained, has_gradient)), "grad")
+
+    def _gather(self, indices: Sequence[int], field: str = "data") -> None:
+        for index in (index for index in indices if shards.is_sharded(self._all[index])):
+            own = shards.local(getattr(self._all[index], field))
+            if self.local_rank and own.numel():
+                self.peer.call(distributed.send, own.cpu().contiguous(), self.peer.ranks[0])
+            for rank, copy in enumerate(self._copies[index]):
+                if rank == 0:
+                    getattr(copy, field).copy_(own)
+                elif copy.numel():
+                    self.peer.call(distributed.recv, getattr(copy, field), self.peer.ranks[rank])
+
+    def _scatter(self, indices: Sequence[int], field: str = "data") -> None:
+        if field == "data":
+            shards.reshard(self._module)
+        for index in indices:
+            own = shards.local(getattr(self._all[index], field))
+            if not shards.is_sharded(self._all[index]):
+                host = own.cpu().contiguous()
+                self.peer.call(distributed.broadcast, host.view(-1).view(torch.uint8), self.peer.ranks[0])
+            elif self.local_rank:
+                host = own.cpu().contiguous()
+                if own.numel():
+                    self.peer.call(distributed.recv, host, self.peer.ranks[0])
+            else:
+                host = getattr(self._copies[index][0], field)
+                for rank, copy in zip(self.peer.ranks[1:], self._copies[index][1:]):
+                    if copy.numel():
+                        self.peer.call(distributed.send, getattr(copy, field), rank)
+            own.copy_(host)

@@ -115,7 +115,7 @@ class Processes(Groups):
         def interrupted(optimizer):
             signal.signal(signal.SIGINT, signal.default_int_handler)
             wait = optimizer._peer.wait
-            optimizer._peer.wait = lambda: (waiting.release(), wait())
+            optimizer._peer.wait = lambda _: (waiting.release(), wait())
             try:
                 optimizer.step()
             except KeyboardInterrupt:

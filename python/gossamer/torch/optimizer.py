@@ -9,12 +9,13 @@ import torch
 
 from .. import adapters
 from ..config import Config
-from ..errors import ConfigError, NumberError, UsageError
+from ..errors import NumberError, RunError, UsageError
 from ..log import logger
-from ..peer import ADOPTED, ASKED, News, Peer, launcher_keys
+from ..peer import ADOPTED, ASKED, WAITS, News, Peer, keys_of_peer, naming_ranks
 from . import states
 from .averaged_gradients import AveragedGradients
-from .tensors import Hosts, gradients_of, tensors_of, terms_of
+from .progress import terms_of_rates
+from .tensors import Hosts, gradients_of, naming_buffers, tensors_of, terms_of
 
 _KEY = "data_parallel"  # in state_dict()
 
@@ -43,7 +44,8 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
         world_size: The most peers in the group. By default it comes from `WORLD_SIZE` or the launcher.
         roles: The roles of tensors, as in `gossamer.serve()`. To unfreeze a parameter later, name it here:
             `{"encoder.*": "parameter"}`.
-        state: A `state_dict()` of an earlier result, to resume from. Load the model before this call.
+        state: A `state_dict()` of an earlier result, to resume from. Load the model before this call. With local steps
+            a peer keeps its own optimizer's state if that is of the group's step.
 
     Returns:
         The optimizer for the loop.
@@ -61,15 +63,8 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
         raise UsageError("DistributedDataParallel all-reduces the gradients too; pass the module without it")
     if isinstance(optimizer, (torch.optim.LBFGS, DataParallelOptimizer)):
         raise UsageError(f"the optimizer is {type(optimizer).__name__}; expected one with one all-reduce per step")
-    given = {"server.connect": address, "client.id": rank, "data.clients": world_size}
-    keys = [launcher_keys(), config, {key: value for key, value in given.items() if value is not None}]
-    try:
-        return DataParallelOptimizer(net, optimizer, keys, roles, state)
-    except ConfigError as error:
-        if not str(error).startswith(("data.clients: not set", "client.id = -1")):
-            raise
-        raise ConfigError("the rank or the number of peers is not set; pass rank and world_size, set RANK and "
-                          "WORLD_SIZE, or start with torchrun or mpirun") from None
+    with naming_ranks():
+        return DataParallelOptimizer(net, optimizer, keys_of_peer(address, config, rank, world_size), roles, state)
 
 
 def _number(name: str, value: Any) -> float:
@@ -90,9 +85,12 @@ class DataParallelOptimizer(torch.optim.Optimizer):
     world_size: int
     """The most peers that the group can have."""
     steps: int
-    """The number of steps that the group has made. A newcomer's loop begins here."""
+    """The number of steps that the group has made, or skipped after an overflow. A newcomer's loop begins here."""
     peers: int
     """The number of peers in the last all-reduce; 0 before the first."""
+
+    # GradScaler then calls step() after an overflow too, and sets `found_inf` and `grad_scale` for that call.
+    _step_supports_amp_scaling = not torch.__version__.startswith("1.")
 
     def __init__(self, net: Any, inner: Any, config: Config, roles: Mapping[str, str] | None,
                  state: Mapping[str, Any] | None) -> None:
@@ -101,22 +99,27 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         self._layout = adapters.describe(net, roles)
         self._sizes = [len(group["params"]) for group in inner.param_groups]
         self._shared: list[Any] = []
-        self._adopted: Any = {"shared": []}  # for share(), until the first step
+        self._adopted: Any = {}  # a member's state, for share(); None after the first step
+        self._has_scaler: bool | None = None  # in the last step
+        self._has_overflow = False  # at any peer, in the last all-reduce
         self._averaged = AveragedGradients()
         self._is_between_steps = False  # whether the group sums its local steps in synchronize(), not in step()
         self._unsummed_steps, self._unsummed_weight = 0, 0.0
         self.steps = self.peers = 0
         arrays = adapters.read(net, self._layout, with_frozen=True)
-        self._peer = Peer(config, self._layout, arrays, terms_of(net, inner))
+        with naming_buffers(self._layout):
+            self._peer = Peer(config, self._layout, arrays, terms_of(net, inner))
         try:
             self.rank, self.world_size = int(self._peer.setting("client.id")), int(self._peer.setting("data.clients"))
             is_local = self._peer.setting("algorithm.name") != "sync_sgd"
             self._local_steps = int(self._peer.setting("client.local_steps")) if is_local else 0
             if state is not None:
                 self._resume(state)
-            self._wait(tensors_of(net, self._layout))
-            if self._is_between_steps:  # the others wait in a call that this loop has missed
-                self._sum_changes(None, is_between_steps=True)
+            own = self._terms_of_step(), len(inner.state)
+            self._is_joining = True
+            self._join()
+            self._is_joining = False
+            self._lacked_checkpoint = own != (self._terms_of_step(), len(inner.state))
         except BaseException:
             self._peer.close()
             raise
@@ -128,6 +131,9 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         unused parameter counts as zeros, and its gradient stays `None` if no peer has one. A peer that was cut off
         takes the group's state inside this call. Ctrl-C leaves the group at once.
 
+        Under the `GradScaler` of PyTorch 2, all peers skip a step in which one has an overflow. With local steps only
+        that peer skips it.
+
         Args:
             closure: Computes the gradients and returns the loss, as in PyTorch.
             weight: This gradient's weight in the mean, such as the size of its batch.
@@ -137,8 +143,8 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             The result of `closure`, or `None`.
 
         Raises:
-            NumberError: A gradient has NaN or an infinity. Nothing was sent, and the loop may go on with its next
-                batch.
+            NumberError: A gradient has NaN or an infinity, without a `GradScaler`. Nothing was sent, and the loop may
+                go on with its next batch.
             RunError: A wait has exceeded `client.server_timeout_s`, or this peer's learning rate or parameters differ
                 from the group's. With local steps those are not compared.
         """
@@ -148,14 +154,18 @@ class DataParallelOptimizer(torch.optim.Optimizer):
                 result = closure()
             self._averaged.forget()
         loss = result if loss is None else loss
+        is_averaged = self._averaged.are_current()
+        self._averaged.forget()
+        has_overflow = self._unscale()
         if self._local_steps:
-            self._step_locally(_number("weight", weight), loss)
+            self._step_locally(_number("weight", weight), loss, has_overflow)
         else:
-            is_averaged = self._averaged.are_current()
-            self._averaged.forget()
             if not is_averaged:
-                self._sum(_number("weight", weight), loss)
-            self._inner.step()
+                self._sum(_number("weight", weight), loss, has_overflow)
+            if not self._has_overflow:
+                self._inner.step()
+            elif not self._has_scaler:
+                raise NumberError("the gradient of a peer has NaN or an infinity; expected finite numbers")
         self.steps += 1
         self._adopted = None
         return result
@@ -167,6 +177,8 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         With local steps it averages the models' changes early, for an evaluation or a checkpoint; call it at all peers.
         A newcomer that finds the others in this call takes part before its `data_parallel()` returns.
 
+        Under a `GradScaler`, and before the first step, an overflow at one peer gives all a gradient with NaN.
+
         Args:
             weight: This gradient's weight in the mean, in place of that of `step()`.
             loss: The training loss, which only `esgd` needs.
@@ -174,6 +186,10 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         if not self._local_steps:
             self._averaged.forget()
             self._sum(_number("weight", weight), loss)
+            if self._has_overflow:  # for a GradScaler that has yet to look
+                first = next(tensor for group in self.param_groups for tensor in group["params"]
+                             if tensor.requires_grad)
+                first.grad = torch.full_like(first, math.nan)
             self._averaged.remember(self._net.parameters())
         elif self._unsummed_steps:
             self._sum_changes(loss, is_between_steps=True)
@@ -183,6 +199,9 @@ class DataParallelOptimizer(torch.optim.Optimizer):
 
         All peers share the same objects in the same order, before their first step. Tensors, numbers, strings and
         containers travel; a function stays the newcomer's own.
+
+        A new group takes the objects of its lowest rank in its first all-reduce. With local steps only a peer that
+        lacks the group's checkpoint takes them, and waits for that all-reduce in this call.
 
         Args:
             *objects: Objects with `state_dict()` and `load_state_dict()`.
@@ -196,8 +215,10 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             if not hasattr(one, "state_dict") or not hasattr(one, "load_state_dict"):
                 raise UsageError(f"share() got {type(one).__name__}; expected state_dict() and load_state_dict()")
         self._shared += objects
-        if self._adopted["shared"]:
+        if self._adopted and self._adopted["shared"]:
             self._adopt(self._adopted)  # the optimizer too, since a new scheduler changes its rate
+        elif self._local_steps and self._lacked_checkpoint:  # the first all-reduce would be too late
+            self._take_shared()
 
     def close(self) -> None:
         """Leaves the group. If this process hosts the rendezvous, it waits until the others have left."""
@@ -227,7 +248,8 @@ class DataParallelOptimizer(torch.optim.Optimizer):
     def load_state_dict(self, state_dict: Mapping[str, Any]) -> None:
         """Raises `UsageError`, since this peer would differ from its group. Pass `state` to `data_parallel()`."""
         raise UsageError("load_state_dict() would desynchronise this peer; load the model before "
-                         "data_parallel(), and pass the optimizer's state to it as `state`")
+                         "data_parallel(), and pass the optimizer's state to it as `state`; for a trainer, use "
+                         "gossamer.torch.DistributedDataParallel")
 
     def add_param_group(self, param_group: Any) -> None:
         """Raises `UsageError`. Add all parameter groups before `data_parallel()`."""
@@ -237,8 +259,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         raise UsageError("a data-parallel optimizer cannot be copied or pickled; save its state_dict()")
 
     def __getattr__(self, name: str) -> Any:
-        # The hooks are the wrapped optimizer's. Other private names stay hidden: by one of them GradScaler would
-        # leave the unscaling to step().
+        # The hooks are the wrapped optimizer's.
         if name.startswith("_") and not name.startswith("_optimizer_"):
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
         return getattr(self._inner, name)
@@ -249,6 +270,41 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self.steps = state[_KEY]["steps"]
             self._peer.restore(state[_KEY]["moments"].cpu().numpy())
 
+    def _join(self) -> None:
+        # The other group may wait for this process, and this group's members may wait in that one.
+        limit_s = float(self._peer.setting("client.server_timeout_s")) if Peer.groups() > 1 else 0
+        try:
+            if self._wait(self._tensors(), limit_s or math.inf).event == WAITS:
+                raise RunError(f"peer {self.rank} has not joined within client.server_timeout_s = {limit_s:g}, and is "
+                               "in another group too; to restart a loop with several optimizers, use "
+                               "gossamer.torch.DistributedDataParallel")
+        except BaseException:
+            self._peer.close()
+            raise
+        if self._is_between_steps:  # the others wait in a call that this loop has missed
+            self._sum_changes(None, is_between_steps=True)
+
+    def _take_shared(self) -> None:
+        """A new group gives its state before any peer has called share(), so this peer asks for it again."""
+        while self._shared and self._adopted and self._adopted["is_early"]:
+            steps, self._adopted = self.steps, {}
+            buffers = [(tensor, tensor.clone()) for spec, tensor in zip(self._layout.sent, self._tensors())
+                       if spec.role == "buffer" and not self._local_steps]
+            self._peer.refresh()
+            self._join()
+            for tensor, own in buffers if self.steps == steps else []:  # a forward pass may have changed them
+                tensor.data.copy_(own)
+
+    def _unscale(self) -> bool:
+        """Returns whether a GradScaler has found an overflow. Each peer has its own scale, so sums have none."""
+        self._has_scaler = "found_inf" in vars(self)
+        if self._has_scaler and self.grad_scale is not None:
+            factor = 1 / float(self.grad_scale)
+            for tensor in (tensor for group in self.param_groups for tensor in group["params"]):
+                if tensor.grad is not None:
+                    tensor.grad.data.mul_(factor)
+        return self._has_scaler and bool(self.found_inf)
+
     def _tensors(self) -> list[Any]:
         if not self._peer.is_usable:
             self._peer.setting("client.id")  # raises the error of a closed peer, or of a fork
@@ -256,17 +312,18 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self.add_param_group(None)
         return tensors_of(self._net, self._layout)
 
-    def _step_locally(self, weight: float, loss: Any) -> None:
+    def _step_locally(self, weight: float, loss: Any, has_overflow: bool) -> None:
         if not 0 <= weight < math.inf:
             raise UsageError(f"weight = {weight}; expected a finite number from 0 on")
         for spec, tensor in zip(self._layout.sent, self._tensors()):
             # Before the optimizer's state takes it in. A finite sum is the cheaper test.
-            if tensor.grad is not None and not tensor.grad.sum().isfinite():
+            if not has_overflow and tensor.grad is not None and not tensor.grad.sum().isfinite():
                 if not tensor.grad.to_dense().isfinite().all():
                     raise NumberError(f"the gradient of {spec.name} has NaN or an infinity; expected finite numbers")
-        self._inner.step()
+        if not has_overflow:
+            self._inner.step()
+            self._unsummed_weight += weight
         self._unsummed_steps += 1
-        self._unsummed_weight += weight
         if self._unsummed_steps >= self._local_steps:
             self._sum_changes(loss, is_between_steps=False)
 
@@ -284,9 +341,12 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         elif is_between_steps and not self._is_between_steps:
             self.steps += 1
 
-    def _sum(self, weight: float, loss: Any) -> None:
-        tensors = self._tensors()
-        self._start(tensors, weight, math.nan if loss is None else _number("loss", loss))
+    def _sum(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
+        tensors, steps = self._tensors(), self.steps
+        if not self._local_steps:
+            self._take_shared()
+        weight = weight if self.steps == steps else 0
+        self._start(tensors, weight, math.nan if loss is None else _number("loss", loss), has_overflow)
         try:
             while (news := self._wait(tensors)).event == ADOPTED:
                 logger.warning("peer %d missed an all-reduce; it loads the state of step %d", self.rank, self.steps)
@@ -298,37 +358,38 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             raise
         if news.members < (self.peers or self.world_size):
             logger.warning("step %d has %d of %d peers", self.steps + 1, news.members, self.world_size)
-        self.peers = news.members
+        self.peers, self._has_overflow = news.members, news.is_void
 
-    def _start(self, tensors: list[Any], weight: float, loss: float) -> None:
+    def _start(self, tensors: list[Any], weight: float, loss: float, is_void: bool = False) -> None:
         model, gradients = Hosts(tensors), Hosts([] if self._local_steps else gradients_of(tensors, self._layout))
         try:
-            self._peer.start(model.addresses, gradients.addresses, weight, loss, self._terms_of_step())
-        except NumberError:
+            with naming_buffers(self._layout):
+                self._peer.start(model.addresses, gradients.addresses, 0 if is_void else weight, loss,
+                                 self._terms_of_step(), is_void)
+        except NumberError as error:
             model.write_back()
-            raise
+            # Before the first step, synchronize() cannot know whether a GradScaler will skip it.
+            if self._has_scaler is False or not str(error).startswith("the gradient"):
+                raise
+            self._start(tensors, 0, loss, is_void=True)
 
     def _terms_of_step(self) -> str:
-        lines = [f"optimizer.steps = {self.steps}"]
-        for index, group in enumerate(self._inner.param_groups):
-            for key, value in sorted(group.items()):
-                values = value if isinstance(value, tuple) else [value.tolist() if torch.is_tensor(value) else value]
-                if key != "initial_lr" and all(isinstance(one, numbers.Real) for one in values):
-                    lines.append(f"param_groups[{index}][{key!r}] = {', '.join(str(float(one)) for one in values)}")
-        return "\n".join(lines)
+        return "\n".join([f"optimizer.steps = {self.steps}", *terms_of_rates(self._inner)])
 
-    def _wait(self, tensors: list[Any]) -> News:
+    def _wait(self, tensors: list[Any], limit_s: float = math.inf) -> News:
         """Serves newcomers meanwhile, and takes the group's state if it comes."""
-        while (news := self._peer.wait()).event == ASKED:
+        while (news := self._peer.wait(limit_s)).event == ASKED:
             model = Hosts(tensors)
             # A step under way is not counted yet, so with local steps a newcomer makes the last one of the round.
             self._peer.give(model.addresses, states.dumps({
                 "steps": self.steps, "unsummed": 0 if self._is_between_steps else max(0, self._unsummed_steps - 1),
-                "is_between_steps": self._is_between_steps,
+                "is_between_steps": self._is_between_steps, "is_early": self._is_joining,
                 "optimizer": self._inner.state_dict(), "shared": [one.state_dict() for one in self._shared]}))
         if news.event == ADOPTED:
             state = states.loads(news.state)
             self._load(tensors, news)
+            if self._local_steps and self._inner.state and state["steps"] == self.steps:
+                state["optimizer"]["state"] = self._inner.state_dict()["state"]
             self._adopt(state)
             if self._adopted is not None:
                 self._adopted = state
@@ -342,12 +403,15 @@ class DataParallelOptimizer(torch.optim.Optimizer):
 
     def _load(self, tensors: list[Any], news: News) -> None:
         means = []
-        if not self._local_steps:
+        if not self._local_steps and not news.is_void:
             for spec, tensor, is_used in zip(self._layout.sent, tensors, news.has_gradient):
                 if spec.role == "parameter" and (tensor.grad is None) == bool(is_used):
                     tensor.grad = torch.empty_like(tensor) if is_used else None
                 means.append(tensor.grad if is_used else None)
-        model, gradients = Hosts(tensors), Hosts(means)
+        keeps_parameters = news.event != ADOPTED and not self._local_steps
+        written = [None if news.is_void or (keeps_parameters and spec.role == "parameter") else tensor
+                   for spec, tensor in zip(self._layout.sent, tensors)]
+        model, gradients = Hosts(written, reads=False), Hosts(means, reads=False)
         self._peer.load(model.addresses, gradients.addresses)
         model.write_back()
         gradients.write_back()

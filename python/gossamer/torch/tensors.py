@@ -1,32 +1,40 @@
 """A module's tensors and gradients as the library reads and writes them."""
 
+import contextlib
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import torch
 
 from .. import adapters
-from ..errors import TensorError, UsageError
+from ..errors import NumberError, TensorError, UsageError
 from ..layout import Layout
+from .staging import Staged
 
 
 class Hosts:
-    """Dense host memory for tensors, some of which may be None: their own if possible, or else a copy."""
+    """Stages each tensor by itself, so that a device needs no room for a second model."""
 
-    def __init__(self, tensors: Iterable[Any]) -> None:
-        self._copies = []
-        self.addresses: list[int | None] = []
-        for tensor in tensors:
-            host = tensor
-            if tensor is not None and not (tensor.is_cpu and tensor.is_contiguous()):
-                host = tensor.detach().cpu().contiguous()
-                self._copies.append((tensor, host))
-            self.addresses.append(None if host is None else host.data_ptr())
+    def __init__(self, tensors: Iterable[Any], reads: bool = True) -> None:
+        self._parts = [Staged([tensor], reads) for tensor in tensors]
+        self.addresses = [part.addresses[0] for part in self._parts]
 
     def write_back(self) -> None:
-        for tensor, host in self._copies:
-            tensor.detach().copy_(host)
+        for part in self._parts:
+            part.write_back()
+
+
+@contextlib.contextmanager
+def naming_buffers(layout: Layout) -> Iterator[None]:
+    """Adds the remedy to the error of a buffer that cannot be averaged."""
+    try:
+        yield
+    except NumberError as error:
+        names = [spec.name for spec in layout.sent if spec.role == "buffer"]
+        if not str(error).startswith(tuple(f"tensor {name}{end}" for name in names for end in " :")):
+            raise
+        raise NumberError(f"{error}; gossamer.torch.DistributedDataParallel takes buffers of any value") from None
 
 
 def tensors_of(net: Any, layout: Layout) -> list[Any]:

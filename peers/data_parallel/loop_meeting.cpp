@@ -153,12 +153,11 @@ void LoopMeeting::send_away(ClientId client, const std::string& reason, FrameTyp
 
 void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_loss) {
   connections_.remove(client);
-  const bool was_needed = is_needed();
   if (peers_.erase(client) == 0) return;
   const std::string name = "peer " + std::to_string(client);
   is_loss ? log_warning(name + " is out: " + reason) : log_info(name + " has left: " + reason);
-  // Restarted peers must not found a group of their own when the last one that has trained is gone.
-  if (peers_.empty() || (was_needed && !is_needed())) start_anew();
+  // Before its first membership the leader may have started only because this peer was here.
+  if (peers_.empty() || group_.members.empty()) host_.stop_leader();
 }
 
 // A peer that was started again must not begin anew while members of a running group are on their way.
@@ -258,13 +257,9 @@ void LoopMeeting::enter(const membership::Membership& formed) {
   }
 }
 
+// The group is gone. Those who are here are met as by a new meeting point.
 void LoopMeeting::lose_state() {
   log_warning("no peer that is here holds the group's newest model; those that are left may start again");
-  start_anew();
-}
-
-// The group is gone. Those who are here are met as by a new meeting point.
-void LoopMeeting::start_anew() {
   host_.stop_leader();
   for (auto& entry : peers_) entry.second.since = now_;
 }

@@ -207,8 +207,12 @@ std::optional<StateId> Leader::state_after(const Ready* newest) const {
   if (newest == nullptr) return std::nullopt;
   const auto agrees = [&](const auto& entry) {
     const Ready& other = entry.second;
-    return other.number != newest->number || other.quorum != newest->quorum ||
-           other.in_doubt == newest->in_doubt;
+    const auto has_it = [&](const Quorum::Ids& members) { return members.contains(other.from); };
+    const bool has_moved_on = other.number > newest->number && other.state == newest->state &&
+                              std::ranges::all_of(newest->quorum.memberships, has_it);
+    const bool was_member =
+        has_moved_on || (other.number == newest->number && other.quorum == newest->quorum);
+    return !was_member || other.in_doubt == newest->in_doubt;
   };
   const bool counts =
       newest->in_doubt && newest->in_doubt->step <= allowed_ && std::ranges::all_of(ready_, agrees);

@@ -227,6 +227,28 @@ TEST_F(LoopMeetings, TheMostStepsWinOverMembershipsWithoutAVerdict) {
   EXPECT_EQ(last_membership(0).state, (StateId{40, 9}));
 }
 
+// The lost peer may have been in the first membership of an earlier meeting point.
+TEST_F(LoopMeetings, FreshPeersDoNotBeginIfOneIsLostBeforeTheFirstMembership) {
+  for (const ClientId peer : {0, 1, 2}) come(peer);
+  for (const ClientId peer : {1, 2}) ready(peer, {0, 7});
+  lose(0);
+  pass(2s);
+  EXPECT_EQ(orders<membership::Membership>(1), 0);
+  come(0);
+  ready(0, {0, 7});
+  EXPECT_THAT(last_membership(1).group.members, ElementsAre(0, 1, 2));
+}
+
+TEST_F(LoopMeetings, ASumDoesNotCountIfOneOfItsMembersHasRepeatedIt) {
+  const StateId state{40, 9};
+  come(0, true);
+  say(0, membership::encode(0, membership::Ready{0, "there", state, 3, {}, state.next(5), {{{0, 1, 2}}}}));
+  come(1, true);
+  ready(1, state, 4, {{{0, 1, 2}, {1, 2}}});
+  pass(2s);
+  EXPECT_EQ(last_membership(0).state, state);
+}
+
 TEST_F(LoopMeetings, ByDefaultOnePeerGoesOn) {
   begin();
   lose(0);
@@ -362,6 +384,7 @@ TEST_F(LoopMeetings, AStuckPeerDoesNotBlockANewMeetingPointForEver) {
   for (const ClientId peer : {1, 2}) waits(peer);
   pass(1h);
   EXPECT_THAT(last_text(0), HasSubstr("its loop is stuck"));
+  pass(0s);
   EXPECT_THAT(last_membership(1).group.members, ElementsAre(1, 2));
 }
 

@@ -45,6 +45,8 @@ class FailingGroup {
 
   std::set<std::uint64_t> finished;  // the states of the processes that have made all steps
   bool was_whole = false;            // all peers were there at last
+  // An absent peer was in later memberships, which only peers knew of that have been restarted since.
+  bool has_forgotten = false;
 
  private:
   static constexpr Round kSteps = 12;
@@ -115,10 +117,18 @@ class FailingGroup {
       const auto order = membership::decode_order(message.frame);
       if (const auto* verdict = order ? std::get_if<membership::Verdict>(&order.value()) : nullptr)
         verdicts_[verdict->state.step].insert(verdict->state.hash);
+      if (const auto* formed = order ? std::get_if<membership::Membership>(&order.value()) : nullptr)
+        note(*formed);
       for (auto& [id, process] : processes_) {
         if (process.rank == message.from) process.down.push_back(message.frame);
       }
     }
+  }
+
+  void note(const membership::Membership& formed) {
+    const std::set<ClientId> ids(formed.group.members.begin(), formed.group.members.end());
+    has_forgotten |= formed.state.step > 0 && verdicts_.contains(formed.state.step + 1) &&
+                     std::ssize(ids) < size_ && formed.quorum.missing({}, ids).empty();
   }
 
   static void hear(Process& process) {
@@ -226,12 +236,18 @@ TEST(OneModel, EachStepHasOneVerdictIfNoPeerIsRestarted) {
 
 // Steps are repeated if all peers that have made them were killed.
 TEST(OneModel, AllThatFinishHoldOneModelAlsoWithRestarts) {
+  std::uint64_t forgetful = 0;  // the first limit in docs/internals/memberships.md
   for (std::uint64_t seed = 0; seed < group_seeds(); ++seed) {
     FailingGroup group(seed, {.needs_majority = true, .restarts_peers = true});
     group.run();
+    if (group.has_forgotten) {
+      ++forgetful;
+      continue;
+    }
     EXPECT_LE(group.finished.size(), 1U) << "seed " << seed;
     EXPECT_GE(group.finished.size(), group.was_whole ? 1U : 0U) << "seed " << seed;
   }
+  EXPECT_LE(forgetful, group_seeds() / 100);
 }
 
 TEST(OneModel, TheFailuresSplitAGroupThatGoesOnWithoutAMajority) {

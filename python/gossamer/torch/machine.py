@@ -214,7 +214,7 @@ class Machine(Member):
             outcome, buffers, has_gradient = news
             if outcome.state is not None:
                 blob: list[Any] = [None]
-                ranks.call(distributed.scatter_object_list, blob, blobs or [None] * self.local_size, src=ranks.ranks[0])
+                ranks.call(distributed.scatter_object_list, blob, blobs or blob * self.local_size, src=ranks.ranks[0])
                 self._scatter(range(len(self._all)))
                 others, state = shards.unpacked(states.loads(blob[0]), self._module)
                 self._load_others(others)

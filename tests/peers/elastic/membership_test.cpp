@@ -78,7 +78,8 @@ TEST(Memberships, SurvivorsHoldTheMeanOfOneSetWheneverAPeerDies) {
                             "broadcast",
                             "broadcast without peer 0",
                             "vetoed mean",
-                            "new residual"}) {
+                            "new residual",
+                            "no majority"}) {
     EXPECT_GT(seen[event], 0) << event;
     RecordProperty(event, seen[event]);
   }

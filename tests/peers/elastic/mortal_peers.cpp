@@ -138,6 +138,7 @@ class Story {
         damages_(draw(Leader::kAttempts)),
         restarts_(draw(3)),
         cuts_(draw(3)),
+        majority_(static_cast<membership::Majority>(draw(3))),
         options_(draw_options()),
         compresses_(options_.text("compression.up") != "none"),
         topology_(topologies().make(options_)) {
@@ -261,7 +262,7 @@ class Story {
       at(id).up.clear();
       at(id).down.clear();
     }
-    leader_.emplace(static_cast<std::size_t>(least_), all);
+    leader_.emplace(static_cast<std::size_t>(least_), all, majority_);
   }
 
   // The links of a peer that hangs stay open.
@@ -302,6 +303,7 @@ class Story {
   }
 
   void perform(const Leader::Actions& actions) {
+    if (!leader_->missing().empty()) ++seen_["no majority"];
     for (const Leader::Action& action : actions) {
       const auto* send = std::get_if<Leader::Send>(&action);
       promise(send != nullptr, "the leader gives up a peer or the state");
@@ -481,6 +483,7 @@ class Story {
   std::map<std::string, int>& seen_;
   const int count_, least_, immortal_;
   int damages_, restarts_, cuts_;
+  const membership::Majority majority_;
   const Options options_;
   const bool compresses_;
   std::vector<ParameterLayout> layouts_;  // of the means

@@ -258,6 +258,15 @@ class Restarts(ForkedPeers):
         self.assertEqual((steps, all_steps), ([3, 4], [0, 1, 2, 3, 4]))
         self.assert_same_bits(model, other)
 
+    def test_a_script_with_a_checkpoint_of_its_own_gives_its_step(self):
+        def train(rank):
+            net = small_net(rank)
+            with self.ddp(net, rank, steps=7 * rank) as ddp:
+                return ddp.steps, state_of(net)
+        for steps, model in self.together(train):
+            self.assertEqual(steps, 7)
+            self.assert_same_bits(model, state_of(small_net(1)))
+
     def test_the_newest_checkpoint_of_any_rank_resumes_the_group(self):
         def train(rank, steps, saved=None):
             net = small_net(rank)
@@ -312,12 +321,23 @@ class Refusals(ForkedPeers):
             ddp.module.frozen.requires_grad_(True)
             ddp(batch(0, 0)[0], False).sum().backward()
 
+        def convert(ddp, optimizer):
+            ddp.double()(batch(0, 0)[0].double()).sum().backward()
+            optimizer.step()
+
+        def train_another_tensor(ddp, optimizer):
+            factor = torch.ones((), requires_grad=True)
+            optimizer.add_param_group({"params": [factor]})
+            (factor * loss_of(ddp, 0, 0)).backward()
+            optimizer.step()
+
         self.assert_refused("UsageError", "were not averaged", step_without_sync)
         self.assert_refused("TensorError", "frozen.0.weight: was frozen", unfreeze, lambda: Branches(0))
         self.assert_refused("TensorError", "is sparse", lambda ddp, _: ddp(torch.tensor([1])).sum().backward(),
                             lambda: nn.Embedding(3, 2, sparse=True))
-        self.assert_refused("TensorError", "convert the module before",
-                            lambda ddp, _: ddp.double()(batch(0, 0)[0].double()).sum().backward())
+        self.assert_refused("TensorError" if hasattr(torch.Tensor, "register_post_accumulate_grad_hook")
+                            else "UsageError", "convert the module before", convert)
+        self.assert_refused("UsageError", "a tensor [] that was no parameter of the module", train_another_tensor)
         self.assert_refused("UsageError", "ModuleList", lambda *_: self.ddp(small_net(), 0, count=1))
         self.assert_refused("UsageError", "cannot be copied", lambda ddp, _: copy.deepcopy(ddp))
         self.assert_refused("UsageError", "expected a result of checkpoint()", None, checkpoint={"net": 1})

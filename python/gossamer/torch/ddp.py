@@ -214,8 +214,18 @@ class DistributedDataParallel(torch.nn.Module):
         return self._exchange.begin_backward(self.require_backward_grad_sync if syncs is None else syncs)
 
     def _after_step(self) -> None:
-        if not self._is_closed:
-            self._exchange.after_step()
+        if self._is_closed:
+            return
+        known = set(map(id, self._member.parameters))
+        for tensor in (tensor for optimizer in self._progress.optimizers for group in optimizer.param_groups
+                       for tensor in group["params"] if tensor.grad is not None):
+            if id(tensor) not in known:
+                raise UsageError(f"an optimizer trains a tensor {list(tensor.shape)} that was no parameter of the "
+                                 "module when it was wrapped; wrap all, as in torch.nn.ModuleList([net, criterion])")
+            if not self._exchange.has_trained:
+                raise UsageError("the optimizer has stepped with gradients that were not averaged; move and convert "
+                                 "the module before it is wrapped")
+        self._exchange.after_step()
 
 
 def _shares_busy_cores(member: Any) -> bool:

@@ -103,7 +103,7 @@ class Numbers(Groups):
 
 
 class Starts(Groups):
-    def train(self, rank, steps, saved=None, config=None, world_size=2):
+    def train(self, rank, steps, saved=None, config=None, world_size=2, joined=None):
         net = nn.Sequential(nn.BatchNorm1d(16), small_net())
         inner = adam(net)
         schedule = torch.optim.lr_scheduler.LambdaLR(inner, lambda step: (step + 1) / 10)
@@ -111,6 +111,8 @@ class Starts(Groups):
             net.load_state_dict(saved["net"])
             schedule.load_state_dict(saved["schedule"])
         with self.wrap(net, inner, rank, world_size, config, state=saved and saved["optimizer"]) as optimizer:
+            if joined:
+                joined.wait(LIMIT_S)
             optimizer.share(schedule)
             while optimizer.steps < steps:
                 backward(net, optimizer, batch(optimizer.steps, rank))
@@ -123,8 +125,9 @@ class Starts(Groups):
         unbroken = self.results(lambda rank: self.train(rank, 4, world_size=3), 3)[0]
         saved = self.results(lambda rank: self.train(rank, 2, world_size=3), 3)[0]
         for steps, expected in (4, unbroken), (2, saved):
+            joined = threading.Barrier(3)  # a peer without steps to make could leave while its state is under way
             found = self.results(lambda rank: self.train(rank, steps, None if rank else copy.deepcopy(saved),
-                                                         world_size=3), 3)
+                                                         world_size=3, joined=joined), 3)
             self.assert_same_bits(expected["net"], *(one["net"] for one in found))
 
     def test_diloco_resumes_from_each_peers_own_checkpoint(self):

@@ -37,7 +37,8 @@ HOOK = "DDP, PowerSGD hook"
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # of a bucket
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
-    "DiLoCo": DILOCO, "streaming": DILOCO | {"algorithm.diloco.fragments": 4, "algorithm.diloco.overlap_steps": OVERLAP}}
+    "DiLoCo": DILOCO,
+    "streaming": DILOCO | {"algorithm.diloco.fragments": 4, "algorithm.diloco.overlap_steps": OVERLAP}}
 SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, HOOK, "uncompressed", "powersgd", "int8"],
             "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
 

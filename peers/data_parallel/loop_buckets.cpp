@@ -91,6 +91,7 @@ LoopBuckets::LoopBuckets(const Options& options, bool is_local, const LoopReplic
 
 std::vector<const ParameterLayout*> LoopBuckets::layouts() const {
   std::vector<const ParameterLayout*> all;
+  all.reserve(replicas_.size());
   for (const LoopReplica& replica : replicas_) all.push_back(&replica.layout());
   return all;
 }

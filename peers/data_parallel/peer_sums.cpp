@@ -1,5 +1,6 @@
 #include "peers/data_parallel/peer_sums.h"
 
+#include <thread>
 #include <utility>
 
 #include "comms/collectives/zmq_link_source.h"
@@ -15,6 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto kBetweenTries = 100ms;  // to connect, and to host
+constexpr auto kLastSegments = 1s;
 
 std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums::Settings& peer) {
   const ZmqLimits& limits = peer.meeting.server.limits;
@@ -58,7 +60,12 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
       sums_(*topology_, *links_,
             {.self = self_,
              .most_state_floats = usable_memory() / sizeof(float),
-             .read_state = caller_.read_state,
+             .read_state =
+                 [this] {
+                   FloatBuffer state = caller_.read_state();
+                   has_given_state_ = sums_.group().members.size() > 1;
+                   return state;
+                 },
              .tell = [this](membership::Answer answer) { tell(std::move(answer)); },
              .keeps_waiting =
                  [this] {
@@ -88,7 +95,10 @@ ElasticAllReduce::Outcome PeerSums::advance() {
   constexpr auto kTurn = 2ms;
   listen(Clock::now() + (sums_.waits_for_leader() ? kTurn : 0ms));
   ElasticAllReduce::Outcome outcome = sums_.progress(Clock::now() + kTurn);
-  if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) ++seniority_;
+  if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) {
+    ++seniority_;
+    has_given_state_ = false;
+  }
   if (sums_.is_at_rest()) introduction_.is_running = true;
   return outcome;
 }
@@ -114,6 +124,8 @@ void PeerSums::report_waiting() {
 
 void PeerSums::leave(const std::string& reason) {
   if (!handshake_.is_welcome(self_)) return;
+  // Only a verdict shows that the state which this peer has sent has arrived. Leaving would end its copying.
+  if (has_given_state_) std::this_thread::sleep_for(kLastSegments);
   static_cast<void>(transport_->send(0, encode_text(FrameType::leave, 0, self_, reason)));
   static_cast<void>(transport_->flush(Clock::now() + 1s));
 }

@@ -84,6 +84,7 @@ class PeerSums {
   ElasticAllReduce sums_;
   std::string step_terms_;
   std::int64_t seniority_ = 0;
+  bool has_given_state_ = false;  // since the last verdict
   std::atomic<Clock::time_point> waits_since_ = Clock::time_point::max();
   bool is_known_to_wait_ = false;  // on this connection
 };

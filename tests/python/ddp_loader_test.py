@@ -38,6 +38,10 @@ class Batches(ForkedPeers):
                     for indices in loader:
                         ddp(indices).backward()
                         found.append((epoch, len(loader), indices.tolist()))
+                        if rank == 1:
+                            next(iter(loader), None)
+                    if rank == 0:  # nor does a whole pass without training
+                        self.assertEqual(len(list(loader)), len(loader))
             return found
 
         for case in (True, False), (False, True):

@@ -85,6 +85,24 @@ class LocalSteps(ForkedPeers):
                 self.assertEqual(first.outcome()[0], "killed")
                 self.assert_same_bits(self.fork(self.trained, 0, config, 14).result()[1], survivor.result()[1])
 
+    def test_synchronize_at_one_peer_alone_is_refused(self):
+        def train(rank):
+            net = small_net()
+            optimizer = adam(net)
+            with self.ddp(net, rank, optimizer, count=3, config=DILOCO) as ddp:
+                for step in range(4):
+                    if (rank, step) == (2, 2):
+                        with self.assertLogs("gossamer", "WARNING") as logs:
+                            ddp.checkpoint()
+                        self.assertIn("holds a model of its own", logs.output[0])
+                        ddp.synchronize()
+                    backward(ddp, optimizer, batch(step, rank))
+                    optimizer.step()
+            return state_of(net)
+        peers = [self.fork(train, rank) for rank in range(3)]
+        self.assertRegex(peers[2].outcome()[1], "all-reduce = 2 here, 4 at peer 0; .* at the same step at all peers")
+        self.assert_same_bits(peers[0].result(), peers[1].result())
+
     def test_each_peer_resumes_from_its_own_checkpoint(self):
         self.together(lambda rank: self.trained(rank, DILOCO, 4))
         resumed = self.together(lambda rank: self.trained(rank, DILOCO, 9, saved=torch.load(self.top / f"{rank}.4"))[1])

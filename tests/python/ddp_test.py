@@ -267,6 +267,20 @@ class Restarts(ForkedPeers):
             self.assertEqual(steps, 7)
             self.assert_same_bits(model, state_of(small_net(1)))
 
+    def test_a_finished_run_resumes_without_a_step(self):
+        def train(rank, saved):
+            net = small_net(rank)
+            with self.ddp(net, rank, count=3, checkpoint=saved) as ddp:
+                optimizer = adam(net)
+                ddp.share(optimizer)
+                while ddp.steps < 1:
+                    loss_of(ddp, 0, rank).backward()
+                    optimizer.step()
+                return ddp.checkpoint()
+        saved = self.together(lambda rank: train(rank, None), 3)[0]
+        for again in self.together(lambda rank: train(rank, saved), 3):
+            self.assert_same_bits(again["module"], saved["module"])
+
     def test_the_newest_checkpoint_of_any_rank_resumes_the_group(self):
         def train(rank, steps, saved=None):
             net = small_net(rank)
@@ -339,6 +353,7 @@ class Refusals(ForkedPeers):
                             else "UsageError", "convert the module before", convert)
         self.assert_refused("UsageError", "a tensor [] that was no parameter of the module", train_another_tensor)
         self.assert_refused("UsageError", "ModuleList", lambda *_: self.ddp(small_net(), 0, count=1))
+        self.assert_refused("UsageError", "SyncBatchNorm needs", None, lambda: nn.SyncBatchNorm(2))
         self.assert_refused("UsageError", "cannot be copied", lambda ddp, _: copy.deepcopy(ddp))
         self.assert_refused("UsageError", "expected a result of checkpoint()", None, checkpoint={"net": 1})
 
@@ -366,7 +381,7 @@ class Refusals(ForkedPeers):
                     net[0].weight.data += 1e-6 * (rank == 1)
                 return ddp.members
         peers = [self.fork(train, rank) for rank in range(3)]
-        self.assertIn("the checksum of the parameters", peers[1].outcome()[1])
+        self.assertRegex(peers[1].outcome()[1], "the checksum of the parameters = .*; pass all optimizers")
         self.assertEqual([peers[0].result(), peers[2].result()], [[0, 2], [0, 2]])
 
 

@@ -1,5 +1,6 @@
 """A module whose gradients all peers average during the backward pass."""
 
+import atexit
 import contextlib
 import os
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,6 +11,7 @@ from torch.utils._pytree import tree_map
 
 from ..config import Config
 from ..errors import UsageError
+from ..log import logger
 from ..peer import Bucketing, keys_of_peer, naming_ranks
 from . import shards
 from .backward import BackwardHooks
@@ -83,6 +85,8 @@ class DistributedDataParallel(torch.nn.Module):
         if (inner := shards.inner_ranks(module)) and (rank is None or world_size is None):
             raise UsageError("the module has PyTorch's DDP or FSDP2, so a peer is a machine, which RANK does not name; "
                              "pass the machine's number as rank and the number of machines as world_size")
+        if not inner and any(isinstance(part, torch.nn.SyncBatchNorm) for part in module.modules()):
+            raise UsageError("SyncBatchNorm needs a process group, which does not survive a peer; use BatchNorm")
         self.module, self.require_backward_grad_sync = module, True
         self._input_device = device_ids[0] if device_ids else None
         self._syncs_forward: bool | None = None  # the flag at the last forward pass, which decides as in DDP
@@ -114,6 +118,7 @@ class DistributedDataParallel(torch.nn.Module):
             raise
         self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange,
                                     overlaps=bool(bucket_cap_mb) or not _shares_busy_cores(member))
+        atexit.register(self._warn_of_local_model)
 
     @property
     def steps(self) -> int:
@@ -175,6 +180,7 @@ class DistributedDataParallel(torch.nn.Module):
     def checkpoint(self) -> dict[str, Any]:
         """Returns the module's state and all that a newcomer gets, for `torch.save()`. Call it between two steps."""
         self._progress.notice_skip()
+        self._warn_of_local_model()
         return shards.packed(self._progress.save() | {
             "version": _CHECKPOINT_VERSION, "module": self.module.state_dict(),
             "moments": torch.from_numpy(self._member.peer.save())})
@@ -187,6 +193,7 @@ class DistributedDataParallel(torch.nn.Module):
         finally:
             self._is_closed = True
             self._hooks.remove()
+            atexit.unregister(self._warn_of_local_model)
             self._member.leave()
 
     def __enter__(self) -> "DistributedDataParallel":
@@ -208,6 +215,11 @@ class DistributedDataParallel(torch.nn.Module):
         self.module.load_state_dict(checkpoint["module"])
         self._progress.load(checkpoint)
         self._progress.load_objects(checkpoint)
+
+    def _warn_of_local_model(self) -> None:
+        if not self._exchange.is_synchronized():
+            logger.warning("peer %d holds a model of its own; call synchronize() at all peers before you save",
+                           self.rank)
 
     def _begin_backward(self) -> bool:
         syncs, self._syncs_forward = self._syncs_forward, None

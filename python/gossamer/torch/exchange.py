@@ -8,6 +8,19 @@ from ..log import logger
 from .member import Member, Outcome
 from .progress import Progress
 
+# By the term in which a peer differs from its group.
+_ADVICE = {
+    "the checksum of the parameters =": "pass all optimizers, schedulers and scalers to the wrapper, and change "
+                                        "parameters alike at all peers",
+    ".param_groups[": "pass each scheduler in `state`, and let none depend on a peer's own loss",
+    "the loader's epoch and position =": "train each batch at all peers; `ddp.weight = 0` leaves one out",
+    "the step of this all-reduce =": "with local steps, call synchronize() and close() at the same step at all peers",
+}
+
+
+def _objects_in(state: Mapping[str, Any]) -> int:
+    return len(state["optimizers"]) + len(state["objects"])
+
 
 class Exchange:
     """Keeps a loop's progress equal to its group's. It is the listener of BackwardHooks."""
@@ -45,6 +58,9 @@ class Exchange:
     def after_step(self) -> None:
         raise NotImplementedError
 
+    def is_synchronized(self) -> bool:
+        return True
+
     def synchronize(self) -> None:
         """Makes the members' parameters equal."""
 
@@ -60,7 +76,11 @@ class Exchange:
     def wait(self, takes_buffers: bool = True) -> Outcome:
         """Counts the all-reduce, or takes the progress of the state that came in its place."""
         progress = self.progress
-        outcome = self.member.wait(self.save, takes_buffers)
+        try:
+            outcome = self.member.wait(self.save, takes_buffers)
+        except RunError as error:
+            advice = next((advice for term, advice in _ADVICE.items() if term in str(error)), None)
+            raise (RunError(f"{error}; {advice}") if advice else error) from None
         if (state := outcome.state) is not None:
             if self.has_trained:
                 logger.warning("peer %d has missed an all-reduce; it takes the state of step %d", self.member.rank,
@@ -71,7 +91,9 @@ class Exchange:
             # With local steps each peer has optimizers of its own, which a checkpoint of this step has restored.
             if not (is_own_step and progress.steps and self.member.is_local):
                 progress.load_objects(state)
-                self.first_state = None if self.has_trained else state
+                # A checkpoint of this step may have objects that the others have not shared yet.
+                own = self.first_state if is_own_step else None
+                self.first_state = None if self.has_trained else max(state, own or state, key=_objects_in)
             self.has_adopted = True
         elif outcome.ranks and not outcome.is_void:
             before = progress.position.members

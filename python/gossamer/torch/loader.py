@@ -51,7 +51,8 @@ class DistributedLoader:
 
     With all ranks present the batches are those of `DistributedSampler`. The batches of a lost peer go to the others,
     and a restarted peer continues where the group is. It replaces the whole loader, since a sampler cannot take back
-    what workers have fetched ahead. Use it for training only, and take a batch only when the step needs it.
+    what workers have fetched ahead. Take a batch only when the step needs it. An iteration without a backward pass
+    uses up no batches.
 
     Args:
         loader: A `DataLoader` of a data set with a length, shuffled or not, or with a `DistributedSampler`.
@@ -77,7 +78,7 @@ class DistributedLoader:
         self._loader = data.DataLoader(loader.dataset, batch_sampler=self._sampler,
                                        **{name: getattr(loader, name) for name in _KEPT})
         self._fixed_length = fixed_length
-        self._epoch_of_loop = 0
+        self._epoch_of_loop = self._iterations = 0
         self._progress.position.divide(self._ranks, len(self))
         self._progress.has_loader = True
 
@@ -117,23 +118,39 @@ class DistributedLoader:
         progress.position.divide(self._ranks, len(self))  # a state from before the others' loaders has none
         progress.rewind(max(0, progress.position.rows - progress.trained_rows))  # after a look at a batch
         progress.position.end = None if self._fixed_length else (self._epoch_of_loop + 1) * len(self) * self._ranks
-        plan: Iterator[int | None] = iter(())
+        passes, first_row, had_batch = progress.passes, progress.position.rows, progress.has_batch
+        self._iterations += 1
+        try:
+            yield from self._batches()
+        finally:
+            self._iterations -= 1
+            # A pass without training, such as for the training accuracy, uses up no batches.
+            is_look = progress.passes == passes and (progress.position.rows > first_row or self._iterations > 0)
+            if is_look:
+                trained_rows = progress.trained_rows
+                progress.rewind(progress.position.rows - first_row)
+                progress.trained_rows, progress.has_batch = trained_rows, had_batch
+        if not is_look:
+            self._end_epoch()
+
+    def _batches(self) -> Iterator[Any]:
+        progress = self._progress
+        planned, plan = None, Position([]).plan(0, 0)
         while True:
             progress.notice_skip()
             position = progress.position
             if not position.has_row(position.rows, len(self)):
-                break
+                return
             number = position.batch(position.rows, self._rank)
-            if next(plan, -1) != number:
-                self._sampler.position = copy.deepcopy(position)
-                plan, batches = self._sampler.position.plan(self._rank, len(self)), iter(self._loader)
+            if planned is not self._sampler.position or next(plan, -1) != number:
+                planned = self._sampler.position = copy.deepcopy(position)
+                plan, batches = planned.plan(self._rank, len(self)), iter(self._loader)
                 next(plan)
             batch = next(batches)
             is_first = position.rows <= progress.rows_before_step
             progress.has_batch = number is not None or (progress.has_batch and not is_first)
             position.rows, position.taken = position.rows + 1, position.taken + 1
             yield batch
-        self._end_epoch()
 
     def _end_epoch(self) -> None:
         progress = self._progress

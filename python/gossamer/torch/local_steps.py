@@ -9,7 +9,7 @@ from .progress import Progress
 
 
 class LocalSteps(Exchange):
-    """The group's nth all-reduce has fragment n modulo their number, whichever call each peer is in."""
+    """The group's nth all-reduce has fragment n modulo their number."""
 
     def __init__(self, member: Member, progress: Progress) -> None:
         super().__init__(member, progress)
@@ -19,6 +19,7 @@ class LocalSteps(Exchange):
         self._weights = [0.0] * self._fragments  # of the steps since each one's last all-reduce
         self._steps = self._begun = 0  # steps and all-reduces since the models were equal
         self._ends_at: int | None = None  # in _steps, if an all-reduce is under way
+        self._begun_at = 0  # the group's step at which the last one began
         self._left = 0  # further all-reduces of synchronize()
         self._waits_in = ""  # "step" or "synchronize"
 
@@ -51,25 +52,29 @@ class LocalSteps(Exchange):
             if not self._overlap:
                 self._finish("step")
 
+    def is_synchronized(self) -> bool:
+        return self._steps == (0 if self._fragments > 1 or self._overlap else self._begun * self._period)
+
     def synchronize(self) -> None:
+        if not self.is_synchronized():
+            self._steps, self._begun, self._left = 0, 0, self._fragments
         if self._ends_at is not None:
             self._finish("synchronize")
-        if self._steps > (0 if self._fragments > 1 or self._overlap else self._begun * self._period):
-            self._steps, self._begun, self._left = 0, 0, self._fragments
-            while self._left:
-                self._left -= 1
-                self._begin(0)
-                self._finish("synchronize")
+        while self._left:
+            self._left -= 1
+            self._begin(0)
+            self._finish("synchronize")
 
     def save(self) -> dict[str, Any]:
         return super().save() | {"local": {
             "steps": self._steps, "begun": self._begun, "left": self._left, "waits_in": self._waits_in,
-            "rows": self.progress.position.rows - self.progress.rows_before_step}}
+            "begun_at": self._begun_at, "rows": self.progress.position.rows - self.progress.rows_before_step}}
 
-    def _begin(self, overlap: int) -> None:
+    def _begin(self, overlap: int, at: int | None = None) -> None:
+        self._begun_at = self.progress.steps if at is None else at
         fragment = self.progress.all_reduces % self._fragments
         self.member.add(fragment, self._weights[fragment], is_overlapped=overlap > 0)
-        self.member.end()
+        self.member.end(f"the step of this all-reduce = {self._begun_at}")
         self._weights[fragment], self._ends_at = 0, self._steps + overlap
 
     def _finish(self, call: str) -> None:
@@ -89,6 +94,6 @@ class LocalSteps(Exchange):
                     state["local"][key] for key in ("steps", "begun", "left", "waits_in"))
             else:
                 self._left -= 1
-            self._begin(0)
+            self._begin(0, state and state["local"]["begun_at"])
             state = self.wait().state
         self._ends_at = None

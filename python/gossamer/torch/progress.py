@@ -48,6 +48,7 @@ class Progress:
         self.optimizers: list[Any] = []
         self.objects: list[Any] = []
         self.steps = self.all_reduces = 0
+        self.passes = 0  # backward passes of this process
         self.phase = 0  # the all-reduces of this step so far
         self.position = Position([])
         self.has_jumped = False  # to another step, which the loop has not asked for yet
@@ -85,7 +86,7 @@ class Progress:
 
     def open_step(self) -> float:
         """At a backward pass. Returns the scale."""
-        self._open_scale = self.scale()
+        self.passes, self._open_scale = self.passes + 1, self.scale()
         self.trained_rows = self.position.rows
         return self._open_scale
 

@@ -31,14 +31,14 @@ from typing import Any
 
 BATCH = 5  # for steps of about 0.15 s
 TURN, KILLED_AT, AFTER_KILL = 20, 8, 8
-OVERLAP = 4
+OVERLAP = 9
 DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
 HOOK = "DDP, PowerSGD hook"
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # of a bucket
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
     "DiLoCo": DILOCO,
-    "streaming": DILOCO | {"algorithm.diloco.fragments": 4, "algorithm.diloco.overlap_steps": OVERLAP}}
+    "streaming": DILOCO | {"algorithm.diloco.fragments": 2, "algorithm.diloco.overlap_steps": OVERLAP}}
 SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, HOOK, "uncompressed", "powersgd", "int8"],
             "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
 
@@ -146,6 +146,8 @@ def race(args: argparse.Namespace) -> None:
                 loss = net(held_out) / 2
             torch.distributed.all_reduce(loss)
             subject.losses.append(loss.item())
+    for subject in subjects.values() if part == "diloco" else ():
+        getattr(subject.module, "synchronize", lambda: None)()
     if rank == 0:
         print(json.dumps({name: [subject.seconds, subject.losses] for name, subject in subjects.items()}))
 

@@ -16,20 +16,22 @@ constexpr float kOwnShare = 0.5F;
 // The last input of a step has a float per rank, and these two.
 constexpr std::size_t kVoidFromEnd = 2, kVetoFromEnd = 1;
 
-// A backward pass reaches the last tensors first.
+// A backward pass reaches the last tensors first. Tiny ones, such as those of norms, are often declared out
+// of that order; they go into the last bucket, where they hold back no other.
 std::vector<std::int32_t> buckets_by_bytes(std::span<const std::size_t> floats, std::size_t bucket_bytes) {
-  std::vector<std::int32_t> buckets(floats.size());
+  std::vector<std::int32_t> buckets(floats.size(), -1);
   std::int32_t bucket = 0;
   for (std::size_t i = floats.size(), filled = 0; i-- > 0;) {
     const std::size_t bytes = floats[i] * sizeof(float);
-    // A large tensor does not hold back those before it, and a tiny one gets no bucket of its own.
-    if (filled > bucket_bytes / 2 && filled + bytes > bucket_bytes && bytes > bucket_bytes / 64) {
+    if (bytes <= bucket_bytes / 64) continue;
+    if (filled > bucket_bytes / 2 && filled + bytes > bucket_bytes) {
       ++bucket;
       filled = 0;
     }
     buckets[i] = bucket;
     filled += bytes;
   }
+  std::ranges::replace(buckets, -1, bucket);
   return buckets;
 }
 

@@ -3,6 +3,7 @@
 import contextlib
 import io
 import itertools
+import os
 import unittest
 from multiprocessing import connection
 
@@ -77,6 +78,7 @@ class Machines(ForkedPeers):
         store = f"file://{self.top}/store{next(self.stores)}"
 
         def run(rank):
+            os.environ.update(RANK=str(rank), WORLD_SIZE=str(size))  # as torchrun does
             distributed.init_process_group("gloo", store, rank=rank, world_size=size)
             distributed.barrier()
             return function(number, rank, *arguments)

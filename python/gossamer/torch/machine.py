@@ -117,7 +117,8 @@ class Machine(Member):
         self.peer = _Ranks(ranks)
         self.local_rank, self.local_size = self.peer.own, len(ranks)
         with self.peer.together():
-            self.peer.agree({"rank, world_size or config; rank and world_size count machines": settings_of(config),
+            settings = dict(setting.split("=", 1) for setting in settings_of(config))  # the launcher's are overridden
+            self.peer.agree({"rank, world_size or config; rank and world_size count machines": settings,
                              "the step of their checkpoints": bucketing.all_reduces})
             shapes = zip(*self.peer.each("shapes", lambda: [shards.local(tensor).shape for tensor in self._all]))
             # Per parameter and rank, at the first rank. A replicated parameter stands for all ranks.

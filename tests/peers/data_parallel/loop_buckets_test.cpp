@@ -98,6 +98,7 @@ TEST(LoopBuckets, TheLastTensorsFillTheFirstBucket) {
 TEST(LoopBuckets, ALargeTensorDelaysNoFilledBucketAndATinyOneGetsNone) {
   EXPECT_THAT(plan_of_buckets({1000, 100}, 128), ElementsAre(1, 0));
   EXPECT_THAT(plan_of_buckets({2, 1000, 2}, 128), Each(0));
+  EXPECT_THAT(plan_of_buckets({1000, 1000, 2}, 128), ElementsAre(1, 0, 1));
 }
 
 TEST(LoopBuckets, FragmentsAreOfEqualSizeAndNeverEmpty) {

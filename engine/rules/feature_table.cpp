@@ -558,6 +558,7 @@ void add_loop_features(FeatureList& t) {
   t.require_default("privacy.sampling_rate privacy.lot_size privacy.setup_noise",
                     "is for noise inside the local steps" + own);
   t.require_default("topology.min_peers server.peers_timeout_s", "is for peers that may fail" + own);
+  t.require_default("topology.stuck_timeout_s", "only used in data-parallel training");
   t.require("server.optimizer", kPlainServerOptimizers, "needs exact gradients and losses" + own);
   t.require("sync.correction", "none mixing", "takes each update for one plain gradient step" + own);
   t.require("sync.local_steps", "configured", "needs reports from inside the local steps" + own);

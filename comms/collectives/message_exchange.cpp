@@ -67,7 +67,10 @@ class MessageExchange::State {
     leaving_.clear();
     receive_ = 0;
     arrived_ = 0;
-    if (!in_stage()) return;
+    if (!in_stage()) {
+      routes_ = nullptr;  // the caller may destroy them before the next start()
+      return;
+    }
     for (const Send& send : stage().sends) leaving_.push_back({send.to, handler_->outgoing(stage_, send), 0});
   }
 

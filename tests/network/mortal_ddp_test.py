@@ -69,6 +69,8 @@ def hash_of(net, optimizer):
 
 
 def examples_in(gradient):
+    if not gradient.any():  # at an epoch's end, all peers that had a batch were lost
+        return []
     counts = (gradient / gradient[gradient > 0].min()).round().long()
     return torch.arange(EXAMPLES).repeat_interleave(counts).tolist()
 

@@ -15,6 +15,7 @@
 #include "comms/shard_codec.h"
 #include "core/feature_sums.h"
 #include "core/metrics/named_metrics.h"
+#include "core/metrics/site_value.h"
 #include "core/notes.h"
 #include "core/subtree_report.h"
 #include "server/filters/methods.h"
@@ -142,7 +143,11 @@ void decode_metrics(std::span<const std::byte> input) {
   if (!metrics) return;
   Notes notes;
   set_named_metrics(notes, *metrics);
-  require(std::ranges::equal(notes.find(NoteKind::named_metrics), input));
+  // An aggregator's note goes on with a zero byte and the values of its sites.
+  const auto names = notes.find(NoteKind::named_metrics);
+  require(names.size() <= input.size() && std::ranges::equal(names, input.first(names.size())));
+  const auto rest = input.subspan(names.size());
+  require(rest.empty() || (rest.front() == std::byte{0} && (rest.size() - 1) % SiteValue::kBytes == 0));
   require(Notes::read(notes.bytes()).ok());
 }
 

@@ -1,0 +1,57 @@
+#include "engine/rules/table/feature_list.h"
+
+#include <algorithm>
+#include <iterator>
+#include <sstream>
+
+#include "core/text.h"
+
+namespace gossamer::table {
+
+std::vector<std::string> words_in(const std::string& text) {
+  std::istringstream stream(text);
+  return {std::istream_iterator<std::string>(stream), {}};
+}
+
+Condition operator!(const Condition& a) { return {a.setting, std::not_fn(a.test), a.negated, a.text}; }
+Condition operator&&(const Condition& a, const Condition& b) {
+  const auto both = [first = a.test, second = b.test](const Options& options) {
+    return first(options) && second(options);
+  };
+  return {a.setting, both, a.text + " and " + b.text};
+}
+
+Condition stated(const std::string& key, FeatureTest test, const std::string& state) {
+  return {key, std::move(test), '`' + key + "` is " + state, '`' + key + "` is not " + state};
+}
+Condition is(const char* key, const std::string& values) {
+  const std::vector<std::string> listed = words_in(values);
+  const auto test = [key, listed](const Options& options) {
+    return std::ranges::count(listed, options.raw(key)) > 0;
+  };
+  return stated(key, test, '`' + joined(listed, "` or `") + '`');
+}
+Condition is_set(const char* key) {
+  return stated(
+      key, [key](const Options& options) { return options.changed(key); }, "set");
+}
+Condition is_topology(TopologyKind kind) {
+  std::vector<std::string> names = topologies().names();
+  std::erase_if(names, [&](const std::string& name) { return kind_of_topology(name) != kind; });
+  return is("topology.name", joined(names, " "));
+}
+
+std::string algorithms_that(bool (*fits)(const AlgorithmRules&)) {
+  std::string names;
+  for (const AlgorithmRules& rules : algorithm_rules()) names += fits(rules) ? rules.info.name + ' ' : "";
+  return names;
+}
+std::string algorithms_of(bool AlgorithmTraits::*trait) {
+  std::string names;
+  for (const AlgorithmRules& rules : algorithm_rules())
+    names += rules.traits.*trait ? rules.info.name + ' ' : "";
+  return names;
+}
+std::string linear_aggregators() { return joined(aggregators_with(&AggregatorTraits::linear), " "); }
+
+}  // namespace gossamer::table

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/features.h"
+
+// The terms in which the table of features is written. Several values or settings are one text with spaces
+// between them. If a feature does not work with a method by default, its accepted methods are listed, so
+// that a new one is refused until somebody has looked at it.
+namespace gossamer::table {
+
+// `setting` is the one that refusals name; of two conditions, that of the first.
+struct Condition {
+  std::string setting;
+  FeatureTest test;
+  std::string text, negated{};  // for the manual
+};
+Condition operator!(const Condition& a);
+Condition operator&&(const Condition& a, const Condition& b);
+
+// "`key` is `state`".
+Condition stated(const std::string& key, FeatureTest test, const std::string& state);
+Condition is(const char* key, const std::string& values);
+Condition is_set(const char* key);
+Condition is_topology(TopologyKind kind);
+inline Condition known_to_caller(const std::string& text) { return {"", nullptr, text}; }
+inline Condition has_noise_mechanism() { return !is("privacy.mechanism", "none"); }
+inline Condition has_synchronous_rounds() { return is("sync.mode", "bsp"); }
+
+std::vector<std::string> words_in(const std::string& text);
+std::string algorithms_that(bool (*fits)(const AlgorithmRules&));
+std::string algorithms_of(bool AlgorithmTraits::*trait);
+std::string linear_aggregators();
+
+inline constexpr const char* kServerTopologies = "parameter_server tree";
+inline constexpr const char* kOneServer = "topology.name = parameter_server";
+inline constexpr const char* kPlainServerOptimizers = "sgd momentum adam yogi adagrad";
+
+// Requirements belong to the feature before them.
+struct FeatureList {
+  using Text = const std::string&;
+
+  void feature(Text name, const Condition& condition, const ExampleSettings& example = {}) {
+    features.push_back({name, condition.setting, condition.test, {}, example, when, topic, condition.text});
+  }
+  void require(Text keys, Text values, Text reason, Text otherwise = {}) {
+    features.back().requirements.push_back({words_in(keys), words_in(values), reason, otherwise});
+  }
+  void require_default(Text keys, Text reason, Text otherwise = {}) { require(keys, "", reason, otherwise); }
+  void exclude(Text keys, Text values, Text reason, Text otherwise = {}) {
+    require(keys, values, reason, otherwise);
+    features.back().requirements.back().is_exclusion = true;
+  }
+  // Settings that do not declare the mode must have their defaults.
+  void require_declared(Mode mode, Text reason, Text otherwise = {}) {
+    require_default("", reason, otherwise);
+    features.back().requirements.back().unless_in = mode;
+  }
+
+  std::vector<Feature> features;
+  Checked when = Checked::before_presets;
+  std::string topic;
+};
+
+void add_split_features(FeatureList& t);
+void add_pipeline_features(FeatureList& t);
+void add_topology_features(FeatureList& t);
+void add_gossip_features(FeatureList& t);
+void add_round_features(FeatureList& t);
+void add_privacy_features(FeatureList& t);
+void add_secure_sum_features(FeatureList& t);
+void add_compression_features(FeatureList& t);
+void add_pruning_features(FeatureList& t);
+void add_training_features(FeatureList& t);
+void add_simulated_features(FeatureList& t);
+void add_loop_features(FeatureList& t);
+void add_data_parallel_features(FeatureList& t);
+
+}  // namespace gossamer::table

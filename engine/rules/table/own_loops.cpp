@@ -1,0 +1,85 @@
+#include "engine/rules/table/feature_list.h"
+
+namespace gossamer::table {
+
+// The engine sees only the model that a loop returns, so a promise about the local steps would be false.
+void add_loop_features(FeatureList& t) {
+  const std::string own = ", which only Gossamer's own training loop supports";
+  t.topic = "Your own loop";
+  t.feature("foreign_loop", known_to_caller("a loop in Python or C trains"),
+            {{"server.tensors_only", "true"}});
+  // The algorithm comes first: its presets explain several of the others.
+  t.require("algorithm.name",
+            algorithms_that([](const AlgorithmRules& rules) { return rules.plain_training; }),
+            "changes the local steps" + own);
+  t.require("privacy.placement", "none client central distributed",
+            "adds its noise inside the local steps" + own);
+  t.require_default("privacy.sampling_rate privacy.lot_size privacy.setup_noise",
+                    "is for noise inside the local steps" + own);
+  t.require_default("topology.min_peers server.peers_timeout_s", "is for peers that may fail" + own);
+  t.require_default("topology.stuck_timeout_s", "only used in data-parallel training");
+  t.require("server.optimizer", kPlainServerOptimizers, "needs exact gradients and losses" + own);
+  t.require("sync.correction", "none mixing", "takes each update for one plain gradient step" + own);
+  t.require("sync.local_steps", "configured", "needs reports from inside the local steps" + own);
+  t.require("sync.pull", "with_work", "needs clients that train on between exchanges" + own);
+  t.require("devices.partial_work", "drop", "cuts the local steps short" + own);
+  t.require_default("attack.name attack.clients", "changes the training of some clients" + own);
+  t.require("data.standardize", "false true", "measures and scales the clients' examples" + own);
+  t.require_default("model.personal", "keeps layers between the rounds of a client" + own);
+  t.require_default("quantization.", "needs the values inside the model" + own);
+  t.require_default("distillation.", "changes the loss of the local steps" + own);
+  t.require_default("pipeline.stages pipeline.cuts", "cuts the model into stages" + own);
+  t.require_default("split.cut", "cuts the model between device and edge" + own);
+  t.require("run.device", "cpu", "chooses the device of the local steps" + own);
+  t.require_declared(Mode::loop | Mode::advice | Mode::built_in,
+                     "only Gossamer's own training loop is known to honour it");
+
+  t.feature("foreign_loop_in_fleet", known_to_caller("the run is no simulation"));
+  t.require("topology.name", kServerTopologies, "with your own loop, peers work only in a simulation");
+
+  t.feature("foreign_loop_client", known_to_caller("the process is a client"));
+  t.require_default("client.processes", "starts processes that train" + own);
+  t.require_default("client.standby", "loads the model and the data late" + own);
+
+  t.feature("foreign_loop_server", known_to_caller("the process is a server or a simulation"));
+  t.require_declared(Mode::loop | Mode::advice,
+                     "only used with built-in models and data, and this process has neither");
+
+  t.feature("foreign_loop_client_without_evaluation", known_to_caller("a client cannot evaluate"));
+  t.require("server.evaluate", "server never", "this client evaluates no models");
+
+  t.feature("foreign_loop_server_without_evaluation", known_to_caller("the server cannot evaluate"));
+  t.require("server.evaluate", "clients never", "this server cannot run the model");
+
+  t.feature("foreign_loop_without_evaluation", known_to_caller("a simulation cannot evaluate"));
+  t.require("server.evaluate", "never", "the loop evaluates no models");
+}
+
+void add_data_parallel_features(FeatureList& t) {
+  const std::string unused = "not used in data-parallel training",
+                    impossible = "not in data-parallel training";
+  t.topic = "Data-parallel training";
+  t.feature("data_parallel", known_to_caller("the process is a data-parallel peer"),
+            {{"algorithm.name", "local_sgd"}});
+  t.require_declared(Mode::data_parallel | Mode::peer, unused);
+  t.require_default("algorithm.sync_sgd.", unused);
+  t.require("topology.name", "ring all_to_all", impossible);
+  t.require("algorithm.name", "sync_sgd local_sgd diloco", impossible);
+  t.exclude("compression.up", "auto", "needs a server that times the rounds");
+
+  t.feature("data_parallel_gradients", known_to_caller("its algorithm is `sync_sgd`"));
+  t.require_default("client.local_steps server.optimizer server.lr",
+                    "algorithm.name = sync_sgd all-reduces the gradients of each step",
+                    "local_sgd or diloco");
+
+  t.feature("data_parallel_whole", known_to_caller("the peer is made by `data_parallel()`"));
+  t.require_default("algorithm.diloco.", "only gossamer.torch.DistributedDataParallel sends fragments");
+
+  t.feature("data_parallel_buckets", known_to_caller("it is made by `DistributedDataParallel`"));
+  t.exclude("compression.up", "esgd", "needs the loss, which a backward pass does not show");
+
+  t.feature("rendezvous", known_to_caller("the process is their rendezvous"));
+  t.require_declared(Mode::rendezvous, "a setting of the peers, which is not used by a rendezvous");
+}
+
+}  // namespace gossamer::table

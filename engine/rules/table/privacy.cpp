@@ -1,0 +1,91 @@
+#include "engine/rules/table/feature_list.h"
+
+namespace gossamer::table {
+
+namespace {
+
+ExampleSettings example_of_noise(const char* placement) {
+  return {{"privacy.mechanism", "gaussian"},
+          {"privacy.placement", placement},
+          {"privacy.clip_norm", "1"},
+          {"privacy.noise_multiplier", "1"}};
+}
+
+}  // namespace
+
+void add_privacy_features(FeatureList& t) {
+  const char* const placement = "privacy.placement";
+  const Condition noise = has_noise_mechanism();
+  const std::string local = "privacy.placement = client";
+  t.topic = "Differential privacy";
+  t.feature("no_privacy", !noise);
+  t.exclude("data.split", "content", "only used with noise; here {}");
+
+  t.feature("client_privacy", is(placement, "client") && noise, example_of_noise("client"));
+
+  t.feature("example_privacy", is(placement, "example") && noise, example_of_noise("example"));
+
+  t.feature("central_privacy", is(placement, "central") && noise, example_of_noise("central"));
+  t.require("topology.name", "parameter_server", "with {} one server bounds every update and adds the noise",
+            local);
+  t.require("sync.mode", "bsp", "with {} a client must count once in each noisy sum", local);
+  t.require("server.shards", "1", "with {} the server needs an update's whole norm");
+  t.require("server.aggregator", linear_aggregators(), "with {} the noise is for a sum");
+  t.require("cohort.min_size", "1", "with {} whether a round had so many would be released without noise");
+  t.exclude("compression.up", "auto", "with {} its measurements would be released without noise");
+
+  t.feature("privacy", noise);
+  t.require_default("data.shared_fraction", "with {} each example counts for one client");
+  t.require("sync.local_steps", "configured", "with {} clients would report gradients without noise");
+  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
+            "with {} clients would report gradients without noise");
+  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients),
+            "with {} peers would exchange gradients without noise");
+  t.require("cohort.sampler", "uniform poisson",
+            "needs the clients' losses, which a private run does not release");
+
+  t.feature("private_tree_or_peers", noise && !is("topology.name", "parameter_server"));
+  t.require("sync.mode", "bsp", "with {} the releases of asynchronous peers and trees are not counted",
+            kOneServer);
+}
+
+void add_secure_sum_features(FeatureList& t) {
+  const char* const scheme = "privacy.secure_aggregation";
+  const Condition secure = !is(scheme, "none");
+  const std::string unsummed = "with {} the root of a tree cannot ask clients";
+  t.topic = "Secure aggregation";
+  t.feature("plain_sum", !secure);
+  t.require_default(
+      "privacy.colluding privacy.least_colluding privacy.lost privacy.signed privacy.least_cohort "
+      "privacy.sum_bits security.roster security.signing_key",
+      "only used with privacy.secure_aggregation = bonawitz or two_servers; here {}");
+
+  t.feature("no_second_server", !is(scheme, "two_servers"));
+  t.require_default("security.second_server_key server.second",
+                    "only used with privacy.secure_aggregation = two_servers; here {}");
+
+  t.feature("secure_aggregation", secure, {{scheme, "bonawitz"}});
+  t.require("topology.name", kServerTopologies, "with {} a server adds the masked updates");
+  t.require("server.shards", "1", "with {} one server adds the masked updates");
+  t.require("server.aggregator", linear_aggregators(), "with {} the server cannot compare updates");
+  t.exclude("privacy.placement", "central", "with {} the server cannot bound each update");
+  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
+            "with {} the server cannot read each client's report on its steps");
+  t.require("cohort.sampler", "uniform poisson", "with {} the server learns no client's loss");
+  t.require_default("sync.backup_workers", "with {} all who share keys belong to the sum",
+                    "a larger cohort with cohort.deadline_s");
+  t.require("sync.late", "cancel", "with {} a client at work on an old round holds up the next one's keys");
+
+  t.feature("two_servers", is(scheme, "two_servers"));
+  t.require("topology.name", "parameter_server",
+            "with {} the second server answers one server once per round",
+            "privacy.secure_aggregation = bonawitz");
+
+  t.feature("secure_tree", secure && is("topology.name", "tree"));
+  t.exclude("privacy.placement", "central distributed",
+            "with {} each aggregator of a tree would read a sum of its own", kOneServer);
+  t.require("server.evaluate", "server never", unsummed, kOneServer);
+  t.require("data.standardize", "false true", unsummed, "data.mean and data.deviation");
+}
+
+}  // namespace gossamer::table

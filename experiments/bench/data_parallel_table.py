@@ -34,7 +34,7 @@ TURN, KILLED_AT, AFTER_KILL = 20, 8, 8
 OVERLAP = 9
 DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
 HOOK = "DDP, PowerSGD hook"
-DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # of a bucket
+DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # the size of a bucket
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
     "DiLoCo": DILOCO,

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// Of its own values, a fragment keeps this share if it has trained on during its sum.
+// A fragment that has trained on during its sum keeps this share of its own values.
 constexpr float kOwnShare = 0.5F;
 // The last input of a step has a float per rank, and these two.
 constexpr std::size_t kVoidFromEnd = 2, kVetoFromEnd = 1;

@@ -14,19 +14,19 @@ class LoopBuckets {
  public:
   using Data = LoopReplica::Data;
   using Input = ElasticAllReduce::Input;
-  using Sums = std::span<const std::span<const float>>;  // of a step's inputs
+  using Sums = std::span<const std::span<const float>>;  // one per input of a step
 
   // Equal for all buckets of a step.
   struct Share {
     float weight = 1;
-    float scale = 1;  // of the loss, and so of the gradients
+    float scale = 1;  // the loss, and so each gradient, was multiplied by it
     double loss = 0;
     bool is_overlapped = false;  // local steps go on until the sum is applied
   };
   struct Summary {
     std::vector<std::uint8_t> has_gradient;  // per declared tensor
     std::vector<std::uint8_t> ranks;         // 0: absent, 1: with the weight 0, 2: with more
-    std::span<const std::byte> bytes;        // of the lowest member
+    std::span<const std::byte> bytes;        // those that the lowest member passed to end()
     bool is_void = false;
   };
 

@@ -21,7 +21,7 @@ class PeerSums {
   using Clock = Transport::Clock;
 
   using Input = ElasticAllReduce::Input;
-  using Layouts = std::vector<const ParameterLayout*>;  // of the compressed means
+  using Layouts = std::vector<const ParameterLayout*>;  // one per compressed mean
 
   struct Settings {
     std::string terms;

@@ -57,7 +57,7 @@ class ShardedBatches(Batches):
         super().__init__(loader, peer, data.DistributedSampler(loader.dataset, peer.world_size, peer.rank, False,
                                                                drop_last=loader.batch_sampler.drop_last))
         self.seed = _seed_of(self._sampler) if shuffles else 0  # it must travel to the other peers
-        self._passes = 0  # of the generator
+        self._passes = 0  # the orders that the generator has drawn
 
     def _divide(self) -> Any:
         divided, size, self._passes = super()._divide(), self._plain.batch_size, 0

@@ -16,7 +16,7 @@ class LocalSteps(Exchange):
         self._fragments = len(member.buckets)
         self._period = int(member.setting("client.local_steps"))
         self._overlap = int(member.setting("algorithm.diloco.overlap_steps"))
-        self._weights = [0.0] * self._fragments  # of the steps since each one's last all-reduce
+        self._weights = [0.0] * self._fragments  # per fragment, summed since its last all-reduce
         self._steps = self._begun = 0  # steps and all-reduces since the models were equal
         self._ends_at: int | None = None  # in _steps, if an all-reduce is under way
         self._begun_at = 0  # the group's step at which the last one began

@@ -49,7 +49,7 @@ class Position:
 
     def regroup(self, ranks: int) -> None:
         """For a new group, which may go on from a checkpoint."""
-        if self.rows:  # of local steps
+        if self.rows:  # local steps have trained them
             self.settle(bytes(COUNTED if rank in self.members else ABSENT for rank in range(max(self.members) + 1)))
         self.members = list(range(ranks))
 

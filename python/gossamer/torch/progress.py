@@ -57,7 +57,7 @@ class Progress:
         self.trained_rows = self.rows_before_step = 0  # position.rows at the last backward pass, and the last step
         self._after_step, self._device = after_step, device
         self._scaler: Any = None
-        self._open_scale: float | None = None  # of a backward pass whose step has not ended
+        self._open_scale: float | None = None  # set from a backward pass until its step ends
 
     def add(self, one: Any) -> None:
         if not hasattr(one, "state_dict") or not hasattr(one, "load_state_dict"):

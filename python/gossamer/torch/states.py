@@ -16,7 +16,7 @@ _CLASSES = {"OrderedDict": collections.OrderedDict, "Counter": collections.Count
 _PLAIN = (type(None), bool, int, float, str, bytes, list, tuple, dict, set, *_CLASSES.values())
 _TYPES = {str(value): value for value in vars(torch).values() if isinstance(value, torch.dtype)}
 _OWN = object()  # in place of a value that cannot travel, such as a function
-_LENGTH = struct.Struct("<Q")  # of the pickle, which the tensors' bytes follow
+_LENGTH = struct.Struct("<Q")  # the pickle's length; the tensors' bytes follow the pickle
 
 
 class _FromDevice(NamedTuple):

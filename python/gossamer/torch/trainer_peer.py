@@ -31,7 +31,7 @@ class TrainerPeer:
         self.rank, self.world_size = int(settings["client.id"]), int(settings["data.clients"])
         self._address, self._config = address, config
         self.ddp: Any = None
-        self._step: int | None = None  # of the last backward pass
+        self._step: int | None = None  # the step of the last backward pass
 
     def join(self, modules: Iterable[Any], optimizers: Iterable[Any], state: Iterable[Any],
              save: Callable[[], Any], load: Callable[[Any], None], **named: Any) -> None:

@@ -486,7 +486,7 @@ class Story {
   const membership::Majority majority_;
   const Options options_;
   const bool compresses_;
-  std::vector<ParameterLayout> layouts_;  // of the means
+  std::vector<ParameterLayout> layouts_;  // one per mean
   const std::unique_ptr<Topology> topology_;
   std::map<Round, std::vector<PlannedInput>> plans_;
   // Each input of each peer and step, as the others get it.

@@ -1,0 +1,131 @@
+"""DistributedDataParallel with drawn settings. They are refused in one line, or all peers end with one model.
+
+Without compression it is the model of the method's rule, also after resuming from checkpoints. SEEDS=1-300 draws others.
+"""
+
+import os
+import random
+import unittest
+
+import torch
+
+import gossamer
+from forked_peers import ForkedPeers, die
+from groups import backward, batch, free_address, small_net, state_of
+
+FIRST, LAST = map(int, os.environ.get("SEEDS", "1-12").split("-"))
+FRAGMENTS, OVERLAP = "algorithm.diloco.fragments", "algorithm.diloco.overlap_steps"
+
+
+def drawn_config(rng):
+    algorithm = rng.choice(["sync_sgd", "local_sgd", "diloco", "diloco", "diloco"])
+    config = {"algorithm.name": algorithm, "topology.name": rng.choice(["ring", "all_to_all"]),
+              "topology.stuck_timeout_s": rng.choice([300, 1800])}
+    if algorithm != "sync_sgd":
+        config["client.local_steps"] = rng.randint(2, 7)
+    if algorithm == "diloco" or rng.random() < 0.1:
+        config |= {FRAGMENTS: rng.randint(1, 3), OVERLAP: rng.randint(0, 2)}
+    if rng.random() < 0.4:
+        config |= {"compression.up": rng.choice(sorted(gossamer.methods("compression.up"))), "compression.min_size": 16}
+    return config
+
+
+def optimizer_of(net):
+    return torch.optim.SGD(net.parameters(), lr=0.02, momentum=0.5)
+
+
+def fragments_of(model, count):
+    fragments = [[] for _ in range(count)]
+    for name in sorted(model, key=lambda name: -model[name].numel()):
+        min(fragments, key=lambda names: sum(model[one].numel() for one in names)).append(name)
+    return fragments
+
+
+def by_rule(config, peers, steps):
+    """Returns each peer's model before synchronize(). With SGD, sync_sgd is local SGD with one local step."""
+    nets = [small_net() for _ in range(peers)]
+    optimizers, common = [optimizer_of(net) for net in nets], state_of(nets[0])
+    fragments, overlap = fragments_of(common, config.get(FRAGMENTS, 1)), config.get(OVERLAP, 0)
+    lr, momentum = (0.7, 0.9) if config["algorithm.name"] == "diloco" else (1, 0)
+    moments, begun, changes = dict.fromkeys(common, 0), 0, {}
+
+    def finish(step):
+        for name, change in changes.pop(step, {}).items():
+            moments[name] = momentum * moments[name] + change
+            common[name] = common[name] - lr * (change + momentum * moments[name])
+            for net in nets:
+                net.state_dict()[name].lerp_(common[name], 0.5 if overlap else 1.0)
+
+    for step in range(1, steps + 1):
+        for rank, (net, optimizer) in enumerate(zip(nets, optimizers)):
+            backward(net, optimizer, batch(step - 1, rank))
+            optimizer.step()
+        finish(step)
+        if step >= (begun + 1) * config.get("client.local_steps", 1) // len(fragments):
+            changes[step + overlap] = {name: sum(common[name] - net.state_dict()[name] for net in nets) / peers
+                                       for name in fragments[begun % len(fragments)]}
+            begun += 1
+            finish(step)
+    return [state_of(net) for net in nets]
+
+
+class DrawnSettings(ForkedPeers):
+    def train(self, rank, peers, config, steps, saves_at=None, resumes=False, dies_at=None):
+        """Returns the model before and after close()."""
+        net, path = small_net(rank), self.top / f"{rank}.pt"
+        optimizer, saved = optimizer_of(net), torch.load(path) if resumes else None
+        with self.ddp(net, rank, optimizer, count=peers, config=config, checkpoint=saved) as ddp:
+            while (step := ddp.steps) < steps:
+                if step == dies_at:
+                    die()
+                backward(ddp, optimizer, batch(step, rank))
+                optimizer.step()
+                if step + 1 == saves_at:
+                    ddp.synchronize()
+                    torch.save(ddp.checkpoint(), path)
+            own = state_of(net)
+        return own, state_of(net)
+
+    def start(self, peers, *arguments):
+        self.address = free_address()
+        return [self.fork(self.train, rank, peers, *arguments) for rank in range(peers)]
+
+    def final_model(self, results):
+        self.assert_same_bits(*(final for _, final in results))
+        return results[0][1]
+
+    def has_trained(self, rng):
+        config, peers, steps = drawn_config(rng), rng.randint(2, 3), rng.randint(8, 13)
+        with self.subTest(config=config, peers=peers, steps=steps):
+            outcomes = [one.outcome() for one in self.start(peers, config, steps)]
+            if outcomes[0][0] == "ConfigError":
+                self.assertRegex(outcomes[0][1], r"^[a-z_.]+ = .*\nTraceback")
+                return False
+            self.assertEqual([kind for kind, _ in outcomes], ["result"] * peers, outcomes)
+            results = [result for _, result in outcomes]
+            self.assertFalse(torch.equal(self.final_model(results)["0.weight"], small_net()[0].weight))
+
+            if config.get("compression.up", "none") == "none":  # a checkpoint has no residuals
+                for (own, _), expected in zip(results, self.fork(by_rule, config, peers, steps).result()):
+                    self.assert_near(own, expected)
+                saves_at = rng.randint(1, steps - 1)
+                self.assert_same_bits(*(
+                    self.final_model([one.result() for one in self.start(peers, config, steps, saves_at, resumes)])
+                    for resumes in (False, True)))
+
+            # Of two peers the second waits for the first, so the restart cannot come too late.
+            self.address = free_address()
+            first = self.fork(self.train, 0, 2, config, steps, None, False, rng.randint(1, steps - 1))
+            second = self.fork(self.train, 1, 2, config, steps)
+            self.assertEqual(first.outcome()[0], "killed")
+            self.final_model([self.fork(self.train, 0, 2, config, steps).result(), second.result()])
+        return True
+
+    def test_they_are_refused_or_give_one_model(self):
+        trained = [self.has_trained(random.Random(seed)) for seed in range(FIRST, LAST + 1)]
+        print(f"{sum(trained)} of {len(trained)} configurations have trained")
+        self.assertGreater(sum(trained), len(trained) // 3)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,6 +1,6 @@
 """DistributedDataParallel with drawn settings. They are refused in one line, or all peers end with one model.
 
-Without compression it is the model of the method's rule, also after resuming from checkpoints. SEEDS=1-300 draws others.
+Without compression it is the model of the method's rule, also after resuming from checkpoints. SEEDS=1-300 draws more.
 """
 
 import os

@@ -85,6 +85,11 @@ class LocalSteps(ForkedPeers):
                 self.assertEqual(first.outcome()[0], "killed")
                 self.assert_same_bits(self.fork(self.trained, 0, config, 14).result()[1], survivor.result()[1])
 
+    def test_a_peer_that_restarts_before_the_last_all_reduce_keeps_its_result(self):
+        first, survivor = self.fork(self.trained, 0, DILOCO, 8, 7), self.fork(self.trained, 1, DILOCO, 8)
+        self.assertEqual(first.outcome()[0], "killed")
+        self.assert_same_bits(self.fork(self.trained, 0, DILOCO, 8).result()[1], survivor.result()[1])
+
     def test_synchronize_at_one_peer_alone_is_refused(self):
         def train(rank):
             net = small_net()

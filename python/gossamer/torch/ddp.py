@@ -106,7 +106,8 @@ class DistributedDataParallel(torch.nn.Module):
                                      else Member(module, keys, bucketing, init_sync, broadcast_buffers))
         self.rank, self.world_size = member.rank, member.world_size
         try:
-            self._exchange: Exchange = (LocalSteps if member.is_local else GradientExchange)(member, progress)
+            self._exchange: Exchange = (LocalSteps(member, progress, module) if member.is_local
+                                        else GradientExchange(member, progress))
             if checkpoint is not None:
                 member.peer.restore(checkpoint["moments"].cpu().numpy())
                 self._exchange.first_state = checkpoint

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import torch
+
 from ..errors import UsageError
 from .exchange import Exchange
 from .member import Member
@@ -11,8 +13,10 @@ from .progress import Progress
 class LocalSteps(Exchange):
     """The group's nth all-reduce has fragment n modulo their number."""
 
-    def __init__(self, member: Member, progress: Progress) -> None:
+    def __init__(self, member: Member, progress: Progress, module: Any) -> None:
         super().__init__(member, progress)
+        self._module = module
+        self._adopted: list[Any] = []  # a newcomer's tensors, while it repeats a step that was already averaged
         self._fragments = len(member.buckets)
         self._period = int(member.setting("client.local_steps"))
         self._overlap = int(member.setting("algorithm.diloco.overlap_steps"))
@@ -31,6 +35,7 @@ class LocalSteps(Exchange):
                 # The others' loops have yet to finish that step, for instance with their schedulers.
                 self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
                 self.progress.rewind(state["local"]["rows"])
+                self._adopted = [tensor.detach().clone() for tensor in self._tensors()]
         self._waits_in = ""
 
     def begin_backward(self, syncs: bool) -> bool:
@@ -41,6 +46,11 @@ class LocalSteps(Exchange):
         return False
 
     def after_step(self) -> None:
+        if self._adopted:
+            with torch.no_grad():
+                for tensor, adopted in zip(self._tensors(), self._adopted):
+                    tensor.copy_(adopted)
+            self._adopted = []
         weight = self.checked_weight()
         self._weights = [one + weight for one in self._weights]
         self._steps += 1
@@ -69,6 +79,9 @@ class LocalSteps(Exchange):
         return super().save() | {"local": {
             "steps": self._steps, "begun": self._begun, "left": self._left, "waits_in": self._waits_in,
             "begun_at": self._begun_at, "rows": self.progress.position.rows - self.progress.rows_before_step}}
+
+    def _tensors(self) -> list[Any]:
+        return [*self.member.parameters, *self._module.buffers()]
 
     def _begin(self, overlap: int, at: int | None = None) -> None:
         self._begun_at = self.progress.steps if at is None else at

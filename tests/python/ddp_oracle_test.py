@@ -113,7 +113,7 @@ class DrawnSettings(ForkedPeers):
                     self.final_model([one.result() for one in self.start(peers, config, steps, saves_at, resumes)])
                     for resumes in (False, True)))
 
-            # Of two peers the second waits for the first, so the restart cannot come too late.
+            # Rank 1 has no majority alone and waits, so the restart cannot come too late.
             self.address = free_address()
             first = self.fork(self.train, 0, 2, config, steps, None, False, rng.randint(1, steps - 1))
             second = self.fork(self.train, 1, 2, config, steps)

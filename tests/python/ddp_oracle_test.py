@@ -86,6 +86,16 @@ class DrawnSettings(ForkedPeers):
             own = state_of(net)
         return own, state_of(net)
 
+    def train_with_optimizer(self, rank, config, steps, dies_at=None):
+        net = small_net(rank)
+        with self.wrap(net, optimizer_of(net), rank, 2, config | {"topology.min_peers": 0}) as optimizer:
+            while (step := optimizer.steps) < steps:
+                if step == dies_at:
+                    die()
+                optimizer.step(loss=backward(net, optimizer, batch(step, rank)))
+            optimizer.synchronize()
+        return state_of(net)
+
     def start(self, peers, *arguments):
         self.address = free_address()
         return [self.fork(self.train, rank, peers, *arguments) for rank in range(peers)]
@@ -125,6 +135,17 @@ class DrawnSettings(ForkedPeers):
         trained = [self.has_trained(random.Random(seed)) for seed in range(FIRST, LAST + 1)]
         print(f"{sum(trained)} of {len(trained)} configurations have trained")
         self.assertGreater(sum(trained), len(trained) // 3)
+
+    def test_data_parallel_gives_one_model_wherever_a_peer_restarts(self):
+        for algorithm, steps, dies_at in [("sync_sgd", 3, 2), ("local_sgd", 4, 3), ("diloco", 5, 4), ("diloco", 4, 2),
+                                          ("diloco", 4, 3)]:
+            with self.subTest(algorithm=algorithm, steps=steps, dies_at=dies_at):
+                config = {"algorithm.name": algorithm} | ({} if algorithm == "sync_sgd" else {"client.local_steps": 2})
+                self.address = free_address()
+                first = self.fork(self.train_with_optimizer, 0, config, steps, dies_at)
+                second = self.fork(self.train_with_optimizer, 1, config, steps)
+                self.assertEqual(first.outcome()[0], "killed")
+                self.assert_same_bits(self.fork(self.train_with_optimizer, 0, config, steps).result(), second.result())
 
 
 if __name__ == "__main__":

@@ -122,6 +122,12 @@ class Inside:
         checkpoints = self.two_machines(self.train, None, None, None, 2)
         self.assert_same_bits(*unbroken, *restarted, *self.two_machines(self.train, None, None, checkpoints))
 
+    def test_a_machine_that_restarts_before_the_last_all_reduce_of_local_steps_has_the_same_model(self):
+        config = {"algorithm.name": "diloco", "client.local_steps": 3}
+        killed, survivors = self.machine(self.train, 0, 5, config), self.machine(self.train, 1, None, config)
+        self.assertIn("killed", [one.outcome()[0] for one in killed])
+        self.assert_same_bits(*(one.result() for one in self.machine(self.train, 0, None, config) + survivors))
+
     def test_machines_of_different_sizes_are_refused(self):
         machines = [self.machine(self.train, number, size=2 - number) for number in range(2)]
         ended = connection.wait([ranks[0].pipe for ranks in machines], LIMIT_S)  # the other waits for a fitting peer

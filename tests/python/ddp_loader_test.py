@@ -11,6 +11,7 @@ import gossamer
 from forked_peers import FORK, ForkedPeers, die
 from gossamer.peer import ABSENT, COUNTED, WITHOUT_WEIGHT
 from gossamer.torch.position import Position
+from groups import free_address
 
 
 class Counts(nn.Module):
@@ -114,6 +115,36 @@ class Batches(ForkedPeers):
         first, survivor = self.fork(train, 0, 1), self.fork(train, 1, None)
         self.assertEqual(first.outcome()[0], "killed")
         self.assertIn("the group is in epoch 1, and this peer's loop has not", self.fork(train, 0, None).outcome()[1])
+        survivor.result()
+
+    def test_a_loop_that_resumes_by_itself_gets_the_batches_of_the_remaining_epochs(self):
+        def train(rank, epochs, skipped=0, steps=0, fixed_length=False, dies_in=None):
+            with self.ddp(Counts(8), rank, steps=steps) as ddp:
+                loader = gossamer.torch.DistributedLoader(data.DataLoader(range(8), 2, shuffle=True), ddp,
+                                                          fixed_length=fixed_length)
+                found = []
+                for epoch in loader.epochs(*epochs):
+                    if epoch == dies_in:
+                        die()
+                    for indices in loader if epoch >= skipped else []:
+                        ddp(indices).backward()
+                        found.append((epoch, indices.tolist()))
+            return found
+
+        def results(*arguments):
+            self.address = free_address()
+            return self.together(lambda rank: train(rank, *arguments))
+
+        expected = [found[4:] for found in results([4])]
+        for case in ([2, 4],), ([2, 4], 0, 4), ([2, 4], 0, 4, True), ([4], 2):
+            self.assertEqual(results(*case), expected, case)
+        with self.assertRaisesRegex(AssertionError, r"UsageError: the group resumes at step 4.*epochs\(start, 4\)"):
+            results([4], 0, 4)
+
+        self.address = free_address()
+        first, survivor = self.fork(train, 0, [2, 4], 0, 4, False, 3), self.fork(train, 1, [2, 4], 0, 4)
+        self.assertEqual(first.outcome()[0], "killed")
+        self.assertEqual({epoch for epoch, _ in self.fork(train, 0, [2, 4], 0, 4).result()}, {3})
         survivor.result()
 
     def test_other_samplers_are_refused(self):

@@ -13,7 +13,8 @@ _ADVICE = {
     "the checksum of the parameters =": "pass all optimizers, schedulers and scalers to the wrapper, and change "
                                         "parameters alike at all peers",
     ".param_groups[": "pass each scheduler in `state`, and let none depend on a peer's own loss",
-    "the loader's epoch and position =": "train each batch at all peers; `ddp.weight = 0` leaves one out",
+    "the loader's epoch and position =": "begin with the same epoch and train each batch at all peers; "
+                                         "`ddp.weight = 0` leaves one out",
     "the step of this all-reduce =": "with local steps, call synchronize() and close() at the same step at all peers",
 }
 

@@ -93,9 +93,25 @@ class DistributedLoader:
         """The number of batches that each peer has taken in this epoch."""
         return self._progress.position.taken
 
-    def epochs(self, count: int) -> Iterator[int]:
-        """Yields the group's epoch until `count` epochs have ended. Use it in place of `range(count)`."""
-        while (epoch := self.epoch) < count:
+    def epochs(self, start: int, stop: int | None = None, /) -> Iterator[int]:
+        """Yields the group's epochs, in place of `range(stop)` or `range(start, stop)`.
+
+        A script that resumes from a checkpoint of its own gives `start`. A group that is further on stays where it is.
+
+        Raises:
+            UsageError: The wrapper has `steps=`, and there is no `start`.
+        """
+        progress, position = self._progress, self._progress.position
+        if stop is None:
+            if progress.steps and not (progress.all_reduces or progress.passes or position.epoch or position.taken):
+                raise UsageError(f"the group resumes at step {progress.steps}, and the loader does not know its epoch; "
+                                 f"write `loader.epochs(start, {start})`, or resume from ddp.checkpoint()")
+            start, stop = 0, start
+        if position.epoch < start:
+            position.begin(start, 0, self._ranks, len(self))
+            progress.trained_rows = progress.rows_before_step = position.rows = 0
+        while (epoch := self.epoch) < stop:
+            self._epoch_of_loop = epoch
             yield epoch
             if self._epoch_of_loop == epoch:  # the loop has left the epoch early
                 self._end_epoch()
@@ -117,7 +133,7 @@ class DistributedLoader:
         self._epoch_of_loop = progress.position.epoch
         progress.position.divide(self._ranks, len(self))  # a state from before the others' loaders has none
         progress.rewind(max(0, progress.position.rows - progress.trained_rows))  # after a look at a batch
-        progress.position.end = None if self._fixed_length else (self._epoch_of_loop + 1) * len(self) * self._ranks
+        self._mark_end()
         passes, first_row, had_batch = progress.passes, progress.position.rows, progress.has_batch
         self._iterations += 1
         try:
@@ -152,8 +168,13 @@ class DistributedLoader:
             position.rows, position.taken = position.rows + 1, position.taken + 1
             yield batch
 
+    def _mark_end(self) -> None:
+        position = self._progress.position
+        position.end = None if self._fixed_length else (position.epoch + 1) * len(self) * self._ranks
+
     def _end_epoch(self) -> None:
         progress = self._progress
+        self._mark_end()  # the loop may have skipped the whole epoch
         progress.position.end_epoch()
         progress.trained_rows = progress.rows_before_step = progress.position.rows
         progress.has_batch = True

@@ -56,7 +56,12 @@ class Position:
     def divide(self, ranks: int, length: int) -> None:
         """Numbers the batches for so many ranks and rows per epoch. Other ones begin the epoch again."""
         if self.division != [ranks, length]:
-            self.division, self.fresh, self.returned, self.taken = [ranks, length], self.epoch * ranks * length, [], 0
+            self.begin(self.epoch, 0, ranks, length)
+
+    def begin(self, epoch: int, taken: int, ranks: int, length: int) -> None:
+        """Goes to where a group that never lost a peer is after `taken` rows of that epoch."""
+        self.epoch, self.taken, self.division = epoch, taken, [ranks, length]
+        self.fresh, self.returned = (epoch * length + taken) * ranks, []
 
     def end_epoch(self) -> None:
         if self.end is not None:

@@ -112,9 +112,7 @@ class Batches:
             is_first = not peer.has_position()
             self._ddp, self._divided = peer.ddp, self._divide()
             if is_first:
-                position = peer.ddp._progress.position
-                position.epoch, position.taken = epoch, taken
-                position.fresh = (epoch * len(self) + taken) * peer.world_size
+                peer.ddp._progress.position.begin(epoch, taken, peer.world_size, len(self._divided))
         while self._divided.epoch < epoch:  # trainers stop by the length, before the loader does
             self._divided._end_epoch()
         yield from self._divided

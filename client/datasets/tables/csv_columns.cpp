@@ -61,8 +61,7 @@ class Planner {
       plan_.client = position(wanted_.client, "data.client_column");
       free_[*plan_.client] = false;
     }
-    // Row numbers, as pandas and R write them.
-    if (named_ && names_.size() > 1 && names_[0].empty() && !names_[1].empty()) free_[0] = false;
+    if (has_row_numbers()) free_[0] = false;
     if (has_label()) {
       choose_label();
       free_[*plan_.label] = false;
@@ -81,6 +80,11 @@ class Planner {
   }
 
  private:
+  // As pandas and R write them.
+  bool has_row_numbers() const {
+    return named_ && names_.size() > 1 && names_[0].empty() && !names_[1].empty();
+  }
+
   // Without a header, a column of empty fields is a feature if the row would be too short otherwise.
   void keep_empty_features() {
     const std::size_t features = wanted_.features.empty() ? wanted_.known_features : wanted_.features.size();
@@ -153,6 +157,10 @@ class Planner {
       plan_.categories.push_back(column.categories);
       if (named_) plan_.names.push_back(column.name);
     }
+    if (has_row_numbers() && (plan_.label == 0U || std::ranges::count(plan_.features, 0U) > 0))
+      refuse_file(file_, 0,
+                  "the first column has no name, as row numbers have; expected the columns of the training "
+                  "data (in pandas, write with index=False)");
     note_categorical();
     return std::move(plan_);
   }

@@ -14,10 +14,12 @@ namespace {
 
 using Fields = std::vector<std::string_view>;
 
+// As pandas names the columns of an array. Its column of row numbers comes first, and has no name.
 bool counts_from_zero(const Fields& fields) {
   constexpr std::size_t kFewest = 4;  // 0,1,2 may be an example
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    if (fields[i] != std::to_string(i)) return false;
+  const std::size_t first = !fields.empty() && fields[0].empty() ? 1 : 0;
+  for (std::size_t i = first; i < fields.size(); ++i) {
+    if (fields[i] != std::to_string(i - first)) return false;
   }
   return fields.size() >= kFewest;
 }

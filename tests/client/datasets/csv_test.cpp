@@ -71,6 +71,7 @@ TEST(Csv, ReadsWhatPeoplesProgramsWrite) {
   expect_table(parse_csv("f", "34,0.5,0\n51,1.5,1\n29,0.5,0\n44,2,1"));
   // pandas, with and without names; R; a spreadsheet where a comma is the point; numpy.savetxt().
   expect_table(parse_csv("f", ",a,b,label\n0,34,0.5,0\n1,51,1.5,1\n2,29,0.5,0\n3,44,2.0,1\n"));
+  expect_table(parse_csv("f", ",0,1,2\n0,34,0.5,0\n1,51,1.5,1\n2,29,0.5,0\n3,44,2.0,1\n"));
   expect_table(parse_csv("f", "0,1,2,3\n7,34,0.5,0\n7,51,1.5,1\n7,29,0.5,0\n7,44,2.0,1\n", {"", {"0"}}));
   expect_table(parse_csv(
       "f", "\"\",\"a\",\"b\",\"class\"\n\"1\",34,0.5,0\n\"2\",51,1.5,1\n\"3\",29,0.5,0\n\"4\",44,2,1\n"));
@@ -78,6 +79,17 @@ TEST(Csv, ReadsWhatPeoplesProgramsWrite) {
   expect_table(parse_csv(
       "f", "3.4e+01 5e-01 0.0e+00\n5.1e+01 1.5e+00 1.0e+00\n2.9e+01 5e-01 0.0\n4.4e+01 2e+00 1.0\n"));
   expect_table(parse_csv("f", "a\tb\tlabel\n+34\t.5\t0\n51\t1.5\t1\n29\t0.5\t0\n44\t2\t1\n"));
+}
+
+TEST(Csv, RowNumbersAreNotTakenForAFeatureOfTrainingDataWithoutNames) {
+  CsvColumns wanted;
+  wanted.form = parse_csv("f", "34,0.5,7,0\n51,1.5,8,1\n").form;
+  wanted.unlabelled_features = 3;
+  EXPECT_THAT(parse_csv("f", "a,b,c\n34,0.5,7\n", wanted).values, ElementsAre(34, 0.5F, 7));
+  for (const char* text : {",0,1,2\n0,34,0.5,7\n", ",a,b,c\n0,34,0.5,7\n"}) {
+    EXPECT_THAT([&] { static_cast<void>(parse_csv("f", text, wanted)); },
+                testing::ThrowsMessage<FileError>(testing::HasSubstr("index=False")));
+  }
 }
 
 TEST(Csv, FindsTheLabelAndLeavesColumnsOut) {

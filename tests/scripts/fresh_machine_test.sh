@@ -31,7 +31,7 @@ step() {
   echo "-- $* ended with 0 after $((SECONDS - start)) s"
 }
 step scripts/quickstart.sh
-again=$(step scripts/quickstart.sh | tee /dev/stderr)
+again=$(step scripts/quickstart.sh | tee -a /dev/stderr)
 ! grep -q 'Building CXX' <<<"$again" || {
   echo "fresh_machine_test.sh: the second quickstart.sh compiled what the first one had compiled" >&2
   exit 1

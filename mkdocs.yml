@@ -76,6 +76,7 @@ extra:
   # For scripts/manual/ranking.py: words that lead to a page first, and weights of pages.
   search_terms:
     cuda.md: [CPU]
+    data_parallel.md: [DDP]
     peers.md: [allreduce]
     resuming.md: [checkpoint]
   search_boosts:

@@ -106,6 +106,7 @@ class Modules(Federations):
 
     def test_a_mask_is_frozen(self):
         net = torch.nn.Linear(1, 1)
+        torch.nn.init.constant_(net.bias, 0.5)  # for a random bias b, b + (2 - b) may round away from 2
         net.register_buffer("mask", torch.full((3, 3), -torch.inf).triu(1))
         server = self.serve(net, rounds=1)
         self.site(lambda work: work.submit(filled(work.load(net), 2), examples=1), net).result(LIMIT_S)

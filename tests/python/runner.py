@@ -15,6 +15,9 @@ class ReportedResult(unittest.TextTestResult):
 
     def startTest(self, test):
         super().startTest(test)
+        # Layers draw their initial weights from this generator, which PyTorch seeds anew in each process.
+        if torch := sys.modules.get("torch"):
+            torch.manual_seed(0)
         self.began = time.monotonic()
 
     def addSuccess(self, test):

@@ -157,10 +157,4 @@ if(GOSSAMER_WITH_TORCH)
   # The words of the pickle format are too common to share a group with other files.
   set_source_files_properties(models/state_dict.cpp models/files/state_dict_reader.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
-  # Compiled once for each kind of processor.
-  set_source_files_properties(models/convolution_kernels.cpp models/lstm_kernels.cpp models/norm_kernels.cpp
-    models/depthwise_kernels.cpp models/narrow_kernels.cpp models/pooled_kernels.cpp
-    models/kernels/attention_kernels.cpp models/kernels/product_kernels.cpp
-    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
-    COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 endif()

@@ -6,8 +6,6 @@ gossamer_library(gossamer_compression
           sparse_floats.cpp sparse_indices.cpp summed_form.cpp tensor_ways.cpp threshold.cpp top_k.cpp travelling_part.cpp ${kernels}
           pruning/mask_code.cpp pruning/packing.cpp pruning/prunable.cpp structured_updates.cpp
   LINKS gossamer_core PACKAGES PkgConfig::HWY)
-set_source_files_properties(${kernels} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
-  COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 
 set(bench_links gossamer_compression)
 if(GOSSAMER_HAVE_CUDA)

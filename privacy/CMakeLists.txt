@@ -11,7 +11,4 @@ gossamer_library(gossamer_privacy
           fixed_point/bounded_round.cpp fixed_point/noisy_round.cpp fixed_point/round_encoding.cpp noise_shares.cpp
           fixed_point/scaled_part.cpp fixed_point/total_encoding.cpp noise/discrete_gaussian.cpp noise/exact_coins.cpp
   LINKS gossamer_core gossamer_secure_sum PACKAGES PkgConfig::HWY)
-# Highway compiles it once for each kind of processor.
-set_source_files_properties(noise/noise.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
-  COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")
 add_subdirectory(secure_sum)

@@ -48,8 +48,10 @@ def read_builds(folder: Path) -> dict[str, Build]:
         flags = flags_of(entry["command"])
         target = re.fullmatch(r"(.+)_\d+\.cpp", path.name)
         if target and path.is_relative_to(folder):
-            for file in re.findall(r'^#include "(.+)"', path.read_text(), re.M):
-                builds.setdefault(file, Build(target[1], flags))
+            text = path.read_text()
+            for file in re.findall(r'^#include "(.+)"', text, re.M):
+                # Highway would repeat only the first file of a plain group for each CPU target.
+                builds.setdefault(file, Build(file if "HWY_TARGET_INCLUDE" in text else target[1], flags))
         else:
             builds.setdefault(os.path.relpath(path, ROOT), Build(str(path), flags))
     return builds

@@ -17,5 +17,3 @@ gossamer_library(gossamer_datasets
   LINKS gossamer_core gossamer_descriptions
   PACKAGES PkgConfig::STB PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
 target_link_libraries(gossamer_datasets PRIVATE PkgConfig::JPEG PkgConfig::PNG PkgConfig::TIFF PkgConfig::WEBP)
-set_source_files_properties(pictures/pixel_kernels.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
-  COMPILE_DEFINITIONS "${GOSSAMER_HWY_TARGETS}" COMPILE_OPTIONS "${GOSSAMER_HWY_OPTIONS}")

@@ -117,7 +117,9 @@ not_run() {
 }
 
 release_options=(-DGOSSAMER_BUILD_TESTS=ON "-DGOSSAMER_CURRENT_PYTHON=$current_python")
-[[ -z $tier ]] || release_options+=(-DGOSSAMER_WITH_BENCHMARKS=ON -DGOSSAMER_WARNINGS=ON)
+[[ -z $tier ]] || release_options+=(-DGOSSAMER_WITH_BENCHMARKS=ON)
+# Turning warnings on compiles everything again, which the other parts need not wait for.
+if [[ $tier == --ci || " ${parts[*]} " == *" quick "* ]]; then release_options+=(-DGOSSAMER_WARNINGS=ON); fi
 
 # The slow tests of each part. The part `slow` has all others.
 declare -A slow_tests=(

@@ -96,6 +96,7 @@ nav:
       - Examples: repository/examples/python/README.md
   - Python guides:
       - python_simulation.md
+      - large_simulations.md
       - python.md
       - frameworks.md
       - flower.md

@@ -101,6 +101,10 @@ gossamer_status gossamer_setting(gossamer_handle* handle, const char* key, const
   });
 }
 
+gossamer_status gossamer_batch(gossamer_handle* handle, size_t size, size_t open) {
+  return status_of([&] { own_handle(handle).batch({size, open}); });
+}
+
 gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor) {
   return status_of([&] {
     *not_null(descriptor, "descriptor") = -1;

@@ -14,7 +14,7 @@
 // A program that is built for version 1.x runs with every later libgossamer.so.1. A minor version only adds
 // functions, constants, and fields at the end of gossamer_request and gossamer_result.
 #define GOSSAMER_INTERFACE_MAJOR 1
-#define GOSSAMER_INTERFACE_MINOR 4
+#define GOSSAMER_INTERFACE_MINOR 5
 
 #ifdef __cplusplus
 extern "C" {
@@ -117,6 +117,9 @@ typedef struct gossamer_request {
   // should leave the values with a 0 as they are, since changes of these are dropped. Null: all values are
   // trained.
   const uint8_t* mask;
+  // Since 1.5, in a client's request after gossamer_batch(), and otherwise 0:
+  uint64_t model_checksum;  // equal for requests with equal models
+  uint64_t batch;           // in GOSSAMER_TRAIN: equal for the requests of one batch
 } gossamer_request;
 
 // A named metric. The server records it per round in metrics.jsonl, under "metrics" for training and
@@ -191,6 +194,14 @@ gossamer_status gossamer_serve(const char* const* settings, size_t count, uint32
 // state. A resumed run has all clients again, also those that failed, so its cohorts may differ.
 gossamer_status gossamer_simulate(const char* const* settings, size_t count, uint32_t flags,
                                   const int64_t* examples, size_t clients, gossamer_handle** handle);
+
+// Prepares a simulation for a loop that trains many clients at once. Call it before answering
+// GOSSAMER_DECLARE. The simulation keeps at least `open` requests open if it can. A request may be answered
+// without gossamer_load(), for a loop that has loaded another one with the same `model_checksum`. Since 1.5.
+//
+// Unless `size` is 0, requests to train come in batches of one round and one model. A batch comes once it has
+// `size` requests or the run needs one of its answers, and it is complete when no further request waits.
+gossamer_status gossamer_batch(gossamer_handle* handle, size_t size, size_t open);
 
 // Waits for a request, without a limit if timeout_ms is negative. The last request must have been answered,
 // failed or cancelled; in a simulation that holds only for GOSSAMER_DECLARE. Any error but

@@ -39,6 +39,12 @@ auto LoopHandle::or_end(Step step) {
   }
 }
 
+void LoopHandle::batch(Batching batching) {
+  if (!role_->allows_several()) throw wrong_call("only a simulation has batches");
+  if (!role_->tensors().empty()) throw wrong_call("the model is declared; call gossamer_batch() before");
+  role_->batch(batching);
+}
+
 const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
   or_end([&] {
     if (shown_.task == GOSSAMER_FINISHED) return;
@@ -85,7 +91,9 @@ void LoopHandle::show(LoopRequest request) {
             .state_size = state_.size(),
             .last_round = knows_run_ ? role_->options().integer("run.rounds") : 0,
             .folder = folder_.c_str(),
-            .mask = request.mask ? request.mask->flags().data() : nullptr};
+            .mask = request.mask ? request.mask->flags().data() : nullptr,
+            .model_checksum = request.model_checksum,
+            .batch = request.batch};
   mask_ = request.mask;
   held_[shown_.id] = {std::move(request)};
 }
@@ -116,7 +124,8 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
       role_->declare(array_of(result.tensors, result.tensor_count, "result.tensors"), result.examples);
       return warn_of_rounding(role_->tensors());
     }
-    if (!held.is_loaded) throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
+    if (!held.is_loaded && held.request.model_checksum == 0)
+      throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
     LoopAnswer answer = answer_of(*role_, held.request, result);
     if (const auto* update = std::get_if<Update>(&answer.content)) {
       zero_updates_.add(role_->tensors(), held.request, *update);

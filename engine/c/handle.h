@@ -18,6 +18,7 @@ class LoopHandle {
  public:
   explicit LoopHandle(std::unique_ptr<LoopRole> role) : role_(std::move(role)) {}
 
+  void batch(Batching batching);
   const gossamer_request& next(std::int32_t timeout_ms);
   void load(std::uint64_t id, LoopTensors tensors);
   void answer(std::uint64_t id, const gossamer_result* given);

@@ -64,6 +64,7 @@ class HostingRole final : public LoopRole {
   }
 
   bool allows_several() const override { return hosted_.allows_several; }
+  void batch(Batching batching) override { queue_.set_batching(batching); }
   std::optional<int> descriptor() const override { return queue_.descriptor(); }
   const Options& options() const override { return options_; }
   RunTensors tensors() const override { return layout_ ? RunTensors(layout_->tensors()) : RunTensors(); }

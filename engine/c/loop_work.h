@@ -30,6 +30,7 @@ class LoopWork {
   LoopAnswer wait(RequestQueue::Ticket ticket, const Assignment& work,
                   const std::function<bool()>& gives_up = {});
   void call_off(RequestQueue::Ticket ticket) { queue_.call_off(ticket); }
+  std::size_t least_open() const { return queue_.least_open(); }
 
  private:
   void count_skip(const Assignment& work, LoopAnswer& answer);

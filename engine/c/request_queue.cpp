@@ -8,6 +8,7 @@
 #include <system_error>
 #include <utility>
 
+#include "core/checksum.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -31,16 +32,41 @@ void RequestQueue::tell_folder(std::string folder) {
 }
 
 RequestQueue::Ticket RequestQueue::ask(LoopRequest request) {
+  if (batching_ && request.client >= 0)
+    request.model_checksum = checksum_of(std::as_bytes(request.model.values)) | 1U;  // 0 means none
   std::unique_lock lock(mutex_);
   const Ticket ticket = request.ticket = ++tickets_;
   if (is_called_off_) return ticket;
   open_.try_emplace(ticket);
+  if (batching_ && batching_->size > 0 && request.task == GOSSAMER_TRAIN) {
+    const auto batch =
+        unfilled_.try_emplace({request.round, request.learning_rate, request.model_checksum}).first;
+    batch->second.push_back(std::move(request));
+    if (batch->second.size() == batching_->size) release(batch, std::move(lock));
+    return ticket;
+  }
   questions_.push_back(std::move(request));
   announce(std::move(lock));
   return ticket;
 }
 
+void RequestQueue::release(Batches::iterator batch, std::unique_lock<std::mutex> lock) {
+  const Ticket id = batch->second.front().ticket;
+  for (LoopRequest& request : batch->second) questions_.emplace_back(std::move(request)).batch = id;
+  unfilled_.erase(batch);
+  announce(std::move(lock));
+}
+
+void RequestQueue::release_batch_of(Ticket ticket) {
+  std::unique_lock lock(mutex_);
+  const auto batch = std::ranges::find_if(unfilled_, [&](const auto& entry) {
+    return std::ranges::binary_search(entry.second, ticket, {}, &LoopRequest::ticket);
+  });
+  if (batch != unfilled_.end()) release(batch, std::move(lock));
+}
+
 LoopAnswer RequestQueue::wait(Ticket ticket, const std::function<bool()>& gives_up) {
+  release_batch_of(ticket);
   std::unique_lock lock(mutex_);
   if (const auto queued = std::ranges::find(questions_, ticket, &LoopRequest::ticket);
       queued != questions_.end())
@@ -97,6 +123,7 @@ void RequestQueue::call_off() {
   is_called_off_ = true;
   std::erase_if(open_, [](const auto& open) { return !open.second; });
   questions_.clear();
+  unfilled_.clear();
   answered_.notify_all();
   announce(std::move(lock));
 }
@@ -108,7 +135,10 @@ void RequestQueue::wake() {
 
 void RequestQueue::withdraw(Ticket ticket, std::unique_lock<std::mutex> lock) {
   open_.erase(ticket);
-  std::erase_if(questions_, [&](const LoopRequest& request) { return request.ticket == ticket; });
+  const auto has_ticket = [&](const LoopRequest& request) { return request.ticket == ticket; };
+  std::erase_if(questions_, has_ticket);
+  for (auto& batch : unfilled_) std::erase_if(batch.second, has_ticket);
+  std::erase_if(unfilled_, [](const auto& batch) { return batch.second.empty(); });
   announce(std::move(lock));
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -9,6 +10,8 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <tuple>
+#include <vector>
 
 #include "engine/c/role.h"
 
@@ -23,6 +26,10 @@ class RequestQueue {
   ~RequestQueue();
   RequestQueue(const RequestQueue&) = delete;
   RequestQueue& operator=(const RequestQueue&) = delete;
+
+  // Before the run's thread starts.
+  void set_batching(Batching batching) { batching_ = batching; }
+  std::size_t least_open() const { return batching_ ? std::max(batching_->size, batching_->open) : 0; }
 
   // For the run. A request that needs no answer; it goes before all questions.
   void tell(LoopRequest request);
@@ -49,14 +56,22 @@ class RequestQueue {
   int descriptor() const noexcept { return descriptor_; }
 
  private:
+  // By round, learning rate and the model's checksum.
+  using Batches = std::map<std::tuple<Round, double, std::uint64_t>, std::vector<LoopRequest>>;
+
+  void release_batch_of(Ticket ticket);
   bool has_news() const { return !notices_.empty() || !questions_.empty() || failure_; }
-  // Both take the held lock of mutex_.
+  // These take the held lock of mutex_.
+  void release(Batches::iterator batch, std::unique_lock<std::mutex> lock);
   void announce(std::unique_lock<std::mutex> lock);
   void withdraw(Ticket ticket, std::unique_lock<std::mutex> lock);
 
   mutable std::mutex mutex_;
   std::condition_variable requested_, answered_;
   std::deque<LoopRequest> notices_, questions_;
+  std::optional<Batching> batching_;
+  // Only the run's thread releases them, so their members do not depend on the speed of the loop.
+  Batches unfilled_;
   std::map<Ticket, std::optional<LoopAnswer>> open_;
   std::exception_ptr failure_;
   std::string folder_;

@@ -31,6 +31,14 @@ struct LoopRequest {
   std::string folder{};       // later requests repeat it
   std::uint64_t ticket = 0;   // the role's own key
   std::shared_ptr<const Mask> mask{};
+  std::uint64_t model_checksum = 0;
+  std::uint64_t batch = 0;
+};
+
+// The arguments of gossamer_batch().
+struct Batching {
+  std::size_t size = 0;
+  std::size_t open = 0;
 };
 
 // GOSSAMER_TRAIN or GOSSAMER_EVALUATE with advice and state. It shares `work.model`, and has no `examples`.
@@ -69,6 +77,8 @@ class LoopRole {
 
   // Whether next() may be called while requests are open.
   virtual bool allows_several() const = 0;
+  // Only for a role that allows several, before declare().
+  virtual void batch(Batching) {}
   virtual std::optional<int> descriptor() const = 0;
   // From GOSSAMER_DECLARE on; a server has its tensors once they are declared.
   virtual const Options& options() const = 0;

@@ -7,7 +7,7 @@ import sys
 from typing import Any
 
 from python_task import (BATCH, COHORT, LR, Turns, accuracy_of, case, large_model, mnist, network, part_of, shift,
-                         test_batch, test_in_two_threads, train)
+                         test_batch, test_in_two_threads, train, train_together)
 
 ENDLESS = 1_000_000  # rounds; the table ends the processes
 
@@ -22,7 +22,19 @@ def bare(rank: str) -> None:
         turns.end_round(accuracy_of(net, *tests))
 
 
-def simulate() -> None:
+def bare_vmap(size: str) -> None:
+    """All clients on one core, and the mean of their models."""
+    net, data, turns, clients = network(), mnist("train"), Turns(), list(range(case().clients))
+    while True:
+        sums: dict[str, Any] = dict.fromkeys(net.state_dict(), 0)
+        for start in clients[::int(size)]:
+            for name, stack in train_together(net, data, clients[start:start + int(size)]).items():
+                sums[name] += stack.sum(0)
+        net.load_state_dict({name: total / len(clients) for name, total in sums.items()})
+        turns.end_round()
+
+
+def simulate(size: str = "") -> None:
     import gossamer
     net, data, turns = network(), mnist("train"), Turns()
 
@@ -30,6 +42,9 @@ def simulate() -> None:
         work.load(net)
         train(net, *part_of(data, work.client))
         work.submit(net)
+
+    def train_batch(batch: Any) -> None:
+        batch.submit(train_together(batch.load(net), data, batch.clients))
 
     def evaluate(model: Any) -> dict[str, float]:
         if not case().tests:
@@ -39,8 +54,9 @@ def simulate() -> None:
         turns.end_round(accuracy)
         return {"accuracy": accuracy}
 
-    gossamer.simulate(train_client, net, examples=[case().examples] * case().clients, workers=2, evaluate=evaluate,
-                      config={"cohort.size": COHORT, "run.rounds": ENDLESS, "server.checkpoint_every": 0,
+    gossamer.simulate(train_batch if size else train_client, net, examples=[case().examples] * case().clients,
+                      workers=2, evaluate=evaluate, batch=int(size) if size else None,
+                      config={"cohort.size": case().cohort, "run.rounds": ENDLESS, "server.checkpoint_every": 0,
                               "run.eval_every": 1 if case().tests else case().rounds})
 
 
@@ -78,7 +94,7 @@ def pfl(processes: str, rank: str) -> None:
     batches = NNEvalHyperParams(local_batch_size=test_batch())
     tests = [CentralEvaluationCallback(Dataset(mnist("t10k")), batches)] if case().tests else []
     FederatedAveraging().run(
-        NNAlgorithmParams(ENDLESS, evaluation_frequency=ENDLESS, train_cohort_size=COHORT, val_cohort_size=0),
+        NNAlgorithmParams(ENDLESS, evaluation_frequency=ENDLESS, train_cohort_size=case().cohort, val_cohort_size=0),
         SimulatedBackend(clients, clients), model,
         NNTrainHyperParams(local_num_epochs=1, local_learning_rate=LR, local_batch_size=BATCH), batches,
         [*tests, Timer()], send_metrics_to_platform=False)

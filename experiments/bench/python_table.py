@@ -44,6 +44,16 @@ def round_plans(case: Case) -> list[Plan]:
     return [plan for plan in plans if case.model != "cnn" or "one process" not in plan.name]
 
 
+def batch_plans(clients: int) -> list[Plan]:
+    case = Case("mlp", clients, 3000 // clients, 50, cohort=clients)
+    few = case._replace(rounds=max(1, case.rounds // 6))
+    return [Plan("bare vmap loop", case, ["subjects bare_vmap 100"]),
+            Plan("Gossamer, batches of 100", case, ["subjects simulate 100"]),
+            Plan("Gossamer, batches of 50", case, ["subjects simulate 50"]),
+            Plan("Gossamer, single calls", few, ["subjects simulate"]),
+            Plan("pfl-research, two processes", few, ["subjects pfl 2 0", "subjects pfl 2 1"], 2)]
+
+
 def large_plans(case: Case) -> list[Plan]:
     def ours(name: str, port: int, settings: str = "") -> Plan:
         address = f"tcp://127.0.0.1:{port}"
@@ -61,6 +71,8 @@ def groups(tiny: bool) -> dict[str, list[Plan]]:
             "untested": round_plans(small._replace(tests=0))[:2],
             "clients": [Plan(f"Gossamer, {clients:,} clients", small._replace(clients=clients, parts=100),
                              ["subjects simulate"]) for clients in (100, 100_000)],
+            "batches-100": batch_plans(100),
+            "batches-1000": batch_plans(1000),
             "large": large_plans(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
 
 

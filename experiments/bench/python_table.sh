@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The Python package beside a bare PyTorch loop, pfl-research and Flower, REPEATS (5) times in turns. GROUPs are cnn,
-# logistic, untested (logistic without evaluation), clients and large; all without one. See docs/internals/benchmarks.md.
+# logistic, untested (logistic without evaluation), clients, batches-100, batches-1000 and large; all without one.
+# See docs/internals/benchmarks.md.
 #   experiments/bench/python_table.sh [--tiny] [--json OUT.json] [--only SUBJECT] [GROUP...]
 # VENV names a virtual environment with torch, flwr[simulation], pfl and cloudpickle; without it build/bench_python is
 # made. GOSSAMER_LIBRARY names the library, GOSSAMER_DATA the folder with mnist/. All processes run in a network

@@ -16,13 +16,14 @@ _HELPER = ThreadPoolExecutor(1)
 
 
 class Case(NamedTuple):
-    model: str  # "cnn", "logistic", or "large": arrays that a client only shifts
+    model: str  # "cnn", "mlp", "logistic", or "large": arrays that a client only shifts
     clients: int
     rounds: int  # per turn
     examples: int = 0  # per client
     tests: int = 0
     floats: int = 0  # in the case "large"
     parts: int = 0  # MNIST has so many, if several clients share one
+    cohort: int = COHORT
 
 
 @functools.cache
@@ -90,6 +91,8 @@ def network() -> Any:
     torch.manual_seed(1)
     if case().model == "logistic":
         return nn.Sequential(nn.Flatten(), nn.Linear(784, 10))
+    if case().model == "mlp":
+        return nn.Sequential(nn.Flatten(), nn.Linear(784, 16), nn.ReLU(), nn.Linear(16, 10))
     return nn.Sequential(nn.Conv2d(1, 32, 5, padding=2), nn.ReLU(), nn.MaxPool2d(2),
                          nn.Conv2d(32, 64, 5, padding=2), nn.ReLU(), nn.MaxPool2d(2),
                          nn.Flatten(), nn.Linear(3136, 512), nn.ReLU(), nn.Linear(512, 10))
@@ -102,6 +105,23 @@ def train(net: Any, images: Any, labels: Any) -> None:
         optimizer.zero_grad()
         torch.nn.functional.cross_entropy(net(x), y).backward()
         optimizer.step()
+
+
+def train_together(net: Any, data: tuple[Any, Any], clients: list[int]) -> dict[str, Any]:
+    """Returns what train() gives for each client, stacked."""
+    import torch
+
+    def loss_of(weights: Any, x: Any, y: Any) -> Any:
+        return torch.nn.functional.cross_entropy(torch.func.functional_call(net, weights, x), y)
+
+    def train_one(images: Any, labels: Any) -> Any:
+        weights = net.state_dict()
+        for x, y in zip(images.split(BATCH), labels.split(BATCH)):
+            gradients = torch.func.grad(loss_of)(weights, x, y)
+            weights = {name: weights[name].add(gradients[name], alpha=-LR) for name in weights}
+        return weights
+
+    return torch.func.vmap(train_one)(*(tensor.unflatten(0, (-1, case().examples))[clients] for tensor in data))
 
 
 def test_batch() -> int:

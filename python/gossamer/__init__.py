@@ -18,7 +18,7 @@ from .keys import Keys, keygen
 from .privacy import Account, account
 from .run import Failure, Run
 from .server import serve
-from .simulation import ClientError, WorkerError, simulate
+from .simulation import Batch, ClientError, WorkerError, simulate
 from .work import Work
 
 if TYPE_CHECKING:
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     __version__: str
 
 __all__ = [
-    "Account", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Failure", "FileError",
-    "ForkError", "Keys", "NumberError", "Run", "RunError", "TensorError", "UsageError", "Work", "WorkerError",
-    "account", "join", "keygen", "methods", "serve", "simulate",
+    "Account", "Batch", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Failure",
+    "FileError", "ForkError", "Keys", "NumberError", "Run", "RunError", "TensorError", "UsageError", "Work",
+    "WorkerError", "account", "join", "keygen", "methods", "serve", "simulate",
 ]
 
 if not TYPE_CHECKING:  # a type checker would accept every name

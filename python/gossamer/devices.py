@@ -1,7 +1,9 @@
 """The GPUs and other accelerators of the frameworks that the script has imported."""
 
 import functools
+import glob
 import io
+import os
 import pickle
 import sys
 from typing import Any
@@ -36,6 +38,15 @@ def _jax_has_accelerator() -> bool:
 def has_accelerator() -> bool:
     tensorflow = sys.modules.get("tensorflow")
     return bool(of_torch() or _jax_has_accelerator() or (tensorflow and tensorflow.config.list_physical_devices("GPU")))
+
+
+def visible_gpus() -> list[str]:
+    """Returns this process's GPUs as CUDA_VISIBLE_DEVICES names them."""
+    if (names := os.environ.get("CUDA_VISIBLE_DEVICES")) is not None:
+        return [name.strip() for name in names.split(",") if name.strip() not in ("", "-1")]
+    torch = sys.modules.get("torch")
+    count = (torch.cuda.device_count() if torch else 0) or len(glob.glob("/dev/nvidia[0-9]*"))
+    return [str(index) for index in range(count)]
 
 
 def fault() -> str:

@@ -55,9 +55,12 @@ class Handle:
                 # Every framework accepts a seed of 31 bits.
                 return Request(c.id, c.task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
                                copied(c.state, c.state_size), decoded(c.text), c.last_round, os.fsdecode(c.folder),
-                               c.tensor_count > 0, self._masks.of(c))
+                               c.tensor_count > 0, self._masks.of(c), c.model_checksum, c.batch)
             finally:
                 log.pull()
+
+    def batch(self, size: int, open_requests: int) -> None:
+        self._resource.call(self._c.gossamer_batch, size, open_requests)
 
     def declare(self, request: int, model: object, layout: Layout, examples: int = 0) -> None:
         """Answers DECLARE."""

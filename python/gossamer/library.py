@@ -11,7 +11,7 @@ from typing import Any
 from . import errors
 from .layout import ROLES, TYPES, Array, Spec
 
-MAJOR, MINOR = 1, 4
+MAJOR, MINOR = 1, 5
 
 
 class CTensor(ctypes.Structure):
@@ -23,7 +23,8 @@ class CRequest(ctypes.Structure):
     _fields_ = [("id", c_uint64), ("task", c_int32), ("client", c_int64), ("round", c_int64),
                 ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("text", c_char_p),
                 ("learning_rate", c_double), ("steps", c_int64), ("seed", c_uint64), ("state", c_void_p),
-                ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p), ("mask", c_void_p)]
+                ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p), ("mask", c_void_p),
+                ("model_checksum", c_uint64), ("batch", c_uint64)]
 
 
 class CMetric(ctypes.Structure):
@@ -57,6 +58,7 @@ _CHECKED: dict[str, list[Any]] = {
     "join": [_P, c_size_t, c_uint32, _P],
     "serve": [_P, c_size_t, c_uint32, _P],
     "simulate": [_P, c_size_t, c_uint32, _P, c_size_t, _P],
+    "batch": [_P, c_size_t, c_size_t],
     "next": [_P, c_int32, _P],
     "load": [_P, c_uint64, _P, c_size_t],
     "answer": [_P, c_uint64, _P],

@@ -29,6 +29,8 @@ class Request(NamedTuple):
     folder: str
     has_model: bool
     mask: Mapping[str, Array] = {}
+    model_checksum: int = 0
+    batch: int = 0
 
 
 class Result(NamedTuple):

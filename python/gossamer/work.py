@@ -205,12 +205,9 @@ class Work:
             if examples is not None and count_of("examples", examples, 0) == 0:
                 return self._answer(Result(state=self._pickled_state(), is_skip=True))
             self._require_loaded()
-            named = {} if metrics is None else numbers_of(metrics)
             arrays = adapters.read(model, self._source.layout)
             frozen.check(model, self._source.layout)
-            self._answer(Result(arrays, 0 if examples is None else count_of("examples", examples),
-                                0 if samples is None else count_of("samples", samples),
-                                named.pop("loss", None), None, named, self._pickled_state()))
+            self._answer(self._update(arrays, examples, metrics, samples))
         except Error as error:
             raise self._located(error) from None
 
@@ -268,6 +265,13 @@ class Work:
                                 named.pop("loss", None), named.pop("accuracy", None), named, self._pickled_state()))
         except Error as error:
             raise self._located(error) from None
+
+    def _update(self, arrays: Sequence[Array], examples: int | None, metrics: Mapping[str, Any] | None,
+                samples: int | None) -> Result:
+        named = {} if metrics is None else numbers_of(metrics)
+        return Result(arrays, 0 if examples is None else count_of("examples", examples),
+                      0 if samples is None else count_of("samples", samples),
+                      named.pop("loss", None), None, named, self._pickled_state())
 
     def _fill(self, arrays: Sequence[Array]) -> None:
         self._source.load(self._request.id, arrays)

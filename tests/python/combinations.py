@@ -1,7 +1,9 @@
 """The oracle of combinations for loops of one's own. It draws three to six features from the library's list.
 
-A draw is refused in one line, or it gives one model: with any number of workers, from its own config.ini, after a
-stop and a resumption, and with serve() and join(). To repeat a finding: combinations.py SEED [LAST_SEED]
+A draw is refused in one line, or it gives one model: with any number of workers, in batches, under an executor, from
+its own config.ini, after a stop and a resumption, and with serve() and join().
+
+To repeat a finding: combinations.py SEED [LAST_SEED]
 """
 
 import collections
@@ -85,12 +87,12 @@ def write_inputs(folder):
     (folder / "batteries.csv").write_text("speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
 
 
-def simulate(folder, keys, function=simulations.train, workers=0, config=None):
+def simulate(folder, keys, function=simulations.train, workers=0, config=None, **placement):
     at_clients = keys.get("server.evaluate") == "clients"
     named = {"evaluate_client": simulations.evaluate_client} if at_clients else {"evaluate": simulations.evaluate}
     sizes = [len(simulations.rows(client)[1]) for client in range(int(keys.get("data.clients", 4)))]
     return gossamer.simulate(function, simulations.initial(), examples=sizes, workers=workers, progress=False,
-                             config=[config or keys, {"run.out": folder}], **named)
+                             config=[config or keys, {"run.out": folder}], **named, **placement)
 
 
 def federate(folder, keys, function=simulations.train, listen="tcp://127.0.0.1:*", connect=None, tolerated=()):
@@ -177,9 +179,15 @@ class Trial:
         whole = RESULT + ("epsilon", "bytes_up", "bytes_down", "time_s")
         compare("from its config.ini", simulate(self.folder / "again", keys, config=expected.folder / "config.ini"),
                 expected, whole)
+        batches = {"function": simulations.train_batch, "batch": self.draw.rng("batch").choice([1, 2, 3, 100])}
+        compare(f"batches of {batches['batch']}", simulate(self.folder / "batches", keys, **batches), expected, whole)
         for count in workers:
             run = simulate(self.folder / f"workers-{count}", keys, workers=count)
             compare(f"{count} workers", run, expected, whole)
+            with concurrent.futures.ThreadPoolExecutor(count) as executor:
+                run = simulate(self.folder / f"executor-{count}", keys, workers=count, executor=executor,
+                               **self.draw.rng("executor").choice([{}, batches]))
+            compare("under an executor", run, expected, whole)
         self.resume(keys, plan, expected)
         is_alone = texts["topology.name"] == "parameter_server" and plan.number("server.shards") == 1
         if is_alone and not (oracle.goes_by_the_clock(plan) or oracle.has_virtual_absences(plan) or expected.failures):

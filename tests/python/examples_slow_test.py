@@ -16,7 +16,7 @@ DATA = pathlib.Path(os.environ.get("GOSSAMER_DATA", ROOT.parent / "shared" / "da
 
 
 def needs(*packages):
-    missing = [name for name in packages if importlib.util.find_spec(name) is None]
+    missing = [name for name in packages if not all(map(importlib.util.find_spec, (name.split(".")[0], name)))]
     return unittest.skipIf(missing, f"not installed: {', '.join(missing)}")
 
 
@@ -60,6 +60,23 @@ class Examples(Federations):
     @needs("jax")
     def test_spirals(self):
         self.assertGreater(self.finished("spirals_jax", "run.rounds=20").summary["final_test_accuracy"], 0.8)
+
+    def batches_equal_single_calls(self, name):
+        from safetensors.numpy import load_file
+        run = self.finished(name)
+        self.assertGreater(run.summary["final_test_accuracy"], 0.85)
+        self.folder = self.top / "single"
+        self.finished(name, "--batch=1")
+        batched, single = (load_file(folder / "model.safetensors") for folder in (run.folder, self.folder))
+        self.assertLess(max(abs(batched[tensor] - single[tensor]).max() for tensor in single), 1e-5)
+
+    @needs("torch", "torch.func", "safetensors", "sklearn")
+    def test_batches_in_pytorch(self):
+        self.batches_equal_single_calls("batches_torch")
+
+    @needs("jax", "safetensors", "sklearn")
+    def test_batches_in_jax(self):
+        self.batches_equal_single_calls("batches_jax")
 
     @needs("sklearn")
     def test_hospitals_simulated_and_at_their_sites(self):

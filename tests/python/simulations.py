@@ -29,9 +29,9 @@ def forward(model, x, labels):
     return hidden, (np.exp(logs) - np.eye(3, dtype=np.float32)[labels]) / len(x), metrics
 
 
-def train(work):
+def trained(work, model):
     """Two steps that depend on the model, the client, the seed, the learning rate and the client's momentum."""
-    model, (x, labels) = work.arrays(), rows(work.client)
+    x, labels = rows(work.client)
     for batch in np.random.default_rng(work.seed).integers(len(x), size=(2, 5)):
         hidden, error, metrics = forward(model, x[batch], labels[batch])
         gradients = {"fc1.weight": (error @ model["fc2.weight"] * (1 - hidden ** 2)).T @ x[batch],
@@ -39,7 +39,19 @@ def train(work):
         for name, gradient in gradients.items():
             work.state[name] = np.float32(0.5) * work.state.get(name, np.float32(0)) + gradient
             model[name] -= np.float32(work.lr) * work.state[name]
-    work.submit(model, examples=len(x), metrics={"loss": metrics["loss"], "client": work.client})
+    return model, len(x), metrics["loss"]
+
+
+def train(work):
+    model, examples, loss = trained(work, work.arrays())
+    work.submit(model, examples, {"loss": loss, "client": work.client})
+
+
+def train_batch(batch):
+    """Gives each client the bits of train()."""
+    models, examples, losses = zip(*(trained(work, batch.arrays()) for work in batch))
+    batch.submit({name: np.stack([model[name] for model in models]) for name in models[0]}, examples,
+                 {"loss": losses, "client": batch.clients})
 
 
 def evaluate(model):

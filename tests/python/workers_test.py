@@ -13,7 +13,7 @@ import numpy as np
 import gossamer
 from federations import LIMIT_S, Federations, small_model
 from gossamer import devices, states
-from gossamer.simulation import session, shipment
+from gossamer.simulation import placement, shipment
 from simulations import simulate, train
 
 ONE_ROUND = """
@@ -113,7 +113,7 @@ class Scripts(Federations):
         self.enterContext(unittest.mock.patch.object(os, "sched_getaffinity", return_value=range(6)))
         for has_gpu, workers in ((False, 3), (True, 1)):
             with unittest.mock.patch.object(devices, "has_accelerator", return_value=has_gpu):
-                self.assertEqual(session._default_workers(threads=2), workers)
+                self.assertEqual(placement.default_workers(threads=2), workers)
         self.assertEqual(simulate(self.folder, reporting, workers=1).records[0]["train_loss"], 1)
 
 

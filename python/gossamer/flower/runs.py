@@ -2,6 +2,7 @@
 
 import functools
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Executor
 from typing import Any
 
 from .. import client, server, simulation
@@ -116,7 +117,8 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
              train_config: Values = None, evaluate_config: Values = None, weighted_by_key: str = "num-examples",
              arrayrecord_key: str = "arrays", configrecord_key: str = "config", roles: Mapping[str, str] | None = None,
              evaluate: Evaluate | None = None, workers: int | None = None, threads: int = 1,
-             progress: bool | None = None) -> Run:
+             progress: bool | None = None, devices: Sequence[int | str] | None = None,
+             executor: Executor | None = None) -> Run:
     """Simulates a federation of Flower clients, like `gossamer.simulate()`.
 
     Clients evaluate after each round if the app can, unless `evaluate` is given. The run's loss and accuracy come from
@@ -142,6 +144,8 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
         workers: The most worker processes, as in `gossamer.simulate()`.
         threads: The number of OpenMP and BLAS threads in each worker.
         progress: Whether to show progress, as in `gossamer.serve()`.
+        devices: GPUs for the workers, as in `gossamer.simulate()`.
+        executor: Starts the workers on other machines, as in `gossamer.simulate()`.
 
     Returns:
         The finished run, whose `model` is a dict of arrays. Its `failures` list the app's errors.
@@ -161,7 +165,7 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
                     evaluate_config, weighted_by_key, arrayrecord_key, configrecord_key)
     start = functools.partial(simulation.simulate, bridge.train, arrays, roles=roles, examples=sizes,
                               evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,
-                              workers=workers, threads=threads, progress=progress)
+                              workers=workers, threads=threads, progress=progress, devices=devices, executor=executor)
     try:
         return start(config=_with_all_clients(config))
     except ConfigError as error:

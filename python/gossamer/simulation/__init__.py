@@ -1,6 +1,7 @@
-"""simulate(): a server and all its clients on this machine, in virtual time."""
+"""simulate(): a server and all its clients, in virtual time."""
 
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Executor
 
 from ..adapters import Model
 from ..config import Config
@@ -8,16 +9,18 @@ from ..evaluation import Evaluate, EvaluateClient
 from ..layout import Array
 from ..run import Run
 from ..work import Work
+from .batch import Batch
 from .failures import ClientError, WorkerError
 
-__all__ = ["ClientError", "WorkerError", "simulate"]
+__all__ = ["Batch", "ClientError", "WorkerError", "simulate"]
 
 
-def simulate(train_client: Callable[[Work], object], model: Model, *, examples: Sequence[int] | Array,
-             config: Config = None, workers: int | None = None, threads: int = 1,
+def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object], model: Model, *,
+             examples: Sequence[int] | Array, config: Config = None, workers: int | None = None, threads: int = 1,
              evaluate: Evaluate | None = None, evaluate_client: EvaluateClient | None = None,
-             roles: Mapping[str, str] | None = None, progress: bool | None = None) -> Run[Model]:
-    """Simulates a server and all its clients on this machine, in virtual time.
+             roles: Mapping[str, str] | None = None, progress: bool | None = None, batch: int | None = None,
+             devices: Sequence[int | str] | None = None, executor: Executor | None = None) -> Run[Model]:
+    """Simulates a server and all its clients in virtual time.
 
     Before each call of a client's function, `random` and `numpy.random` are seeded with `work.seed`, and so are
     PyTorch, Keras and TensorFlow if they are imported by then. The result does not depend on the number of workers, if
@@ -33,7 +36,7 @@ def simulate(train_client: Callable[[Work], object], model: Model, *, examples: 
     with this process, even if it is killed, and no shared memory remains.
 
     Args:
-        train_client: Called with a `Work` in a worker process. It loads, trains and submits the model.
+        train_client: Called with a `Work`, or a `Batch`, in a worker process. It loads, trains and submits the model.
         model: The initial model, as in `serve()`. It keeps its weights, so several runs can start from it.
         examples: Each client's number of examples. It sets the client's virtual training time and the default weight of
             its updates. A client with 0 skips its rounds without a call. The length is `data.clients`.
@@ -46,6 +49,12 @@ def simulate(train_client: Callable[[Work], object], model: Model, *, examples: 
             `server.evaluate` chooses.
         roles: The roles of tensors, as in `serve()`.
         progress: Whether to show progress, as in `serve()`.
+        batch: The most clients that one call trains. `train_client` then gets a `Batch`, and the global generators the
+            seed of its first work. If the call raises, each of its clients is tried again in a batch of its own.
+        devices: GPUs for the workers, such as `[0, 1]`; by default there is one worker per entry. Each worker sees
+            only its own, as `cuda:0`.
+        executor: Starts the workers in its processes, which may be on other machines. `workers` is the number of tasks
+            that it runs at once; mpi4py's and Python's own executors state it themselves. It is not shut down.
 
     Returns:
         The finished run. Its `model` is a copy.
@@ -53,10 +62,12 @@ def simulate(train_client: Callable[[Work], object], model: Model, *, examples: 
     Raises:
         ClientError: No client has succeeded in a round and all (or ten) have failed, or too few clients remain.
         WorkerError: A worker has died. A checkpoint is written first if a new worker can complete the round. With
-            `workers=0`, a device is broken.
+            `workers=0`, a device is broken. With an executor, a task has failed three times.
         ConfigError: A setting is refused.
         UsageError: An argument is invalid, or a function uses a variable that cannot be pickled.
     """
-    from .session import run_simulation  # cloudpickle and subprocess would slow down `import gossamer`
-    return run_simulation(train_client, model, examples, config, workers, threads, evaluate, evaluate_client, roles,
-                          progress)
+    # cloudpickle and subprocess would slow down `import gossamer`.
+    from .placement import Placement
+    from .session import run_simulation
+    return run_simulation(train_client, model, examples, config, Placement(workers, threads, batch, devices, executor),
+                          evaluate, evaluate_client, roles, progress)

@@ -1,4 +1,4 @@
-"""Calls the user's functions for one request at a time, in a worker or in the simulation's own process."""
+"""Calls the user's functions for one request or batch at a time, in a worker or in the simulation's own process."""
 
 import math
 import mmap
@@ -18,6 +18,7 @@ from ..requests import TRAIN, Request, Result
 from ..run import Failure
 from ..work import Work
 from . import isolation
+from .batch import Batch
 from .shipment import ALIGNMENT
 
 Outcome = Result | Failure  # a result's arrays stay in the slot
@@ -25,7 +26,7 @@ CALLED_OFF, BEGUN = range(2)
 
 
 class Functions(NamedTuple):
-    train: Callable[[Work], object]
+    train: Callable[[Any], object]  # of a Work or a Batch
     evaluate: Any  # an EvaluateClient, if clients evaluate
 
 
@@ -64,6 +65,19 @@ def slots_in(memory: mmap.mmap, layout: Layout) -> list[Slot]:
     return [Slot(layout, memoryview(memory)[start:start + size]) for start in range(0, len(memory), size)]
 
 
+def prepare(slots: list[Slot], requests: list[Request], load: Callable[[Request, list[Array]], object]) -> None:
+    """Puts the requests' models into their slots. That of a batch goes only into the first."""
+    for request, slot in zip(requests, slots):
+        slot.flags[CALLED_OFF] = slot.flags[BEGUN] = 0
+        if not request.batch or slot is slots[0]:
+            load(request, slot.arrays)
+
+
+def copy_arrays(sources: Sequence[Array], targets: Sequence[Array]) -> None:
+    for target, source in zip(targets, sources):
+        target[...] = source
+
+
 def frozen_checksums(model: object, layout: Layout) -> dict[str, int]:
     if not layout.frozen:
         return {}
@@ -92,19 +106,25 @@ class Caller:
         """`model` is the one given to simulate(), if this is its process."""
         self.layout, self.config, self._unchecked = terms
         self._functions, self._model = functions, model
-        self._outcome: Result | str = ""
+        self._results: dict[int, Result] = {}
 
-    def call(self, request: Request, slot: Slot) -> Outcome:
-        self._slot = slot
+    def call(self, requests: list[Request], slots: list[Slot]) -> list[Outcome]:
+        """Works on the first request, or on all if they are a batch."""
+        request, slot = requests[0], slots[0]
+        requests = requests if request.batch else [request]
+        self._slots, self._results = {one.id: own for one, own in zip(requests, slots)}, {}
+        # The first client's result may replace the model before the others have loaded it.
+        self._global_model = [array.copy() for array in slot.arrays] if request.batch else slot.arrays
         slot.flags[BEGUN] = 1
         function = self._functions.train if request.task == TRAIN else self._functions.evaluate
         models = isolation.used_by(function, self._model)
-        self._outcome = "train_client has returned without work.submit(); a returned model is ignored"
         try:
             self.snapshot = isolation.Snapshot(models)
             with self.snapshot:
                 isolation.seed_generators(request.seed, models)
-                if request.task == TRAIN:
+                if request.batch:
+                    function(Batch([SimulatedWork(one, self) for one in requests]))
+                elif request.task == TRAIN:
                     function(SimulatedWork(request, self))
                 else:
                     evaluation.answer(request, self, function)
@@ -113,10 +133,11 @@ class Caller:
             del summary.stack[0]
             message = str(summary).removeprefix(f"client {request.client}, round {request.round}: ")
             reason = ": ".join([type(error).__name__, *message.splitlines()[:1]])
-            return Failure(request.client, request.round, reason, "".join(summary.format()).rstrip())
-        if isinstance(self._outcome, str):
-            return Failure(request.client, request.round, self._outcome)
-        return self._outcome
+            trace = "".join(summary.format()).rstrip()
+            return [Failure(one.client, one.round, reason, trace) for one in requests]
+        reason = (f"train_client has returned without {'batch' if request.batch else 'work'}.submit(); a returned "
+                  "model is ignored")
+        return [self._results.get(one.id) or Failure(one.client, one.round, reason) for one in requests]
 
     def check_frozen(self, model: object) -> None:
         """Frozen tensors never travel, and a model that the worker has built itself may have other ones."""
@@ -133,13 +154,11 @@ class Caller:
         self._unchecked = {}
 
     def load(self, request: int, arrays: Sequence[Array]) -> None:
-        for target, source in zip(arrays, self._slot.arrays):
-            target[...] = source
+        copy_arrays(self._global_model, arrays)
 
     def answer(self, request: int, result: Result) -> None:
-        for target, source in zip(self._slot.arrays, result.arrays):
-            target[...] = source
-        self._outcome = Result((), *result[1:])
+        copy_arrays(result.arrays, self._slots[request].arrays)
+        self._results[request] = Result((), *result[1:])
 
     def called_off(self, request: int) -> bool:
-        return bool(self._slot.flags[CALLED_OFF])
+        return bool(self._slots[request].flags[CALLED_OFF])

@@ -8,10 +8,11 @@ from .. import evaluation, log
 from ..errors import NumberError, RunError, UsageError
 from ..handle import Handle
 from ..interruption import Interruption
+from ..layout import Array
 from ..progress import Progress
 from ..requests import EVALUATE, FINISHED, RECORDED, TRAIN, Request, Result
 from ..run import Failure
-from .caller import Outcome, Slot
+from .caller import Outcome
 from .failures import Failures, WorkerError
 from .pool import Pool
 
@@ -23,6 +24,7 @@ class Dispatcher:
         self._interruption, self._progress = interruption, progress
         self._waiting: collections.deque[Request] = collections.deque()
         self._repeated: set[int] = set()
+        self._in_batches: set[int] = set()  # the ids of running requests that share their call
         self._death: WorkerError | None = None
         self._folder = ""
         self._news = select.poll()
@@ -39,6 +41,7 @@ class Dispatcher:
             self._start_waiting()
 
     def _take_requests(self) -> Request | None:
+        of_server = None
         # A call of next() that finds nothing sleeps for the system's timer slack, 50 microseconds or more.
         while self._news.poll(0):
             request = self._next()
@@ -53,10 +56,12 @@ class Dispatcher:
                 self._failures.end_round()
                 self._pool.pass_on_call_offs()
             elif request.task == EVALUATE and request.client < 0:
-                self._start_waiting()
-                evaluation.answer_server(request, self._handle, self._evaluate, self._interruption)
+                of_server = request
             elif request.task in (TRAIN, EVALUATE):
                 self._waiting.append(request)
+        if of_server:
+            self._start_waiting()  # only now are all batches complete
+            evaluation.answer_server(of_server, self._handle, self._evaluate, self._interruption)
         log.pull()
         return None
 
@@ -69,16 +74,30 @@ class Dispatcher:
 
     def _start_waiting(self) -> None:
         while self._waiting and (room := self._pool.room(len(self._waiting))):
-            taken = [self._waiting.popleft() for _ in range(min(room, len(self._waiting)))]
-            if needed := [request for request in taken if not self._release_if_called_off(request)]:
+            if needed := [request for request in self._take(room) if not self._release_if_called_off(request)]:
+                if needed[0].batch and len(needed) > 1:
+                    self._in_batches.update(request.id for request in needed)
                 self._pool.start(needed)
+
+    def _take(self, room: int) -> list[Request]:
+        """Returns the first waiting batch, or else up to `room` requests outside batches."""
+        taken = [self._waiting.popleft()]
+        if batch := taken[0].batch:
+            taken += [request for request in self._waiting if request.batch == batch]
+            self._waiting = collections.deque(request for request in self._waiting if request.batch != batch)
+            return sorted(taken, key=lambda request: request.client)
+        while self._waiting and len(taken) < room and not self._waiting[0].batch:
+            taken.append(self._waiting.popleft())
+        return taken
 
     def _release_if_called_off(self, request: Request) -> bool:
         if is_called_off := self._handle.called_off(request.id):
             self._handle.fail(request.id, "cancelled")  # the library then frees it, and the client stays
         return is_called_off
 
-    def _complete(self, request: Request, outcome: Outcome | WorkerError, slot: Slot) -> None:
+    def _complete(self, request: Request, outcome: Outcome | WorkerError, arrays: list[Array]) -> None:
+        has_shared_call = request.id in self._in_batches
+        self._in_batches.discard(request.id)
         if isinstance(outcome, WorkerError):
             # A death is not put down to the client, or the model would depend on the machine's free memory. A new
             # worker may complete the round for a checkpoint.
@@ -87,6 +106,10 @@ class Dispatcher:
             self._death = outcome
             self._handle.stop()
             self._waiting.appendleft(request)
+        elif isinstance(outcome, Failure) and has_shared_call:
+            # One client's data must not cost the others their updates, least of all in a private run.
+            self._failures.log_batch(outcome)
+            self._waiting.appendleft(request._replace(batch=-request.id))
         elif isinstance(outcome, Failure):
             self._fail(request, outcome)
         elif outcome.failure is not None:
@@ -95,7 +118,7 @@ class Dispatcher:
             self._handle.answer(request.id, outcome)
         else:
             try:
-                self._handle.answer(request.id, Result(slot.arrays if request.task == TRAIN else (), *outcome[1:]))
+                self._handle.answer(request.id, Result(arrays if request.task == TRAIN else (), *outcome[1:]))
                 self._failures.add_success(request.task)
             except (NumberError, UsageError) as error:
                 self._fail(request, Failure(request.client, request.round, f"{type(error).__name__}: {error}"))

@@ -48,6 +48,7 @@ class Failures:
         self._limit = min(clients, _CLIENTS_IN_A_ROW)
         self._streaks: dict[int, _Streak] = {}
         self._logged: set[str] = set()
+        self._logged_batches: set[str] = set()
 
     def _streak(self, task: int) -> _Streak:
         return self._streaks.get(task) or self._streaks.setdefault(task, _Streak())
@@ -68,6 +69,12 @@ class Failures:
             details = f"\n{failure.traceback}"
         if details or is_private:  # otherwise the library's line has it all
             logger.warning("client %d, round %d: %s%s", failure.client, failure.round, failure.reason, details)
+
+    def log_batch(self, failure: Failure) -> None:
+        if failure.reason not in self._logged_batches and len(self._logged_batches) < _MOST_TRACEBACKS:
+            self._logged_batches.add(failure.reason)
+            logger.warning("round %d: a batch has failed, and its clients train one by one: %s", failure.round,
+                           failure.traceback or failure.reason)
 
     def end_round(self, is_last: bool = False) -> None:
         """Raises if nobody succeeds any more. A private run would otherwise go on with pure noise."""

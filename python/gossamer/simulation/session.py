@@ -18,15 +18,13 @@ from ..log import logger
 from ..progress import Progress
 from ..requests import DECLARE, count_of
 from ..run import Run
-from ..work import Work
 from . import isolation, shipment
 from .caller import Functions, Terms, frozen_checksums
 from .dispatcher import Dispatcher
 from .failures import Failures
-from .pool import InProcess, Pool, Processes
+from .placement import Placement
+from .pool import InProcess
 from .worker import IMPORTING
-
-_MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
 
 
 def _sizes_of(examples: Any) -> list[int]:
@@ -36,12 +34,6 @@ def _sizes_of(examples: Any) -> list[int]:
     if not sizes:
         raise UsageError("examples is empty; expected a list with each client's number")
     return sizes
-
-
-def _default_workers(threads: int) -> int:
-    if devices.has_accelerator():  # each worker would take its own memory on the same GPU
-        return 1
-    return min(max(len(os.sched_getaffinity(0)) // threads, 1), _MOST_DEFAULT_WORKERS)
 
 
 def _restore(model: Any, original: Any, layout: Layout) -> None:
@@ -73,10 +65,9 @@ def _check_evaluation(mode: object, evaluate: object, evaluate_client: object) -
             logger.warning("%s is not called, since server.evaluate = %s", name, mode)
 
 
-def run_simulation(train_client: Callable[[Work], object], model: Any, examples: Any, config: Config,
-                   workers: int | None, threads: int, evaluate: Evaluate | None,
-                   evaluate_client: EvaluateClient | None, roles: Mapping[str, str] | None,
-                   shows_progress: bool | None) -> Run:
+def run_simulation(train_client: Callable[[Any], object], model: Any, examples: Any, config: Config,
+                   placement: Placement, evaluate: Evaluate | None, evaluate_client: EvaluateClient | None,
+                   roles: Mapping[str, str] | None, shows_progress: bool | None) -> Run:
     if IMPORTING in os.environ:
         raise UsageError("the module of a client's function calls simulate() when a worker imports it; move the call "
                          "into a function, or run the file as a script")
@@ -84,12 +75,10 @@ def run_simulation(train_client: Callable[[Work], object], model: Any, examples:
     for name, function in given.items():
         if not callable(function) and (function is not None or name == "train_client"):
             raise UsageError(f"{name} has type {type(function).__name__}; expected a function")
-    sizes, threads = _sizes_of(examples), count_of("threads", threads)
+    sizes = _sizes_of(examples)
     layout = adapters.describe(model, roles)
-    settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config]
-    if workers is not None:
-        workers = count_of("workers", workers, 0)
-        settings.append({"run.threads": max(workers, 1)})
+    settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config,
+                           placement.settings()]
     functions, evaluates = Functions(train_client, evaluate_client), bool(evaluate or evaluate_client)
     failures = Failures(len(sizes))
 
@@ -98,8 +87,8 @@ def run_simulation(train_client: Callable[[Work], object], model: Any, examples:
             pass
         if evaluates:
             _check_evaluation(handle.config["server.evaluate"], evaluate, evaluate_client)
-        if workers is None:
-            workers = int(handle.config["run.threads"]) or _default_workers(threads)
+        placement.resolve(handle, layout, sizes)
+        workers = placement.workers
         result = adapters.copied(model, layout)
         with contextlib.ExitStack() as parts:
             if evaluate or not workers:
@@ -112,9 +101,9 @@ def run_simulation(train_client: Callable[[Work], object], model: Any, examples:
             handle.declare(request.id, model, layout)
             terms = Terms(layout, handle.config, frozen_checksums(model, layout))
             if workers:
-                pool: Pool = Processes(handle, terms, packed, workers, threads)
+                pool = placement.pool(handle, terms, packed)
             else:
-                pool = InProcess(handle, terms, functions, model)
+                pool = InProcess(handle, terms, functions, model, placement.batch or 1)
             parts.callback(pool.close)
             progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
             of_model = evaluation.of_model(_keeping_modes(evaluate or dict), model)  # `dict` is never asked for

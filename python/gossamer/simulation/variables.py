@@ -97,10 +97,15 @@ class Importer:
         self._settings = settings
         self._given: list[tuple[types.ModuleType, str, bytes]] = []
 
-    def find_spec(self, name: str, path: object, target: object = None) -> Any:
+    def find_spec(self, name: str, path: Any, target: object = None) -> Any:
         if name not in self._settings:
             return None
-        loader = _Loader(name, self._settings[name][0])
+        file: str | None = self._settings[name][0]
+        if not pathlib.Path(file or "").exists():  # another machine may have it elsewhere
+            file = getattr(importlib.machinery.PathFinder.find_spec(name, path), "origin", None)
+        if file is None:
+            return None
+        loader = _Loader(name, file)
         loader.importer = self
         return importlib.util.spec_from_file_location(name, loader.path, loader=loader)
 

@@ -10,7 +10,7 @@ import traceback
 from multiprocessing.connection import Connection
 
 from .. import devices
-from .caller import Caller, slots_in
+from .caller import Caller, Outcome, slots_in
 from .shipment import unpack
 
 IMPORTING = "GOSSAMER_WORKER_IMPORTS"  # in the environment while a worker imports the user's modules
@@ -52,9 +52,9 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
     slots = slots_in(mmap.mmap(memory, 0), terms.layout)
     is_broken = False
     while not is_broken and (requests := pickle.loads(connection.recv_bytes())):
-        outcomes = []
-        for request, slot in zip(requests, slots):
-            outcomes.append(caller.call(request, slot))
+        outcomes: list[Outcome] = []
+        while (done := len(outcomes)) < len(requests):
+            outcomes += caller.call(requests[done:], slots[done:])
             if connection.closed:  # a fork has returned from the user's function
                 os._exit(0)
             if is_broken := bool(devices.fault()):  # also after a success, since a device reports its errors late

@@ -1,0 +1,86 @@
+"""Checks the arguments of simulate() that say where clients train, and opens the pool for them."""
+
+import os
+import re
+import sys
+from concurrent.futures import Executor
+from typing import Any
+
+import numpy as np
+
+from .. import devices
+from ..errors import UsageError
+from ..handle import Handle
+from ..layout import Layout
+from ..requests import count_of
+from .caller import Terms
+from .executor import ExecutorPool
+from .pool import Pool, Processes, slots_for
+from .process import Launch
+
+_MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
+
+
+def default_workers(threads: int) -> int:
+    if devices.has_accelerator():  # each worker would take its own memory on the same GPU
+        return 1
+    return min(max(len(os.sched_getaffinity(0)) // threads, 1), _MOST_DEFAULT_WORKERS)
+
+
+def _gpus_of(given: Any) -> list[str]:
+    """Returns each device's value of CUDA_VISIBLE_DEVICES. A batch system may have set that variable already."""
+    names = [] if isinstance(given, str) or not np.iterable(given) else [str(device) for device in given]
+    if not names or not all(re.fullmatch("(cuda:)?[0-9]+", name) for name in names):
+        raise UsageError(f"devices = {given!r}; expected a list of GPUs, such as [0, 1] or ['cuda:0', 'cuda:1']")
+    indices, visible = [int(name.removeprefix("cuda:")) for name in names], devices.visible_gpus()
+    if max(indices) >= len(visible):  # a worker without its GPU would train on the CPU
+        raise UsageError(f"devices has GPU {max(indices)}, and this process sees {len(visible)}; they count from 0")
+    return [visible[index] for index in indices]
+
+
+def _size_of(executor: Executor) -> int:
+    if size := getattr(executor, "num_workers", None) or getattr(executor, "_max_workers", None):
+        return int(size)
+    raise UsageError(f"a {type(executor).__name__} does not say how many tasks it runs at once; pass that as workers=")
+
+
+class Placement:
+    def __init__(self, workers: int | None, threads: int, batch: int | None, gpus: Any,
+                 executor: Executor | None) -> None:
+        self.workers = None if workers is None else count_of("workers", workers, 0)
+        self.batch = 0 if batch is None else count_of("batch", batch)
+        self._threads, self._executor = count_of("threads", threads), executor
+        for name, value in (("devices", gpus), ("executor", executor)):
+            if value is not None and self.workers == 0:
+                raise UsageError(f"{name}= needs workers, and workers=0 has none; leave one of them out")
+        if executor is not None:
+            if not isinstance(executor, Executor):
+                raise UsageError(f"executor has type {type(executor).__name__}; expected a "
+                                 "concurrent.futures.Executor, such as Dask's client.get_executor()")
+            if gpus is not None:
+                raise UsageError("devices= is for this machine's workers; with executor=, let the cluster set "
+                                 "CUDA_VISIBLE_DEVICES for each of its processes")
+            self.workers = self.workers or _size_of(executor)
+        self._gpus = [] if gpus is None else _gpus_of(gpus)
+        if self._gpus:
+            self.workers = self.workers or len(self._gpus)
+
+    def settings(self) -> dict[str, int]:
+        return {} if self.workers is None or self._executor else {"run.threads": max(self.workers, 1)}
+
+    def resolve(self, handle: Handle, layout: Layout, examples: list[int]) -> None:
+        """Before the model is declared."""
+        if self.workers is None:
+            self.workers = int(handle.config["run.threads"]) or default_workers(self._threads)
+        self.batch = min(self.batch, len(examples))
+        if self.batch or self._executor:
+            # A client without examples counts as open, and joins no batch.
+            handle.batch(self.batch, (self.workers + 1) * slots_for(layout, self.batch) + examples.count(0))
+
+    def pool(self, handle: Handle, terms: Terms, shipment: int) -> Pool:
+        assert self.workers
+        launch = Launch(terms, slots_for(terms.layout, self.batch), self._threads, sys.argv,
+                        [os.fspath(folder) for folder in sys.path])
+        if self._executor:
+            return ExecutorPool(handle, launch, shipment, self.workers, self._executor)
+        return Processes(handle, launch, shipment, self.workers, self._gpus)

@@ -1,0 +1,110 @@
+"""Starts a worker process and talks to it. The worker never outlives this process."""
+
+import contextlib
+import fcntl
+import mmap
+import os
+import pickle
+import signal
+import subprocess
+import sys
+from collections.abc import Mapping
+from multiprocessing.connection import Pipe
+from typing import NamedTuple
+
+from ..requests import Request
+from .caller import BEGUN, Outcome, Terms, slot_size, slots_in
+from .failures import WorkerError
+from .shipment import memory_file
+
+# Unlike multiprocessing, this does not run the user's script again, so the script needs no __main__ guard.
+_START = ("import sys; sys.path[:] = sys.argv[5:]; "
+          f"from {__package__}.worker import main; main(*map(int, sys.argv[1:5]))")
+_THREADS = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "BLIS_NUM_THREADS", "NUMEXPR_NUM_THREADS")
+# Sets of texts have one order in all workers, and freed tensors are used again without page faults.
+_DEFAULTS = {"PYTHONHASHSEED": "0", "MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
+# JAX and TensorFlow would each take most of a GPU's memory at their start.
+_DEFAULTS |= {"XLA_PYTHON_CLIENT_PREALLOCATE": "false", "TF_FORCE_GPU_ALLOW_GROWTH": "true"}
+EXIT_S = 5  # for the user's atexit functions
+
+
+class Launch(NamedTuple):
+    """What all workers of a run start with."""
+
+    terms: Terms
+    slots: int
+    threads: int
+    argv: list[str]
+    path: list[str]
+    folder: str | None = None
+
+
+class Worker:
+    def __init__(self, shipment: int, launch: Launch, variables: Mapping[str, str]) -> None:
+        """`variables` are added to the environment."""
+        self.variables = variables
+        environment = {**_DEFAULTS, **os.environ, **dict.fromkeys(_THREADS, str(launch.threads)), **variables}
+        self.requests: list[Request] = []
+        self.began = 0.0
+        with contextlib.ExitStack() as passed:
+            memory = memory_file("gossamer-model")
+            passed.callback(os.close, memory)
+            os.ftruncate(memory, launch.slots * slot_size(launch.terms.layout))
+            self.slots = slots_in(mmap.mmap(memory, 0), launch.terms.layout)
+            self.connection, other_end = Pipe()
+            passed.callback(other_end.close)
+            lifeline, held = os.pipe()
+            passed.callback(os.close, lifeline)
+            self._lifeline = open(held, "wb")
+            descriptors = (other_end.fileno(), shipment, memory, lifeline)
+            flags = subprocess._args_from_interpreter_flags()  # type: ignore[attr-defined]
+            self._process = subprocess.Popen(
+                [sys.executable, *flags, "-c", _START, *map(str, descriptors), *launch.path], cwd=launch.folder,
+                stdin=subprocess.DEVNULL, pass_fds=descriptors, env=environment, start_new_session=True)
+            # When this process closes the pipe or dies, the kernel kills the worker's group, data loaders included.
+            fcntl.fcntl(lifeline, fcntl.F_SETOWN, -self._process.pid)
+            fcntl.fcntl(lifeline, fcntl.F_SETSIG, signal.SIGKILL)
+            fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
+        self.send((launch.argv, launch.terms))
+
+    def send(self, message: object) -> None:
+        with contextlib.suppress(ConnectionError):  # receive() reports the death
+            self.connection.send_bytes(pickle.dumps(message, protocol=5))
+
+    def receive(self) -> tuple[list[Outcome], bool] | WorkerError:
+        """Returns the outcomes, and whether the worker ends because a device has broken."""
+        try:
+            message = pickle.loads(self.connection.recv_bytes())
+        except (EOFError, OSError):
+            return self._death()
+        if isinstance(message, str):
+            error = WorkerError(f"a worker cannot load the clients' functions: {message.splitlines()[-1]}")
+            error.add_note(message)
+            raise error
+        return message
+
+    def _death(self) -> WorkerError:
+        code = self.end(EXIT_S)
+        cause = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
+        if code == -signal.SIGKILL:
+            cause += ", as when memory runs out"
+        begun = [request for request, slot in zip(self.requests, self.slots) if slot.flags[BEGUN]]
+        place = f"client {begun[-1].client}, round {begun[-1].round}: its" if begun else "a"
+        if begun and begun[-1].batch:
+            place = f"the batch of {place}"
+        return WorkerError(f"{place} worker has died with {cause}")
+
+    def kill(self) -> None:
+        """For another thread than the one that waits in receive()."""
+        self._process.kill()
+
+    def end(self, patience_s: float) -> int:
+        """Returns the exit code."""
+        try:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._process.wait(patience_s)
+        finally:
+            self._lifeline.close()
+            self._process.kill()
+            self.connection.close()
+        return self._process.wait()

@@ -41,4 +41,5 @@ def check(model: object, layout: Layout) -> None:
     for name, checksum in _checksums(model, layout).items():
         if first.get(name, checksum) != checksum:
             raise TensorError(f"tensor {name}: frozen in the run, and changed here; to average it, start the run with "
-                              f"roles={{{name!r}: 'buffer'}}, or else keep its layer in evaluation mode")
+                              f"roles={{{name!r}: 'buffer'}}, or else keep its layer in evaluation mode and out of "
+                              "your training step")

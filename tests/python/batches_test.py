@@ -1,5 +1,6 @@
 """simulate(batch=): several clients in one call."""
 
+import random
 import signal
 import unittest
 
@@ -14,6 +15,9 @@ try:
     import torch
 except ImportError:
     torch = None
+
+PRIVATE = {"config": {"run.overwrite": True, "privacy": {
+    "placement": "central", "mechanism": "gaussian", "clip_norm": 0.01, "noise_multiplier": 1, "insecure_seed": 1}}}
 
 
 def stacked(batch, model):
@@ -72,10 +76,20 @@ class Batches(Federations):
         self.assertEqual((run.model["w"].tolist(), [failure.client for failure in run.failures]), ([40], [3]))
 
     def test_each_client_is_clipped(self):
-        privacy = {"placement": "central", "mechanism": "gaussian", "clip_norm": 0.01, "noise_multiplier": 1,
-                   "insecure_seed": 1}
-        named = {"config": {"privacy": privacy}}
-        self.assert_equals_single_calls(simulate(self.folder, train_batch, batch=4, **named), **named)
+        self.assert_equals_single_calls(simulate(self.folder, train_batch, batch=4, **PRIVATE), **PRIVATE)
+        self.assertNotIn("one by one", self.logged())
+
+    def test_private_clients_share_no_generator(self):
+        draws = [np.random.rand, random.random] + [lambda: torch.rand(1).item()] * (torch is not None)
+        named = {**PRIVATE, "model": {"w": np.zeros(2)}}
+        for draw in draws:
+            def together(batch):
+                batch.submit({"w": batch.arrays()["w"] + [[draw(), 0.5] for _ in batch]})
+
+            self.assert_equals_single_calls(simulate(self.folder, together, batch=4, **named),
+                                            lambda work: work.submit({"w": work.arrays()["w"] + [draw(), 0.5]}),
+                                            **named)
+        self.assertIn("must not share a global random generator", self.logged())
 
     def test_a_stopped_run_resumes(self):
         def interrupting(batch):

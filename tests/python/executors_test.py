@@ -100,6 +100,39 @@ class Executors(Federations):
                          killing_once(self.top / "mark", os.getppid), config, executor=executor, workers=1)
         self.assert_equals_local(simulate(self.folder, config={**config, "run.resume": True}))
 
+    def test_ctrl_c_that_also_interrupts_a_task_leaves_a_checkpoint(self):
+        mark, script = self.top / "mark", os.getpid()
+
+        def interrupting(work):
+            if (work.round, work.client) == (2, 3) and not mark.exists():
+                mark.touch()
+                os.kill(script, signal.SIGINT)
+                os.kill(os.getppid(), signal.SIGINT)
+                signal.pause()
+            train(work)
+
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        ring = {"topology.name": "ring", "run.rounds": 40, "server.checkpoint_every": 100}
+        with InTurns(1) as executor:
+            self.refused(KeyboardInterrupt, "resume it", simulate, self.folder, interrupting, ring, executor=executor,
+                         workers=1)
+        self.assertEqual(gossamer.Run(self.folder).summary["stopped_by"], "signal")
+        self.assert_equals_local(simulate(self.folder, config={**ring, "run.resume": True}), config=ring)
+
+    def test_the_scripts_folders_come_before_the_executors(self):
+        for version in "12":
+            (self.top / version).mkdir()
+            (self.top / version / "versioned.py").write_text(f"STEP = {version}")
+
+        def step(work):
+            work.submit({"w": work.arrays()["w"] + importlib.import_module("versioned").STEP})
+
+        with InTurns(1) as executor, mock.patch.object(sys, "path", [*sys.path, str(self.top / "1")]):
+            executor.submit(int).result(LIMIT_S)
+            sys.path.insert(1, str(self.top / "2"))
+            run = simulate(self.folder, step, {"run.rounds": 1}, 1, {"w": np.zeros(1)}, 1, executor=executor)
+        self.assertEqual(run.model["w"], 2)
+
     def test_another_python_is_refused(self):
         with InTurns(1) as executor, mock.patch.object(sys.implementation, "cache_tag", "cpython-39"):
             self.refused(gossamer.WorkerError, "and the script cpython-39", simulate, self.folder, executor=executor,
@@ -112,7 +145,7 @@ class Executors(Federations):
                             ("executor= needs workers", {"executor": executor, "workers": 0}),
                             ("devices= needs workers", {"devices": [0], "workers": 0}),
                             ("let the cluster set", {"executor": executor, "devices": [0]}),
-                            ("GPU 1, and this process sees 1", {"devices": [1]}),
+                            ("the last visible GPU is cuda:0", {"devices": [1]}),
                             *(("a list of GPUs", {"devices": wrong}) for wrong in (2, [], "01", ["cpu"], [-1]))):
             self.refused(gossamer.UsageError, line, simulate, self.folder, **{"workers": None, **named})
 

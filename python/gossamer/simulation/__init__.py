@@ -32,8 +32,8 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
 
     Ctrl-C completes the open round if the checkpoint needs it (with `workers=0` the running call in any case), writes
     the checkpoint and raises `KeyboardInterrupt`. SIGTERM does so too, with `SystemExit`. After a second signal, or an
-    exception in `evaluate`, the run ends at once and the last regular checkpoint stays. Workers and their children end
-    with this process, even if it is killed, and no shared memory remains.
+    exception in `evaluate`, the run ends at once and the last regular checkpoint stays. Local workers and their
+    children end with this process, even if it is killed, and no shared memory remains.
 
     Args:
         train_client: Called with a `Work`, or a `Batch`, in a worker process. It loads, trains and submits the model.

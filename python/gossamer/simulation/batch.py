@@ -100,7 +100,7 @@ class Batch:
             return [None] * len(self)
         values = values.tolist() if hasattr(values, "tolist") else values
         if not isinstance(values, Sequence) or len(values) != len(self):
-            raise UsageError(f"{name}: expected a list or vector with one number per client, here {len(self)}")
+            raise UsageError(f"{name}: expected a list or vector with one number per client")
         return values
 
     def _read(self, models: object) -> list[Array]:
@@ -108,8 +108,7 @@ class Batch:
         try:
             stacks = adapters.read(models, stacked)
         except TensorError as error:
-            raise TensorError(f"{error}; a batch submits each parameter and buffer with a first axis of clients, "
-                              f"here {len(self)}") from None
+            raise TensorError(f"{error}; submit each parameter and buffer with a first axis of clients") from None
         if stacked.frozen:
             if self._loaded is not None:
                 frozen.check(self._loaded, self._layout)

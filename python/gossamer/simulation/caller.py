@@ -123,7 +123,7 @@ class Caller:
             with self.snapshot:
                 isolation.seed_generators(request.seed, models)
                 if request.batch:
-                    function(Batch([SimulatedWork(one, self) for one in requests]))
+                    self._train_together(requests)
                 elif request.task == TRAIN:
                     function(SimulatedWork(request, self))
                 else:
@@ -138,6 +138,15 @@ class Caller:
         reason = (f"train_client has returned without {'batch' if request.batch else 'work'}.submit(); a returned "
                   "model is ignored")
         return [self._results.get(one.id) or Failure(one.client, one.round, reason) for one in requests]
+
+    def _train_together(self, requests: list[Request]) -> None:
+        # With a shared generator, one client's absence changes the others' draws, and the sum by many clip norms.
+        is_watched = len(requests) > 1 and self.config["privacy.mechanism"] != "none"
+        before = isolation.generator_states() if is_watched else []
+        self._functions.train(Batch([SimulatedWork(request, self) for request in requests]))
+        if is_watched and isolation.generator_states() != before:
+            raise UsageError("in a private run, the clients of a batch must not share a global random generator, as "
+                             "dropout does; draw from a generator with each work.seed")
 
     def check_frozen(self, model: object) -> None:
         """Frozen tensors never travel, and a model that the worker has built itself may have other ones."""

@@ -34,7 +34,12 @@ class Dispatcher:
         """Returns FINISHED."""
         while True:
             self._interruption.check(self._handle.stop)
-            for done in self._pool.wait():
+            try:
+                completed = self._pool.wait()
+            except WorkerError:
+                self._interruption.raise_if_requested(self._folder)  # the signal has ended an executor too
+                raise
+            for done in completed:
                 self._complete(*done)
             if finished := self._take_requests():
                 return finished

@@ -8,11 +8,13 @@ again with them.
 import concurrent.futures
 import contextlib
 import itertools
+import math
 import os
 import pickle
 import select
 import socket
 import sys
+import sysconfig
 import time
 import uuid
 from collections.abc import Callable
@@ -29,6 +31,13 @@ from .process import EXIT_S, Launch
 
 _TASK_S = 0.5  # short calls share a task, which costs an executor some milliseconds
 _ATTEMPTS = 3
+_SILENCE_S = 60
+
+
+def _own_folders(path: list[str]) -> list[str]:
+    """Leaves out Python's installation, since each machine uses its own."""
+    return [os.path.abspath(folder) for folder in path
+            if not folder.startswith(sysconfig.get_path("stdlib")) and not folder.endswith("-packages")]
 
 
 class _Sender:
@@ -46,7 +55,7 @@ class _Sender:
 class ExecutorPool:
     def __init__(self, handle: Handle, launch: Launch, shipment: int, size: int, executor: Executor) -> None:
         self._handle, self._shipment, self._size, self._executor = handle, shipment, size, executor
-        self._launch = launch._replace(path=[os.path.abspath(folder) for folder in launch.path], folder=os.getcwd())
+        self._launch = launch._replace(path=_own_folders(launch.path), folder=os.getcwd())
         self._name, self._numbers = uuid.uuid4().hex, itertools.count()
         self._idle = [_Sender() for _ in range(size)]
         self._tasks: dict[Future[bytes], _Sender] = {}
@@ -54,6 +63,7 @@ class ExecutorPool:
         self._functions = b""
         self._models: tuple[set[int], bytes] = set(), b""
         self._call_s = _TASK_S
+        self._warning_time = time.monotonic() + _SILENCE_S
         self._owner = os.getpid()
         self._ended, self._announcer = socket.socketpair()
         self._announcer.setblocking(False)
@@ -125,19 +135,22 @@ class ExecutorPool:
             else:
                 sender.models = set()
                 self._send(sender)
+        if self._tasks and not self._hosts and time.monotonic() > self._warning_time:
+            self._warning_time = math.inf
+            logger.warning("the executor has completed no task in %d s; unless a client trains that long, check that "
+                           "it has workers", _SILENCE_S)
         return done
 
     def _answers(self, task: Future[bytes], sender: _Sender) -> remote.Answers:
         """Returns nothing if the task is to be sent again."""
-        try:
-            reply: remote.Reply = pickle.loads(task.result())
-        except Exception as error:
+        if error := concurrent.futures.CancelledError() if task.cancelled() else task.exception():
             sender.failures += 1
             reason = ": ".join([type(error).__name__, *str(error).splitlines()[:1]]).removeprefix("WorkerError: ")
             if sender.failures == _ATTEMPTS:
                 raise WorkerError(f"a task of the executor has failed {_ATTEMPTS} times: {reason}") from error
             logger.warning("a task of the executor has failed, and is sent again: %s", reason)
             return []
+        reply: remote.Reply = pickle.loads(task.result())
         self._hosts.add(reply.host)
         if not reply.has_functions:
             sender.sends_functions, sender.lacking_host = len(self._hosts), reply.host

@@ -1,6 +1,7 @@
 """Keeps one call of a user's function from changing the next, so that results do not depend on the workers."""
 
 import contextlib
+import pickle
 import random
 import sys
 from collections.abc import Iterable, Iterator
@@ -33,6 +34,17 @@ def seed_generators(seed: int, models: Iterable[object]) -> None:
     if torch := sys.modules.get("torch"):
         # torch.manual_seed() formats a stack trace per kind of device.
         (torch if devices.of_torch() else torch.default_generator).manual_seed(seed)
+
+
+def generator_states() -> list[object]:
+    """Returns values that change with each draw from a global generator of Python, NumPy or PyTorch."""
+    states: list[object] = [random.getstate(), pickle.dumps(np.random.get_state())]
+    if torch := sys.modules.get("torch"):
+        states.append(torch.get_rng_state().numpy().tobytes())
+    for module in devices.of_torch().values():
+        if devices.has_started(module) and hasattr(module, "get_rng_state"):
+            states += [module.get_rng_state(index).numpy().tobytes() for index in range(module.device_count())]
+    return states
 
 
 def _seed_layers(model: Any, seed: int) -> None:

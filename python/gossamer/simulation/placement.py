@@ -13,12 +13,14 @@ from ..errors import UsageError
 from ..handle import Handle
 from ..layout import Layout
 from ..requests import count_of
-from .caller import Terms
+from .caller import Terms, slot_size
 from .executor import ExecutorPool
 from .pool import Pool, Processes, slots_for
 from .process import Launch
 
 _MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
+# Requests for different models, as in a tree, fill their batches only if many are open. Each may hold a model.
+_OPEN_BATCHES, _OPEN_BYTES = 16, 250_000_000
 
 
 def default_workers(threads: int) -> int:
@@ -34,7 +36,8 @@ def _gpus_of(given: Any) -> list[str]:
         raise UsageError(f"devices = {given!r}; expected a list of GPUs, such as [0, 1] or ['cuda:0', 'cuda:1']")
     indices, visible = [int(name.removeprefix("cuda:")) for name in names], devices.visible_gpus()
     if max(indices) >= len(visible):  # a worker without its GPU would train on the CPU
-        raise UsageError(f"devices has GPU {max(indices)}, and this process sees {len(visible)}; they count from 0")
+        raise UsageError(f"devices has cuda:{max(indices)}, but "
+                         + (f"the last visible GPU is cuda:{len(visible) - 1}" if visible else "no GPU is visible"))
     return [visible[index] for index in indices]
 
 
@@ -48,11 +51,13 @@ class Placement:
     def __init__(self, workers: int | None, threads: int, batch: int | None, gpus: Any,
                  executor: Executor | None) -> None:
         self.workers = None if workers is None else count_of("workers", workers, 0)
+        if batch is True:
+            raise UsageError("batch = True; expected the most clients per call, such as 100")
         self.batch = 0 if batch is None else count_of("batch", batch)
         self._threads, self._executor = count_of("threads", threads), executor
         for name, value in (("devices", gpus), ("executor", executor)):
             if value is not None and self.workers == 0:
-                raise UsageError(f"{name}= needs workers, and workers=0 has none; leave one of them out")
+                raise UsageError(f"{name}= needs workers, but workers = 0; expected 1 or more")
         if executor is not None:
             if not isinstance(executor, Executor):
                 raise UsageError(f"executor has type {type(executor).__name__}; expected a "
@@ -74,8 +79,10 @@ class Placement:
             self.workers = int(handle.config["run.threads"]) or default_workers(self._threads)
         self.batch = min(self.batch, len(examples))
         if self.batch or self._executor:
+            slots = slots_for(layout, self.batch)
+            batches = max(self.workers + 1, min(_OPEN_BATCHES, _OPEN_BYTES // (slots * slot_size(layout))))
             # A client without examples counts as open, and joins no batch.
-            handle.batch(self.batch, (self.workers + 1) * slots_for(layout, self.batch) + examples.count(0))
+            handle.batch(self.batch, batches * slots + examples.count(0))
 
     def pool(self, handle: Handle, terms: Terms, shipment: int) -> Pool:
         assert self.workers

@@ -39,7 +39,7 @@ class _Run:
 
     def __init__(self, launch: Launch, functions: bytes) -> None:
         own = [os.path.abspath(folder) for folder in sys.path]
-        self._launch = launch._replace(path=[launch.path[0], *own, *launch.path],
+        self._launch = launch._replace(path=[*launch.path, *own],
                                        folder=launch.folder if os.path.isdir(launch.folder or "") else None)
         self._functions = open(memory_file("gossamer-functions"), "wb")
         self._functions.write(functions)

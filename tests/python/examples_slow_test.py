@@ -74,6 +74,12 @@ class Examples(Federations):
     def test_batches_in_pytorch(self):
         self.batches_equal_single_calls("batches_torch")
 
+    @needs("torch", "torch.func")
+    def test_the_manuals_batches(self):
+        block = (ROOT / "docs/large_simulations.md").read_text().split("```")[1].removeprefix("python")
+        out, _ = self.end_of(self.script(block + "print((run.model.weight - 1).abs().max().item())"))
+        self.assertLess(float(out.split()[-1]), 0.05)
+
     @needs("jax", "safetensors", "sklearn")
     def test_batches_in_jax(self):
         self.batches_equal_single_calls("batches_jax")

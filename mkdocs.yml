@@ -98,6 +98,9 @@ nav:
       - python_simulation.md
       - large_simulations.md
       - python.md
+      - strategies.md
+      - questions.md
+      - large_models.md
       - frameworks.md
       - flower.md
       - data_parallel.md
@@ -135,6 +138,8 @@ nav:
       - secure_aggregation.md
       - security.md
       - joining.md
+      - sites.md
+      - audit.md
       - bad_clients.md
       - Security policy: repository/SECURITY.md
   - Concepts:

@@ -68,7 +68,7 @@ if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources client.cpp fleet/keygen.cpp fleet/many_clients.cpp fleet/second_server.cpp server.cpp
+  list(APPEND sources client.cpp fleet/keygen.cpp fleet/many_clients.cpp fleet/second_server.cpp fleet/site_commands.cpp server.cpp
                       fleet/status_page.cpp fleet/status_server.cpp fleet/site_model.cpp fleet/site_setup.cpp
                       fleet/standby.cpp zmq_peers.cpp)
 endif()

@@ -22,6 +22,7 @@
 #include "engine/security.h"
 #include "engine/server_connection.h"
 #include "engine/site_privacy.h"
+#include "engine/site/site.h"
 
 namespace gossamer {
 namespace {
@@ -74,8 +75,7 @@ ClientId id_to_ask_for(const Options& options, bool by_its_state) {
 }
 
 // A client that has waited on standby was told before.
-std::optional<RunDescription> description_for(const CommandLine& line, StopSignal& stop) {
-  if (line.dry_run) return std::nullopt;
+std::optional<RunDescription> description_for(const CommandLine& line, Site& rules, StopSignal& stop) {
   if (line.standby != nullptr && line.standby->wakeup) {
     const std::string& payload = line.standby->wakeup->description;
     if (payload.empty()) return std::nullopt;
@@ -86,8 +86,7 @@ std::optional<RunDescription> description_for(const CommandLine& line, StopSigna
   if (are_peers(line.options)) check_peer_address(line.options);
   check_client_id(line.options);
   check_site_files(line.options);
-  return ask_server(
-      line.options, [&] { return stop.requested(); }, line.follows_run);
+  return rules.next_run([&] { return stop.requested(); }, line.follows_run);
 }
 
 std::string kept_for_standby(const std::optional<RunDescription>& run) {
@@ -96,16 +95,17 @@ std::string kept_for_standby(const std::optional<RunDescription>& run) {
   return {reinterpret_cast<const char*>(frame.payload.bytes.data()), frame.payload.size()};
 }
 
-int run_with(const CommandLine& line, const std::optional<RunDescription>& run, bool by_its_state) {
+int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescription>& run, bool by_its_state) {
   std::optional<Wakeup> wakeup = take_wakeup(line);
   if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
+  if (run) rules.check_named_columns(*run);
   const std::unique_ptr<Federation> site = set_up_site(line, run);
   Federation& federation = *site;
-  if (!line.dry_run) log_info(accepted_guarantee(federation.options));
+  if (run) rules.admit(federation.options, *run, columns_read_by(federation));
+  log_info(accepted_guarantee(federation.options));
   // Among several clients only the first has logged the warnings that hold for all.
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
   if (line.options.flag("client.standby")) check_standby(line, federation.options);
-  if (line.dry_run) return print_plan(federation);
   if (is_pipelined(federation.options)) {
     run_stage(federation);
     return 0;
@@ -114,10 +114,7 @@ int run_with(const CommandLine& line, const std::optional<RunDescription>& run, 
   const std::int64_t id = options.integer("client.id");
   check_client_id(options);
   const ClientId client = wakeup ? wakeup->client : id_to_ask_for(options, by_its_state);
-  ZmqClientSettings settings;
-  settings.connect = options.text("server.connect");
-  settings.keys = client_keys(options);
-  settings.limits = zmq_limits(federation);
+  const ZmqClientSettings settings = client_settings(options, zmq_limits(federation));
   const auto timeout = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s"));
   if (options.flag("client.standby") && !line.standby->wakeup) {
     Participant participant(options, *federation.data, std::move(federation.model));
@@ -129,6 +126,7 @@ int run_with(const CommandLine& line, const std::optional<RunDescription>& run, 
     federation.initial.reset();  // the server sends its own
     Participant participant(options, *federation.data, std::move(federation.model));
     participant.ignore_servers_folders();
+    participant.watch_work([&](const Assignment& work) { rules.note_work(work); });
     ModelInbox inbox(transport);
     if (wakeup) {
       for (const Message& message : wakeup->messages) inbox.note(message);
@@ -136,14 +134,14 @@ int run_with(const CommandLine& line, const std::optional<RunDescription>& run, 
     }
     const std::string reason = participant.serve(
         inbox, {client}, timeout, [&] { return federation.stop.requested(); }, reach);
-    if (reason == "signal") note_stop();
+    if (reason == "signal" && !rules.stays()) note_stop();  // it may be the server's
     if (participant.is_out()) throw RunError("this client is out of the run");
     const ClientId own = client != kUnassignedClient ? client : participant.assigned_id();
     if (reason != "signal")
       keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
     return 0;
   };
-  const auto [transport, reach_shards] =
+  auto [transport, reach_shards] =
       wakeup ? ServerConnection{at_a_distance(options, std::move(wakeup->transport))}
              : connect_to_server(options, settings);
   if (is_split_learning(options)) {
@@ -163,15 +161,12 @@ int run_with(const CommandLine& line, const std::optional<RunDescription>& run, 
     keep_final_model(federation, *federation.model, inbox, own, std::nullopt);
     return code;
   }
-  return serve(*transport, reach_shards);
+  return serve(*rules.recorded(std::move(transport)), reach_shards);
 }
 
-int run_client(const CommandLine& line) {
-  StopSignal stop;  // before the first thread
-  const std::optional<RunDescription> run = description_for(line, stop);
-  if (!run && was_stopped()) return 0;
+int take_part(const CommandLine& line, Site& rules, const std::optional<RunDescription>& run) {
   try {
-    return run_with(line, run, true);
+    return run_with(line, rules, run, true);
   } catch (const RefusedByServer& refusal) {
     const bool is_taken = std::string_view(refusal.what()).ends_with("is taken by another client");
     if (!is_taken || line.options.integer("client.id") >= 0) throw;
@@ -179,7 +174,32 @@ int run_client(const CommandLine& line) {
   log_warning("client.state_dir = " + line.options.text("client.state_dir") +
               ": another client has the number of its state, so this one begins without it; give each site "
               "its client.id");
-  return run_with(line, run, false);
+  return run_with(line, rules, run, false);
+}
+
+int run_client(const CommandLine& line) {
+  StopSignal stop;  // before the first thread
+  if (line.dry_run) {
+    Federation federation(line);
+    if (line.options.flag("client.standby")) check_standby(line, federation.options);
+    return print_plan(federation);
+  }
+  Site rules(line.options);
+  for (;;) {
+    const std::optional<RunDescription> run = description_for(line, rules, stop);
+    if (!run && was_stopped()) return 0;
+    if (!run || !rules.stays()) return take_part(line, rules, run);
+    try {
+      take_part(line, rules, run);
+    } catch (const RunError& error) {
+      log_error(error.what());
+      rules.pause([&] { return stop.requested(); });
+    } catch (const Error& error) {
+      log_error(error.what());
+      rules.decline(*run);
+    }
+    if (was_stopped()) return 0;
+  }
 }
 
 }  // namespace

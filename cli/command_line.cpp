@@ -267,11 +267,17 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
   if (line.help || line.version) return line;
   if (command == nullptr) throw ConfigError("a command is missing; expected one of " + joined_names(specs));
 
+  std::size_t own = command->min_positional;
+  if (command->positional == "ADDRESS") {  // it may be left out
+    const auto files = std::ranges::stable_partition(
+        line.positional, [](const std::string& word) { return word.find("://") != word.npos; });
+    own = line.positional.size() - files.size();
+  }
   std::vector<std::string> configs;
-  while (command->takes_config && !command->keys_only && line.positional.size() > command->min_positional &&
+  while (command->takes_config && !command->keys_only && line.positional.size() > own &&
          (configs.empty() || command->takes_configs)) {
-    configs.push_back(line.positional[command->min_positional]);
-    line.positional.erase(line.positional.begin() + static_cast<std::ptrdiff_t>(command->min_positional));
+    configs.push_back(line.positional[own]);
+    line.positional.erase(line.positional.begin() + static_cast<std::ptrdiff_t>(own));
   }
   if (line.positional.size() < command->min_positional) {
     throw ConfigError("gossamer " + command->name + ": " + command->positional +

@@ -13,6 +13,7 @@ int client_command(const CommandLine& line);
 int clients_command(const CommandLine& line);  // in client.cpp
 int second_server_command(const CommandLine& line);
 int keygen_command(const CommandLine& line);
+int site_command(const CommandLine& line);  // in fleet/site_commands.cpp
 int evaluate_command(const CommandLine& line);
 int predict_command(const CommandLine& line);
 int edge_command(const CommandLine& line);

@@ -52,7 +52,8 @@ std::map<std::string, Command> command_table() {
 #ifdef GOSSAMER_HAVE_ZMQ
       {"server", server_command},     {"client", client_command},   {"keygen", keygen_command},
       {"clients", clients_command},   {"second-server", second_server_command},
-      {"edge", edge_command},
+      {"edge", edge_command},         {"check", site_command},      {"enrol", site_command},
+      {"admit", site_command},        {"revoke", site_command},     {"audit", site_command},
 #endif
       {"evaluate", evaluate_command}, {"predict", predict_command}, {"plot", plot_command},
       {"list", list_or_write},        {"pca", pca_command},         {"account", account_command},

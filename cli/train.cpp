@@ -29,6 +29,7 @@
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
+#include "server/driver/update_store.h"
 #include "server/shard_process.h"
 #include "server/transport_driver.h"
 
@@ -150,7 +151,10 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
   const auto shards = make_remote_shards(options, federation.initial, transport, std::nullopt);
   const std::string checkpoints =
       checkpoints_hold_states(options) ? std::filesystem::absolute(folder.checkpoint_dir()).string() : "";
-  TransportDriver driver(options, transport, std::move(local), {std::nullopt, checkpoints, shards.get()});
+  TransportDriverSettings settings{std::nullopt, checkpoints, shards.get()};
+  settings.store = make_update_store(federation);
+  settings.store->use_folder(folder.path());
+  TransportDriver driver(options, transport, std::move(local), std::move(settings));
   const auto coordinator =
       choose_coordinator(federation, {.aggregators_apart = seats.plan() != nullptr, .shards = shards});
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
@@ -189,7 +193,9 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
   } else if (const auto node = seats.node_on(rank)) {
     const auto aggregator = make_edge_aggregator(federation, *plan, *node);
     ParentLink parent(options, above, *aggregator, node->id, kRankPatience);
-    TransportDriver driver(options, *sides.below, {}, {std::nullopt, ""});
+    TransportDriverSettings settings{std::nullopt, ""};
+    settings.store = make_update_store(federation);
+    TransportDriver driver(options, *sides.below, {}, std::move(settings));
     driver.run(*aggregator, parent, stop_requested);
   } else if (const auto clients = seats.clients_on(rank); !clients.empty()) {
     federation.initial.reset();

@@ -30,19 +30,16 @@ gossamer_library(gossamer_session
     answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
     saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
     site_sums.cpp sum_folder.cpp update_encoder.cpp model_decoder.cpp copy_routes.cpp
+    attacks/alie.cpp attacks/forgery.cpp attacks/gaussian.cpp attacks/ipm.cpp attacks/sign_flip.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)
   add_subdirectory(export)
   gossamer_library(gossamer_client
     SOURCES
-      attacks/alie.cpp
       attacks/attacked_trainer.cpp
-      attacks/gaussian.cpp
-      attacks/ipm.cpp
       attacks/label_flip.cpp
       attacks/registry.cpp
-      attacks/sign_flip.cpp
       client.cpp
       confusion_matrix.cpp
       device.cpp

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "comms/codec.h"
+#include "comms/final_model.h"
 
 namespace gossamer {
 namespace {
@@ -29,7 +30,7 @@ AnswerBook::AnswerBook(const Options& options) : lockstep_(options.text("sync.mo
     ledger_.emplace(options, CountingPlan{});
 }
 
-const Parcel* AnswerBook::find(const Parcel& request) const {
+std::shared_ptr<const Parcel> AnswerBook::find(const Parcel& request) const {
   const FrameHeader& header = request.header();
   const std::int64_t task = task_asked_by(request);
   if (task == WorkTerms::kTrain) return update_of(header.client, header.round);
@@ -37,22 +38,46 @@ const Parcel* AnswerBook::find(const Parcel& request) const {
   if (found == phases_.end()) return nullptr;
   const PhaseEntry& entry = found->second;
   if (!entry.answer || entry.round != header.round || entry.notes != header.notes) return nullptr;
-  return entry.marks == marks_of_frames(request) ? &*entry.answer : nullptr;
+  return entry.marks == marks_of_frames(request) ? entry.answer : nullptr;
 }
 
-const Parcel* AnswerBook::update_of(ClientId client) const {
+std::shared_ptr<const Parcel> AnswerBook::update_of(ClientId client) const {
+  const std::lock_guard lock(*mutex_);
   const auto found = updates_.find(client);
-  return found == updates_.end() ? nullptr : &found->second;
+  return found == updates_.end() ? nullptr : found->second.update;
 }
 
-const Parcel* AnswerBook::update_of(ClientId client, Round round) const {
-  const Parcel* const last = update_of(client);
-  return last != nullptr && last->header().round == round ? last : nullptr;
+std::shared_ptr<const Parcel> AnswerBook::update_of(ClientId client, Round round) const {
+  return last_round(client) == round ? update_of(client) : nullptr;
+}
+
+Round AnswerBook::last_round(ClientId client) const {
+  const std::lock_guard lock(*mutex_);
+  const auto found = updates_.find(client);
+  return found == updates_.end() ? 0 : found->second.round;
+}
+
+void AnswerBook::release_for(const FrameHeader& coming) {
+  const std::lock_guard lock(*mutex_);
+  const auto found = updates_.find(coming.client);
+  if (found == updates_.end()) return;
+  const bool evaluates = coming.notes.get_or_default<WorkTerms>().task == WorkTerms::kEvaluate;
+  const bool is_later =
+      coming.round > found->second.round || (evaluates && coming.round == found->second.round);
+  const bool is_final = coming.type == FrameType::state && !is_first_layers(coming);
+  if (is_final || (coming.type == FrameType::model && is_later)) found->second.update.reset();
+}
+
+void AnswerBook::forget_updates() noexcept {
+  const std::lock_guard lock(*mutex_);
+  updates_.clear();
 }
 
 bool AnswerBook::begin_update(ClientId client, Round round) {
-  if (lockstep_)
-    std::erase_if(updates_, [&](const auto& kept) { return kept.second.header().round != round; });
+  if (lockstep_) {
+    const std::lock_guard lock(*mutex_);
+    std::erase_if(updates_, [&](const auto& kept) { return kept.second.round != round; });
+  }
   // Answers to phases may rest on the state that this training changes.
   std::erase_if(phases_,
                 [&](const auto& kept) { return kept.first.first == client || kept.second.round != round; });
@@ -72,15 +97,16 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
 void AnswerBook::begin_answer(const Parcel& question) {
   const FrameHeader& header = question.header();
   phases_[{header.client, task_asked_by(question)}] = {header.round, header.notes, marks_of_frames(question),
-                                                       std::nullopt};
+                                                       nullptr};
 }
 
 void AnswerBook::record(const Parcel& answer) {
   const FrameHeader& header = answer.header();
   if (const auto note = header.notes.get<AnswerNote>()) {
-    phases_.at({header.client, note->task}).answer = answer;
+    phases_.at({header.client, note->task}).answer = std::make_shared<const Parcel>(answer);
   } else {
-    updates_[header.client] = answer;
+    const std::lock_guard lock(*mutex_);
+    updates_[header.client] = {header.round, std::make_shared<const Parcel>(answer)};
   }
 }
 

@@ -27,12 +27,11 @@ Result<Opened> ClientHost::open(const Parcel& models) {
   const ClientId client = models.header().client;
   const Round round = models.header().round;
   if (data_.check && checked_.insert(client).second) data_.check(client, round);
-  if (const Parcel* const given = answers_.find(models)) return Opened(*given);
+  if (const auto given = answers_.find(models)) return Opened(*given);
   const std::int64_t task = models.header().notes.get_or_default<WorkTerms>().task;
   if (task != WorkTerms::kTrain) return open_phase(models, task);
 
-  const Parcel* const last = answers_.update_of(client);
-  const bool went_back = last != nullptr && last->header().round > round;
+  const bool went_back = answers_.last_round(client) >= round;
   SiteSums* const sums = journey_.sums();
   if (!answers_.begin_update(client, round) || (sums != nullptr && !sums->has_budget(client)))
     return malformed("client " + std::to_string(client) +
@@ -94,7 +93,7 @@ Hello ClientHost::hello_of(ClientId client) const {
   if (journey_.sums() != nullptr) return hello;
   if (!journey_.is_private() && data_.examples) hello.examples = data_.examples(client);
   // So that it need not be sent the model again if only the update was lost.
-  const Parcel* const last = answers_.update_of(client);
+  const auto last = answers_.update_of(client);
   if (last != nullptr && !on_request_ && hello.shards == 1) hello.held = last->header().round;
   return hello;
 }

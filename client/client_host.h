@@ -43,6 +43,7 @@ class ClientHost {
   Hello hello_of(ClientId client) const;
 
   const Journey& journey() const noexcept { return journey_; }
+  AnswerBook& answers() noexcept { return answers_; }
   const AnswerBook& answers() const noexcept { return answers_; }
   StateKeeper& states() noexcept { return states_; }
   // sync.pull = on_request: clients train between their exchanges, and ask for each model.

@@ -33,6 +33,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
     : host_(host),
       transport_(transport),
       reach_(std::move(settings.reach)),
+      opened_(std::move(settings.opened)),
       takes_folders_(settings.takes_folders),
       // Under mpirun nobody waits for others, and nothing has an address.
       has_greeted_(!settings.heard.empty() || transport.endpoint().empty()),
@@ -172,6 +173,7 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
     const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
     give_up(client, opened.fault(), lacks_base || opened.fault().reason == kMissingMask);
   } else if (auto* const work = std::get_if<Assignment>(&opened.value())) {
+    if (opened_) opened_(*work);
     return std::move(*work);
   } else {
     deliver(client, std::get<Parcel>(std::move(opened).value()));
@@ -197,7 +199,7 @@ void ClientSession::take_notice(const Message& message) {
       return;
     case FrameType::repeat:
       if (!handshake_.is_welcome(client, message.from)) return;
-      if (const Parcel* const update = host_.answers().update_of(client, round)) return send(update->first);
+      if (const auto update = host_.answers().update_of(client, round)) return send(update->first);
       return handshake_.start_anew(client);
     case FrameType::show:
       host_.states().save(round, clients());
@@ -239,7 +241,7 @@ bool ClientSession::deliver(ClientId client, const Result<Parcel>& answer) {
 // With copies: those of the answer to the last model. A shard that has not said welcome gets them when it
 // does.
 void ClientSession::send_parts(ClientId client, Rank shard) {
-  const Parcel* const answer = host_.answers().update_of(client, copies_->round_of(client));
+  const auto answer = host_.answers().update_of(client, copies_->round_of(client));
   if (answer == nullptr || !handshake_.is_welcome(client, shard)) return;
   for (const Frame& part : copies_->parts_for(shard, *answer)) send(part, shard);
 }

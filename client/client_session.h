@@ -41,6 +41,8 @@ struct SessionSettings {
   // After a standby: the attempt of the hello that has been said, and the server's messages since.
   std::uint64_t attempt = first_attempt();
   std::vector<Message> heard{};
+  // Sees each assignment before the caller does. May be empty.
+  std::function<void(const Assignment&)> opened{};
 };
 
 // The conversation of a host's clients with a server, stepped by the caller:
@@ -99,6 +101,7 @@ class ClientSession {
   ClientHost& host_;
   Transport& transport_;
   decltype(SessionSettings::reach) reach_;
+  decltype(SessionSettings::opened) opened_;
   bool takes_folders_;
   bool has_greeted_;  // in the log
   bool has_resumed_ = false;

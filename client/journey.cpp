@@ -42,12 +42,14 @@ Journey::Journey(const Options& options, std::shared_ptr<const ParameterLayout> 
       clipper_(make_clipper(options, *layout_)),
       mechanism_(make_mechanism(options, *layout_)),
       plan_(*layout_, options.integer("server.shards")) {
+  check_model_size(layout_->size());
   // Peers compress their exchange, which comes after this journey.
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server) return;
+  const ModelMemory memory = setup.model_memory;
   encoder_ = make_update_encoder(options, layout_, plan_, std::move(setup));
   if (encoder_->keeps_state()) keeps_state_ = true;
   if (!received_ && sends_differences(options)) received_ = std::make_shared<ReceivedModels>(options, plan_);
-  decoder_ = std::make_unique<ModelDecoder>(options, layout_, plan_, received_);
+  decoder_ = std::make_unique<ModelDecoder>(options, layout_, plan_, received_, memory);
 }
 
 Journey::Journey(Journey&&) noexcept = default;
@@ -90,7 +92,8 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
 
 Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
   if (work.terms.task != WorkTerms::kTrain) throw std::logic_error("a phase is answered by reply()");
-  if (update && !update.value().on_device && update.value().values.size() != plan_.floats()) {
+  if (update && !update.value().on_device && update.value().narrow.size() == 0 &&
+      update.value().values.size() != plan_.floats()) {
     throw RunError("an update of " + std::to_string(update.value().values.size()) +
                    " values; the model has " + std::to_string(plan_.floats()));
   }

@@ -38,6 +38,8 @@ struct Assignment {
   std::shared_ptr<const SummedWork> sum{};   // with secure aggregation, if the answer is to be masked
   std::shared_ptr<const Mask> mask{};        // with pruning: the values that training may change; null: all
   std::shared_ptr<const Packing> packing{};  // with a pruned model: its mask and the layout of kept values
+  SharedBytes narrow{};                      // in place of the model, with ModelMemory::least
+  std::string settings{};                    // from the plan of the server's strategy; untrusted
 
   // Schedules, such as the learning rate's, follow this round.
   Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
@@ -53,6 +55,13 @@ struct PhaseHandler {
   std::function<Result<CompressedUpdate>(const Assignment&)> answer{};
 };
 
+// Where the model of an Assignment lies, if it cannot stay in its frame.
+enum class ModelMemory : std::uint8_t {
+  journey,  // until the next open()
+  shared,   // in reusable_floats(), which assignments of the same model share
+  least,    // the same, but it stays in its 16 bits if the run has_narrow_updates()
+};
+
 struct JourneySetup {
   bool trainer_keeps_state = false;
   // The base models of this process, if deltas are sent; null: the journey has its own.
@@ -60,6 +69,7 @@ struct JourneySetup {
   std::unique_ptr<DeviceEncoder> encoder{};  // for updates on another device
   // The key of a client's random streams; empty: its number.
   std::function<std::uint64_t(ClientId)> stream_of{};
+  ModelMemory model_memory = ModelMemory::journey;
 };
 
 // Work for the caller, or the answer to send.

@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "comms/work_settings.h"
 #include "compression/pruning/mask_code.h"
 #include "core/pruning_plan.h"
+#include "core/strategy_rules.h"
 #include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
@@ -47,18 +49,28 @@ void ReceivedMasks::rewind(ClientId client, Round round) {
 }
 
 ModelDecoder::ModelDecoder(const Options& options, const std::shared_ptr<const ParameterLayout>& layout,
-                           ShardPlan plan, std::shared_ptr<ReceivedModels> deltas)
+                           ShardPlan plan, std::shared_ptr<ReceivedModels> deltas, ModelMemory memory)
     : plan_(std::move(plan)),
       has_sums_(secure_sum::is_chosen(options)),
+      has_settings_(strategy_has(options, "plan")),
       down_(one_a_shard(down_compressors(), options, plan_)),
       deltas_(std::move(deltas)),
-      masks_(pruning_plan(options).prunes() ? std::make_shared<ReceivedMasks>(options, layout) : nullptr) {}
+      masks_(pruning_plan(options).prunes() ? std::make_shared<ReceivedMasks>(options, layout) : nullptr),
+      memory_(memory) {
+  if (memory == ModelMemory::least && has_narrow_updates(options, layout->tensors()))
+    narrow_.emplace(layout->tensors());
+}
 
-// A request to train is a model, the part for a secure sum and a mask, in this order. The model of a phase
-// has its mask before that part, inside the content that the sum is bound to.
+// A request to train is a model, the part for a secure sum, a mask and settings, in this order. The model of
+// a phase has its mask before that part, inside the content that the sum is bound to.
 Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phase, Assignment& work) {
   SharedBytes& payload = request.first.payload;
   const std::size_t received_bytes = payload.size();
+  if (has_settings_ && phase == nullptr) {
+    auto settings = take_settings(payload);
+    if (!settings) return settings.fault();
+    work.settings = std::move(settings).value();
+  }
   auto mask = phase == nullptr ? take_mask(request.first) : ReceivedMasks::Entry();
   if (!mask) return mask.fault();
 
@@ -78,12 +90,18 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
   if (!mask) return mask.fault();
 
   if (request.frames() != plan_.shards()) return malformed("a model of too few or many ranges");
+  if (narrow_ && base_of(request.header()) == 0 && narrow_->is_model(payload)) {
+    work.narrow = std::move(payload);
+    return sum;
+  }
   const ReceivedMask* const pruned = mask.value().get();
   ReceivedModels* const deltas = pruned ? pruned->deltas.get() : deltas_.get();
   // A stream of deltas knows a model by its checksum.
   if (deltas && payload.size() < received_bytes) request.first = make_frame(request.header(), payload);
   FloatBuffer kept;
-  const auto read = deltas ? deltas->receive(request) : read_whole(request, pruned, pruned ? kept : decoded_);
+  const auto read = deltas   ? deltas->receive(request)
+                    : pruned ? read_whole(request, pruned, kept)
+                             : read_dense(request);
   if (!read) return read.fault();
   work.model = read.value();
   if (deltas) sum.value().content = {work.model.owner, std::as_bytes(work.model.values)};
@@ -121,6 +139,17 @@ Result<SharedFloats> ModelDecoder::read_whole(const Parcel& models, const Receiv
     if (auto read = down.decompress(content.value(), range); !read) return read.fault();
   }
   return SharedFloats{nullptr, buffer};
+}
+
+Result<SharedFloats> ModelDecoder::read_dense(const Parcel& models) {
+  const std::uint64_t checksum = models.header().payload_checksum;
+  if (auto owner = last_.owner.lock(); owner && models.frames() == 1 && checksum == last_.checksum)
+    return SharedFloats{std::move(owner), last_.values};
+  auto read = read_whole(models, nullptr, decoded_);
+  if (!read || memory_ == ModelMemory::journey || read.value().values.data() != decoded_.data()) return read;
+  SharedFloats shared = reusable_floats(std::exchange(decoded_, {}));
+  last_ = {shared.owner, shared.values, checksum};
+  return shared;
 }
 
 void ModelDecoder::rewind(ClientId client, Round round) {

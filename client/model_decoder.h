@@ -7,6 +7,7 @@
 
 #include "client/journey.h"
 #include "compression/pruning/packing.h"
+#include "core/tensors/narrow_form.h"
 #include "privacy/sum_wire.h"
 
 namespace gossamer {
@@ -47,7 +48,7 @@ class ModelDecoder {
  public:
   // `deltas`: the base models of this process; null unless deltas are sent.
   ModelDecoder(const Options& options, const std::shared_ptr<const ParameterLayout>& layout, ShardPlan plan,
-               std::shared_ptr<ReceivedModels> deltas);
+               std::shared_ptr<ReceivedModels> deltas, ModelMemory memory = ModelMemory::journey);
 
   // Sets the model, mask and packing of `work`, or its content. `phase` is null for training. Returns the
   // request's part for a secure sum, if it has one, with the content that request_digest() takes.
@@ -60,13 +61,23 @@ class ModelDecoder {
   Result<ReceivedMasks::Entry> take_mask(Frame& request) const;
   Result<SharedFloats> read_whole(const Parcel& models, const ReceivedMask* pruned,
                                   FloatBuffer& buffer) const;
+  Result<SharedFloats> read_dense(const Parcel& models);
 
   ShardPlan plan_;
   bool has_sums_;
+  bool has_settings_;
   std::vector<std::unique_ptr<Compressor>> down_;  // one per shard
   std::shared_ptr<ReceivedModels> deltas_;
   std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
+  ModelMemory memory_;
+  std::optional<NarrowForm> narrow_;  // if models stay in it
   FloatBuffer decoded_;
+  // The last model that was decoded to be shared.
+  struct {
+    std::weak_ptr<const void> owner;
+    std::span<const float> values;
+    std::uint64_t checksum = 0;
+  } last_;
 };
 
 }  // namespace gossamer

@@ -39,7 +39,7 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
   const bool asks_for_id = clients == std::vector{kUnassignedClient};
   ClientSession session(host_, transport,
                         {std::move(clients), patience, reach, settings_.takes_folders, settings_.attempt,
-                         std::exchange(settings_.heard, {})});
+                         std::exchange(settings_.heard, {}), settings_.opened});
   while (!session.end()) {
     if (stop_requested()) {
       session.leave("stopped by a signal");

@@ -46,6 +46,9 @@ class Participant {
   // Before serve(), if the coordinator is not of this process's job: a folder that it names is not used.
   void ignore_servers_folders() noexcept { settings_.takes_folders = false; }
 
+  // Before serve(): SessionSettings::opened.
+  void watch_work(std::function<void(const Assignment&)> opened) { settings_.opened = std::move(opened); }
+
   // The hello that serve() says for this client.
   Hello hello_of(ClientId client) { return host_.hello_of(client); }
   // Before serve(): that hello has been said with this attempt, and the server has answered with `messages`.

@@ -89,6 +89,13 @@ if(NOT GOSSAMER_WITH_ZMQ STREQUAL "OFF")
     gossamer_missing("ZeroMQ" "libzmq3-dev cppzmq-dev")
   endif()
 endif()
+if(GOSSAMER_HAVE_ZMQ)
+  gossamer_pkg(OPENSSL openssl>=1.1.1 libssl-dev)
+  find_path(BEAST_INCLUDE boost/beast/websocket/stream.hpp)
+  if(NOT BEAST_INCLUDE)
+    gossamer_missing("Boost.Beast" libboost-dev)
+  endif()
+endif()
 
 # What `gossamer bench allreduce` compares with, under mpirun.
 set(GOSSAMER_HAVE_GLOO OFF)

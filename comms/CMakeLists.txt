@@ -32,12 +32,15 @@ set(comms_sources
   describing.cpp
   handshake.cpp
   run_description.cpp
-  copies/copy_codec.cpp)
+  copies/copy_codec.cpp
+  payload_place.cpp)
 set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND comms_sources admitted_keys.cpp curve_keys.cpp tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
-       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp collectives/zmq_link_source.cpp)
+       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp zmq_route.cpp link_check.cpp collectives/zmq_link_source.cpp)
   list(APPEND comms_packages PkgConfig::LIBZMQ)
+  add_subdirectory(web)
+  set(comms_links gossamer_web)
 endif()
 if(GOSSAMER_HAVE_MPI)
   list(APPEND comms_sources mpi_broadcast.cpp mpi_transport.cpp collectives/mpi_link.cpp)
@@ -46,7 +49,7 @@ if(GOSSAMER_HAVE_MPI)
   set_source_files_properties(mpi_broadcast.cpp mpi_transport.cpp collectives/mpi_link.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
-gossamer_library(gossamer_comms SOURCES ${comms_sources} LINKS gossamer_core PACKAGES ${comms_packages})
+gossamer_library(gossamer_comms SOURCES ${comms_sources} LINKS gossamer_core ${comms_links} PACKAGES ${comms_packages})
 if(GOSSAMER_HAVE_ZMQ)
   target_compile_definitions(gossamer_comms PUBLIC GOSSAMER_HAVE_ZMQ)
 endif()

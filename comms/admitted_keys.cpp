@@ -64,13 +64,14 @@ std::optional<ClientId> AdmittedKeys::client_of(const std::string& public_key) c
 std::optional<std::string> AdmittedKeys::objection(FrameHeader& header, const std::string& public_key) const {
   const auto owner = owners_.find(public_key);
   if (owner == owners_.end()) return "its key is not admitted any more";
-  if (header.type != FrameType::hello && header.type != FrameType::membership && !is_from_member(header.type))
+  const bool may_lack_id = header.type == FrameType::hello || header.type == FrameType::site;
+  if (!may_lack_id && header.type != FrameType::membership && !is_from_member(header.type))
     return std::nullopt;
   if (owner->second == kServer) {
     if (header.client >= first_server_ && header.client != kUnassignedClient) return std::nullopt;
     return "it has the server's own key, and clients have keys of their own";
   }
-  if (header.type == FrameType::hello && header.client == kUnassignedClient) header.client = owner->second;
+  if (may_lack_id && header.client == kUnassignedClient) header.client = owner->second;
   if (header.client == owner->second) return std::nullopt;
   return "its key is that of client " + std::to_string(owner->second) + ", and it says that it is client " +
          std::to_string(header.client);

@@ -26,7 +26,8 @@ struct WireHello {
 
 bool carries_text(FrameType type) {
   return type == FrameType::welcome || type == FrameType::refuse || type == FrameType::finish ||
-         type == FrameType::leave || type == FrameType::address || type == FrameType::rejected;
+         type == FrameType::leave || type == FrameType::address || type == FrameType::rejected ||
+         type == FrameType::site;
 }
 
 bool is_signal(FrameType type) {

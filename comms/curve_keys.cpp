@@ -12,6 +12,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/pasted_text.h"
+#include "core/system/secret_file.h"
 
 namespace gossamer {
 namespace {
@@ -90,14 +91,18 @@ std::string read_public_key(const fs::path& file) {
 }
 
 std::string read_secret_key(const fs::path& file) {
-  struct stat status {};
-  if (::stat(file.c_str(), &status) == 0 && S_ISREG(status.st_mode) && (status.st_mode & S_IROTH) != 0)
-    throw FileError(file.string() + ": everybody may read this secret key; chmod 600 " + file.string());
+  check_secret_file(file);
   return read_public_key(file);
 }
 
 fs::path public_key_file(const fs::path& clients, ClientId client) {
   return clients / (std::to_string(client) + ".pub");
+}
+
+CurvePair KeyFolder::make_client_secret(ClientId client) const {
+  const fs::path file = client_secret(client);
+  if (!fs::exists(file)) write_key(file, kForTheOwner, make_curve_pair().secret_key);
+  return curve_pair_of(read_secret_key(file));
 }
 
 std::int64_t KeyFolder::fill(std::int64_t clients) const {

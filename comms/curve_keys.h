@@ -44,6 +44,8 @@ class KeyFolder {
     return path_ / "secret" / (std::to_string(client) + ".key");
   }
 
+  // Makes this secret if it is missing, but no public file. Throws RunError and FileError.
+  CurvePair make_client_secret(ClientId client) const;
   // Makes the pairs that are missing for the server and clients 0 to `clients` - 1; returns their number. A
   // pair of which one file is there is left alone. Throws RunError with path and reason.
   std::int64_t fill(std::int64_t clients) const;

@@ -86,7 +86,8 @@ std::optional<RunDescription> ask_for_description(Transport& server, const Descr
   Handshake handshake({request.client}, request.patience, Clock::now());
   while (!request.stop_requested()) {
     const Clock::time_point now = Clock::now();
-    if (handshake.is_out_of_patience(now, server.last_heard())) throw RunError(handshake.silence(name));
+    if (handshake.is_out_of_patience(now, server.last_heard()))
+      throw RunError(handshake.silence(name) + "; gossamer check finds the cause");
     for (const Handshake::Greeting& due : handshake.due(now))
       static_cast<void>(server.send(due.to, due.frame(kDescriptionQuestion)));
     const Result<Message> message = server.receive(now + kBetweenLooks);

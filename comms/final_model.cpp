@@ -9,6 +9,7 @@
 #include "comms/peer_codec.h"
 #include "core/checksum.h"
 #include "core/tensors/mask.h"
+#include "core/tensors/narrow_form.h"
 
 namespace gossamer {
 namespace {
@@ -56,12 +57,24 @@ Frame encode_pruned_final_model(std::uint64_t run_id, const FinalModel& model) {
                                                : dense;
 }
 
+Frame encode_narrow_final_model(std::uint64_t run_id, const FinalModel& model, const NarrowForm& form) {
+  return make_frame(encode_final_model(run_id, model).header, form.of(model.values));
+}
+
 Result<FinalModel> decode_final_model(const Frame& frame, std::size_t floats) {
-  FloatBuffer values(floats);
-  const bool is_pruned = frame.payload.size() < floats * sizeof(float);
-  if (const auto read = is_pruned ? read_pruned_floats(frame, values) : read_floats(frame, values); !read)
-    return read.fault();
-  FinalModel model{SharedFloats::of(std::move(values)), frame.header.round};
+  const SharedBytes& payload = frame.payload;
+  FinalModel model{{}, frame.header.round};
+  if (payload.owner && payload.finite && frame.header.elements == floats &&
+      payload.size() == floats * sizeof(float) &&
+      reinterpret_cast<std::uintptr_t>(payload.bytes.data()) % alignof(float) == 0) {
+    model.values = {payload.owner, {reinterpret_cast<const float*>(payload.bytes.data()), floats}};
+  } else {
+    FloatBuffer values(floats);
+    const bool is_pruned = payload.size() < floats * sizeof(float);
+    if (const auto read = is_pruned ? read_pruned_floats(frame, values) : read_floats(frame, values); !read)
+      return read.fault();
+    model.values = SharedFloats::of(std::move(values));
+  }
   if (frame.header.sequence == kFinalWithEpsilon) model.epsilon = frame.header.weight;
   if (frame.header.train_loss > 0) model.epsilon_outsiders = frame.header.train_loss;
   return model;

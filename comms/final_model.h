@@ -12,6 +12,8 @@
 // final model, and the values with which personal layers begin. They carry numbers only.
 namespace gossamer {
 
+class NarrowForm;
+
 struct FinalModel {
   SharedFloats values;
   Round version = 0;
@@ -21,6 +23,8 @@ struct FinalModel {
 Frame encode_final_model(std::uint64_t run_id, const FinalModel& model);
 // The same for a pruned model: its values that are not zero, and a bit for each place.
 Frame encode_pruned_final_model(std::uint64_t run_id, const FinalModel& model);
+// The same in 16 bits, if the run has_narrow_models().
+Frame encode_narrow_final_model(std::uint64_t run_id, const FinalModel& model, const NarrowForm& form);
 // `malformed` unless the frame has so many floats, all of them finite.
 Result<FinalModel> decode_final_model(const Frame& frame, std::size_t floats);
 
@@ -36,6 +40,7 @@ class ForwardingTransport : public Transport {
   std::string endpoint() const override { return inner_.endpoint(); }
   Clock::time_point last_heard() const noexcept override { return inner_.last_heard(); }
   bool has_heard(Rank peer, Clock::time_point since) const override { return inner_.has_heard(peer, since); }
+  bool is_sending() const override { return inner_.is_sending(); }
   void disconnect(Rank peer) override { inner_.disconnect(peer); }
   Result<std::monostate> flush(Clock::time_point deadline) override { return inner_.flush(deadline); }
   Result<Message> receive(Clock::time_point deadline) override;

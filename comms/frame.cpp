@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "comms/memory_archive.h"
+#include "core/byte_source.h"
 #include "core/checksum.h"
 #include "core/shard_plan.h"
 
@@ -52,6 +53,13 @@ std::uint64_t header_checksum(std::span<const std::byte> bytes) {
   HeaderBytes checked(bytes.begin(), bytes.begin() + kCheckedBytes);
   checked.insert(checked.end(), bytes.begin() + kFrameHeaderBytes, bytes.end());
   return checksum_of(checked);
+}
+
+Scan scan_payload(const SharedBytes& payload) {
+  if (payload.source == nullptr) return scan(payload.bytes);
+  RunningScan seen;
+  for_each_piece(payload, [&](std::span<const std::byte> piece) { seen.add(piece); });
+  return seen.result();
 }
 
 bool known(std::uint8_t type) {
@@ -98,6 +106,7 @@ bool is_from_member(FrameType type) noexcept {
     case FrameType::membership:
     case FrameType::copies:
     case FrameType::pipeline:
+    case FrameType::site:
       return false;
   }
   return false;
@@ -105,7 +114,8 @@ bool is_from_member(FrameType type) noexcept {
 
 Frame make_frame(FrameHeader header, SharedBytes payload) {
   header.payload_bytes = payload.size();
-  header.payload_checksum = checksum_of(payload.bytes);
+  header.payload_checksum =
+      payload.source != nullptr ? payload.source->checksum() : checksum_of(payload.bytes);
   return {header, std::move(payload)};
 }
 
@@ -193,7 +203,7 @@ Result<Frame> decode_frame(const FrameHeader& header, SharedBytes payload) {
     return malformed("payload of " + std::to_string(payload.size()) + " bytes where the header says " +
                      std::to_string(header.payload_bytes));
   }
-  const Scan seen = scan(payload.bytes);
+  const Scan seen = scan_payload(payload);
   if (seen.checksum != header.payload_checksum) return malformed("payload checksum is wrong");
   payload.finite = seen.finite;
   return Frame{header, std::move(payload)};

@@ -64,8 +64,10 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
   membership = 32,  // between elastic peers and their leader
   copies = 33,      // between a shard 0 with copies and its shards and clients
   pipeline = 34,    // between a pipeline's stages and its leader
+
+  site = 35,  // client -> server: the end of its record, or a refusal by its policy (engine/site/notices.h)
 };
-inline constexpr FrameType kLastFrameType = FrameType::pipeline;
+inline constexpr FrameType kLastFrameType = FrameType::site;
 
 // What a client that has been admitted says to its server. A driver asks this of every frame, so that a new
 // type is let through or dropped in one place.

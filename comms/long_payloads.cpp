@@ -1,8 +1,9 @@
 #include "comms/long_payloads.h"
 
 #include <algorithm>
-#include <cstring>
 #include <string>
+
+#include "core/work_terms.h"
 
 namespace gossamer {
 namespace {
@@ -17,15 +18,31 @@ bool is_same(const FrameHeader& one, const FrameHeader& other) {
 
 }  // namespace
 
+bool is_long_update(const FrameHeader& header) noexcept {
+  return header.type == FrameType::update && is_long(header) && !header.notes.get<AnswerNote>();
+}
+
 std::optional<Frame> OutgoingPayload::next() const {
-  const std::uint64_t size = frame_.payload.size();
-  if (!begun_)
-    return Frame{frame_.header, {frame_.payload.owner, frame_.payload.bytes.first(kFirstPart), false}};
-  if (next_ >= until_) return std::nullopt;
-  const std::uint64_t length = std::min<std::uint64_t>(kChunk, size - next_);
+  if (!begun_) return Frame{frame_.header, part(0, kFirstPart)};
+  // Slow receivers cannot take all of the group's memory from the others.
+  constexpr long kOwnChunks = 4, kGroupChunks = kWindow / kChunk;
+  if (next_ >= until_ || (own_.use_count() > kOwnChunks && group_.use_count() > kGroupChunks))
+    return std::nullopt;
+  const std::uint64_t length = std::min<std::uint64_t>(kChunk, frame_.payload.size() - next_);
   // Its checksum is left to that of the whole.
-  return Frame{{.type = FrameType::chunk, .sequence = next_, .payload_bytes = length},
-               {frame_.payload.owner, frame_.payload.bytes.subspan(next_, length), false}};
+  return Frame{{.type = FrameType::chunk, .sequence = next_, .payload_bytes = length}, part(next_, length)};
+}
+
+SharedBytes OutgoingPayload::part(std::uint64_t offset, std::uint64_t length) const {
+  const SharedBytes& all = frame_.payload;
+  if (all.source == nullptr) return {all.owner, all.bytes.subspan(offset, length)};
+  struct Chunk {
+    ByteBuffer bytes;
+    std::shared_ptr<const void> group, own;
+  };
+  const auto chunk = std::make_shared<Chunk>(Chunk{ByteBuffer(length), group_, own_});
+  all.source->read(offset, chunk->bytes);
+  return {chunk, chunk->bytes};
 }
 
 void OutgoingPayload::went() noexcept {
@@ -64,7 +81,7 @@ std::optional<Fault> IncomingPayloads::begin(Rank from, Frame beginning, Clock::
     return std::nullopt;
   }
   Incoming& incoming = start(from, beginning.header);
-  std::ranges::copy(beginning.payload.bytes, incoming.bytes.begin());
+  incoming.place->write(0, beginning.payload.bytes);
   incoming.seen.add(beginning.payload.bytes);
   incoming.arrived = beginning.payload.size();
   ask(from, incoming);
@@ -82,16 +99,16 @@ Result<std::optional<Frame>> IncomingPayloads::add(Rank from, const Frame& chunk
     return Fault{FaultKind::malformed, "a chunk that was not asked for", from};
   }
   Incoming& incoming = found->second;
-  std::memcpy(incoming.bytes.data() + incoming.arrived, bytes.data(), bytes.size());
-  incoming.seen.add({incoming.bytes.data() + incoming.arrived, bytes.size()});
+  incoming.seen.add(bytes);
+  incoming.place->write(incoming.arrived, bytes);
   incoming.arrived += bytes.size();
-  if (incoming.arrived < incoming.bytes.size()) {
+  if (incoming.arrived < incoming.header.payload_bytes) {
     ask(from, incoming);
     return std::optional<Frame>{};
   }
   const Scan seen = incoming.seen.result();
   const FrameHeader header = incoming.header;
-  SharedBytes payload = spare_->lend(std::move(incoming.bytes));
+  SharedBytes payload = incoming.place->take();
   payload.finite = seen.finite;
   bytes_ -= header.payload_bytes;
   started_.erase(found);
@@ -139,6 +156,14 @@ std::vector<Rank> IncomingPayloads::overdue(Clock::duration passed, Clock::durat
   return peers;
 }
 
+std::vector<Transfer> IncomingPayloads::transfers() const {
+  std::vector<Transfer> all;
+  all.reserve(started_.size());
+  for (const auto& [peer, incoming] : started_)
+    all.push_back({incoming.arrived, incoming.header.payload_bytes, incoming.began});
+  return all;
+}
+
 bool IncomingPayloads::make_room(std::uint64_t bytes) {
   const auto fits = [&] { return bytes_ == 0 || (bytes_ <= most_bytes_ && bytes <= most_bytes_ - bytes_); };
   while (!fits() && !kept_.empty()) {
@@ -161,7 +186,8 @@ void IncomingPayloads::ask(Rank from, Incoming& incoming) {
 IncomingPayloads::Incoming& IncomingPayloads::start(Rank from, const FrameHeader& header) {
   Incoming& incoming = started_[from];
   incoming.header = header;
-  incoming.bytes = spare_->take(header.payload_bytes);
+  if (choose_) incoming.place = choose_(header);
+  if (!incoming.place) incoming.place = place_in_buffer(spare_, header.payload_bytes);
   bytes_ += header.payload_bytes;
   return incoming;
 }

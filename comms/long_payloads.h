@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "comms/frame.h"
+#include "comms/payload_place.h"
 #include "comms/spare_buffer.h"
 #include "core/buffers.h"
 #include "core/checksum.h"
@@ -25,11 +26,22 @@ inline constexpr std::size_t kFirstPart = std::size_t{1} << 18U;
 inline constexpr std::size_t kChunk = std::size_t{1} << 18U;
 
 inline bool is_long(const FrameHeader& header) noexcept { return header.payload_bytes > kFirstPart; }
+// Of training, not the answer to a phase: a server may keep it on disk.
+bool is_long_update(const FrameHeader& header) noexcept;
+
+// How far a long payload has come.
+struct Transfer {
+  std::uint64_t done = 0, bytes = 0;
+  std::chrono::steady_clock::time_point began;
+};
 
 // A long payload on its way out, to one peer.
 class OutgoingPayload {
  public:
-  explicit OutgoingPayload(Frame frame) : frame_(std::move(frame)) {}
+  // A payload with a ByteSource takes memory for each chunk until that has arrived. All payloads with the
+  // same `group` share a limit for it.
+  explicit OutgoingPayload(Frame frame, std::shared_ptr<const void> group = {})
+      : frame_(std::move(frame)), group_(std::move(group)) {}
 
   // The next message, if one may leave now, and that it has left.
   std::optional<Frame> next() const;
@@ -37,9 +49,14 @@ class OutgoingPayload {
   // What the receiver asks for; false if no receiver would say it.
   bool hear(const FrameHeader& want) noexcept;
   bool is_done() const noexcept { return next_ == frame_.payload.size(); }
+  // Whether next() waits for memory, not for the receiver's want.
+  bool lacks_memory() const noexcept { return next_ < until_; }
 
  private:
+  SharedBytes part(std::uint64_t offset, std::uint64_t length) const;
+
   Frame frame_;
+  std::shared_ptr<const void> group_, own_ = std::make_shared<char>();  // each chunk in memory holds both
   std::uint64_t next_ = 0;
   std::uint64_t until_ = 0;
   bool begun_ = false;
@@ -54,7 +71,8 @@ class IncomingPayloads {
   static constexpr std::chrono::minutes kKept{10};
 
   // Memory for so many bytes is taken at once, or for one payload; the others wait for their turn.
-  explicit IncomingPayloads(std::uint64_t most_bytes) : most_bytes_(most_bytes) {}
+  explicit IncomingPayloads(std::uint64_t most_bytes, ChoosePlace choose = {})
+      : most_bytes_(most_bytes), choose_(std::move(choose)) {}
 
   // A frame whose payload is the first part only. Nothing, or the fault of the peer.
   std::optional<Fault> begin(Rank from, Frame beginning, Clock::time_point now);
@@ -69,11 +87,13 @@ class IncomingPayloads {
   // What peers are to be asked for since the last call.
   std::vector<std::pair<Rank, Frame>> wants() { return std::exchange(wants_, {}); }
   std::uint64_t bytes() const noexcept { return bytes_; }
+  std::vector<Transfer> transfers() const;
 
  private:
   struct Incoming {
     FrameHeader header;
-    ByteBuffer bytes;  // as long as the payload
+    std::unique_ptr<PayloadPlace> place;
+    Clock::time_point began = Clock::now();
     std::uint64_t arrived = 0;
     std::uint64_t asked = 0;
     RunningScan seen;
@@ -88,6 +108,7 @@ class IncomingPayloads {
   void drop(Rank from);
 
   std::uint64_t most_bytes_;
+  ChoosePlace choose_;
   std::uint64_t bytes_ = 0;  // of started and kept payloads
   std::map<Rank, Incoming> started_;
   std::deque<std::pair<Rank, FrameHeader>> waiting_;

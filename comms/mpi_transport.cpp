@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "comms/mpi_communicator.h"
+#include "core/byte_source.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -29,6 +30,8 @@ constexpr int kHeaderTag = 1;
 constexpr int kPayloadTag = 2;
 // Frames that a rank has begun and not finished to receive, all senders together: what bounds its memory.
 constexpr std::size_t kMaxOpenReceives = 16;
+// No further one begins while these have so many bytes.
+constexpr std::size_t kMaxOpenBytes = std::size_t{64} << 20U;
 constexpr std::size_t kMaxQueuedFrames = 1024;
 
 // Waits a little longer each time: first not at all, then a turn of the scheduler, then up to a millisecond,
@@ -76,7 +79,7 @@ struct Incoming {
 struct Open {
   std::list<Outgoing> outgoing;
   std::unordered_map<Rank, std::deque<Incoming>> incoming;
-  std::size_t receives = 0;
+  std::size_t receives = 0, bytes = 0;  // of `incoming`
 
   bool empty() const noexcept { return outgoing.empty() && receives == 0; }
 };
@@ -149,7 +152,7 @@ class MpiTransport final : public Transport {
     }
     ++queued_[to];
     Outgoing& outgoing = open_->outgoing.emplace_back(
-        Outgoing{to, encode_header(frame.header), frame.payload, std::vector<MPI_Request>(1)});
+        Outgoing{to, encode_header(frame.header), in_memory(frame.payload), std::vector<MPI_Request>(1)});
     check_mpi(MPI_Isend(outgoing.header.data(), static_cast<int>(outgoing.header.size()), MPI_BYTE, to,
                         kHeaderTag, communicator_.get(), &outgoing.requests.front()),
               "MPI_Isend");
@@ -166,11 +169,12 @@ class MpiTransport final : public Transport {
 
   void progress(std::size_t max_open) {
     progress_sends();
-    while (open_->receives < max_open && accept_header()) {
+    while (open_->receives < max_open && open_->bytes < kMaxOpenBytes && accept_header()) {
     }
     for (auto& [rank, queue] : open_->incoming) {
       // In the order of their headers, also where a small frame is complete before a large one ahead of it.
       while (!queue.empty() && all_done(queue.front().requests)) {
+        open_->bytes -= queue.front().bytes->size();
         deliver(rank, std::move(queue.front()));
         queue.pop_front();
         --open_->receives;
@@ -214,6 +218,7 @@ class MpiTransport final : public Transport {
     }
     ++open_->receives;
     const auto payload_bytes = static_cast<std::size_t>(header.value().payload_bytes);
+    open_->bytes += payload_bytes;
     Incoming& incoming = open_->incoming[from].emplace_back(
         Incoming{header.value(), std::make_shared<ByteBuffer>(payload_bytes), {}});
     for (std::size_t at = 0; at < payload_bytes; at += chunk_bytes_) {

@@ -55,6 +55,8 @@ class Transport {
     static_cast<void>(peer), static_cast<void>(since);
     return true;
   }
+  // Whether payloads are on their way out and still make progress; no where a transport cannot tell.
+  virtual bool is_sending() const { return false; }
   // The next frame, in the order of arrival per peer. `timeout` at the deadline; `malformed` for a frame that
   // was dropped (once a frame; the reason says why); `disconnected` once for each loss of a peer, after the
   // frames that it sent before. Fault::peer is the rank, where known. Never blocks past the deadline.

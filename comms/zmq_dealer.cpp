@@ -8,6 +8,7 @@
 #include "comms/curve_keys.h"
 #include "comms/zmq_frames.h"
 #include "comms/zmq_greeting.h"
+#include "comms/zmq_route.h"
 #include "comms/zmq_socket.h"
 #include "comms/zmq_wire.h"
 #include "core/error.h"
@@ -26,11 +27,11 @@ class DealerWire final : public Wire {
   DealerWire(zmq::context_t& context, const ZmqClientSettings& settings)
       : context_(context),
         settings_(settings),
-        address_(parse_zmq_address("server.connect", settings.connect)),
+        route_(settings),
         watch_(settings.limits.heartbeat_timeout),
-        endpoint_(address_.text) {
+        endpoint_(route_.server()) {
     make_socket();
-    connect_if_due();
+    if (!route_.has_name()) connect_if_due();
   }
 
   Rank self() const noexcept override { return 1; }
@@ -80,16 +81,17 @@ class DealerWire final : public Wire {
       if (event->kind == ZMQ_EVENT_CONNECTED) {
         watch_.remove(std::exchange(fd_, event->fd));
         watch_.add(fd_);
-        back_off_ = settings_.reconnect_min;
       } else if (event->kind == ZMQ_EVENT_CONNECT_RETRIED) {
-        if (std::exchange(broken_, true)) continue;
-        next_attempt_ = Clock::now() + back_off_;
-        back_off_ = std::max(settings_.reconnect_min, std::min(2 * back_off_, settings_.reconnect_max));
+        broken_ = true;
       } else if (event->kind == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
-        connected_ = true;
+        connected_ = is_greeted_ = was_ever_greeted_ = true;
+        back_off_ = settings_.reconnect_min;
+        route_.keep(address_);
         first_failure_.reset();
+        last_failure_.clear();
       } else {
-        if (event->kind != ZMQ_EVENT_DISCONNECTED && !connected_) handshake_failed(*event);
+        if (!route_has_failed() && event->kind != ZMQ_EVENT_DISCONNECTED && !connected_)
+          handshake_failed(*event);
         broken_ = true;
       }
     }
@@ -99,6 +101,7 @@ class DealerWire final : public Wire {
     if (!std::exchange(broken_, false)) return;
     watch_.remove(std::exchange(fd_, -1));
     socket_.set(zmq::sockopt::linger, 0);
+    if (!std::exchange(is_greeted_, false)) back_off();
     make_socket();
     connect_if_due();
     if (std::exchange(connected_, false)) sink(Fault{FaultKind::disconnected, loss_of(0), 0});
@@ -114,7 +117,10 @@ class DealerWire final : public Wire {
             ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
             ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_CONNECT_RETRIED,
         sockets_++);
-    apply_limits(socket_, settings_.limits, address_.ipv6, settings_.keys.has_value());
+    apply_limits(socket_, settings_.limits, false, settings_.keys.has_value());
+    // With a single peer, a longer queue costs 4 MiB, and libzmq's thread does not stop after each chunk.
+    constexpr int kQueuedMessages = 16;
+    socket_.set(zmq::sockopt::rcvhwm, kQueuedMessages);
     if (settings_.keys) use_keys(socket_, *settings_.keys);
     // Long, but not off: the event of a retry is how libzmq reports every failed attempt.
     socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(std::chrono::hours(24)));
@@ -125,14 +131,38 @@ class DealerWire final : public Wire {
 
   void connect_if_due() {
     if (is_connecting_ || Clock::now() < next_attempt_) return;
+    const std::optional<ZmqAddress> address = route_.next();
+    if (route_has_failed() && !address) return back_off();
+    address_ = address.value_or(address_);
     is_connecting_ = true;
     next_attempt_ = Clock::now() + settings_.reconnect_min;
     try {
-      socket_.connect(endpoint_);
+      socket_.set(zmq::sockopt::ipv6, address_.ipv6);
+      // A silent address must not keep the others from being tried.
+      if (route_.has_name()) socket_.set(zmq::sockopt::connect_timeout, 5'000);
+      socket_.connect(address_.text);
     } catch (const zmq::error_t& error) {
       throw ConfigError("server.connect = " + settings_.connect + ": " + error.what() + "; " +
                         std::string(kZmqAddresses));
     }
+  }
+
+  void back_off() {
+    next_attempt_ = Clock::now();
+    if (route_.has_untried()) return;
+    next_attempt_ += back_off_;
+    back_off_ = std::max(settings_.reconnect_min, std::min(2 * back_off_, settings_.reconnect_max));
+  }
+
+  // A client that has been connected waits for a certificate's renewal too.
+  bool route_has_failed() {
+    const std::optional<LinkFailure> failure = route_.take_failure();
+    if (!failure) return false;
+    if (failure->is_lasting && !was_ever_greeted_)
+      throw ConfigError("server.connect = " + endpoint_ + ": " + failure->reason);
+    if (std::exchange(last_failure_, failure->reason) != failure->reason)
+      log_warning("cannot reach the server at " + endpoint_ + ", and trying again: " + failure->reason);
+    return true;
   }
 
   // Whether only one side has keys. One mismatch of mechanisms may be a changed bit, so the server is asked.
@@ -157,14 +187,10 @@ class DealerWire final : public Wire {
                         curve_pair_of(settings_.keys->secret_key).public_key +
                         ", is not in its security.clients");
     if (is_mismatched(event))
-      throw ConfigError("server.connect = " + endpoint_ +
-                        (settings_.keys
-                             ? ": the server has no keys, and this process has; start it with "
-                               "security.key_file and security.clients"
-                             : ": the server admits only clients with keys; give security.key_file "
-                               "and security.server_key"));
-    constexpr std::chrono::seconds kTelling{4};
-    if (!settings_.keys || warned_) return;
+      throw ConfigError("server.connect = " + endpoint_ + ": " +
+                        mismatch_of_keys(settings_.keys.has_value()));
+    constexpr std::chrono::seconds kTelling{3};
+    if (!settings_.keys || warned_ || was_ever_greeted_) return;
     warned_ = Clock::now() - *first_failure_ > kTelling;
     if (warned_)
       log_warning("the server at " + endpoint_ +
@@ -173,7 +199,8 @@ class DealerWire final : public Wire {
 
   zmq::context_t& context_;
   ZmqClientSettings settings_;
-  ZmqAddress address_;
+  ZmqRoute route_;      // its relay carries what the closed socket still sends
+  ZmqAddress address_;  // this attempt's
   zmq::socket_t socket_;
   std::unique_ptr<ZmqMonitor> monitor_;
   TcpWatch watch_;
@@ -188,6 +215,8 @@ class DealerWire final : public Wire {
   bool broken_ = false;     // the socket is replaced once its messages have been read
   std::optional<std::chrono::steady_clock::time_point> first_failure_;  // of a handshake
   bool warned_ = false;
+  bool is_greeted_ = false, was_ever_greeted_ = false;  // a handshake has succeeded
+  std::string last_failure_;                            // the last one in the log
 };
 
 }  // namespace

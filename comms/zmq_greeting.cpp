@@ -43,4 +43,11 @@ std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& a
   return mechanism == "CURVE";
 }
 
+const char* mismatch_of_keys(bool client_has_keys) noexcept {
+  return client_has_keys
+             ? "the server has no keys, and this process has; start it with security.key_file and "
+               "security.clients"
+             : "the server admits only clients with keys; give security.key_file and security.server_key";
+}
+
 }  // namespace gossamer

@@ -40,13 +40,13 @@ ZmqOutbox::Progress ZmqOutbox::write_first(Wire& wire, Queue& queue) {
     return sent == Sent::yes ? Progress::done : sent == Sent::gone ? Progress::gone : Progress::blocked;
   };
   if (!is_long(first.frame.header)) return progress(wire.write(first));
-  if (!queue.payload) queue.payload.emplace(first.frame);
+  if (!queue.payload) queue.payload.emplace(first.frame, group_);
   while (const auto part = queue.payload->next()) {
     const Sent sent = wire.write({first.to, *part, first.departure});
     if (sent != Sent::yes) return progress(sent);
     queue.payload->went();
   }
-  if (!queue.payload->is_done()) return Progress::waits;
+  if (!queue.payload->is_done()) return queue.payload->lacks_memory() ? Progress::blocked : Progress::waits;
   queue.payload.reset();
   return Progress::done;
 }

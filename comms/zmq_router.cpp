@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "comms/web/relay.h"
 #include "comms/zap_handler.h"
 #include "comms/zmq_frames.h"
 #include "comms/zmq_session.h"
@@ -47,7 +48,17 @@ class RouterWire final : public Wire {
         monitor_(context, socket_,
                  ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | (zap_ ? ZMQ_EVENT_HANDSHAKE_FAILED_AUTH : 0)),
         watch_(settings.limits.heartbeat_timeout, settings.limits.crawl_timeout) {
-    const ZmqAddress address = parse_zmq_address("server.listen", settings.listen);
+    const auto web = settings.tls && is_web_address(settings.listen)
+                         ? std::optional(parse_web_address("server.listen", settings.listen))
+                         : std::nullopt;
+    const ZmqAddress address =
+        parse_zmq_address("server.listen", web ? "tcp://127.0.0.1:*" : settings.listen);
+    if (web && !zap_ && !settings.insecure) {
+      throw ConfigError(
+          "server.listen = " + settings.listen +
+          ": behind an ingress strangers come from loopback too, so it needs security.key_file and "
+          "security.clients (gossamer admit makes them) or security.insecure = true");
+    }
     if (!address.loopback && !zap_ && !settings.insecure) {
       throw ConfigError("server.listen = " + settings.listen +
                         ": listening beyond loopback needs security.key_file and security.clients (gossamer "
@@ -63,6 +74,12 @@ class RouterWire final : public Wire {
       throw TransportError("server.listen = " + settings.listen + ": " + error.what());
     }
     endpoint_ = socket_.get(zmq::sockopt::last_endpoint);
+    if (!web) return;
+    const auto port = static_cast<std::uint16_t>(std::stoi(endpoint_.substr(endpoint_.rfind(':') + 1)));
+    relay_ = make_server_relay(*web, settings.tls.value_or(TlsFiles{}), port,
+                               settings.limits.heartbeat_timeout + std::chrono::minutes(1));
+    monitor_.close_in_forks(relay_->listener());
+    endpoint_ = relay_->endpoint();
   }
 
   Rank self() const noexcept override { return 0; }
@@ -270,6 +287,7 @@ class RouterWire final : public Wire {
   }
 
   ZmqServerSettings settings_;
+  std::unique_ptr<Relay> relay_;     // null without WebSocket; carries what the closed socket still sends
   std::unique_ptr<ZapHandler> zap_;  // null without keys; outlives the socket
   zmq::socket_t socket_;
   ZmqMonitor monitor_;

@@ -130,7 +130,10 @@ Result<bool> Session::hear_stamped(const Frame& frame) {
 bool Session::confirm(Round received) {
   const auto count = static_cast<std::uint64_t>(received);
   if (count < first_ || count > written_) return false;
-  for (; first_ < count; ++first_) kept_.pop_front();
+  for (; first_ < count; ++first_) {
+    if (const Outgoing& message = kept_.front(); message.departure) message.departure->confirm(message.frame);
+    kept_.pop_front();
+  }
   return true;
 }
 

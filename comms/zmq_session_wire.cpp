@@ -1,4 +1,5 @@
 // Gives sessions their connections, and reports a peer as lost only when its session is over.
+#include <algorithm>
 #include <map>
 #include <random>
 #include <set>
@@ -7,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "comms/clean_close.h"
 #include "comms/throttled_warning.h"
 #include "comms/zmq_session.h"
 
@@ -16,6 +18,8 @@ namespace {
 // A session ends if so many connections in a row break before anything arrives.
 constexpr int kMostBreaks = 8;
 constexpr std::chrono::seconds kStuckInterval{1};
+// Chunks are confirmed several at a time, since each receipt wakes four threads.
+constexpr std::chrono::milliseconds kReceiptDelay{2};
 
 std::uint64_t new_session_id() {
   std::random_device device;
@@ -52,7 +56,7 @@ class SessionWire final : public Wire {
   zmq::socket_t& monitor() noexcept override { return wire_->monitor(); }
   zmq::socket_t* door() noexcept override { return wire_->door(); }
   bool tells_writable() const noexcept override { return false; }
-  Clock::time_point next_due() const noexcept override { return wire_->next_due(); }
+  Clock::time_point next_due() const noexcept override { return std::min(wire_->next_due(), receipts_at_); }
   std::uint64_t take_own_bytes() noexcept override { return std::exchange(own_bytes_, 0); }
 
   Sent write(const Outgoing& outgoing) override {
@@ -131,6 +135,10 @@ class SessionWire final : public Wire {
   }
 
   void write_due() {
+    if (Clock::now() >= receipts_at_) {
+      due_.merge(std::exchange(owed_receipts_, {}));
+      receipts_at_ = Clock::time_point::max();
+    }
     std::erase_if(due_, [this](Rank rank) {
       const auto peer = peers_.find(rank);
       if (peer == peers_.end()) return true;
@@ -149,7 +157,11 @@ class SessionWire final : public Wire {
     if (rank == kAbandoned) return;
     if (plain_.contains(rank)) return pass_plain(std::move(item), rank, sink);
     if (!item) return repair(rank, item.fault().reason, sink);
-    if (session_word(item.value().frame.header) == SessionWord::close) return finish(rank);
+    if (session_word(item.value().frame.header) == SessionWord::close) {
+      finish(rank);
+      if (is_server_) losses_.back().reason += kClosedByClient;
+      return;
+    }
     hear(rank, std::move(item).value(), sink);
   }
 
@@ -195,7 +207,12 @@ class SessionWire final : public Wire {
     Peer& peer = peers_.at(rank);
     const Result<bool> is_for_caller = peer.session.hear(message.frame);
     if (!is_for_caller) return repair(rank, is_for_caller.fault().reason, sink);
-    due_.insert(rank);
+    if (message.frame.header.type == FrameType::chunk || peer.session.expects_message()) {
+      owed_receipts_.insert(rank);
+      receipts_at_ = std::min(receipts_at_, Clock::now() + kReceiptDelay);
+    } else {
+      due_.insert(rank);
+    }
     if (peer.session.is_open() && broken_.erase(rank) > 0) {
       const std::string& cause = peer.damage.empty() ? peer.loss : peer.damage;
       repairs_.warn("a connection was re-established, and no message is lost" +
@@ -269,8 +286,9 @@ class SessionWire final : public Wire {
   std::unordered_map<std::uint64_t, Rank> ranks_;  // a server's sessions, by id
   std::map<Rank, Clock::time_point> broken_;       // until when each may come back
   std::set<Rank> due_;                             // may have something to write
+  std::set<Rank> owed_receipts_;                   // are due at receipts_at_
   std::vector<Fault> losses_;
-  Clock::time_point next_check_{};
+  Clock::time_point next_check_{}, receipts_at_ = Clock::time_point::max();
   std::uint64_t own_bytes_ = 0;
   ThrottledWarning repairs_;
 };

@@ -45,7 +45,9 @@ Listeners& listeners() {
 
 ZmqAddress parse_zmq_address(const std::string& key, const std::string& text) {
   const auto refuse = [&]() -> ZmqAddress {
-    throw ConfigError(key + " = " + text + ": " + std::string(kZmqAddresses));
+    const bool has_password = text.find('@') != text.npos;
+    throw ConfigError(key + (has_password ? "" : " = " + text) + ": " + std::string(kZmqAddresses) +
+                      (text.starts_with("http") ? ", or wss:// in place of https://" : ""));
   };
   if (text.starts_with("ipc://")) return text.size() > 6 ? ZmqAddress{text, true, false} : refuse();
   if (!text.starts_with("tcp://")) return refuse();
@@ -102,9 +104,15 @@ ZmqMonitor::ZmqMonitor(zmq::context_t& context, zmq::socket_t& watched, int kind
 
 ZmqMonitor::~ZmqMonitor() {
   zmq_socket_monitor(watched_.handle(), nullptr, 0);
-  if (listener_ < 0) return;
+  if (listeners_.empty()) return;
   const std::lock_guard lock(listeners().mutex);
-  std::erase(listeners().descriptors, listener_);
+  for (const int listener : listeners_) std::erase(listeners().descriptors, listener);
+}
+
+void ZmqMonitor::close_in_forks(int listener) {
+  const std::lock_guard lock(listeners().mutex);
+  listeners_.push_back(listener);
+  listeners().descriptors.push_back(listener);
 }
 
 void ZmqMonitor::bind(const std::string& address) {
@@ -112,8 +120,8 @@ void ZmqMonitor::bind(const std::string& address) {
   watched_.bind(address);
   // libzmq sends this event from within bind(), before it accepts a connection.
   if (const std::optional<ZmqEvent> event = next(); event && event->kind == ZMQ_EVENT_LISTENING) {
-    listener_ = event->fd;
-    listeners().descriptors.push_back(listener_);
+    listeners_.push_back(event->fd);
+    listeners().descriptors.push_back(event->fd);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <limits>
 #include <optional>
 #include <string>
+#include <vector>
 #include <zmq.hpp>
 
 #include "comms/zmq_transport.h"
@@ -59,6 +60,8 @@ class ZmqMonitor {
   // Binds the watched socket, once. A fork of this process closes its copy of the listening socket, or the
   // address would stay in use as long as a data loader's worker lives. Throws zmq::error_t.
   void bind(const std::string& address);
+  // The same for a further listening socket, which outlives this.
+  void close_in_forks(int listener);
 
   std::optional<ZmqEvent> next();
   zmq::socket_t& socket() noexcept { return socket_; }
@@ -66,7 +69,7 @@ class ZmqMonitor {
  private:
   zmq::socket_t& watched_;
   zmq::socket_t socket_;
-  int listener_ = -1;
+  std::vector<int> listeners_;
 };
 
 }  // namespace gossamer

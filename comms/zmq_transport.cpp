@@ -7,6 +7,7 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <cmath>
 #include <condition_variable>
 #include <csignal>
 #include <deque>
@@ -28,6 +29,8 @@
 #include "comms/zmq_wire.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/processors.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -38,16 +41,31 @@ constexpr std::chrono::milliseconds kRetryInterval{2};
 // Then writing gets its turn.
 constexpr int kReadsPerTurn = 64;
 
+// One line for all that began before `since`. Returns whether there are any.
+bool log_transfers(const char* verb, std::vector<Transfer> all, Transport::Clock::time_point since) {
+  std::erase_if(all, [&](const Transfer& one) { return one.began > since; });
+  if (all.empty()) return false;
+  std::uint64_t done = 0, bytes = 0;
+  for (const Transfer& one : all) done += one.done, bytes += one.bytes;
+  log_info(verb + std::to_string(100 * done / bytes) + "% of " +
+           shortest(std::ceil(static_cast<double>(bytes) / 1e5) / 10) + " MB" +
+           (all.size() > 1 ? " in " + std::to_string(all.size()) + " transfers" : ""));
+  return true;
+}
+
 class ZmqTransport final : public Transport {
  public:
   using MakeWire = std::function<std::unique_ptr<Wire>(zmq::context_t&)>;
 
-  ZmqTransport(const ZmqLimits& limits, std::shared_ptr<Arrivals> arrivals, const MakeWire& make_wire)
-      : limits_(limits),
-        arrivals_(std::move(arrivals)),
+  template <class Settings>
+  ZmqTransport(const Settings& settings, int io_threads, const MakeWire& make_wire)
+      : limits_(settings.limits),
+        arrivals_(settings.arrivals),
+        context_(io_threads),
         wire_(make_wire(context_)),
         self_(wire_->self()),
-        endpoint_(wire_->endpoint()) {
+        endpoint_(wire_->endpoint()),
+        incoming_(limits_.incoming_bytes, settings.place) {
     if (!is_server()) connected_.emplace(0, Clock::now());
     // Signals belong to the program's own threads.
     sigset_t all;
@@ -96,6 +114,16 @@ class ZmqTransport final : public Transport {
     return heard != connected_.end() && heard->second > since;
   }
 
+  // A chunk has as long to leave as it has to arrive, unless its receiver hangs.
+  bool is_sending() const override {
+    constexpr std::chrono::seconds kLongestSilence{10};
+    if (last_heard() < Clock::now() - kLongestSilence) return false;
+    const bool has_limit = limits_.crawl_timeout.count() > 0;
+    return departures_->has_advanced(has_limit
+                                         ? Clock::now() - limits_.heartbeat_timeout - limits_.crawl_timeout
+                                         : Clock::time_point::min());
+  }
+
   void disconnect(Rank peer) override {
     {
       const std::lock_guard lock(mutex_);
@@ -127,7 +155,8 @@ class ZmqTransport final : public Transport {
         return Fault{FaultKind::timeout, "rank " + std::to_string(to) + ": its queue is full", to};
       }
       ++queued_[to];
-      outbox_.push_back({to, frame, std::make_shared<const Departure>(departures_)});
+      const std::size_t followed = frame.payload.size() > kMaxTextBytes ? frame.payload.size() : 0;
+      outbox_.push_back({to, frame, std::make_shared<const Departure>(departures_, followed)});
     }
     bell_.ring();
     return std::monostate{};
@@ -183,6 +212,7 @@ class ZmqTransport final : public Transport {
     for (const Rank peer : unwanted) wire_->end(peer);
     for (Outgoing& outgoing : fresh) leaving_.add(std::move(outgoing));
     keep_alive();
+    log_progress();
     const bool all_written = write_waiting();
     if (stopping) return false;
     const bool room = read_some();
@@ -221,6 +251,14 @@ class ZmqTransport final : public Transport {
       if (queued_[rank] == 0 || leaving_.needs_heartbeat(rank)) say_between(rank, heartbeat);
     }
     incoming_.forget_old(Clock::now());
+  }
+
+  void log_progress() {
+    const Clock::time_point now = Clock::now(), since = now - limits_.progress_interval;
+    if (now < next_progress_) return;
+    const bool sends = log_transfers("sent ", departures_->transfers(), since);
+    const bool receives = log_transfers("received ", incoming_.transfers(), since);
+    next_progress_ = now + limits_.progress_interval / (sends || receives ? 1 : 10);
   }
 
   // Holds mutex_.
@@ -383,24 +421,27 @@ class ZmqTransport final : public Transport {
 
   // The I/O thread's own: taken from outbox_ but not yet written; on its way in; found missing when written to.
   ZmqOutbox leaving_;
-  IncomingPayloads incoming_{limits_.incoming_bytes};
+  IncomingPayloads incoming_;
   bool has_more_to_write_ = false;
   std::unordered_set<Rank> gone_;
   Clock::time_point next_keep_alive_ = Clock::now() + limits_.heartbeat_interval;
-  Clock::time_point next_look_{};
+  Clock::time_point next_look_{}, next_progress_{};
   std::jthread thread_;  // last, so that it sees all the others
 };
 
 }  // namespace
 
 std::unique_ptr<Transport> make_zmq_server(const ZmqServerSettings& settings) {
-  return std::make_unique<ZmqTransport>(settings.limits, settings.arrivals, [&](zmq::context_t& context) {
+  // libzmq runs a connection's cipher on the thread that serves it.
+  constexpr int kMostCipherThreads = 8;
+  const int threads = settings.keys ? std::min(static_cast<int>(usable_threads()), kMostCipherThreads) : 1;
+  return std::make_unique<ZmqTransport>(settings, threads, [&](zmq::context_t& context) {
     return with_sessions(make_router_wire(context, settings), settings.limits, settings.keys.has_value());
   });
 }
 
 std::unique_ptr<Transport> make_zmq_client(const ZmqClientSettings& settings) {
-  return std::make_unique<ZmqTransport>(settings.limits, settings.arrivals, [&](zmq::context_t& context) {
+  return std::make_unique<ZmqTransport>(settings, 1, [&](zmq::context_t& context) {
     auto wire = make_dealer_wire(context, settings);
     if (settings.limits.resume_timeout.count() == 0) return wire;
     return with_sessions(std::move(wire), settings.limits, settings.keys.has_value());

@@ -9,7 +9,9 @@
 #include <string>
 
 #include "comms/arrivals.h"
+#include "comms/payload_place.h"
 #include "comms/transport.h"
+#include "comms/web/tls_files.h"
 
 namespace gossamer {
 
@@ -33,6 +35,7 @@ struct ZmqLimits {
   // Above 0, a client opens a session: if a message is damaged or the connection breaks, both ends go on over
   // a new connection, and the caller notices nothing. The peer is lost if that takes longer than this.
   std::chrono::milliseconds resume_timeout{0};
+  std::chrono::milliseconds progress_interval{10'000};  // transfers that take longer are logged this often
 };
 
 // With keys (comms/curve_keys.h) a connection is encrypted, and each end knows who the other one is. Both
@@ -56,6 +59,8 @@ struct ZmqServerSettings {
   std::optional<ZmqServerKeys> keys{};
   ZmqLimits limits;
   std::shared_ptr<Arrivals> arrivals{};  // told of everything that receive() can give out
+  ChoosePlace place{};
+  std::optional<TlsFiles> tls{};  // if set, the address may be ws:// or wss:// too
 };
 
 struct ZmqClientSettings {
@@ -65,6 +70,8 @@ struct ZmqClientSettings {
   std::optional<ZmqClientKeys> keys{};
   ZmqLimits limits;
   std::shared_ptr<Arrivals> arrivals{};
+  ChoosePlace place{};
+  std::optional<TlsFiles> tls{};  // if set, the address may be ws:// or wss:// too
 };
 
 // The coordinator's end: rank 0. Connections get ranks 1, 2, ... in the order of their first well-formed

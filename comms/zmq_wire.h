@@ -2,11 +2,14 @@
 
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 #include <zmq.hpp>
 
+#include "comms/long_payloads.h"
 #include "comms/tcp_watch.h"
 #include "comms/zmq_transport.h"
 
@@ -29,9 +32,25 @@ class Departures {
     std::unique_lock lock(mutex_);
     return none_.wait_until(lock, deadline, [this] { return waiting_ == 0; });
   }
+  // The payloads of the frames that wait, as far as their receivers have confirmed them.
+  std::vector<Transfer> transfers() {
+    const std::lock_guard lock(mutex_);
+    std::vector<Transfer> all;
+    all.reserve(transfers_.size());
+    for (const auto& entry : transfers_) all.push_back(entry.second);
+    return all;
+  }
+  // Whether there are any, and one has begun or advanced since then.
+  bool has_advanced(Transport::Clock::time_point since) {
+    const std::lock_guard lock(mutex_);
+    return !transfers_.empty() && advanced_ > since;
+  }
 
  private:
+  friend class Departure;
   std::mutex mutex_;
+  std::map<const void*, Transfer> transfers_;
+  Transport::Clock::time_point advanced_;
   std::condition_variable none_;
   std::size_t waiting_ = 0;
 };
@@ -39,13 +58,37 @@ class Departures {
 // Held by everything that still needs the frame; the last holder lets it go.
 class Departure {
  public:
-  explicit Departure(std::shared_ptr<Departures> all) : all_(std::move(all)) { all_->add(); }
-  ~Departure() { all_->remove(); }
+  // `bytes`: of a payload whose progress is followed.
+  explicit Departure(std::shared_ptr<Departures> all, std::uint64_t bytes = 0)
+      : all_(std::move(all)), is_followed_(bytes > 0) {
+    all_->add();
+    if (!is_followed_) return;
+    const std::lock_guard lock(all_->mutex_);
+    all_->advanced_ = Transport::Clock::now();
+    all_->transfers_[this] = {0, bytes, all_->advanced_};
+  }
+  ~Departure() {
+    if (is_followed_) {
+      const std::lock_guard lock(all_->mutex_);
+      all_->transfers_.erase(this);
+    }
+    all_->remove();
+  }
   Departure(const Departure&) = delete;
   Departure& operator=(const Departure&) = delete;
 
+  // The receiver has this part of the frame.
+  void confirm(const Frame& part) const {
+    if (!is_followed_) return;
+    const std::lock_guard lock(all_->mutex_);
+    all_->advanced_ = Transport::Clock::now();
+    all_->transfers_[this].done =
+        (part.header.type == FrameType::chunk ? part.header.sequence : 0) + part.payload.size();
+  }
+
  private:
   std::shared_ptr<Departures> all_;
+  bool is_followed_;
 };
 
 struct Outgoing {

@@ -10,6 +10,7 @@
 #include <stdexcept>
 
 #include "compression/methods.h"
+#include "core/byte_source.h"
 
 namespace gossamer {
 namespace {
@@ -123,8 +124,9 @@ const std::vector<std::string>& chosen_methods() {
 }
 
 std::optional<MethodReport> method_report(const Compressed& update) {
-  const auto bytes = update.payload.bytes;
-  if (bytes.size() < kTail) return std::nullopt;
+  if (update.payload.size() < kTail) return std::nullopt;
+  ByteBuffer room;
+  const auto bytes = view_bytes(update.payload, update.payload.size() - kTail, kTail, room);
   float delivered;
   std::memcpy(&delivered, bytes.data() + bytes.size() - kTail, sizeof delivered);
   const auto method = std::to_integer<std::size_t>(bytes.back());

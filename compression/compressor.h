@@ -74,6 +74,8 @@ class Compressor {
                                                 std::span<float> sum) const = 0;
   // values = decoded, with the same promises.
   virtual Result<std::monostate> decompress(const Compressed& content, std::span<float> values) const = 0;
+  // Whether a payload is the floats as they are, so that any range of it can be read alone.
+  virtual bool is_plain() const noexcept { return false; }
   // The same floats where they lie, if the payload has `size` valid ones as they are.
   virtual std::optional<SharedFloats> in_place(const Compressed& content, std::size_t size) const {
     static_cast<void>(content), static_cast<void>(size);

@@ -50,4 +50,7 @@ std::unique_ptr<Compressor> make_choice(const Options&, const ParameterLayout& l
 // That of compression.up, which is neither `none` nor `auto`, without error feedback.
 std::unique_ptr<Method> make_up_method(const Options&, std::span<const std::int64_t> shape);
 
+// Whole models in the form of core/tensors/narrow_form.h.
+std::unique_ptr<Compressor> make_narrow_models(const ParameterLayout& layout);
+
 }  // namespace gossamer

@@ -52,6 +52,7 @@ class NoCompressor final : public Compressor {
     return {.linear = true, .unbiased = true, .norm_nonincreasing = true};
   }
   std::optional<std::size_t> payload_bytes() const override { return floats_ * sizeof(float); }
+  bool is_plain() const noexcept override { return true; }
 
   Compressed compress(SharedFloats values, std::span<float>, MessageContext, Rng&) const override {
     return as_they_are(std::move(values));

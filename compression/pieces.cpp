@@ -8,6 +8,7 @@
 #include "compression/methods.h"
 #include "compression/tensor_ways.h"
 #include "core/checksum.h"
+#include "core/error.h"
 
 namespace gossamer {
 namespace {
@@ -32,6 +33,7 @@ class Pieces final : public Compressor {
   Pieces(const Options& options, const ParameterLayout& layout, const MakeMethod& make,
          const MakeMethod& make_short)
       : tensors_(layout.tensors()), floats_(layout.size()) {
+    check_model_size(floats_);
     const TensorWays ways(options);
     const std::unique_ptr<Method> any = make({});
     traits_ = any->traits();
@@ -125,6 +127,9 @@ class Pieces final : public Compressor {
       if (!written) refuse(values_of(piece), piece);
       if (prefix > 0) {
         const auto size = static_cast<PieceLength>(*written);
+        if (size != *written)
+          throw RunError(
+              "compression: a tensor or update takes more than 4 GiB; compress it more, or use none");
         std::memcpy(payload.data() + length, &size, sizeof size);
       }
       length += prefix + *written;

@@ -7,6 +7,7 @@
 #include "compression/travelling_part.h"
 #include "core/error.h"
 #include "core/method_table.h"
+#include "core/tensors/narrow_form.h"
 
 namespace gossamer {
 namespace {
@@ -278,10 +279,11 @@ CompressorRegistry::Factory of_travelling(bool models, MakeOne make_one) {
 }
 
 std::vector<Entry> entries_by(Make make, bool models) {
-  std::vector<Entry> entries{{{"none", "32-bit floats as they are", "", {}},
-                              of_travelling(models, [](const Options&, const ParameterLayout& layout) {
-                                return make_no_compressor(layout.size());
-                              })}};
+  const auto none = [models](const Options& options, const ParameterLayout& layout) {
+    return models && has_narrow_models(options, layout.tensors()) ? make_narrow_models(layout)
+                                                                  : make_no_compressor(layout.size());
+  };
+  std::vector<Entry> entries{{{"none", "32-bit floats as they are", "", {}}, of_travelling(models, none)}};
   for (const CompressorEntry& method : methods()) {
     if (models && method.feedback == Memory::own && !method.fits_models) continue;  // see check_down_form()
     entries.push_back({method.info, of_travelling(models, [&method, make](const Options& options,
@@ -457,6 +459,7 @@ std::vector<std::unique_ptr<Compressor>> one_a_shard(const CompressorRegistry& r
 CompressedUpdate compress(std::span<const std::unique_ptr<Compressor>> compressors, const ShardPlan& plan,
                           PrivateUpdate update, std::span<float> state, Rng& rng, std::size_t method,
                           DeviceEncoder* encoder) {
+  if (update.narrow.size() > 0) return {update.info, {plan.floats(), std::move(update.narrow)}};
   if (encoder == nullptr) update.bring_to_host();
   const SharedFloats values = SharedFloats::of(std::move(update.values));
   const MessageContext context{update.info.round, update.info.train_loss, method};

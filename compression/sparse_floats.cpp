@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstring>
 #include <functional>
+#include <limits>
 #include <memory>
 
 #include "compression/large_values.h"
@@ -16,6 +17,8 @@ namespace {
 // A threshold is guessed from so many values, in runs of a cache line.
 constexpr std::size_t kSampled = 1U << 16U;
 constexpr std::size_t kRun = 16;
+// Zeros are not listed: for a sparse update they would take three times its memory.
+constexpr float kAboveZero = std::numeric_limits<float>::denorm_min();
 
 // A magnitude that rather more than k of n values are likely to have; value_at() is a function of the index.
 template <class ValueAt>
@@ -29,9 +32,9 @@ float guess_threshold(std::size_t n, const ValueAt& value_at, std::size_t k, flo
   }
   const double expected = static_cast<double>(k) * static_cast<double>(count) / static_cast<double>(n);
   const auto rank = static_cast<std::size_t>(expected + 3 * std::sqrt(expected) + 2);
-  if (rank >= count) return 0;
+  if (rank >= count) return kAboveZero;
   std::nth_element(scratch, scratch + rank, scratch + count, std::greater<>());
-  return std::isfinite(scratch[rank]) ? scratch[rank] : 0;
+  return std::isfinite(scratch[rank]) ? std::max(scratch[rank], kAboveZero) : kAboveZero;
 }
 
 float float_at(const std::byte* bytes) noexcept {
@@ -54,14 +57,27 @@ struct Workplace {
   std::uint32_t* indices;
 };
 
+// Lists all values that are not zero, and the first zeros.
+std::size_t list_with_zeros(const Workplace& work, std::span<const float> values, std::size_t zeros) {
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    if (values[i] == 0 && zeros == 0) continue;
+    if (values[i] == 0) --zeros;
+    work.listed[count] = values[i];
+    work.indices[count++] = static_cast<std::uint32_t>(i);
+  }
+  return count;
+}
+
 // Of `count` values that are listed with a threshold, or of all where these are fewer than k, the k largest.
 std::optional<SparseFloats> choose_of_listed(const Workplace& work, std::size_t count, float threshold,
                                              std::span<const float> values, float* residual, std::size_t k) {
-  while (count < k) {
-    threshold = threshold > 1e-30F ? threshold / 2 : 0;
+  while (count < k && threshold > kAboveZero) {
+    threshold = threshold > 1e-30F ? threshold / 2 : kAboveZero;
     count = list_large_values(values.data(), nullptr, values.size(), threshold, work.indices, work.listed);
   }
   if (count == SIZE_MAX) return std::nullopt;
+  if (count < k) count = list_with_zeros(work, values, k - count);
 
   // The k-th largest magnitude; then all above it, and as many equal ones as there is room for.
   float *const listed = work.listed, *const magnitudes = work.magnitudes;

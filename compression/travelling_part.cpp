@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "core/strategy_rules.h"
+
 namespace gossamer {
 namespace {
 
@@ -12,10 +14,15 @@ struct Gap {
   FloatBuffer values;
 };
 
+// Extras are zero in a whole model.
+bool is_sent(const TensorSpec& tensor, FrozenAs received) {
+  return tensor.travels() && !(received == FrozenAs::values && is_extra(tensor));
+}
+
 std::vector<Gap> gaps_of(const ParameterLayout& layout, FrozenAs received) {
   std::vector<Gap> gaps;
   for (const TensorSpec& tensor : layout.tensors()) {
-    if (tensor.travels()) continue;
+    if (is_sent(tensor, received)) continue;
     if (gaps.empty() || gaps.back().begin + gaps.back().values.size() != tensor.offset)
       gaps.push_back({tensor.offset, {}});
     FloatBuffer& values = gaps.back().values;
@@ -106,7 +113,8 @@ class TravellingPart final : public Compressor {
 std::unique_ptr<Compressor> make_for_travelling_part(const ParameterLayout& layout, FrozenAs received,
                                                      const MakeCompressor& make) {
   std::vector<TensorSpec> moving;
-  std::ranges::copy_if(layout.tensors(), std::back_inserter(moving), &TensorSpec::travels);
+  std::ranges::copy_if(layout.tensors(), std::back_inserter(moving),
+                       [&](const TensorSpec& tensor) { return is_sent(tensor, received); });
   if (moving.size() == layout.tensors().size()) return make(layout);
   return std::make_unique<TravellingPart>(layout, received, make(ParameterLayout(std::move(moving))));
 }

@@ -44,7 +44,9 @@ set(sources
   pruning_plan.cpp
   system/file_mapping.cpp
   metrics/followed_metric.cpp
-  metrics/metric_reductions.cpp)
+  metrics/metric_reductions.cpp
+  byte_source.cpp
+  tensors/narrow_form.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"

@@ -287,6 +287,14 @@ std::span<const std::byte> CheckpointReader::section(std::string_view name) cons
   return found.content;
 }
 
+FloatBuffer CheckpointReader::read_floats(std::string_view name) const {
+  const Section& found = find(name);
+  if (found.bytes % sizeof(float) != 0) wrong_size(name, found.bytes, sizeof(float));
+  FloatBuffer values(found.bytes / sizeof(float));
+  read(found.offset, std::as_writable_bytes(std::span(values)));
+  return values;
+}
+
 void CheckpointReader::forget(std::string_view name) const { find(name).content = ByteBuffer(); }
 
 std::string_view CheckpointReader::text(std::string_view name) const {

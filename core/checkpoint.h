@@ -93,6 +93,8 @@ class CheckpointReader {
   void forget(std::string_view name) const;
   std::string_view text(std::string_view name) const;
   std::span<const float> floats(std::string_view name) const { return array<float>(name); }
+  // The same in a buffer of the caller's, without a copy here.
+  FloatBuffer read_floats(std::string_view name) const;
   template <class T>
   std::span<const T> array(std::string_view name) const {
     static_assert(std::is_trivially_copyable_v<T> && alignof(T) <= 64);

@@ -242,6 +242,12 @@ AppendFile::AppendFile(std::filesystem::path path, Start start) : path_(std::mov
 void AppendFile::append(std::string_view text) {
   is_synced_ = false;
   if (!write_all(file_.get(), std::as_bytes(std::span(text)))) cannot_write(path_, errno);
+  // The disk begins with long entries while the process goes on, so that sync() finds little left.
+  constexpr std::uint64_t kMostUnstarted = std::uint64_t{16} << 20U;
+  unstarted_ += text.size();
+  if (unstarted_ < kMostUnstarted) return;
+  ::sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
+  unstarted_ = 0;
 }
 
 void AppendFile::sync() {

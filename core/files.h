@@ -119,6 +119,7 @@ class AppendFile {
   Descriptor file_;
   bool is_named_ = false;  // on disk, in its folder
   bool is_synced_ = false;
+  std::uint64_t unstarted_ = 0;  // bytes that the disk has not been told to write
 };
 
 }  // namespace gossamer

@@ -50,6 +50,12 @@ ParameterLayout::ParameterLayout(std::vector<TensorSpec> tensors, FloatBuffer fr
   fingerprint_ = checksum_of(description);
 }
 
+void check_model_size(std::size_t values, std::size_t most, const char* condition) {
+  if (values <= most) return;
+  throw ConfigError("the model has " + std::to_string(values) + " values; expected at most " +
+                    std::to_string(most) + condition + "; freeze some tensors, or train adapters");
+}
+
 std::string sha256(std::span<const float> values) { return sha256_of_parts({&values, 1}); }
 
 std::string sha256_of_parts(std::span<const std::span<const float>> parts) {

@@ -54,6 +54,11 @@ class ParameterLayout {
   std::uint64_t fingerprint_ = 0;
 };
 
+// Indices of values have 32 bits.
+inline constexpr std::size_t kMostModelValues = 4'000'000'000;
+// Throws ConfigError above `most`. `condition` follows the limit in the message.
+void check_model_size(std::size_t values, std::size_t most = kMostModelValues, const char* condition = "");
+
 // One version of a model, as flat floats. Handed around as `std::shared_ptr<const Parameters>`.
 struct Parameters {
   std::shared_ptr<const ParameterLayout> layout;

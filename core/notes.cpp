@@ -7,6 +7,7 @@
 #include "core/accuracy_report.h"
 #include "core/clip_report.h"
 #include "core/metrics/named_metrics.h"
+#include "core/partial_note.h"
 #include "core/step_report.h"
 #include "core/subtree_report.h"
 #include "core/tau_report.h"
@@ -52,8 +53,8 @@ Result<Notes> Notes::read(std::span<const std::byte> bytes) {
     const auto kind = static_cast<NoteKind>(head.kind);
     if (notes.find(kind).data() != rest.data() + kHeadBytes)
       return malformed("two notes of kind " + std::to_string(head.kind));
-    if (!is_sane<WorkTerms, TauReport, SubtreeReport, ClipReport, AccuracyReport, AnswerNote, StepReport>(
-            kind, notes))
+    if (!is_sane<WorkTerms, TauReport, SubtreeReport, ClipReport, AccuracyReport, AnswerNote, StepReport,
+                 PartialNote>(kind, notes))
       return malformed("a note of kind " + std::to_string(head.kind) + " that is invalid");
     rest = rest.subspan(kHeadBytes + head.length);
   }

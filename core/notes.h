@@ -23,6 +23,7 @@ enum class NoteKind : std::uint16_t {
   answer = 6,
   steps = 7,
   named_metrics = 8,  // its length varies: core/metrics/named_metrics.h
+  partial = 9,
 };
 
 // A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.

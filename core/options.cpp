@@ -87,6 +87,16 @@ std::string canonical(const OptionSpec& spec, std::string_view value) {
   return std::string(value);
 }
 
+// It has to come back from the run's config.ini as it is.
+void check_app_setting(std::string_view key, std::string_view value) {
+  constexpr std::size_t kMostBytes = 4000;
+  const auto is_of_name = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '.' || c == '-'; };
+  if (key.ends_with('.') || !std::ranges::all_of(key, is_of_name))
+    throw ConfigError(std::string(key) + ": expected a name of letters, digits, _ and - after app.");
+  if (key.size() + value.size() > kMostBytes || value.find_first_of("\r\n") != std::string_view::npos)
+    throw ConfigError(std::string(key) + ": expected one line of at most 4,000 bytes as its value");
+}
+
 OptionSpec option(std::string key, OptionKind kind, std::string default_value, std::string help) {
   OptionSpec spec;
   spec.key = std::move(key);
@@ -189,6 +199,11 @@ Options::Options(std::shared_ptr<const OptionSchema> schema) : schema_(std::move
 }
 
 void Options::set(std::string_view key, std::string_view value) {
+  if (is_app_key(key)) {
+    check_app_setting(key, value);
+    app_[std::string(key)] = value;
+    return;
+  }
   const OptionSpec* spec = schema_->find(key);
   if (spec == nullptr) {
     throw ConfigError(std::string(key) + " = " + std::string(value) +
@@ -271,6 +286,8 @@ std::string Options::to_ini() const {
   }
   std::string ini;
   for (const std::string& section : order) ini += '[' + section + "]\n" + sections[section] + '\n';
+  if (!app_.empty()) ini += "[app]\n";
+  for (const auto& [key, value] : app_) ini += key.substr(key.find('.') + 1) + " = " + ini_value(value) + '\n';
   return ini;
 }
 
@@ -280,8 +297,12 @@ std::uint64_t Options::digest() const {
     const OptionSpec& spec = schema_->specs()[i];
     if (!is_in_digest(spec) || !applies(spec)) continue;
     if (spec.is_new && values_[i].text == values_[i].default_text) continue;
-    described += spec.key + '=' + values_[i].text + '\n';
+    // A run that has gained or lost sites keeps its digest.
+    const bool has_first = spec.key == "data.clients" && schema_->find("data.first_clients") != nullptr &&
+                           raw("data.first_clients") != "0";
+    described += spec.key + '=' + (has_first ? raw("data.first_clients") : values_[i].text) + '\n';
   }
+  for (const auto& [key, value] : app_) described += key + '=' + value + '\n';
   return checksum_of(described);
 }
 

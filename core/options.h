@@ -151,6 +151,10 @@ class Options {
   // and new ones that are at their defaults.
   std::uint64_t digest() const;
   const OptionSchema& schema() const noexcept { return *schema_; }
+  // The user's own settings, whose names begin with "app.". set() takes any text for them. They count in
+  // digest(), and the sites adopt them.
+  const std::map<std::string, std::string>& app() const noexcept { return app_; }
+  static bool is_app_key(std::string_view key) noexcept { return key.starts_with("app."); }
 
  private:
   struct Value {
@@ -163,6 +167,7 @@ class Options {
 
   std::shared_ptr<const OptionSchema> schema_;
   std::vector<Value> values_;  // parallel to schema_->specs()
+  std::map<std::string, std::string> app_;
 };
 
 }  // namespace gossamer

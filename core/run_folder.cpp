@@ -54,6 +54,8 @@ void delete_earlier_run(const RunFolder& folder) {
                     folder.best_model(),
                     folder.journal(),
                     folder.path() / "tensors.checksum",
+                    folder.path() / "sent_models.jsonl",
+                    folder.path() / "signatures.jsonl",
                     folder.path() / "pipeline.json",
                     folder.path() / "pipeline.svg",
                     folder.path() / "model.exit.safetensors",

@@ -34,6 +34,9 @@ struct UpdateContent {
   // In place of the values, where training took place on another device. A step of the journey that reads the
   // values brings them here first; one that leaves them alone passes this on.
   std::shared_ptr<const DeviceFloats> on_device{};
+  // In their place too, if no step reads them: the payload of a narrow update (tensors/narrow_form.h),
+  // or of a partial one (partial_note.h).
+  SharedBytes narrow{};
 
   void bring_to_host() {
     if (!on_device) return;

@@ -18,6 +18,7 @@ struct WorkTerms {
   static constexpr std::int64_t kSum = 5;      // a step of a secure sum
   static constexpr std::int64_t kUnmask = 6;   // of two servers, the first one's question to the second
   static constexpr std::int64_t kCalibrate = 12;  // the ranges of the model's values on the client's examples
+  static constexpr std::int64_t kQuestion = 13;   // a question in a run without a model
   static constexpr std::int64_t kTasks = 256;  // below it: room for further ones
 
   std::int64_t task = kTrain;

@@ -2,9 +2,9 @@
 set(sources
   rules/check_aggregator.cpp rules/check_compression.cpp rules/check_pipeline.cpp rules/check_privacy.cpp
   rules/check_secure_sum.cpp rules/check_simulated.cpp rules/check_sync.cpp rules/check_topology.cpp
-  rules/combinations.cpp rules/combinations_page.cpp rules/features.cpp rules/feature_pairs.cpp
+  rules/check_links.cpp rules/combinations.cpp rules/combinations_page.cpp rules/features.cpp rules/feature_pairs.cpp
   rules/table/cut_models.cpp rules/table/feature_list.cpp rules/table/feature_table.cpp rules/table/own_loops.cpp
-  rules/table/privacy.cpp rules/table/topologies.cpp rules/table/training.cpp
+  rules/table/privacy.cpp rules/table/topologies.cpp rules/table/training.cpp rules/table/strategies.cpp
   rules/compression_notices.cpp rules/method_notices.cpp rules/privacy_notices.cpp rules/sum_notices.cpp
 
   configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
@@ -12,12 +12,16 @@ set(sources
   tensor_file.cpp tensor_server.cpp pipeline_run.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
-  list(APPEND sources pipeline_fleet.cpp)
+  list(APPEND sources pipeline_fleet.cpp changed_sites.cpp
+    site/audit.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
+    site/recorded.cpp site/site.cpp site/spending.cpp site/witness.cpp)
 endif()
 gossamer_library(gossamer_engine SETUP
   SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_session
         gossamer_server gossamer_peers gossamer_virtual_time gossamer_pipeline)
+# As at -O2, the code for errors lies apart, and takes no memory at a client.
+target_compile_options(gossamer_engine PRIVATE "$<$<CXX_COMPILER_ID:GNU>:-freorder-blocks-and-partition;-freorder-functions>")
 
 if(GOSSAMER_HAVE_ZMQ)
   add_subdirectory(c)

@@ -104,6 +104,19 @@ void check_same_tensors(const std::vector<TensorSpec>& ours, const std::vector<T
                     "server's, or its module other tensors");
 }
 
+void adopt_app_settings(const RunDescription& run, Options& site) {
+  for (const auto& [key, value] : site.app()) {
+    const auto theirs = run.keys.find(key);
+    if (theirs != run.keys.end() && theirs->second == value) continue;
+    throw ConfigError(key + " = " + shown_value(value) + " here, " +
+                      (theirs == run.keys.end() ? "not set" : shown_value(theirs->second)) +
+                      " at the server; leave it out");
+  }
+  for (const auto& [key, value] : run.keys) {
+    if (Options::is_app_key(key)) site.set(key, value);
+  }
+}
+
 }  // namespace
 
 RunDescription describe_run(const Options& options, const ParameterLayout& layout,
@@ -114,6 +127,7 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
         is_of_chosen_method(options, spec))
       run.keys[spec.key] = compared_value(options, spec.key);
   }
+  run.keys.insert(options.app().begin(), options.app().end());
   run.tensors = layout.tensors();
   run.digest = agreed_digest(options);
   run.layout_fingerprint = layout.fingerprint();
@@ -126,10 +140,7 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
 #ifdef GOSSAMER_HAVE_ZMQ
 std::optional<RunDescription> ask_server(const Options& given, const std::function<bool()>& stop_requested,
                                          bool skips_ended_run) {
-  ZmqClientSettings settings;
-  settings.connect = given.text("server.connect");
-  settings.keys = client_keys(given);
-  settings.limits = zmq_limits(given, kMostDescriptionBytes);
+  ZmqClientSettings settings = client_settings(given, zmq_limits(given, kMostDescriptionBytes));
   // No session, whose end the server would wait for: a lost question is asked again.
   settings.limits.resume_timeout = settings.limits.linger = {};
   const std::int64_t id = given.integer("client.id");
@@ -162,6 +173,7 @@ Options adopt(const Options& given, const RunDescription& run) {
     }
   }
   contradictions.refuse_any();
+  adopt_app_settings(run, adopted);
   check_site_privacy(given, adopted);
   return adopted;
 }

@@ -152,6 +152,7 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
   check_quantization(options);
   check_attack(options, traits, place);
   check_energy(options, place);
+  check_links(options, *topology, place);
   refuse_if(traits.client_state && options.real("cohort.deadline_s") > 0, options, "cohort.deadline_s",
             key_of_client_state(options) + " needs every client in every round; leave the deadline out");
   // A client without a module keeps the one that it has adopted from its server.

@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "comms/topologies/topology.h"
+#include "core/error.h"
 #include "core/logging.h"
+#include "core/strategy_rules.h"
 #include "server/phases/registry.h"
 #include "server/sharded_coordinator.h"
 
@@ -11,8 +13,9 @@ namespace gossamer {
 
 bool are_peers(const Options& options) { return topologies().make(options)->kind() != TopologyKind::server; }
 
-std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts) {
-  if (setup.coordinator) return setup.coordinator();
+namespace {
+
+std::unique_ptr<Coordinator> coordinator_of(const RunSetup& setup, ServerParts parts) {
   const Options& options = setup.options;
   if (options.integer("server.replicas") > 0)
     log_warning("server.replicas = 1: not used, since only shards on separate servers can be lost singly");
@@ -24,6 +27,17 @@ std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerPar
   if (tree && parts.aggregators_apart)
     return make_node_coordinator(options, *tree, tree->root(), setup.initial, std::move(phases));
   return make_coordinator(options, setup.initial, std::move(parts.link_times), std::move(phases));
+}
+
+}  // namespace
+
+std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts) {
+  if (setup.strategy == nullptr && !setup.coordinator && !setup.options.text(kStrategyKey).empty())
+    throw ConfigError("server.strategy = " + setup.options.text(kStrategyKey) +
+                      ": this server has no strategy; pass strategy= in Python, or leave the setting out");
+  auto coordinator = setup.coordinator ? setup.coordinator() : coordinator_of(setup, std::move(parts));
+  if (setup.strategy != nullptr) coordinator->use(*setup.strategy);
+  return coordinator;
 }
 
 std::unique_ptr<EdgeAggregator> make_edge_aggregator(const RunSetup& setup, const TreePlan& plan,

@@ -9,9 +9,12 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/memory.h"
+#include "core/strategy_rules.h"
 #include "engine/coordinators.h"
 #include "peers/elastic/membership.h"
 #include "peers/peer_coordinator.h"
+#include "privacy/privacy_plan.h"
+#include "server/driver/update_store.h"
 #include "server/phases/registry.h"
 #include "server/sums/secure_sums.h"
 
@@ -45,9 +48,11 @@ std::uint64_t max_payload_bytes(const RunSetup& setup) {
   const std::uint64_t model =
       (shows_more ? kMostPeerVectors : 1) * floats * sizeof(float) + floats / 4 + 16 * members + kSlack;
   const ExampleFacts& facts = setup.examples;
+  const ParameterLayout& layout = *setup.initial->layout;
   return std::max({model, setup.least_payload_bytes,
                    most_answer_bytes(options, facts.scale_width, facts.classes),
-                   most_sum_bytes(options, *setup.initial->layout, model, facts.scale_width, facts.classes)});
+                   most_sum_bytes(options, layout, model, facts.scale_width, facts.classes)}) +
+         (strategy_has(options, "plan") ? most_settings_bytes(layout) : 0);
 }
 
 ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
@@ -85,6 +90,11 @@ void allow_connections(std::int64_t connections) {
   log_warning("this process may open " + std::to_string(limit.rlim_max) + " files, too few for " +
               std::to_string(connections) +
               " connections; raise its limit (ulimit -Hn, LimitNOFILE of systemd)");
+}
+
+std::shared_ptr<UpdateStore> make_update_store(const RunSetup& setup) {
+  return std::make_shared<UpdateStore>(
+      UpdateStore::Settings{max_payload_bytes(setup), privacy_plan(setup.options).is_private()});
 }
 
 }  // namespace gossamer

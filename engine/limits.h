@@ -10,6 +10,8 @@
 
 namespace gossamer {
 
+class UpdateStore;
+
 // The time-out in seconds that this key gives, cut to a length that a clock can count to.
 std::chrono::duration<double> patience(const Options& options, const std::string& key);
 
@@ -32,5 +34,8 @@ void check_reachable(const std::string& key, const std::string& listen, const st
 // Raises this process's limit of open files as far as it may, since each connection is one. Warns if that is
 // too little.
 void allow_connections(std::int64_t connections);
+
+// For the updates that wait at a server of this run. Requires `setup.initial`.
+std::shared_ptr<UpdateStore> make_update_store(const RunSetup& setup);
 
 }  // namespace gossamer

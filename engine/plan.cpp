@@ -13,6 +13,7 @@
 #include "core/cohort_size.h"
 #include "core/pruning_plan.h"
 #include "core/subtree_report.h"
+#include "core/tensors/narrow_form.h"
 #include "privacy/fixed_point/round_encoding.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/edge_aggregator.h"
@@ -44,6 +45,8 @@ FrameBytes frame_bytes(const Options& options, const ParameterLayout& layout) {
   if (secure_sum::is_chosen(options)) {
     const auto encoding = make_round_encoding(options, make_summed_form(options, layout)->layout());
     bytes.up = kFrameHeaderBytes + encoding->shape(encoding->usual_bounds()).bytes();
+  } else if (has_narrow_updates(options, layout.tensors())) {
+    bytes.up = bytes.down;
   } else {
     add(up_compressors(), bytes.up, bytes.known);
   }

@@ -12,6 +12,7 @@
 #include "engine/second_link.h"
 #include "engine/tensor_server.h"
 #include "server/phases/scaling.h"
+#include "server/strategy/strategy.h"
 
 namespace gossamer {
 namespace {
@@ -23,6 +24,7 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
     if (setup.recorded) setup.recorded(metrics);
   };
   services.second_server = second_link(setup.options, setup.stop_requested);
+  services.strategy = setup.strategy;
   services.advisory_keys = setup.advisory_keys;
   services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {
     setup.save_model(version, path, {keeper.epsilon(), keeper.epsilon_outsiders()});
@@ -79,6 +81,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     resumed = subject.version();
     if (setup.scaled && checkpoint->has(kScaleSection))
       setup.scaled(checkpoint->floats(kScaleSection), keeper.folder());
+    if (setup.strategy != nullptr) setup.strategy->restore(*checkpoint);
     if (driving.restore_clients) driving.restore_clients(*checkpoint);
   }
   if (options.flag("run.resume")) announce_resumption(keeper.folder(), resumed, driving.journaled);

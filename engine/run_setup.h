@@ -20,6 +20,7 @@ namespace gossamer {
 
 class Coordinator;
 class ProgressPrinter;
+class Strategy;
 class Transport;
 
 // All that the engine knows of the examples. The defaults suit a model that it does not know.
@@ -59,6 +60,10 @@ struct RunSetup {
   std::function<std::unique_ptr<Coordinator>()> coordinator{};
   std::function<std::unique_ptr<Transport>(std::unique_ptr<Transport>)> listener{};
   std::uint64_t least_payload_bytes = 0;  // for frames that may be longer than the model
+
+  // With server.strategy. The extras are appended to the parameters of `initial` when it is set up.
+  Strategy* strategy = nullptr;
+  std::vector<TensorSpec> extras{};
 };
 
 }  // namespace gossamer

@@ -94,6 +94,13 @@ void add_place_options(OptionSchema& schema) {
                          "built-in architecture, and neither a model nor data is named")
                  .local()
                  .in(Mode::loop));
+  schema.add(
+      text_option("server.strategy", "",
+                  "the parts of the strategy that the server was given in Python or C, which sets this: "
+                  "plan, aggregate, update, extra, after_round; or questions")
+          .newer()
+          .shared()
+          .in(Mode::loop));
   schema.add(text_option("client.listen", "tcp://127.0.0.1:*",
                          "address on which a peer listens for the other peers (ZeroMQ); port *: a free one")
                  .in(Mode::loop | Mode::pipeline | Mode::peer));
@@ -104,8 +111,10 @@ void add_place_options(OptionSchema& schema) {
                          "checkpoints; not for simulations and peers, whose checkpoints hold all states")
                  .path(FileUse::other)
                  .in(Mode::loop));
-  schema.add(real_option("client.server_timeout_s", 60,
-                         "seconds without a byte from the server after which a client gives up")
+  schema.add(real_option(
+                 "client.server_timeout_s", 60,
+                 "seconds without a byte from the server after which a client gives up; if not set, 600 once "
+                 "it has joined a server's run")
                  .above(0)
                  .in(Mode::common | Mode::links));
   schema.add(flag_option("train.coordinator_trains", true, "under mpirun: rank 0 coordinates and trains too")
@@ -134,6 +143,30 @@ void add_place_options(OptionSchema& schema) {
                  .local()
                  .path(FileUse::other)
                  .in(Mode::common | Mode::peer));
+}
+
+void add_own_site_options(OptionSchema& schema) {
+  const auto file = [&](const char* key, const char* help, Mode modes) {
+    schema.add(text_option(key, "", help).local().path(FileUse::other).in(modes));
+  };
+  file("security.ca_file",
+       "for a client of wss://: the certificates that it trusts (PEM); empty: the system's", Mode::federated);
+  file("security.certificate", "for a server that listens on wss://: its certificate and chain (PEM)",
+       Mode::federated);
+  file("security.certificate_key", "the secret key of that certificate (PEM)", Mode::federated);
+  file("site.policy", "for a client: the file with the rules by which it takes part in a run", Mode::loop);
+  file("site.record", "for a client: the file to which it appends a signed line before anything leaves",
+       Mode::loop);
+  schema.add(flag_option("site.stay", false, "a client waits for the next run after each one")
+                 .local()
+                 .in(Mode::loop));
+  schema.add(integer_option(
+                 "data.first_clients", 0,
+                 "set by the server: data.clients at the start of a run that was resumed with another number")
+                 .at_least(0)
+                 .local()
+                 .shared()
+                 .in(Mode::federated));
 }
 
 MethodGroup quantization_descriptions() {
@@ -279,6 +312,7 @@ std::shared_ptr<const OptionSchema> full_schema() {
   add_quantization_options(*schema);
   add_attack_options(*schema);
   add_place_options(*schema);
+  add_own_site_options(*schema);
   add_methods(*schema, topologies().describe(), Mode::loop | Mode::pipeline | Mode::data_parallel);
   schema->add(integer_option("topology.min_peers", 0,
                              "ring and all_to_all over ZeroMQ: peers may fail and rejoin, and the run "

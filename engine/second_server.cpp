@@ -1,5 +1,5 @@
-// A question travels as an update of client 0 and its answer as a model; a refusal is `rejected`. Both
-// carry the question's number in `round`.
+// A question travels as an update of client 0 and its answer as a model; a refusal is `rejected`, and
+// `ready` says that the work has begun. All carry the question's number in `round`.
 #include "engine/second_server.h"
 
 #include <zmq.h>
@@ -27,6 +27,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kSecondLooks{50};  // for a request to stop
 constexpr std::chrono::seconds kSecondGrace{2};        // a stop costs no round if the second server is there
+constexpr int kSecondAttempts = 3;  // one that dies of a question again and again makes no progress
 
 // The second server's X25519 key serves the seeds' boxes and the connection, whose nonces differ.
 std::string curve_text(const secure_sum::PublicKey& key) {
@@ -82,20 +83,26 @@ class RemoteSecond {
     const Clock::time_point start = Clock::now();
     const auto allowed = patience(options_, "client.server_timeout_s");
     const std::string name = "the second server at " + settings_.connect;
-    bool has_warned = false;
+    bool has_warned = false, is_at_work = false;
+    Clock::time_point progress = start;
+    int attempts = 0;
     static_cast<void>(transport_->send(0, question));
     while (!stop_requested_ || !stop_requested_() || Clock::now() - start < kSecondGrace) {
       const Result<Message> message = transport_->receive(Clock::now() + kSecondLooks);
       if (message && message.value().frame.header.round == asked_) {
         const Frame& frame = message.value().frame;
+        if (frame.header.type == FrameType::ready) is_at_work = ++attempts <= kSecondAttempts;
         if (frame.header.type == FrameType::model)
           return secure_sum::Bytes(frame.payload.bytes.begin(), frame.payload.bytes.end());
         if (frame.header.type == FrameType::rejected)
           return malformed(name + " refuses " + decode_text(frame).value_or("without a reason"));
       }
-      if (!message && message.fault().kind != FaultKind::timeout)
+      if (!message && message.fault().kind != FaultKind::timeout) {
+        is_at_work = false;
         static_cast<void>(transport_->send(0, question));
-      const auto waited = Clock::now() - start;
+      }
+      if (is_at_work) progress = std::max(progress, transport_->last_heard());
+      const auto waited = Clock::now() - progress;
       if (waited > allowed)
         throw RunError(name + " has not answered for client.server_timeout_s = " +
                        options_.raw("client.server_timeout_s") +
@@ -176,6 +183,7 @@ void serve_as_second(const Options& options, const std::filesystem::path& folder
     if (!message || message.value().frame.header.type != FrameType::update) continue;
     const Frame& question = message.value().frame;
     const Round number = question.header.round;
+    static_cast<void>(transport->send(message.value().from, encode_signal(FrameType::ready, 0, 0, number)));
     const Result<secure_sum::Bytes> answer = service.answer(question.payload.bytes);
     if (!answer) refusals.warn("refused " + answer.fault().reason);
     static_cast<void>(transport->send(message.value().from,

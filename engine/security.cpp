@@ -63,6 +63,18 @@ std::optional<ZmqClientKeys> client_keys(const Options& options) {
   return ZmqClientKeys{own_secret(options), public_key_of_server(options)};
 }
 
+TlsFiles tls_files(const Options& options) {
+  return {options.text("security.ca_file"), options.text("security.certificate"),
+          options.text("security.certificate_key")};
+}
+
+ZmqClientSettings client_settings(const Options& options, const ZmqLimits& limits) {
+  return {.connect = options.text("server.connect"),
+          .keys = client_keys(options),
+          .limits = limits,
+          .tls = tls_files(options)};
+}
+
 std::optional<ZmqServerKeys> peer_keys(const Options& options) {
   return options.text("security.clients").empty() ? std::nullopt : server_keys(options);
 }

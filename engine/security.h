@@ -25,4 +25,8 @@ std::optional<ZmqServerKeys> peer_keys(const Options& options);
 // otherwise.
 std::optional<ZmqClientKeys> keys_between_servers(const Options& options);
 
+TlsFiles tls_files(const Options& options);
+// For a client's connection to server.connect.
+ZmqClientSettings client_settings(const Options& options, const ZmqLimits& limits);
+
 }  // namespace gossamer

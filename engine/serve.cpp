@@ -11,16 +11,24 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/pruning_plan.h"
+#include "core/tensors/narrow_form.h"
 #include "engine/adoption.h"
+#include "engine/changed_sites.h"
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
 #include "engine/second_link.h"
 #include "engine/security.h"
+#include "engine/site/hashes.h"
+#include "engine/site/notices.h"
+#include "engine/site/site.h"
+#include "engine/site/witness.h"
 #include "peers/meeting_point.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/copies/holder_process.h"
 #include "server/copies/replicated_shards.h"
+#include "server/driver/update_store.h"
+#include "server/intervals.h"
 #include "server/journal.h"
 #include "server/parent_link.h"
 #include "server/shard_process.h"
@@ -37,19 +45,25 @@ std::uint64_t journal_digest(const Options& options) {
     return (up == method || up == "auto") && is_shrunk_for_feedback(method, options);
   };
   const bool is_newer = secure_sum::is_chosen(options) || is_shrunk("terngrad") || is_shrunk("qsgd");
-  return is_newer ? ~options.digest() : options.digest();
+  // With another number of sites, the same events would give other cohorts.
+  const std::int64_t sites = options.integer("data.first_clients") > 0 ? options.integer("data.clients") : 0;
+  return (is_newer ? ~options.digest() : options.digest()) + static_cast<std::uint64_t>(sites);
 }
 
 constexpr std::chrono::seconds kFarewell{20};  // for clients that hang; others go as soon as they know
 // By then shard 0 has saved its copy of the others' ranges.
 constexpr std::chrono::seconds kShardGrace{kFarewell + std::chrono::seconds{10}};
 
-ZmqServerSettings listener_settings(const RunSetup& setup) {
+ZmqServerSettings listener_settings(const RunSetup& setup, const std::shared_ptr<UpdateStore>& store) {
   ZmqServerSettings settings;
   settings.listen = setup.options.text("server.listen");
   settings.insecure = setup.options.flag("security.insecure");
   settings.keys = server_keys(setup.options);
+  settings.tls = tls_files(setup.options);
   settings.limits = zmq_limits(setup);
+  // A host's own coordinator expects its updates in memory.
+  if (!setup.coordinator)
+    settings.place = [store](const FrameHeader& header) { return store->place(header); };
   return settings;
 }
 
@@ -58,31 +72,32 @@ ZmqClientSettings upward_settings(const RunSetup& setup) {
   ZmqClientSettings settings;
   settings.connect = setup.options.text("server.connect");
   settings.keys = keys_between_servers(setup.options);
+  settings.tls = tls_files(setup.options);
   settings.limits = zmq_limits(setup);
   return settings;
 }
 
-std::unique_ptr<Transport> listen_for(const RunSetup& setup, std::int64_t children) {
+std::unique_ptr<Transport> listen_for(const RunSetup& setup, std::int64_t children,
+                                      const std::shared_ptr<UpdateStore>& store) {
   allow_connections(children);
-  auto transport = at_a_distance(setup.options, make_zmq_server(listener_settings(setup)));
-  return describing(setup.listener ? setup.listener(std::move(transport)) : std::move(transport),
-                    describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup)));
+  return at_a_distance(setup.options, make_zmq_server(listener_settings(setup, store)));
+}
+
+// `folder`: empty at an aggregator, which keeps no signatures.
+std::unique_ptr<Transport> open_to_sites(const RunSetup& setup, std::unique_ptr<Transport> listener,
+                                         const std::filesystem::path& folder) {
+  RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
+  run.keys[kStartIdKey] = random_id();
+  if (!folder.empty()) run.keys[kRunIdKey] = run_id_of(folder);
+  listener =
+      witnessing(std::move(listener), folder, id_in(run, kRunIdKey), setup.options.integer("data.clients"));
+  return describing(setup.listener ? setup.listener(std::move(listener)) : std::move(listener), run);
 }
 
 bool wants_final_model_sent(const Options& options) {
   const std::string& whom = options.text("model.send");
   return whom == "all" ||
          (whom == "sites" && (options.flag("data.own") || !options.text("model.personal").empty()));
-}
-
-// The time that final models may take to reach all clients over a slow line.
-std::chrono::seconds time_to_send_models(const RunSetup& setup) {
-  constexpr double kSlowLine = 125'000;  // bytes per second
-  constexpr double kLongest = 600;
-  if (!wants_final_model_sent(setup.options)) return {};
-  const double bytes = static_cast<double>(setup.options.integer("data.clients")) *
-                       static_cast<double>(setup.initial->values.size() * sizeof(float));
-  return std::chrono::seconds(static_cast<std::int64_t>(std::min(bytes / kSlowLine, kLongest)));
 }
 
 // Personal layers never travel with a model, so those of model.initial are sent once.
@@ -100,9 +115,12 @@ std::optional<Frame> first_layers_of(const RunSetup& setup) {
 // The root's side of model.send. `model` is set once the run is driven.
 ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
                         const std::function<FinalModel()>& model) {
-  const auto final_model = [&options = setup.options, &model]() -> std::optional<Frame> {
+  const auto final_model = [&options = setup.options, &model,
+                            layout = setup.initial->layout]() -> std::optional<Frame> {
     if (!wants_final_model_sent(options)) return std::nullopt;
     try {
+      if (has_narrow_models(options, layout->tensors()))
+        return encode_narrow_final_model(options.digest(), model(), NarrowForm(layout->tensors()));
       return pruning_plan(options).prunes() ? encode_pruned_final_model(options.digest(), model())
                                             : encode_final_model(options.digest(), model());
     } catch (const RunError&) {
@@ -115,7 +133,7 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
 void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerWatch& watch) {
   const Options& options = setup.options;
   const TreeNode& node = plan.aggregator(options.integer("server.id"));
-  const auto below = listen_for(setup, node.children);
+  const auto below = open_to_sites(setup, listen_for(setup, node.children, make_update_store(setup)), {});
   const auto above = at_a_distance(options, make_zmq_client(upward_settings(setup)));
   log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
@@ -125,9 +143,8 @@ void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const Serv
   ModelOutbox outbox(
       *below, [&] { return inbox.first_layers(); }, [&] { return inbox.final_model(); });
   ParentLink parent(options, inbox, *aggregator, node.id, patience(options, "client.server_timeout_s"));
-  TransportDriver driver(
-      options, outbox, {},
-      {kFarewell + time_to_send_models(setup), "", nullptr, 0, nullptr, options.flag("server.end_clients")});
+  TransportDriver driver(options, outbox, {},
+                         {kFarewell, "", nullptr, 0, nullptr, options.flag("server.end_clients")});
   driver.run(*aggregator, parent, setup.stop_requested);
 }
 
@@ -135,7 +152,7 @@ void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
   const Options& options = setup.options;
   check_reachable("server.listen", options.text("server.listen"), "clients");
   allow_connections(options.integer("data.clients"));
-  auto hub = make_zmq_hub(listener_settings(setup));
+  auto hub = make_zmq_hub(listener_settings(setup, make_update_store(setup)));
   hub->connect(upward_settings(setup));
   const auto transport = at_a_distance(options, std::move(hub));
   log_info("shard " + options.raw("server.id") + ": listening on " + transport->endpoint());
@@ -152,7 +169,6 @@ void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
 }
 
 RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolder folder) {
-  const std::chrono::seconds time_to_send = time_to_send_models(setup);
   std::function<FinalModel()> model;
   ModelOutbox outbox = root_outbox(setup, transport, model);
   MeetingPoint meeting_point(setup.options, outbox);
@@ -164,7 +180,8 @@ RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolde
     return meeting_point.run(coordinator, keeper, setup.stop_requested);
   };
   RunResult result = run_to_end(setup, coordinator, std::move(folder), std::move(driving));
-  static_cast<void>(transport.flush(Transport::Clock::now() + time_to_send));
+  while (transport.is_sending() && !setup.stop_requested())
+    static_cast<void>(transport.receive(Transport::Clock::now() + kDriverPoll));
   return result;
 }
 
@@ -184,10 +201,9 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   const auto copies = replicated_shards(setup, transport);
   ModelOutbox outbox = root_outbox(setup, copies ? *copies : transport, model);
   const auto shards = copies ? nullptr : make_remote_shards(options, setup.initial, transport, kFarewell);
-  TransportDriver driver(
-      options, outbox, {},
-      {kFarewell + time_to_send_models(setup), "", shards.get(), options.integer("server.start_clients"),
-       board, options.flag("server.end_clients")});
+  TransportDriver driver(options, outbox, {},
+                         {kFarewell, "", shards.get(), options.integer("server.start_clients"), board,
+                          options.flag("server.end_clients")});
   const std::unique_ptr<Coordinator> coordinator =
       copies ? std::make_unique<ShardedCoordinator>(options, setup.initial, copies)
              : choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
@@ -203,6 +219,7 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
     if (keeps_journal(options))
       journal.emplace(kept.journal(), journal_digest(options), coordinator->version(), keeper.ledger_bytes(),
                       options.integer("server.shards"));
+    if (journal && !setup.coordinator) journal->leave_updates_on_disk();
     const auto drive = [&] {
       return driver.run(*coordinator, keeper, setup.stop_requested, journal ? &*journal : nullptr);
     };
@@ -231,6 +248,7 @@ std::string awaited_by_root(const Options& options, const TreePlan* tree) {
 
 std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   const Options& options = setup.options;
+  const BlockReuse reuse;
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   if (tree && options.integer("server.id") >= 0) {
     serve_as_aggregator(setup, *tree, watch);
@@ -243,8 +261,12 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   if (options.text("server.evaluate") == "server" && !setup.evaluate)
     throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
   static_cast<void>(second_link(options));  // refuses its keys before there is a folder
-  const auto transport = listen_for(setup, options.integer("data.clients"));
+  const auto store = make_update_store(setup);
+  follow_change_of_sites(setup.options);
+  auto listener = listen_for(setup, options.integer("data.clients"), store);
   RunFolder folder = RunFolder::create(options);
+  const auto transport = open_to_sites(setup, std::move(listener), folder.path());
+  store->use_folder(folder.path());
   log_info("listening on " + transport->endpoint() + " for " + awaited_by_root(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());
   if (are_peers(options)) return serve_as_meeting_point(setup, *transport, std::move(folder));

@@ -7,6 +7,7 @@
 #include "core/error.h"
 #include "core/pruning_plan.h"
 #include "engine/coordinators.h"
+#include "server/strategy/strategy.h"
 #include "simulation/peer_loop.h"
 #include "simulation/shared_line.h"
 
@@ -74,6 +75,9 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
     try {
       stopped_by = loop.run(*coordinator, keeper, clients.should_stop);
     } catch (const SimulationStopped&) {
+    } catch (const StrategyError&) {
+      if (saves_at_stop && can_save()) keeper.save_now(*coordinator);
+      throw;
     } catch (const RunError&) {
       states.drop_file();  // on a disk that is full: room for the model
       throw;

@@ -9,6 +9,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/strategy_rules.h"
+#include "core/system/file_mapping.h"
 #include "core/system/input_memory.h"
 #include "core/tensors/safetensors.h"
 
@@ -95,6 +97,20 @@ FloatBuffer floats_of_stored(const std::string& path, const Safetensors& content
   return values;
 }
 
+// The format allows no gaps, so wide types come first if a tensor would otherwise be misaligned.
+void align_tensors(std::vector<StoredTensor>& tensors) {
+  const auto width = [](const StoredTensor& tensor) {
+    return element_bytes(tensor_type_named(tensor.type).value_or(TensorType::u8));
+  };
+  std::size_t offset = 0;
+  bool are_aligned = true;
+  for (const StoredTensor& tensor : tensors) {
+    are_aligned = are_aligned && offset % width(tensor) == 0;
+    offset += tensor.bytes.size();
+  }
+  if (!are_aligned) std::ranges::stable_sort(tensors, std::greater(), width);
+}
+
 void warn_of_doubles(const std::string& path, const ParameterLayout& layout) {
   const auto count = std::ranges::count(layout.tensors(), TensorType::f64, &TensorSpec::type);
   if (count == 0) return;
@@ -106,14 +122,13 @@ void warn_of_doubles(const std::string& path, const ParameterLayout& layout) {
 }  // namespace
 
 TensorFile read_tensor_file(const std::string& path) {
-  const std::uint64_t size = InputFile(path).size();
-  require_memory(path, size);
-  const std::string bytes = read_text(path, size);
-  const Safetensors content = parse_safetensors(path, bytes);
+  const FileMapping file(path);
+  const Safetensors content = parse_safetensors(path, file.text());
   const nlohmann::json description = object_in_metadata(path, content, kDescriptionEntry);
   const ParameterLayout places(specs_of_stored(path, content, description));
   if (places.parameter_count() == 0)
     throw FileError(path + ": has no parameters; expected at least one tensor of floats to train");
+  check_model_size(places.size());
   FloatBuffer values = floats_of_stored(path, content, places);
   if (const auto sum = description.find("weights_sha256"); sum != description.end()) {
     if (!sum->is_string() || (*sum != "" && *sum != sha256(values)))
@@ -146,15 +161,21 @@ void write_tensor_file(const std::filesystem::path& path, const ParameterLayout&
                        std::span<const float> floats, const TensorFileForm& form) {
   Safetensors content{{}, form.metadata};
   nlohmann::json roles = nlohmann::json::object();
-  std::vector<std::vector<std::byte>> converted;
+  std::size_t converted_bytes = 0;
+  for (const TensorSpec& tensor : layout.tensors())
+    converted_bytes += tensor.type == TensorType::f32 ? 0 : tensor.size * element_bytes(tensor.type);
+  ByteBuffer converted(converted_bytes);
+  std::span<std::byte> room = converted;
   for (const TensorSpec& tensor : layout.tensors()) {
-    if (tensor.role == TensorRole::companion) continue;
+    if (tensor.role == TensorRole::companion || is_extra(tensor)) continue;
     roles[tensor.name] = std::string(kStoredRoles.at(static_cast<std::size_t>(tensor.role)));
     const std::span<const float> values = floats.subspan(tensor.offset, tensor.size);
     std::span<const std::byte> elements = std::as_bytes(values);
     if (tensor.type != TensorType::f32) {
-      from_floats(tensor.type, values, converted.emplace_back(tensor.size * element_bytes(tensor.type)));
-      elements = converted.back();
+      const auto own = room.first(tensor.size * element_bytes(tensor.type));
+      from_floats(tensor.type, values, own);
+      elements = own;
+      room = room.subspan(own.size());
     }
     content.tensors.push_back({tensor.name, std::string(name_of(tensor.type)), tensor.shape, elements});
   }
@@ -163,6 +184,7 @@ void write_tensor_file(const std::filesystem::path& path, const ParameterLayout&
   for (std::size_t i = 0; i < form.order.size(); ++i) position[form.order[i]] = i;
   std::ranges::stable_sort(content.tensors, {},
                            [&](const StoredTensor& tensor) { return position[tensor.name]; });
+  align_tensors(content.tensors);
   write_safetensors(path, content);
 }
 

@@ -53,6 +53,22 @@ void agree_on_frozen(Options& options, TensorFileForm& form) {
   }
 }
 
+std::shared_ptr<const Parameters> with_extras(const Parameters& model,
+                                              const std::vector<TensorSpec>& extras) {
+  const ParameterLayout& before = *model.layout;
+  std::vector<TensorSpec> tensors = before.tensors();
+  tensors.insert(std::ranges::upper_bound(tensors, TensorRole::parameter, {}, &TensorSpec::role),
+                 extras.begin(), extras.end());
+  auto layout = std::make_shared<const ParameterLayout>(
+      std::move(tensors), FloatBuffer(before.frozen().begin(), before.frozen().end()));
+  check_model_size(layout->size());
+  FloatBuffer values(layout->size(), 0.0F);
+  const std::span<const float> given = model.values;
+  std::ranges::copy(given.first(before.parameter_count()), values.begin());
+  std::ranges::copy(given.subspan(before.parameter_count()), values.data() + layout->parameter_count());
+  return std::make_shared<const Parameters>(Parameters{std::move(layout), std::move(values)});
+}
+
 std::vector<std::pair<TensorRole, std::size_t>> roles_and_sizes(const ParameterLayout& layout) {
   std::vector<std::pair<TensorRole, std::size_t>> all;
   for (const TensorSpec& tensor : layout.tensors()) all.emplace_back(tensor.role, tensor.size);
@@ -77,6 +93,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
     setup.initial = std::move(file.model);
     form = std::move(file.form);
   }
+  if (!setup.extras.empty()) setup.initial = with_extras(*setup.initial, setup.extras);
   agree_on_frozen(options, form);
   announce_privacy(options, *setup.initial->layout);
   // Nobody knows yet whether the loop keeps states, so the warning waits for the first one.

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstring>
 #include <limits>
+#include <numeric>
 #include <string>
 
 #include "core/simd.h"
@@ -25,31 +26,35 @@ double largest_of(std::span<const float> values) {
 }
 
 // Several sums, so that the processor need not wait for each addition.
+using LaneSums = std::array<double, 8>;
+constexpr std::size_t kHalfLanes = std::tuple_size_v<LaneSums> / 2;
+using HalfLanes = double __attribute__((vector_size(kHalfLanes * sizeof(double))));
+
 template <bool kSquares>
-[[gnu::always_inline]] inline double sum_in_lanes(std::span<const float> values) {
-  constexpr std::size_t kSums = 8;
-  using Floats = float __attribute__((vector_size(kSums * sizeof(float))));
-  using Doubles = double __attribute__((vector_size(kSums * sizeof(double))));
-  Doubles sums{};
+GOSSAMER_MULTIVERSION void add_to_lanes(const float* values, std::size_t size, double* lanes) {
+  HalfLanes low, high;
+  std::memcpy(&low, lanes, sizeof low);
+  std::memcpy(&high, lanes + kHalfLanes, sizeof high);
   std::size_t i = 0;
-  for (; i + kSums <= values.size(); i += kSums) {
-    Floats floats;
-    std::memcpy(&floats, &values[i], sizeof floats);
-    if (!kSquares) floats = floats < 0 ? -floats : floats;
-    const Doubles v = __builtin_convertvector(floats, Doubles);
-    sums += kSquares ? v * v : v;
+  for (; i + 2 * kHalfLanes <= size; i += 2 * kHalfLanes) {
+    const float* const x = values + i;
+    const HalfLanes a{x[0], x[1], x[2], x[3]}, b{x[4], x[5], x[6], x[7]};
+    low += kSquares ? a * a : (a < 0 ? -a : a);
+    high += kSquares ? b * b : (b < 0 ? -b : b);
   }
-  double sum = sums[0];
-  for (const double v : values.subspan(i)) sum += kSquares ? v * v : std::abs(v);
-  for (std::size_t lane = 1; lane < kSums; ++lane) sum += sums[lane];
-  return sum;
+  std::memcpy(lanes, &low, sizeof low);
+  std::memcpy(lanes + kHalfLanes, &high, sizeof high);
+  for (; i < size; ++i) {
+    const double v = values[i];
+    lanes[0] += kSquares ? v * v : std::abs(v);
+  }
 }
 
-GOSSAMER_MULTIVERSION double sum_of_squares(std::span<const float> values) {
-  return sum_in_lanes<true>(values);
-}
-GOSSAMER_MULTIVERSION double sum_of_magnitudes(std::span<const float> values) {
-  return sum_in_lanes<false>(values);
+template <bool kSquares>
+double sum_in_lanes(std::span<const float> values) {
+  LaneSums lanes{};
+  add_to_lanes<kSquares>(values.data(), values.size(), lanes.data());
+  return std::accumulate(lanes.begin(), lanes.end(), 0.0);
 }
 
 // The largest float that is not above it.
@@ -75,8 +80,14 @@ std::vector<std::size_t> layer_ends(const ParameterLayout& layout) {
 
 double norm_for(NoiseKind noise, std::span<const float> values) {
   if (noise == NoiseKind::pure) return largest_of(values);
-  return noise == NoiseKind::laplace ? sum_of_magnitudes(values) : std::sqrt(sum_of_squares(values));
+  return noise == NoiseKind::laplace ? sum_in_lanes<false>(values) : std::sqrt(sum_in_lanes<true>(values));
 }
+
+void RunningNorm::add(std::span<const float> range) {
+  add_to_lanes<true>(range.data(), range.size(), lanes_.data());
+}
+
+double RunningNorm::result() const { return std::sqrt(std::accumulate(lanes_.begin(), lanes_.end(), 0.0)); }
 
 double clip_to(NoiseKind noise, double bound, std::span<float> values) {
   const double norm = norm_for(noise, values);

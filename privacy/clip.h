@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <span>
 #include <vector>
@@ -17,6 +18,17 @@ std::vector<std::size_t> layer_ends(const ParameterLayout& layout);
 // L2, for Laplace noise L1, for `pure` the largest value; computed in doubles. Not finite where a value is
 // not.
 double norm_for(NoiseKind noise, std::span<const float> values);
+
+// The Euclidean norm of a vector that comes in ranges, with the bits of norm_for(). All ranges but the last
+// have a multiple of 8 floats.
+class RunningNorm {
+ public:
+  void add(std::span<const float> range);
+  double result() const;
+
+ private:
+  std::array<double, 8> lanes_{};
+};
 
 // Shortens a vector that is longer than `bound`, so that its norm is not above it, rounding included; for
 // `pure` each value by itself. One that is not finite becomes zero. Returns the norm that it had. Requires

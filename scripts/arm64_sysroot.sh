@@ -7,7 +7,7 @@ root=$PWD/build/arm64_sysroot
 [[ ! -d $root ]] || exit 0
 
 packages=(
-  libtorch-dev libopenblas0-pthread libzmq3-dev cppzmq-dev libcereal-dev libboost-program-options-dev libspdlog-dev
+  libtorch-dev libopenblas0-pthread libzmq3-dev cppzmq-dev libssl-dev libcereal-dev libboost-program-options-dev libspdlog-dev
   nlohmann-json3-dev libxxhash-dev libhwy-dev libsodium-dev zlib1g-dev libstdc++-12-dev
   libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev
 )

@@ -28,7 +28,7 @@ wheel unpack --dest "$work/files" "$work"/repaired/*.whl
 files=$(echo "$work"/files/*)
 
 # Debian's packages of all foreign code: those whose headers are compiled in, and those of the bundled libraries.
-packages=(cppzmq-dev libcereal-dev nlohmann-json3-dev)
+packages=(cppzmq-dev libcereal-dev nlohmann-json3-dev "$(dpkg-query --search /usr/include/boost/beast.hpp | sed 's/: .*//')")
 for library in "$files"/gossamer.libs/*; do
   name=$(basename "$library" | sed -E 's/-[0-9a-f]{8}\././') # without the hash that auditwheel adds
   packages+=("$(dpkg-query --search "*/$(cc -print-multiarch)/$name" | sed -n '1s/: .*//p')")

@@ -39,6 +39,7 @@ OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy",
                ".safetensors", ".key", ".pub"}
 # Flags of mpirun that a page names alone.
 MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings"}
+FLOWER_FLAGS = {"--engine", "--join", "--workers"}  # for python -m gossamer.flower
 
 SPAN = re.compile(r"`([^`]+)`")
 LINK = re.compile(r"(?<!`)\[[^\]]*\]\(([^)\s]+)\)")
@@ -232,7 +233,7 @@ class Checker:
     def names_in_span(self, page: Page, span: str) -> Iterator[str]:
         yield from self.unknown_keys(page, span)
         if span.startswith("--") or re.match(r"(mpirun .*)?\S*gossamer ", span):
-            yield from self.unknown_flags(span, MPIRUN_FLAGS if span.startswith("--") else set())
+            yield from self.unknown_flags(span, MPIRUN_FLAGS | FLOWER_FLAGS if span.startswith("--") else set())
         if PATH.fullmatch(span) and ("/" in span or Path(span).suffix in SOURCES) and not self.is_file(page, span):
             yield f"no such file: {span}"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Formats the C and C++ sources that git knows, with clang-format and the style in .clang-format.
+# Formats the C and C++ sources that scripts/lint.sh checks, with clang-format and the style in .clang-format.
 #
 #   scripts/format.sh            rewrites them
 #   scripts/format.sh --check    changes nothing; names the files that differ and ends with 1
@@ -18,4 +18,6 @@ case ${1:-} in
     exit 2
     ;;
 esac
-git ls-files -z --cached --others --exclude-standard '*.h' '*.c' '*.cpp' '*.cu' | xargs -0r clang-format "${action[@]}"
+exempt=$(git ls-tree -r --name-only "$(sed -n 's/^before=//p' scripts/lint.sh)")
+git ls-files --cached --others --exclude-standard '*.h' '*.c' '*.cpp' '*.cu' | grep -vxFf <(echo "$exempt") |
+  xargs -d '\n' clang-format "${action[@]}"

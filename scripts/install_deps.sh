@@ -17,19 +17,20 @@ packages=(
   g++ cmake ninja-build ccache pkg-config ca-certificates dpkg-dev file
   libtorch-dev libopenblas0-pthread libopenmpi-dev openmpi-bin libzmq3-dev cppzmq-dev libcereal-dev
   libboost-program-options-dev libgtest-dev libgmock-dev libbenchmark-dev libspdlog-dev nlohmann-json3-dev
-  libxxhash-dev libhwy-dev libsodium-dev zlib1g-dev gnuplot-nox libjs-chart.js
+  libxxhash-dev libhwy-dev libsodium-dev libssl-dev libboost-dev zlib1g-dev gnuplot-nox libjs-chart.js
   libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev libprotobuf-dev
 )
 # Torch for Python loads the models that the program saves; scikit-learn is what first models are compared with.
 test_packages=(
-  lld git curl python3-torch python3-numpy python3-pil python3-sklearn python3-pandas python3-cloudpickle
+  lld git curl openssl python3-torch python3-numpy python3-pil python3-sklearn python3-pandas python3-cloudpickle
   python3-matplotlib python3-onnx python3-nbclient python3-ipykernel
 )
 # Clang brings libFuzzer; Gloo is what all-reduce is compared with.
 ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellcheck flake8 mypy python3-venv)
-slow_packages=(debootstrap iproute2 hostname slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium)
+slow_packages=(debootstrap iproute2 hostname slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium
+  nginx-light tinyproxy-bin)
 # One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.
-wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libxxhash-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
+wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libssl-dev libboost-dev libxxhash-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
 
 libtorch_url=https://download.pytorch.org/libtorch/cpu/libtorch-cxx11-abi-shared-with-deps-2.1.2%2Bcpu.zip
 libtorch_sha256=904b764df6106a8a35bef64c4b55b8c1590ad9d071eb276e680cf42abafe79e9

@@ -1,5 +1,7 @@
 #include "server/coordinator.h"
 
+#include <stdexcept>
+
 namespace gossamer {
 
 std::vector<ClientId> Coordinator::present() const {
@@ -17,5 +19,7 @@ std::vector<Event> Coordinator::roll_call() const {
   roll.emplace_back(Begin{});
   return roll;
 }
+
+void Coordinator::use(Strategy&) { throw std::logic_error("this coordinator takes no strategy"); }
 
 }  // namespace gossamer

@@ -14,6 +14,8 @@
 
 namespace gossamer {
 
+class Strategy;
+
 // What a driver drives: events go in, each with the driver's time; actions come out. Deterministic, and the
 // same in simulation, under MPI and over ZeroMQ. Not thread-safe.
 class Coordinator : public VersionedModel {
@@ -43,6 +45,8 @@ class Coordinator : public VersionedModel {
   virtual std::vector<Event> roll_call() const;
   // After a Commit: gives up the events that wait for its Committed, so that a wrapper can tell them again.
   virtual std::vector<Event> take_held_events() { return {}; }
+  // Before the first event, for a root in lockstep. `strategy` outlives this object.
+  virtual void use(Strategy& strategy);
   virtual const ParameterLayout& layout() const { return *model()->layout; }
 };
 

@@ -11,6 +11,8 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "comms/long_payloads.h"
+#include "core/byte_source.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -70,13 +72,12 @@ std::uint64_t checksum_of(Head head, std::string_view text) {
 }
 
 // Returns how many bytes it took.
-std::uint64_t write(AppendFile& file, Head head, std::string_view text,
-                    std::span<const std::byte> payload = {}) {
+std::uint64_t write(AppendFile& file, Head head, std::string_view text, const SharedBytes& payload = {}) {
   head.text_bytes = static_cast<std::uint32_t>(text.size());
   head.payload_bytes = payload.size();
   head.checksum = checksum_of(head, text);
   file.append(std::string(text_of(head)).append(text));
-  if (!payload.empty()) file.append(as_text(payload));
+  for_each_piece(payload, [&](std::span<const std::byte> piece) { file.append(as_text(piece)); });
   return sizeof head + text.size() + payload.size();
 }
 
@@ -97,7 +98,7 @@ std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
     const Frame frame = encode_update(0, arrived->update);
     const HeaderBytes header = encode_header(frame.header);
     return write(file, Head{.kind = Kind::arrived, .now = now, .client = arrived->update.info.client},
-                 as_text(header), frame.payload.bytes);
+                 as_text(header), frame.payload);
   }
   return signal(Kind::begin, 0);
 }
@@ -115,9 +116,27 @@ std::optional<ByteBuffer> read_entry_text(const InputFile& file, std::uint64_t o
   return bytes;
 }
 
+// An update stays in the journal while it waits for the rest of its round.
+class JournaledPayload final : public ByteSource {
+ public:
+  JournaledPayload(std::shared_ptr<const InputFile> file, std::uint64_t offset, const FrameHeader& header)
+      : file_(std::move(file)), offset_(offset), size_(header.payload_bytes), sum_(header.payload_checksum) {}
+
+  std::size_t size() const noexcept override { return size_; }
+  std::uint64_t checksum() const override { return sum_; }
+  void read(std::size_t offset, std::span<std::byte> into) const override {
+    file_->read(offset_ + offset, into);
+  }
+
+ private:
+  std::shared_ptr<const InputFile> file_;
+  std::uint64_t offset_, size_, sum_;
+};
+
 // The next event; not set if it cannot be what a journal has. Records of orders before it go to `records`.
-std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset,
-                                   std::vector<std::string>* records = nullptr) {
+std::optional<Journal::Entry> read(const std::shared_ptr<const InputFile>& shared, std::uint64_t& offset,
+                                   bool leaves_updates, std::vector<std::string>* records = nullptr) {
+  const InputFile& file = *shared;
   Head head;
   auto found = read_entry_text(file, offset, head);
   for (; found && head.kind == Kind::orders; found = read_entry_text(file, offset, head)) {
@@ -146,9 +165,11 @@ std::optional<Journal::Entry> read(const InputFile& file, std::uint64_t& offset,
     case Kind::arrived: {
       const auto header = decode_header(bytes, head.payload_bytes);
       if (!header || header.value().payload_bytes != head.payload_bytes) return std::nullopt;
-      ByteBuffer payload(head.payload_bytes);
-      file.read(offset + sizeof head + head.text_bytes, payload);
-      auto frame = decode_frame(header.value(), SharedBytes::of(std::move(payload)));
+      const std::uint64_t begin = offset + sizeof head + head.text_bytes;
+      const SharedBytes payload =
+          bytes_from(std::make_shared<const JournaledPayload>(shared, begin, header.value()), false);
+      const bool stays = leaves_updates && is_long_update(header.value());
+      auto frame = decode_frame(header.value(), stays ? payload : in_memory(payload));
       if (!frame) return std::nullopt;
       entry.wire_bytes = frame.value().wire_bytes();
       auto update = decode_update(std::move(frame).value());
@@ -216,7 +237,7 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
                  std::optional<std::uint64_t> ledger_bytes, std::int64_t shards)
     : path_(std::move(path)), run_(run), shards_(shards), version_(version), ledger_origin_(ledger_bytes) {
   if (std::filesystem::exists(path_)) {
-    old_.emplace(path_);
+    old_ = std::make_shared<const InputFile>(path_);
     const auto checkpoint = checkpoint_of(*old_, file_head(run_, shards_));
     const auto origin = ledger_origin_of(*old_);
     // An older one is left by a process that died right after a checkpoint.
@@ -227,7 +248,8 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
       return;
     }
     if (!checkpoint && old_->size() > sizeof(FileHead))
-      log_warning(path_.string() + " is of another release or number of shards; its rounds are repeated");
+      log_warning(path_.string() +
+                  " is of another release or number of shards or sites; its rounds are repeated");
     old_.reset();
   }
   begin(version);
@@ -239,7 +261,7 @@ std::uint64_t Journal::first_entry() const { return sizeof(FileHead) + (ledger_o
 void Journal::carry_clients_over() {
   std::set<ClientId> clients;
   Seconds now = 0;
-  while (const auto entry = read(*old_, end_)) {
+  while (const auto entry = read(old_, end_, true)) {
     if (const auto* joined = std::get_if<Joined>(&entry->event)) clients.insert(joined->client);
     if (const auto* left = std::get_if<Left>(&entry->event)) clients.erase(left->client);
     now = entry->now;
@@ -251,16 +273,16 @@ void Journal::carry_clients_over() {
   if (ledger_origin_) key_ = Keyed{make_noise_key()};
   passed(version_, std::move(roll), now);
   begin(version_);
-  old_.emplace(path_);
+  old_ = std::make_shared<const InputFile>(path_);
   end_ = first_entry();
 }
 
 Journal::Orders Journal::orders() const {
   Orders found;
   std::uint64_t offset = end_;
-  for (bool goes_on = old_.has_value(); goes_on;) {
+  for (bool goes_on = old_ != nullptr; goes_on;) {
     const std::size_t known = found.records.size();
-    goes_on = read(*old_, offset, &found.records).has_value();
+    goes_on = read(old_, offset, true, &found.records).has_value();
     if (found.records.size() > known) found.covered = found.events;
     if (goes_on) ++found.events;
   }
@@ -279,7 +301,7 @@ void Journal::add_orders(std::string_view record) {
 
 std::optional<Journal::Entry> Journal::next() {
   if (!old_) return std::nullopt;
-  auto entry = read(*old_, end_);
+  auto entry = read(old_, end_, leaves_updates_);
   if (!entry) end_reading();
   if (entry && std::holds_alternative<Keyed>(entry->event)) key_ = std::get<Keyed>(entry->event);
   return entry;

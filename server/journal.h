@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -54,6 +55,8 @@ class Journal {
   // The entries of an earlier process, one by one, to be read to the end before anything is added. One that
   // is not whole is the end: its process died over it.
   std::optional<Entry> next();
+  // From now on next() leaves long updates in the file (core/byte_source.h).
+  void leave_updates_on_disk() noexcept { leaves_updates_ = true; }
 
   void add(const Event& event, Seconds now);
   // A round is over. `roll`: Coordinator::roll_call().
@@ -78,11 +81,12 @@ class Journal {
   std::filesystem::path path_;
   std::uint64_t run_;
   std::int64_t shards_;
-  Round version_;                   // of the checkpoint
-  std::optional<InputFile> old_;    // until it has been read
-  std::optional<AppendFile> file_;  // from then on
-  std::uint64_t end_ = 0;           // of the entries that are whole
-  Round committed_ = 0;             // the last round that committed() was told of
+  Round version_;  // of the checkpoint
+  bool leaves_updates_ = false;
+  std::shared_ptr<const InputFile> old_;  // until it has been read
+  std::optional<AppendFile> file_;        // from then on
+  std::uint64_t end_ = 0;                 // of the entries that are whole
+  Round committed_ = 0;                   // the last round that committed() was told of
   std::vector<Event> roll_;
   Seconds roll_time_ = 0;
   Round saved_ = 0;  // the last round that rest_on() was told of

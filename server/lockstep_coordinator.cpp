@@ -37,7 +37,13 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       straggler_fraction_(dropped_stragglers(options)),
       chosen_(make_round_terms_with_pruning(options, server_)),
       sum_(sums ? std::move(sums) : make_plain_sum(options, sync_->backups() > 0)),
-      phases_(sum_->around(std::move(phases)), members_) {}
+      phases_(sum_->around(std::move(phases)), members_),
+      plan_(options) {}
+
+void LockstepCoordinator::use(Strategy& strategy) {
+  server_.use(strategy);
+  if (strategy.parts().plans) planner_ = &strategy;
+}
 
 // Not re-entrant: from within, one event leads to another by hear().
 Actions LockstepCoordinator::handle(Event event, Seconds now) {
@@ -174,6 +180,7 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   since_ = now;
 
   std::vector<ClientId> cohort = sample_cohort();
+  if (planner_ != nullptr) plan_.make(*planner_, progress_.round, cohort);
   if (straggler_fraction_ > 0) {
     metrics_.dropped += static_cast<std::int64_t>(std::erase_if(cohort, [&](ClientId client) {
       return is_straggler(seed_, straggler_fraction_, client, progress_.round);
@@ -184,6 +191,7 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   progress_.needed = sampler_->fixed_size() ? std::min(progress_.started, cohort_size_) : progress_.started;
   phases_.open_round({progress_.round, server_, metrics_, std::move(cohort)});
   phases_.view().present = [this] { return members_.here(); };
+  phases_.view().settings = plan_.common_settings();
   sum_->open(phases_.view(), std::min(min_size_, cohort_size_), *this);
   return run_phases(Moment::prepare, now);
 }
@@ -253,6 +261,7 @@ Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Sec
 
 Actions LockstepCoordinator::addressed(Actions sends) const {
   for (const auto& chosen : chosen_) chosen->address(sends);
+  if (planner_ != nullptr) plan_.address(sends);
   return sends;
 }
 
@@ -282,7 +291,9 @@ Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
   if (end.goes_back_to) {
     server_.go_back_to(end.goes_back_to);
   } else if (enough && !end.discards_updates) {
+    is_committing_ = true;
     server_.commit(end.denominator);
+    is_committing_ = false;
   }
   for (const auto& chosen : chosen_) chosen->revise_model(metrics_);
   participants_.clear();
@@ -317,6 +328,7 @@ std::vector<Event> LockstepCoordinator::roll_call() const {
 // An open round has already moved the stream of differences, and a sampler that listens has heard a part of
 // it.
 bool LockstepCoordinator::can_save() const noexcept {
+  if (is_committing_ && !(chosen_.empty() && server_.can_repeat_commit())) return false;
   return participants_.empty() || !(broadcast_.difference || sampler_->listens());
 }
 

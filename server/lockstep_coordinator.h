@@ -6,6 +6,7 @@
 #include "server/cohort/cohort_sampler.h"
 #include "server/phases/phase_runner.h"
 #include "server/server_coordinator.h"
+#include "server/strategy/round_plan.h"
 #include "server/sums/round_sum.h"
 #include "server/terms/round_terms.h"
 
@@ -24,6 +25,7 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
 
   Actions handle(Event event, Seconds now) override;
   std::vector<Event> take_held_events() override { return phases_.take_held_events(); }
+  void use(Strategy& strategy) override;
   void rebase(std::shared_ptr<const Parameters> model, Round version) override;
   std::vector<Event> roll_call() const override;
   bool can_save() const noexcept override;
@@ -85,6 +87,9 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   std::set<ClientId> up_to_date_;  // whose update of the newest round came in: they hold its model
   std::map<ClientId, Participant> participants_;
   std::map<ClientId, Round> late_;  // who had not answered when that round was over, and has not since
+  Strategy* planner_ = nullptr;
+  RoundPlan plan_;
+  bool is_committing_ = false;  // stays set if a strategy fails
 };
 
 }  // namespace gossamer

@@ -14,6 +14,7 @@
 #include "privacy/secure_sum/settings.h"
 #include "server/keeper/changed_keys.h"
 #include "server/keeper/privacy_limits.h"
+#include "server/strategy/strategy.h"
 #include "server/sums/second_server_turn.h"
 
 namespace gossamer {
@@ -62,6 +63,11 @@ RunKeeper::RunKeeper(const Options& options, RunFolder folder, std::string clock
       best_round_(options),
       reductions_(options) {
   if (const Metric* measure = best_round_.metric().measure()) progress_.follow(*measure);
+}
+
+void RunKeeper::set_services(RunServices services) {
+  services_ = std::move(services);
+  if (services_.strategy != nullptr && services_.strategy->has_ended_run()) end_ = kByStrategy;
 }
 
 void RunKeeper::evaluate_initial(const VersionedModel& subject) {
@@ -158,6 +164,11 @@ void RunKeeper::evaluate(RoundMetrics& metrics, const VersionedModel& subject, b
 }
 
 void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subject) {
+  // First: if it fails, the round is not recorded, and no checkpoint pairs its model with an older state.
+  if (services_.strategy != nullptr) {
+    services_.strategy->after_round(metrics, *subject.model());
+    if (services_.strategy->has_ended_run()) end_ = kByStrategy;
+  }
   if (best_round_.add(metrics))
     best_ = subject.model();
   else if (best_ && best_->values.size() > kMostKeptFloats)
@@ -336,6 +347,7 @@ void RunKeeper::checkpoint(VersionedModel& subject) {
   writer.add_text("history", recorder_->state());
   best_round_.save(writer);
   subject.save(writer);
+  if (services_.strategy != nullptr) services_.strategy->save(writer);
   if (services_.save_clients) services_.save_clients(writer);
   if (privacy_) {
     privacy_->sync();

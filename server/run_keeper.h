@@ -24,6 +24,8 @@
 
 namespace gossamer {
 
+class Strategy;
+
 // What a run needs from those who know models and clients.
 struct RunServices {
   std::function<Evaluation(const Parameters&)> evaluate;
@@ -44,6 +46,7 @@ struct RunServices {
   // Set if the values lie in other processes, and VersionedModel::model() has only their layout. `evaluate`
   // and `save_model` then work on the newest version, so a best one is saved at once.
   std::function<std::string()> remote_sha256{};
+  Strategy* strategy = nullptr;  // restored already, if the run resumes
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,
@@ -66,7 +69,7 @@ class RunKeeper {
   Round continue_ledger(std::uint64_t origin);
   // Pays for a round, if whole rounds are counted. False if that would pass privacy.target_epsilon.
   bool open_round(Round round);
-  void set_services(RunServices services) { services_ = std::move(services); }
+  void set_services(RunServices services);
 
   // After set_services(), before the first round: run.eval_initial.
   void evaluate_initial(const VersionedModel& subject);
@@ -99,6 +102,7 @@ class RunKeeper {
   static constexpr const char* kOutOfBudget = "target_epsilon";
   static constexpr const char* kOutOfPatience = "patience";
   static constexpr const char* kAtTarget = "target_metric";
+  static constexpr const char* kByStrategy = "strategy";
 
   // Returns the accuracy if this version was evaluated.
   std::optional<double> commit(const Commit& commit, VersionedModel& subject);

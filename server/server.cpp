@@ -2,17 +2,37 @@
 
 #include <algorithm>
 
+#include "compression/partial_update.h"
 #include "compression/pruning/packing.h"
 #include "compression/structured_updates.h"
+#include "core/byte_source.h"
 #include "core/clip_report.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
+#include "core/partial_note.h"
+#include "core/strategy_rules.h"
+#include "core/tensors/narrow_form.h"
 #include "privacy/clip.h"
 
 namespace gossamer {
 namespace {
 
 bool says_within(const UpdateInfo& info) { return info.notes.get_or_default<ClipReport>().within == 1; }
+
+Compressed loaded(const Compressed& update) { return {update.elements, in_memory(update.payload)}; }
+
+void clear_extras(const ParameterLayout& layout, std::span<float> values) {
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (is_extra(tensor)) std::ranges::fill(values.subspan(tensor.offset, tensor.size), 0.0F);
+  }
+}
+
+// A client refuses to send one in further cases: see the feature partial_update.
+bool takes_partial_updates(const Options& options) {
+  return options.text("server.aggregator") == "mean" && options.integer("server.neighbour_mixing") == 0 &&
+         options.text("sync.mode") == "bsp" && options.integer("server.shards") == 1 &&
+         !privacy_plan(options).is_private() && !strategy_has(options, "aggregate");
+}
 
 }  // namespace
 
@@ -25,9 +45,14 @@ Server::Server(const Options& options, std::shared_ptr<const Parameters> initial
       aggregator_(make_aggregator(options)),
       correction_(corrections().make(options)),
       optimizer_(server_optimizers().make(options)),
-      statistics_(options, *model_->layout) {
+      statistics_(options, *model_->layout),
+      takes_partial_updates_(takes_partial_updates(options)),
+      has_noisy_sums_(has_noisy_sums(privacy_plan(options).placement)) {
+  check_model_size(model_->layout->size());
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement == Placement::central) private_sum_.emplace(plan, model_->layout->parameter_count());
+  if (has_narrow_updates(options, model_->layout->tensors()))
+    narrow_ = std::make_shared<const NarrowForm>(model_->layout->tensors());
 }
 
 Compressed Server::encode(const std::shared_ptr<const Parameters>& version) const {
@@ -60,6 +85,8 @@ void Server::clear() {
   if (received_ == 0) return;
   if (private_sum_) private_sum_->begin();
   unmasked_.reset();
+  coverage_ = {};
+  replies_.clear();
   has_begun_ = false;
   received_ = 0;
   received_weight_ = 0;
@@ -117,7 +144,26 @@ void Server::receive_mean(FloatBuffer mean, std::int64_t updates, double weight)
   received_weight_ = weight;
 }
 
+// Not set for an update that its compressor has to read as a whole, or to refuse.
+std::optional<UpdateRanges> Server::ranges_of(const Compressed& update) const {
+  const std::size_t size = model_->values.size();
+  const SharedBytes& payload = update.payload;
+  if (update.elements != size) return std::nullopt;
+  if (narrow_ && narrow_->is_update(payload)) {
+    return UpdateRanges{size, [payload, form = narrow_, model = model_](std::size_t begin, auto values) {
+                          form->read_update(payload, model->values, begin, values);
+                        }};
+  }
+  if (payload.source == nullptr || !up_->is_plain() || payload.size() != size * sizeof(float) ||
+      !payload.finite)
+    return std::nullopt;
+  return UpdateRanges{size, [payload](std::size_t begin, std::span<float> values) {
+                        read_bytes(payload, begin * sizeof(float), std::as_writable_bytes(values));
+                      }};
+}
+
 Result<std::monostate> Server::check(const Compressed& update) const {
+  if (ranges_of(update)) return std::monostate{};
   auto decoded = decode(update);
   if (!decoded) return decoded.fault();
   return std::monostate{};
@@ -125,14 +171,43 @@ Result<std::monostate> Server::check(const Compressed& update) const {
 
 Result<FloatBuffer> Server::decode(const Compressed& update) const {
   FloatBuffer values(model_->values.size());
-  if (auto read = up_->decompress(update, values); !read) return read.fault();
+  if (const auto ranges = ranges_of(update)) {
+    ranges->read(0, values);
+  } else if (auto read = up_->decompress(loaded(update), values); !read) {
+    return read.fault();
+  }
   return values;
 }
 
+// Not set for a whole update.
+std::optional<Result<PartialUpdate>> Server::partial_of(const CompressedUpdate& update) const {
+  const auto note = update.info.notes.get<PartialNote>();
+  if (!note) return std::nullopt;
+  if (!takes_partial_updates_) return Result<PartialUpdate>(malformed("a partial update, which this run refuses"));
+  return decode_partial_update(*model_->layout, note->values, in_memory(update.content.payload).bytes);
+}
+
 std::optional<double> Server::norm_of(const CompressedUpdate& update) {
-  if (const auto floats = up_->in_place(update.content, model_->values.size()))
+  const ParameterLayout& layout = *model_->layout;
+  const auto norm_without_extras = [&](FloatBuffer& values) {
+    clear_extras(layout, values);
+    return std::optional(norm_for(NoiseKind::gaussian, values));
+  };
+  if (auto partial = partial_of(update))
+    return *partial ? norm_without_extras(partial->value().values) : std::nullopt;
+  if (std::ranges::any_of(layout.tensors(), is_extra)) {
+    auto decoded = decode(update.content);
+    return decoded ? norm_without_extras(decoded.value()) : std::nullopt;
+  }
+  if (const auto ranges = ranges_of(update.content)) {
+    RunningNorm norm;
+    ranges->for_each([&](std::size_t, std::span<const float> range) { norm.add(range); });
+    return norm.result();
+  }
+  const Compressed content = loaded(update.content);
+  if (const auto floats = up_->in_place(content, model_->values.size()))
     return norm_for(NoiseKind::gaussian, floats->values);
-  const auto decoded = decode(update.content);
+  const auto decoded = decode(content);
   if (!decoded) return std::nullopt;
   return norm_for(NoiseKind::gaussian, decoded.value());
 }
@@ -140,13 +215,24 @@ std::optional<double> Server::norm_of(const CompressedUpdate& update) {
 Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double weight) {
   if (round_clip_norm() && !update.info.notes.get<ClipReport>())
     return Fault{FaultKind::malformed, "an update that does not say whether it was clipped"};
-  if (private_sum_) {
+  const auto partial = partial_of(update);
+  if (partial) {
+    if (!*partial) return partial->fault();
+    aggregator().accumulate(partial->value().values, weight);
+    coverage_.add_partial(partial->value().sent, weight);
+  } else if (strategy_ != nullptr && strategy_->parts().aggregates) {
+    if (auto checked = check(update.content); !checked) return checked;
+    replies_.push_back({update, weight});
+  } else if (private_sum_) {
     auto decoded = decode(update.content);
     if (!decoded) return decoded.fault();
     if (private_sum_->add(decoded.value(), says_within(update.info))) ++*reclipped_;
-  } else if (auto accumulated = aggregator().accumulate(update.content, weight, *up_); !accumulated) {
+  } else if (const auto ranges = ranges_of(update.content)) {
+    aggregator().accumulate_ranges(*ranges, weight);
+  } else if (auto accumulated = aggregator().accumulate(loaded(update.content), weight, *up_); !accumulated) {
     return accumulated;
   }
+  if (!partial) coverage_.add_whole(weight);
   ++received_;
   received_weight_ += weight;
   return std::monostate{};
@@ -155,7 +241,8 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
 void Server::commit(std::optional<double> denominator) {
   if (received_ == 0 && !private_sum_) return;
   note(denominator ? ShardOrder::Kind::commit_over : ShardOrder::Kind::commit, 0, 0, denominator.value_or(0));
-  auto next = moved_along(take_direction(denominator));
+  FloatBuffer direction = take_direction(denominator);
+  auto next = strategy_ != nullptr ? moved_by_strategy(std::move(direction)) : moved_along(std::move(direction));
   if (packing_) packing_->mask()->clear_outside(next->values);  // noise and momentum would revive them
   model_ = std::move(next);
   clear();
@@ -168,8 +255,13 @@ FloatBuffer Server::take_direction(std::optional<double> denominator) {
     private_sum_->finish(mean, static_cast<std::uint64_t>(round_));
     return mean;
   }
+  if (!replies_.empty()) {
+    return strategy_->aggregate(round_, *model_, replies_,
+                                [&](const CompressedUpdate& reply) { return decode(reply.content).value(); });
+  }
   FloatBuffer direction =
       unmasked_ ? std::move(*unmasked_) : aggregator_->take_result(model_->layout->size(), denominator);
+  coverage_.rescale(direction);
   if (unmasked_ && denominator) {
     const auto factor = static_cast<float>(received_weight_ / *denominator);
     for (float& value : direction) value *= factor;
@@ -207,6 +299,21 @@ std::shared_ptr<Parameters> Server::moved_along(FloatBuffer direction) {
   return next;
 }
 
+std::shared_ptr<Parameters> Server::moved_by_strategy(FloatBuffer direction) {
+  const ParameterLayout& layout = *model_->layout;
+  std::shared_ptr<Parameters> next;
+  if (strategy_->parts().updates) {
+    const Strategy::Totals totals{received_, received_weight_};
+    strategy_->update(round_, *model_, direction, has_noisy_sums_ ? std::nullopt : std::optional(totals));
+    for (std::size_t i = layout.parameter_count(); i < layout.size(); ++i) direction[i] += model_->values[i];
+    next = std::make_shared<Parameters>(Parameters{model_->layout, std::move(direction)});
+  } else {
+    next = moved_along(std::move(direction));
+  }
+  clear_extras(layout, next->values);
+  return next;
+}
+
 void Server::go_back_to(std::shared_ptr<const Parameters> version) {
   model_ = std::move(version);
   clear();
@@ -230,10 +337,8 @@ void Server::restore(const CheckpointReader& reader) {
   auto& moments = optimizer_->state();
   moments.clear();
   const auto count = reader.pod<std::uint64_t>("moments");
-  for (std::uint64_t i = 0; i < count; ++i) {
-    const auto moment = reader.floats("moment " + std::to_string(i));
-    moments.emplace_back(moment.begin(), moment.end());
-  }
+  for (std::uint64_t i = 0; i < count; ++i)
+    moments.push_back(reader.read_floats("moment " + std::to_string(i)));
   if (correction_) {
     const auto state = reader.floats("correction");
     correction_->state().assign(state.begin(), state.end());
@@ -255,12 +360,12 @@ double Server::weight_of(const UpdateInfo& info) const { return uniform_weights_
 
 std::shared_ptr<const Parameters> read_version(const CheckpointReader& reader, const std::string& section,
                                                const Parameters& model) {
-  const auto values = reader.floats(section);
+  FloatBuffer values = reader.read_floats(section);
   if (values.size() != model.values.size()) {
     throw FileError("checkpoint: its " + section + " has " + std::to_string(values.size()) +
                     " floats, this one has " + std::to_string(model.values.size()));
   }
-  return std::make_shared<Parameters>(Parameters{model.layout, FloatBuffer(values.begin(), values.end())});
+  return std::make_shared<Parameters>(Parameters{model.layout, std::move(values)});
 }
 
 }  // namespace gossamer

@@ -11,14 +11,18 @@
 #include "core/layout.h"
 #include "privacy/private_sum.h"
 #include "server/aggregators/aggregator.h"
+#include "server/aggregators/coverage.h"
 #include "server/model_stream.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/staleness/correction.h"
 #include "server/staleness/stale_statistics.h"
+#include "server/strategy/strategy.h"
 
 namespace gossamer {
 
+class NarrowForm;
 class Packing;
+struct PartialUpdate;
 
 // The server's half of the journey of one update: what happens to the numbers. Who takes part, when work
 // starts and when updates become a model is the Coordinator's business. Does no I/O, holds no clock, starts
@@ -90,6 +94,11 @@ class Server {
   // Updates are encoded otherwise than compression.up says.
   void read_updates_with(std::unique_ptr<Compressor> codec) { up_ = std::move(codec); }
 
+  // Before the first round: it aggregates or updates in commit(), and outlives this object.
+  void use(Strategy& strategy) noexcept { strategy_ = &strategy; }
+  // Whether a commit() that its strategy breaks off leaves this server as it was.
+  bool can_repeat_commit() const noexcept { return !round_clip_norm() && aggregator_->state() == nullptr; }
+
   // Between rounds, or before restore(): from now on the values outside this mask are zero and do not travel.
   void prune(const Options& options, std::shared_ptr<const Packing> packing);
   // Null as long as nothing is pruned.
@@ -101,9 +110,12 @@ class Server {
   void restore(const CheckpointReader& reader);
 
  private:
+  std::optional<UpdateRanges> ranges_of(const Compressed& update) const;
+  std::optional<Result<PartialUpdate>> partial_of(const CompressedUpdate& update) const;
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
   FloatBuffer take_direction(std::optional<double> denominator);
   std::shared_ptr<Parameters> moved_along(FloatBuffer direction);
+  std::shared_ptr<Parameters> moved_by_strategy(FloatBuffer direction);
   void scale_companions(std::span<float> direction) const;
   Aggregator& aggregator();
   void clear();
@@ -115,6 +127,7 @@ class Server {
   std::int64_t cohort_size_;
   std::shared_ptr<const Parameters> model_;
   std::unique_ptr<Compressor> up_;
+  std::shared_ptr<const NarrowForm> narrow_;  // null unless updates may have this form
   ModelStream stream_;
   std::shared_ptr<const Packing> packing_;
   std::unique_ptr<Aggregator> aggregator_;
@@ -123,6 +136,11 @@ class Server {
   std::unique_ptr<Correction> correction_;  // null: none
   std::unique_ptr<ServerOptimizer> optimizer_;
   StaleStatistics statistics_;
+  Coverage coverage_;
+  bool takes_partial_updates_;
+  bool has_noisy_sums_;
+  Strategy* strategy_ = nullptr;
+  std::vector<Strategy::Reply> replies_;  // if it aggregates
   bool has_begun_ = false;  // the aggregator
   std::int64_t received_ = 0;
   double received_weight_ = 0;

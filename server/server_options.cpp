@@ -152,9 +152,15 @@ void add_server_options(OptionSchema& schema) {
                  .newer()
                  .local().in(Mode::federated));
   schema.add(real_option("cohort.wait_s", 0,
-                         "`gossamer server`: seconds that a run with fewer clients than cohort.min_size "
-                         "waits for one to restart; 0: it ends at once")
+                         "seconds that a run over ZeroMQ waits for a client, by cohort.wait_for; 0: not at "
+                         "all; if not set, 600")
                  .at_least(0)
+                 .local().in(Mode::federated));
+  schema.add(text_option("cohort.wait_for", "needed",
+                         "needed: clients without which fewer than cohort.min_size are left; lost: those of them "
+                         "whose connection is lost; each: all whose connection is lost; if cohort.wait_s is not set, "
+                         "each for sites with their own data, and else lost")
+                 .one_of({"needed", "lost", "each"})
                  .local().in(Mode::federated));
   schema.add(real_option("cohort.deadline_s", 0,
                          "seconds after which a round ends without the missing updates; 0: no deadline")

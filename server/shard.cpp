@@ -203,7 +203,8 @@ void Shard::load(const CheckpointReader& reader) {
 
 void encode_range(std::uint64_t run_id, std::size_t range, const Shard::Model& model, Frame& last) {
   const bool same = last.header.type == FrameType::model && last.header.round == model.round &&
-                    last.payload.bytes.data() == model.range.payload.bytes.data();
+                    last.payload.bytes.data() == model.range.payload.bytes.data() &&
+                    last.payload.source == model.range.payload.source;
   if (!same) last = encode_model(run_id, model.round, model.client, model.base, model.range);
   last.header.shard = static_cast<std::uint8_t>(range);
   last.header.client = model.client;

@@ -9,11 +9,15 @@
 #include "core/overloaded.h"
 #include "core/run_ended.h"
 #include "server/driver/farewell.h"
+#include "server/driver/update_store.h"
 #include "server/intervals.h"
 #include "server/sums/second_server_turn.h"
+#include "server/driver/revoked_keys.h"
 
 namespace gossamer {
 namespace {
+
+constexpr std::size_t kMostWaitLines = 20;
 
 std::set<ClientId> absent_children(const Coordinator& coordinator) {
   std::set<ClientId> absent;
@@ -85,13 +89,14 @@ std::string TransportDriver::drive(const std::function<bool()>& stop_requested) 
   try {
     while (!finish_ && !stop_requested()) step();
   } catch (const RunError& error) {
-    if (!finish_) say_goodbye({false, error.what()});  // a shard was lost in the middle of something
+    const std::string place = parent_ == nullptr ? "at the server: " : "";
+    if (!finish_) say_goodbye({false, place + error.what()}, stop_requested);  // a lost shard, a full disk
     throw;
   }
   if (!finish_ && !settings_.end_clients) connections_->remove_all();
   const Finish end = finish_.value_or(Finish{true, "signal"});
   if (!end.success) run_->give_up();
-  say_goodbye(end);
+  say_goodbye(end, stop_requested);
   if (!end.success && parent_ != nullptr && parent_->is_over()) throw RunEnded(end.reason);
   if (!end.success) throw RunError(end.reason);
   return end.reason;
@@ -101,8 +106,13 @@ void TransportDriver::step() {
   tell(wait_.due(clock_.now()));
   if (finish_) return;
   // A client that returns has the whole deadline.
-  if (wait_.is_on()) clock_.renew_deadline(options_.real("cohort.deadline_s"));
-  if (const auto round = clock_.take_passed_deadline()) return tell({Deadline{*round}});
+  if (const double length = options_.real("cohort.deadline_s"); wait_.is_on() && length > 0) clock_.renew_deadline(length);
+  if (const auto round = clock_.take_passed_deadline()) {
+    tell(wait_.go_on(run_->coordinator()));  // a question has a deadline of its own
+    return tell({Deadline{*round}});
+  }
+  if (Clock::now() >= next_look_) look_for_revoked();
+  if (finish_) return;
   for (const ClientId client : connections_->returning().lost(Clock::now())) hear(events_->give_up(client));
   Clock::time_point wake = clock_.wake(local_.has_work() ? std::chrono::milliseconds{0} : kDriverPoll);
   if (parent_ != nullptr) listen_to_parent(wake);
@@ -111,6 +121,21 @@ void TransportDriver::step() {
     connections_->wait_in_lobby(settings_.start_clients,
                                 [&](ClientId client) { return run_->coordinator().is_present(client); });
   take(states_->receive(wake));
+}
+
+void TransportDriver::look_for_revoked() {
+  next_look_ = Clock::now() + std::chrono::seconds(1);
+  const Coordinator& coordinator = run_->coordinator();
+  if (!settings_.farewell || coordinator.children().are_aggregators) return;
+  for (const ClientId client : wait_.missing()) {
+    if (is_revoked(options_, client, true)) tell(wait_.give_up(client));
+  }
+  if (run_->has_begun() || parent_ != nullptr || coordinator.present().empty()) return;
+  const ClientId first = coordinator.children().first;
+  for (ClientId client = first; client < first + coordinator.population(); ++client) {
+    if (!coordinator.is_present(client) && !is_revoked(options_, client, false)) return;
+  }
+  if (std::ssize(coordinator.present()) < coordinator.population()) hear({Begin{}});
 }
 
 // Who speaks next is known: the parent if the children rest, and otherwise a child.
@@ -129,18 +154,25 @@ void TransportDriver::listen_to_parent(Clock::time_point& wake) {
 
 void TransportDriver::take(Result<Message> received) {
   run_->count_control(transport_.traffic(), received);
-  if (!received && received.fault().kind == FaultKind::timeout && local_.has_work())
-    return hear(events_->take(local_.work()));
+  if (!received && received.fault().kind == FaultKind::timeout && local_.has_work()) {
+    LocalQueue::Outcome outcome = local_.work();
+    if (auto* const update = std::get_if<Parcel>(&outcome); update != nullptr && settings_.store)
+      update->first = settings_.store->keep(std::move(update->first));
+    return hear(events_->take(outcome));
+  }
   if (auto events = relay_->take(received)) return hear(std::move(*events));
   std::visit(Overloaded{
                  [](std::monostate) {},
                  [&](const Connections::Applicant& applicant) { admit(applicant); },
-                 [&](const Frame& frame) { hear(events_->take(frame)); },
+                 [&](Frame frame) {
+                   if (settings_.store) frame = settings_.store->keep(std::move(frame));
+                   hear(events_->take(frame), true);
+                 },
                  [&](const Connections::Lost& lost) {
-                   for (const ClientId client : lost.clients) hear(events_->lose(client, lost.reason));
+                   for (const ClientId client : lost.clients) hear(events_->lose(client, lost.reason), lost.reason == FloodGuard::kReason);
                  },
                  [&](const Connections::Garbled& bad) {
-                   for (const ClientId client : bad.clients) hear(events_->expel(client, 0, bad.reason));
+                   for (const ClientId client : bad.clients) hear(events_->expel(client, 0, bad.reason), true);
                  },
              },
              connections_->take(std::move(received)));
@@ -169,15 +201,17 @@ void TransportDriver::join(ClientId client) {
   actions_->count_models(true);
 }
 
-void TransportDriver::hear(std::vector<Event> events) {
+void TransportDriver::hear(std::vector<Event> events, bool is_final) {
   for (Event& event : events) {
     if (!run_->has_begun()) {
       perform(run_->tell(std::move(event)));
       continue;
     }
-    const bool waited = wait_.is_on();
-    std::vector<Event> due = wait_.hear(std::move(event), run_->coordinator(), clock_.now());
-    if (wait_.is_on() && !waited) log_warning(wait_.describe(run_->coordinator().children()));
+    const std::size_t missed = wait_.missing().size();
+    std::vector<Event> due = wait_.hear(std::move(event), run_->coordinator(), clock_.now(), is_final);
+    const std::vector<ClientId> missing = wait_.missing();
+    const auto may_return = [&](ClientId client) { return !is_revoked(options_, client, true); };
+    if (missing.size() > missed && missed < kMostWaitLines && std::ranges::any_of(missing, may_return)) log_warning(wait_.describe(run_->coordinator().children()));
     tell(std::move(due));
   }
 }
@@ -228,7 +262,7 @@ Actions TransportDriver::record(const Commit& commit) {
   return run_->record(commit);
 }
 
-void TransportDriver::say_goodbye(const Finish& end) {
+void TransportDriver::say_goodbye(const Finish& end, const std::function<bool()>& stop_requested) {
   if (parent_ != nullptr) parent_->say_goodbye(end.reason);
   if (settings_.shards != nullptr) settings_.shards->ended(end);  // the model may still be asked for
   events_->log_update_counts();
@@ -239,8 +273,11 @@ void TransportDriver::say_goodbye(const Finish& end) {
     connections_->returning().expect(absent_children(run_->coordinator()));
   const bool has_foreign_loops =
       options_.schema().find("server.tensors_only") != nullptr && options_.flag("server.tensors_only");
-  const Farewell farewell{end, settings_.farewell, finish_.has_value(),
-                          end.reason == "signal" && has_foreign_loops};
+  Farewell farewell{end, settings_.farewell, finish_.has_value(), end.reason == "signal" && has_foreign_loops,
+                    stop_requested};
+  if (end.success && end.reason != "signal" && options_.text("cohort.wait_for") == "each" &&
+      !run_->coordinator().children().are_aggregators)
+    farewell.for_lost = std::chrono::duration<double>(std::min(options_.real("cohort.wait_s"), 1e9));
   run_->count_control(transport_.traffic(), send_off(farewell, options_, transport_, *connections_));
 }
 

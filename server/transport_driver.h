@@ -13,6 +13,8 @@
 
 namespace gossamer {
 
+class UpdateStore;
+
 struct TransportDriverSettings {
   // Peers come and go by themselves, so at the end of the run they are waited for, at most so long, until
   // they have gone. None where somebody else watches over them (mpirun).
@@ -26,6 +28,8 @@ struct TransportDriverSettings {
   StatusBoard* board = nullptr;  // hears who comes and goes; it outlives the driver
   // Whether clients end with a process that a signal stops. Otherwise they wait for its return.
   bool end_clients = true;
+  // For a transport that receives all updates into memory; null: they wait there.
+  std::shared_ptr<UpdateStore> store{};
 };
 
 // The driver of the coordinator over a transport, for MPI ranks and ZeroMQ clients alike. One thread.
@@ -51,17 +55,18 @@ class TransportDriver {
   void take_up(Journal& journal);
   std::string drive(const std::function<bool()>& stop_requested);
   void step();
+  void look_for_revoked();
   void listen_to_parent(Clock::time_point& wake);
   void take(Result<Message> received);
   void admit(const Connections::Applicant& applicant);
   void join(ClientId client);
   // Events from clients: told and performed, unless the run waits for a needed client.
-  void hear(std::vector<Event> events);
+  void hear(std::vector<Event> events, bool is_final = false);
   void tell(std::vector<Event> events);
   void perform(Actions actions);
   void start(const SendModel& send);
   Actions record(const Commit& commit);
-  void say_goodbye(const Finish& end);
+  void say_goodbye(const Finish& end, const std::function<bool()>& stop_requested);
 
   const Options& options_;
   Transport& transport_;
@@ -70,6 +75,7 @@ class TransportDriver {
   LocalQueue local_;
   SiteWait wait_;
   std::optional<Finish> finish_;
+  Clock::time_point next_look_{};
 
   // Set by run(). Each uses only those above it.
   ParentLink* parent_ = nullptr;  // null at the root

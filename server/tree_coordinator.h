@@ -28,6 +28,7 @@ class TreeCoordinator final : public Coordinator {
                   RoundPhases phases);
 
   Actions handle(Event event, Seconds now) override;
+  void use(Strategy& strategy) override { root_->use(strategy); }
 
   const Progress& progress() const noexcept override { return root_->progress(); }
   const Children& children() const noexcept override { return clients_; }

@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/overloaded.h"
+#include "core/partial_note.h"
 #include "core/skip.h"
 #include "core/tau_report.h"
 #include "core/text.h"
@@ -391,7 +392,9 @@ Actions EventLoop::arrive(const Due& event, Coordinator& coordinator, RunKeeper&
   if (!outcome && is_skip(outcome.fault())) return skip(work, coordinator);
   if (!outcome) return lose(work, model.client, outcome.fault().reason, coordinator, keeper);
   clients_.arrived(work);
-  if (!update_lengths_.empty() && timed_bytes(outcome.value()) != update_bytes_)
+  // A partial update has had the time of a whole one.
+  const bool is_partial = outcome.value().header().notes.get<PartialNote>().has_value();
+  if (!update_lengths_.empty() && !is_partial && timed_bytes(outcome.value()) != update_bytes_)
     throw std::logic_error("simulation: an update is not as long as its compressor says");
   keeper.count_up(outcome.value().wire_bytes());
   auto received = pass_through(std::move(outcome).value());

@@ -5,12 +5,15 @@
 #include "client/model_decoder.h"
 #include "client/site_sums.h"
 #include "comms/codec.h"
+#include "comms/work_settings.h"
 #include "compression/compressor.h"
 #include "core/clip_report.h"
 #include "core/pruning_plan.h"
 #include "core/split_learning.h"
 #include "core/step_report.h"
+#include "core/strategy_rules.h"
 #include "core/tau_report.h"
+#include "core/tensors/narrow_form.h"
 #include "privacy/privacy_plan.h"
 #include "privacy/sum_wire.h"
 #include "server/phases/registry.h"
@@ -24,6 +27,7 @@ SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
 }
 
 void SimulatedClients::share_with(const Options& options, Journey& journey) {
+  has_settings_ = strategy_has(options, "plan");
   if (sums_) journey.share_sums(sums_);
   if (!pruning_plan(options).prunes()) return;
   if (!masks_)
@@ -35,6 +39,7 @@ std::size_t SimulatedClients::answer_bytes(const Parcel& model) const {
   const FrameHeader& header = model.header();
   if (!sums_ || header.notes.get_or_default<WorkTerms>().task != WorkTerms::kTrain) return 0;
   SharedBytes payload = model.first.payload;
+  if (has_settings_ && !take_settings(payload)) return 0;
   if (masks_ && header.elements < shards().floats()) payload = MaskedModel::split(payload).value_or({}).model;
   const auto request = SumRequest::decode(payload);
   if (!request) return 0;
@@ -60,6 +65,7 @@ EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan)
   // Answers are of several kinds.
   if (has_round_phases(options) || pruning_plan(options).method != PruningMethod::none) return {};
   if (is_split_learning(options)) return {};  // an update leaves after exchanges of unknown length
+  if (has_narrow_updates(options, plan.layout(0).tensors())) return {};  // or 32 bits
   EventLoop::Lengths lengths;
   for (const auto& up : one_a_shard(up_compressors(), options, plan)) {
     const auto payload = up->payload_bytes();

@@ -51,6 +51,7 @@ class SimulatedClients : public VirtualClients {
   ClientStates states_;
   std::shared_ptr<SiteSums> sums_;        // null without secure aggregation
   std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
+  bool has_settings_ = false;             // requests to train end with a strategy's settings
   bool has_changed_ = false;
 };
 

@@ -5,6 +5,8 @@
 #include <string_view>
 
 #include "cli/fleet/site_model.h"
+#include "client/datasets/feature_columns.h"
+#include "client/datasets/preparation/data_description.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "engine/adoption.h"
@@ -63,6 +65,19 @@ void check_site_files(const Options& given) {
     if (!given.text(key).empty() && !std::filesystem::exists(given.text(key), error) && !error)
       throw FileError(key + " = " + given.text(key) + ": no such file or folder");
   }
+}
+
+UsedColumns columns_read_by(const Federation& site) {
+  if (!site.options.changed("site.policy") && !site.options.changed("site.record")) return std::nullopt;
+  if (site.options.text("data.dataset") != "csv") return std::nullopt;
+  const DataDescription table = describe_data(site.options, *site.data);
+  // Without a header, the server could give any column any name.
+  if (!table.form.has_header) return std::nullopt;
+  std::vector<std::string> names = table.shape.names;
+  for (std::string& name : names) name = parse_column(name).name;
+  names.push_back(table.label);
+  if (!table.client_column.empty()) names.push_back(table.client_column);
+  return names;
 }
 
 std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::optional<RunDescription>& run) {

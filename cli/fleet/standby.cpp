@@ -25,6 +25,7 @@ constexpr const char* kOrderVariable = "GOSSAMER_STANDBY_ORDER";
 ByteBuffer encode_order(const StandbyOrder& order) {
   CheckpointWriter writer;
   writer.add_text("connect", order.connection.connect);
+  writer.add_text("ca file", order.connection.tls.value_or(TlsFiles{}).ca_file);
   writer.add_pod("limits", order.connection.limits);
   if (const auto& keys = order.connection.keys) {
     writer.add_text("secret key", keys->secret_key);
@@ -43,6 +44,7 @@ StandbyOrder read_order(const Descriptor& file) {
   const CheckpointReader reader("/proc/self/fd/" + std::to_string(file.get()));
   StandbyOrder order;
   order.connection.connect = reader.text("connect");
+  order.connection.tls = TlsFiles{std::string(reader.text("ca file"))};
   order.connection.limits = reader.pod<ZmqLimits>("limits");
   if (reader.has("secret key"))
     order.connection.keys = {std::string(reader.text("secret key")), std::string(reader.text("server key"))};

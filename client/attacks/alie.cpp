@@ -4,7 +4,7 @@
 #include <cmath>
 #include <numbers>
 
-#include "client/attacks/methods.h"
+#include "client/attacks/forgery.h"
 
 namespace gossamer {
 namespace {

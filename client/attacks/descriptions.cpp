@@ -50,8 +50,10 @@ bool attack_estimates(const std::string& name) { return name == "alie" || name =
 
 void add_attack_options(OptionSchema& schema) {
   add_methods(schema, attack_descriptions(), Mode::loop);
-  schema.add(
-      integer_option("attack.clients", 1, "number of bad clients, drawn by run.seed").at_least(1).newer());
+  schema.add(integer_option("attack.clients", 1, "number of bad clients, drawn by run.seed")
+                 .at_least(1)
+                 .newer()
+                 .in(Mode::loop));
 }
 
 }  // namespace gossamer

@@ -2,7 +2,7 @@
 // descent", NeurIPS 2017. Normal noise in place of the update, so many times as long as it.
 #include <cmath>
 
-#include "client/attacks/methods.h"
+#include "client/attacks/forgery.h"
 
 namespace gossamer {
 namespace {

@@ -1,6 +1,6 @@
 // Xie, Koyejo, Gupta: "Fall of empires: breaking Byzantine-tolerant SGD by inner product manipulation", UAI
 // 2019. All bad clients send the mean of the honest updates times a small negative number.
-#include "client/attacks/methods.h"
+#include "client/attacks/forgery.h"
 
 namespace gossamer {
 namespace {

@@ -1,6 +1,6 @@
 // Li, Xu, Chen, Giannakis, Ling: "RSA: Byzantine-robust stochastic aggregation methods for distributed
 // learning from heterogeneous datasets", AAAI 2019. The honest update times a negative number.
-#include "client/attacks/methods.h"
+#include "client/attacks/forgery.h"
 
 namespace gossamer {
 namespace {

@@ -341,8 +341,8 @@ class MpiLink final : public Link {
 
 class MpiAllReduce final : public AllReduce {
  public:
-  explicit MpiAllReduce(const MpiSession& session)
-      : self_(session.rank()), world_size_(session.world_size()) {}
+  MpiAllReduce(MpiSession& session, std::size_t most_elements)
+      : most_elements_(most_elements), self_(session.rank()), world_size_(session.world_size()) {}
   ~MpiAllReduce() override {
     if (unwinding_) return;
     // MPI_Finalize would wait for them; nobody destroys it before that, unless the job is about to end.
@@ -371,8 +371,9 @@ class MpiAllReduce final : public AllReduce {
   }
 
   void start_gather(std::span<float> values, std::size_t share) override {
-    if (values.size() > share * static_cast<std::size_t>(world_size_) || values.size() > kMostElements)
-      throw std::logic_error("MpiAllReduce: shares that do not hold the vector, or are too many");
+    if (values.size() > share * static_cast<std::size_t>(world_size_))
+      throw std::logic_error("MpiAllReduce: shares that do not hold the vector");
+    if (values.size() > most_elements_) return broadcast_shares(values, share);
     // MPI reads these until the request is done.
     Shares& shares = shares_.emplace_back();
     for (Rank rank = 0; rank < world_size_; ++rank) {
@@ -417,15 +418,27 @@ class MpiAllReduce final : public AllReduce {
   }
 
  private:
-  static constexpr std::size_t kMostElements = std::size_t{1} << 28U;  // an MPI count is an int
+  void broadcast_shares(std::span<float> values, std::size_t share) {
+    for (Rank rank = 0; rank < world_size_; ++rank) {
+      const ChunkRange range = chunk_range(values.size(), share, rank);
+      for_each_part(values.subspan(range.begin, range.size), [&](float* data, int count) {
+        check_mpi(MPI_Ibcast(data, count, MPI_FLOAT, rank, communicator_.get(),
+                             &requests_.emplace_back(MPI_REQUEST_NULL)),
+                  "MPI_Ibcast");
+      });
+    }
+    sums_.push_back(requests_.size());
+  }
+
+  const std::size_t most_elements_;
   struct Shares {
     std::vector<int> begins, counts;
   };
 
   template <class Call>
-  static void for_each_part(std::span<float> values, const Call& call) {
-    for (std::size_t at = 0; at < values.size(); at += kMostElements) {
-      call(values.data() + at, static_cast<int>(std::min(kMostElements, values.size() - at)));
+  void for_each_part(std::span<float> values, const Call& call) {
+    for (std::size_t at = 0; at < values.size(); at += most_elements_) {
+      call(values.data() + at, static_cast<int>(std::min(most_elements_, values.size() - at)));
     }
   }
 
@@ -446,8 +459,8 @@ std::unique_ptr<Link> make_mpi_link(MpiSession& session, const Topology& topolog
   return std::make_unique<MpiLink>(session, topology, settings, path);
 }
 
-std::unique_ptr<AllReduce> make_mpi_all_reduce(MpiSession& session) {
-  return std::make_unique<MpiAllReduce>(session);
+std::unique_ptr<AllReduce> make_mpi_all_reduce(MpiSession& session, std::size_t most_elements) {
+  return std::make_unique<MpiAllReduce>(session, most_elements);
 }
 
 }  // namespace gossamer

@@ -24,6 +24,8 @@ std::unique_ptr<Link> make_mpi_link(MpiSession& session, const Topology& topolog
 // MPI's own collective behind the same interface. Its order of summation is MPI's affair, and so is a rank
 // that does not come: all_reduce() waits for it without regard to the deadline. All ranks make it, and
 // destroy it, together. Errors of MPI throw TransportError.
-std::unique_ptr<AllReduce> make_mpi_all_reduce(MpiSession& session);
+// `most_elements`: per call of MPI, whose counts are ints.
+std::unique_ptr<AllReduce> make_mpi_all_reduce(MpiSession& session,
+                                               std::size_t most_elements = std::size_t{1} << 28U);
 
 }  // namespace gossamer

@@ -8,6 +8,7 @@
 #include <limits>
 #include <stdexcept>
 
+#include "core/simd.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -22,8 +23,8 @@ constexpr double kLargestExactInteger = 0x1p24 - 1;
 template <class T>
 struct PlainElements {
   using Element = T;
-  static double value_of(T element) { return element; }
-  static T nearest(float value) { return value; }
+  [[gnu::always_inline]] static T value_of(T element) { return element; }
+  [[gnu::always_inline]] static T nearest(float value) { return value; }
 };
 
 template <class T, T kMost = std::numeric_limits<T>::max()>
@@ -38,38 +39,92 @@ struct IntegerElements {
   }
 };
 
+// Without a branch, so that loops over 16-bit floats use the processor's vectors.
+[[gnu::always_inline]] inline std::int32_t either(bool is_first, std::int32_t first, std::int32_t second) {
+  return second ^ ((first ^ second) & -static_cast<std::int32_t>(is_first));
+}
+
+constexpr std::int32_t kInfinityBits = 0x7F800000;
+
 struct Bf16Elements {
   using Element = std::uint16_t;
-  static double value_of(Element element) { return std::bit_cast<float>(std::uint32_t{element} << 16U); }
-  static Element nearest(float value) {
-    const std::uint32_t sign = std::signbit(value) ? 0x8000U : 0;
-    if (!std::isfinite(value)) return static_cast<Element>(sign | (std::isnan(value) ? 0x7FC0U : 0x7F80U));
-    const std::uint32_t bits = std::min(std::bit_cast<std::uint32_t>(std::abs(value)), 0x7F7F0000U);
-    return static_cast<Element>(sign | ((bits + 0x7FFFU + ((bits >> 16U) & 1U)) >> 16U));
+  [[gnu::always_inline]] static float value_of(Element element) {
+    return __builtin_bit_cast(float, std::uint32_t{element} << 16U);
+  }
+  [[gnu::always_inline]] static Element nearest(float value) {
+    const auto all = __builtin_bit_cast(std::int32_t, value), magnitude = all & 0x7FFFFFFF;
+    std::int32_t bits = magnitude < 0x7F7F0000 ? magnitude : 0x7F7F0000;
+    bits += 0x7FFF + ((bits >> 16) & 1);
+    bits = magnitude < kInfinityBits ? bits : magnitude == kInfinityBits ? kInfinityBits : 0x7FC00000;
+    return static_cast<Element>(static_cast<std::uint32_t>(bits | (all ^ magnitude)) >> 16U);
   }
 };
 
 struct F16Elements {
   using Element = std::uint16_t;
-  static constexpr std::uint32_t kRebias = (127U - 15U) << 23U;
+  static constexpr std::int32_t kRebias = (127 - 15) << 23;
 
-  static double value_of(Element element) {
-    const std::uint32_t bits = element & 0x7FFFU;
-    float magnitude = std::bit_cast<float>((bits << 13U) + kRebias);
-    if (bits < 0x400U) magnitude = static_cast<float>(bits) * 0x1p-24F;
-    if (bits >= 0x7C00U) magnitude = std::bit_cast<float>((bits << 13U) | 0x7F800000U);
-    return (element & 0x8000U) != 0 ? -magnitude : magnitude;
+  [[gnu::always_inline]] static float value_of(Element element) {
+    const std::int32_t bits = element & 0x7FFF;
+    const auto subnormal = __builtin_bit_cast(std::int32_t, static_cast<float>(bits) * 0x1p-24F);
+    const std::int32_t normal = either(bits < 0x7C00, (bits << 13) + kRebias, (bits << 13) | kInfinityBits);
+    return __builtin_bit_cast(float, either(bits < 0x400, subnormal, normal) | ((element & 0x8000) << 16));
   }
-  static Element nearest(float value) {
-    const std::uint32_t sign = std::signbit(value) ? 0x8000U : 0;
-    if (!std::isfinite(value)) return static_cast<Element>(sign | (std::isnan(value) ? 0x7E00U : 0x7C00U));
-    const float magnitude = std::min(std::abs(value), 65504.0F);
-    if (magnitude < 0x1p-14F)  // subnormal: steps of 2^-24
-      return static_cast<Element>(sign | static_cast<std::uint32_t>(std::nearbyint(magnitude * 0x1p24F)));
-    const std::uint32_t bits = std::bit_cast<std::uint32_t>(magnitude) - kRebias;
-    return static_cast<Element>(sign | ((bits + 0xFFFU + ((bits >> 13U) & 1U)) >> 13U));
+  [[gnu::always_inline]] static Element nearest(float value) {
+    constexpr std::int32_t kLargest = 0x477FE000, kLeastNormal = 0x38800000, kHalf = 0x3F000000;
+    const auto all = __builtin_bit_cast(std::int32_t, value), magnitude = all & 0x7FFFFFFF;
+    // Floats from 0.5 on have steps of 2^-24, like the subnormal numbers.
+    const std::int32_t subnormal =
+        __builtin_bit_cast(std::int32_t, __builtin_bit_cast(float, magnitude) + 0.5F) - kHalf;
+    std::int32_t bits = (magnitude < kLargest ? magnitude : kLargest) - kRebias;
+    bits = either(magnitude < kLeastNormal, subnormal, (bits + 0xFFF + ((bits >> 13) & 1)) >> 13);
+    bits = either(magnitude < kInfinityBits, bits, either(magnitude == kInfinityBits, 0x7C00, 0x7E00));
+    return static_cast<Element>(bits | ((all >> 16) & 0x8000));
   }
 };
+
+template <class T>
+[[gnu::always_inline]] inline T element_at(const std::byte* elements, std::size_t i) {
+  T element{};
+  __builtin_memcpy(&element, elements + i * sizeof element, sizeof element);
+  return element;
+}
+
+template <class Elements>
+GOSSAMER_MULTIVERSION void widen_elements(const std::byte* elements, float* values, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i)
+    values[i] = Elements::value_of(element_at<typename Elements::Element>(elements, i));
+}
+
+template <class Elements>
+GOSSAMER_MULTIVERSION void round_elements(const float* values, std::byte* elements, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto element = Elements::nearest(values[i]);
+    __builtin_memcpy(elements + i * sizeof element, &element, sizeof element);
+  }
+}
+
+template <class Elements>
+GOSSAMER_MULTIVERSION void subtract_from_elements(const std::byte* elements, const float* model,
+                                                  float* difference, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto trained = Elements::value_of(element_at<typename Elements::Element>(elements, i));
+    difference[i] =
+        static_cast<float>(trained) - static_cast<float>(Elements::value_of(Elements::nearest(model[i])));
+  }
+}
+
+// Without their signs, floats have the order of their bits.
+template <class Bits>
+GOSSAMER_MULTIVERSION Bits largest_bits(const std::byte* elements, std::size_t count) {
+  constexpr Bits kUnsigned = std::numeric_limits<Bits>::max();
+  Bits largest = 0;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto bits = static_cast<Bits>(element_at<Bits>(elements, i) & kUnsigned);
+    largest = bits > largest ? bits : largest;
+  }
+  return largest;
+}
 
 template <class Visit>
 auto with_elements(TensorType type, const Visit& visit) {
@@ -134,12 +189,14 @@ std::optional<std::string> to_floats(TensorType type, std::span<const std::byte>
     if (!values.empty()) std::memmove(values.data(), elements.data(), elements.size());
     return std::nullopt;
   }
+  if (type == TensorType::bf16) widen_elements<Bf16Elements>(elements.data(), values.data(), values.size());
+  if (type == TensorType::f16) widen_elements<F16Elements>(elements.data(), values.data(), values.size());
+  if (type == TensorType::bf16 || type == TensorType::f16) return std::nullopt;
   const double limit = is_integer(type) ? kLargestExactInteger : std::numeric_limits<float>::max();
   return with_elements(type, [&]<class Elements>(Elements) -> std::optional<std::string> {
     for (std::size_t i = 0; i < values.size(); ++i) {
-      typename Elements::Element element{};
-      std::memcpy(&element, elements.data() + i * sizeof element, sizeof element);
-      const double value = Elements::value_of(element);
+      const auto element = element_at<typename Elements::Element>(elements.data(), i);
+      const auto value = static_cast<double>(Elements::value_of(element));
       if (std::abs(value) > limit && std::isfinite(value)) {
         if (!is_integer(type)) return "has the value " + shortest(value) + ", which is beyond float32";
         return "has the integer " + std::to_string(element) +
@@ -153,11 +210,12 @@ std::optional<std::string> to_floats(TensorType type, std::span<const std::byte>
 
 void from_floats(TensorType type, std::span<const float> values, std::span<std::byte> elements) {
   require_element_per_float(type, elements.size(), values.size());
+  if (type == TensorType::f32) {
+    if (!values.empty()) std::memmove(elements.data(), values.data(), elements.size());
+    return;
+  }
   with_elements(type, [&]<class Elements>(Elements) {
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      const auto element = Elements::nearest(values[i]);
-      std::memcpy(elements.data() + i * sizeof element, &element, sizeof element);
-    }
+    round_elements<Elements>(values.data(), elements.data(), values.size());
   });
 }
 
@@ -165,6 +223,31 @@ void round_to(TensorType type, std::span<float> values) noexcept {
   if (type == TensorType::f32 || type == TensorType::f64) return;
   with_elements(type, [&]<class Elements>(Elements) {
     for (float& value : values) value = static_cast<float>(Elements::value_of(Elements::nearest(value)));
+  });
+}
+
+bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elements) {
+  const std::int32_t limit =
+      bound == Magnitude::finite ? kInfinityBits : std::bit_cast<std::int32_t>(0x1p103F);
+  const std::size_t width = element_bytes(type), count = elements.size() / width;
+  if (type == TensorType::f32) return largest_bits<std::int32_t>(elements.data(), count) < limit;
+  if (type == TensorType::bf16) return largest_bits<std::int16_t>(elements.data(), count) < limit >> 16;
+  if (type == TensorType::f16) return largest_bits<std::int16_t>(elements.data(), count) < 0x7C00;
+  std::array<float, 1024> room{};
+  for (std::size_t first = 0; first < count; first += room.size()) {
+    const auto values = std::span(room).first(std::min(room.size(), count - first));
+    if (to_floats(type, elements.subspan(first * width, values.size() * width), values) ||
+        largest_bits<std::int32_t>(std::as_bytes(values).data(), values.size()) >= limit)
+      return false;
+  }
+  return true;
+}
+
+void subtract_rounded(TensorType type, std::span<const std::byte> elements, std::span<const float> model,
+                      std::span<float> difference) {
+  require_element_per_float(type, elements.size(), difference.size());
+  with_elements(type, [&]<class Elements>(Elements) {
+    subtract_from_elements<Elements>(elements.data(), model.data(), difference.data(), difference.size());
   });
 }
 

@@ -37,4 +37,14 @@ void from_floats(TensorType type, std::span<const float> values, std::span<std::
 // else the rounding would return as an update.
 void round_to(TensorType type, std::span<float> values) noexcept;
 
+// The difference of a `moderate` number, below 2^103, and any finite float is finite.
+enum class Magnitude : std::uint8_t { finite, moderate };
+// False also if to_floats() refuses the elements.
+bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elements);
+
+// difference = elements - round_to(model). Requires elements that to_floats() accepts. `difference` may be
+// `model` itself.
+void subtract_rounded(TensorType type, std::span<const std::byte> elements, std::span<const float> model,
+                      std::span<float> difference);
+
 }  // namespace gossamer

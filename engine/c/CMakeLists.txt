@@ -4,13 +4,14 @@ list(TRANSFORM interface_version REPLACE ".* " "")
 list(GET interface_version 0 interface_major)
 list(JOIN interface_version . interface_version)
 
-gossamer_library(gossamer_c SHARED SETUP
+# Not SETUP: at -O1, making or freeing a buffer runs an empty loop over its elements.
+gossamer_library(gossamer_c SHARED
   SOURCES
     calls.cpp client_role.cpp commands.cpp compressor.cpp gossamer.cpp handle.cpp host_log.cpp results.cpp
     role.cpp tensors.cpp hosting_role.cpp request_queue.cpp server_role.cpp
     loop_clients.cpp loop_work.cpp simulation_role.cpp
     peer.cpp peer_options.cpp
-    called_stages.cpp pipeline.cpp
+    called_stages.cpp pipeline.cpp loop_update.cpp loop_strategy.cpp update_parts.cpp questions.cpp
   LINKS gossamer_session gossamer_engine)
 target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c

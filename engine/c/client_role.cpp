@@ -5,14 +5,17 @@
 #include <thread>
 #include <utility>
 
+#include "client/attacks/forgery.h"
 #include "client/client_session.h"
 #include "client/loop_state.h"
 #include "comms/final_model.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/skip.h"
+#include "core/tensors/narrow_form.h"
 #include "core/text.h"
 #include "engine/adoption.h"
+#include "engine/c/questions.h"
 #include "engine/c/role.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
@@ -20,6 +23,7 @@
 #include "engine/rules/notices.h"
 #include "engine/security.h"
 #include "engine/server_connection.h"
+#include "engine/site/site.h"
 #include "engine/site_privacy.h"
 
 namespace gossamer {
@@ -43,6 +47,12 @@ void check_joining(const Options& options, bool evaluates) {
     throw ConfigError("client.id = -1: client.state_dir keeps the state under a client's id; give one");
 }
 
+Options checked_for_joining(Options given, bool evaluates) {
+  check_joining(given, evaluates);
+  static_cast<void>(client_keys(given));  // a missing file is reported at once
+  return given;
+}
+
 // The shapes fit also if a loop prepares its examples otherwise than the built-in clients do.
 void announce_preparation(const Options& options) {
   std::vector<std::string> keys;
@@ -63,49 +73,55 @@ void warn_of_unchecked_frozen(const Options& options, RunTensors run, LoopTensor
   }
 }
 
-ZmqClientSettings link_settings(const Options& options, const RunDescription& run) {
-  ZmqClientSettings settings;
-  settings.connect = options.text("server.connect");
-  settings.keys = client_keys(options);
-  settings.limits = zmq_limits(options, run.max_payload);
+ZmqClientSettings link_settings(const Options& options, const RunDescription& run, ClientHost& host) {
+  ZmqClientSettings settings = client_settings(options, zmq_limits(options, run.max_payload));
+  // One buffer holds the model, then the update, and then the next model. Shards and secure sums may still
+  // ask for an update when a later frame begins.
+  if (host.journey().shards().shards() == 1 && host.journey().sums() == nullptr) {
+    settings.place = [&answers = host.answers()](const FrameHeader& header) {
+      answers.release_for(header);
+      return place_in_floats(header.payload_bytes);
+    };
+  }
   return settings;
 }
 
-SessionSettings session_settings(const Options& options, const ServerConnection& connection) {
+SessionSettings session_settings(const Options& options, const ServerConnection& connection, Site& site) {
   const std::int64_t id = options.integer("client.id");
   return {.clients = {id < 0 ? kUnassignedClient : id},
           .patience = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s")),
-          .reach = connection.reach};
+          .reach = connection.reach,
+          .opened = [&site](const Assignment& work) { site.note_work(work); }};
 }
 
 // A client from its declaration on.
 struct Membership {
   Membership(const Options& options, const RunDescription& run, std::shared_ptr<const ParameterLayout> layout,
-             double examples)
-      : journey(options, std::move(layout), {.trainer_keeps_state = true}),
+             double examples, Site& site)
+      : journey(options, std::move(layout),
+                {.trainer_keeps_state = true, .model_memory = ModelMemory::least}),
         host(options, journey, {.examples = [examples](ClientId) { return examples; }}),
-        connection(connect_to_server(options, link_settings(options, run))),
-        inbox(*connection.transport),
-        session(host, inbox, session_settings(options, connection)) {
+        connection(connect_to_server(options, link_settings(options, run, host))),
+        transport(site.recorded(std::move(connection.transport))),
+        inbox(*transport),
+        session(host, inbox, session_settings(options, connection, site)) {
     if (!keeps_state(options)) host.states().expect_no_state();
   }
 
+  BlockReuse reuse;
   Journey journey;
   ClientHost host;
   ServerConnection connection;
+  std::unique_ptr<Transport> transport;
   ModelInbox inbox;
   ClientSession session;
 };
 
 class ClientRole final : public LoopRole {
  public:
-  ClientRole(Options given, bool evaluates) : options_(std::move(given)), evaluates_(evaluates) {
-    check_joining(options_, evaluates_);
-    static_cast<void>(client_keys(options_));  // a missing file is reported at once
-    // On a thread, since the caller's time-outs may be shorter than one question takes.
-    asking_ = std::async(std::launch::async, [this, site = options_] {
-      return ask_server(site, [this] { return is_closing_.load(); });
-    });
+  ClientRole(const Options& given, bool evaluates)
+      : options_(given), evaluates_(evaluates), site_(checked_for_joining(given, evaluates)) {
+    ask();
   }
 
   ~ClientRole() override {
@@ -125,7 +141,7 @@ class ClientRole final : public LoopRole {
       skip_due_.reset();
       member_->session.submit(*work_, skipped());
     }
-    work_.reset();  // the next model may take its memory
+    work_.reset();
     try {
       work_ = member_->session.next(deadline);
     } catch (const Error&) {
@@ -133,12 +149,21 @@ class ClientRole final : public LoopRole {
       throw;
     }
     if (!work_) return member_->session.end() ? finish() : LoopRequest{};
+    if (has_questions_) return question();
     LoopRequest request = request_for(options_, *work_);
+    request.narrow = std::exchange(work_->narrow, {});
+    work_->settings = {};
+    work_->model = {};  // the update may take its memory
     request.examples = examples_;
     return request;
   }
 
   void declare(LoopTensors tensors, std::int64_t examples) override {
+    if (has_questions_) {
+      member_ = std::make_unique<Membership>(options_, run_,
+                                             std::make_shared<const ParameterLayout>(run_.tensors), 0, site_);
+      return member_->journey.handle(WorkTerms::kQuestion, {.subject = "a question", .takes_model = false});
+    }
     auto layout = std::make_shared<const ParameterLayout>(declared_layout(run_.tensors, tensors));
     if (layout->fingerprint() != run_.layout_fingerprint)
       throw CallError(GOSSAMER_ERROR_TENSOR, "the frozen tensors have other values here than in the run");
@@ -147,7 +172,8 @@ class ClientRole final : public LoopRole {
     examples_ = examples;
     announce_privacy(options_, *layout);
     log_info(accepted_guarantee(options_));
-    member_ = std::make_unique<Membership>(options_, run_, std::move(layout), static_cast<double>(examples));
+    member_ =
+        std::make_unique<Membership>(options_, run_, std::move(layout), static_cast<double>(examples), site_);
     if (evaluates_)
       member_->journey.handle(WorkTerms::kEvaluate, {.subject = "an evaluation", .reads_state = true});
   }
@@ -159,7 +185,11 @@ class ClientRole final : public LoopRole {
       keep(*answer.state, std::holds_alternative<Update>(answer.content));
     if (auto* update = std::get_if<Update>(&answer.content)) {
       has_skipped_ = false;
+      if (attackers_ && attackers_->clients().contains(work_->client))
+        attackers_->forge(update->values, work_->client, work_->round);
       session.submit(*work_, std::move(*update));
+    } else if (auto* bytes = std::get_if<SharedBytes>(&answer.content)) {
+      session.reply(*work_, CompressedUpdate{{}, {0, std::move(*bytes)}});
     } else if (const auto* skipping = std::get_if<Skip>(&answer.content)) {
       skip(*skipping);
     } else if (const auto* evaluation = std::get_if<Evaluation>(&answer.content)) {
@@ -177,23 +207,59 @@ class ClientRole final : public LoopRole {
   }
 
   bool allows_several() const override { return false; }
+  void use_questions() override { has_questions_ = true; }
+  std::optional<std::vector<std::string>> permitted_questions() const override {
+    return site_.policy().questions;
+  }
   std::optional<int> descriptor() const override { return std::nullopt; }
   const Options& options() const override { return options_; }
   RunTensors tensors() const override { return run_.tensors; }
 
  private:
+  // On a thread, since the caller's time-outs may be shorter than one question takes.
+  void ask() {
+    asking_ = std::async(std::launch::async,
+                         [this] { return site_.next_run([this] { return is_closing_.load(); }); });
+  }
+
   LoopRequest describe(Clock::time_point deadline) {
     if (asking_.wait_until(deadline) != std::future_status::ready) return {};
     std::optional<RunDescription> run = asking_.get();
     if (!run) throw RunError("server.connect = " + options_.text("server.connect") + ": " + kNoDescription);
     run_ = *std::move(run);
-    options_ = adopt(options_, run_);
+    try {
+      adopt_run();
+    } catch (const ConfigError& error) {
+      if (!site_.stays()) throw;
+      log_error(error.what());
+      site_.decline(run_);
+      ask();
+      return {};
+    }
+    return {.task = GOSSAMER_DECLARE, .client = options_.integer("client.id")};
+  }
+
+  void adopt_run() {
+    options_ = adopt(site_.given(), run_);
+    if (strategy_has(options_, kQuestionsPart) != has_questions_)
+      throw ConfigError("server.connect = " + options_.text("server.connect") +
+                        (has_questions_ ? ": that server trains a model; use join()"
+                                        : ": that server asks questions, and has no model; use answer()"));
     check_joining(options_, evaluates_);
     resolve(options_, RunsIn::zmq);
     check_joining(options_, evaluates_);  // presets count too
     check_agreement(options_, ParameterLayout(run_.tensors), run_);
+    site_.admit(options_, run_, columns_named_in(options_));
     announce_preparation(options_);
-    return {.task = GOSSAMER_DECLARE, .client = options_.integer("client.id")};
+    if (options_.text("attack.name") != "none") attackers_.emplace(options_, make_update_attack(options_));
+  }
+
+  LoopRequest question() const {
+    if (work_->terms.task != WorkTerms::kQuestion) throw RunError("the server asks this site to train");
+    const SharedBytes& bytes = work_->content;
+    return {.task = GOSSAMER_QUESTION,
+            .client = work_->client,
+            .settings = {reinterpret_cast<const char*>(bytes.bytes.data()), bytes.size()}};
   }
 
   void keep(const std::string& state, bool has_update) {
@@ -229,36 +295,45 @@ class ClientRole final : public LoopRole {
     }
   }
 
-  LoopRequest finish() const {
+  LoopRequest finish() {
+    // The server waits for this, and the loop may never close its handle. An ended session uses no transport.
+    member_->transport.reset();
     const ClientSession& session = member_->session;
     if (session.is_out()) throw RunError("this client is out of the run");
     LoopRequest request{.task = GOSSAMER_FINISHED, .text = *session.end()};
     if (session.clients().front() != kUnassignedClient) request.client = session.clients().front();
     if (const auto& frame = member_->inbox.final_model()) {
+      request.round = frame->header.round;
+      if (has_narrow_models(options_, run_.tensors) && NarrowForm(run_.tensors).is_model(frame->payload)) {
+        request.narrow = frame->payload;
+        return request;
+      }
       const auto model = decode_final_model(*frame, member_->journey.layout().size());
       if (!model) throw RunError("the server's final model is invalid: " + model.fault().reason);
       request.model = model.value().values;
-      request.round = model.value().version;
     }
     return request;
   }
 
   Options options_;  // as given, until the run is described
   bool evaluates_;
+  Site site_;
+  bool has_questions_ = false;
   std::atomic<bool> is_closing_ = false;
   std::future<std::optional<RunDescription>> asking_;  // its destructor waits for the thread
   RunDescription run_;
   std::int64_t examples_ = 0;  // as declared
   std::unique_ptr<Membership> member_;
   std::optional<Assignment> work_;
+  std::optional<Attackers> attackers_;
   bool has_skipped_ = false;                   // the last training
   std::optional<Clock::time_point> skip_due_;  // when the server is told that work_ is skipped
 };
 
 }  // namespace
 
-std::unique_ptr<LoopRole> make_client_role(Options given, bool evaluates) {
-  return std::make_unique<ClientRole>(std::move(given), evaluates);
+std::unique_ptr<LoopRole> make_client_role(const Options& given, bool evaluates) {
+  return std::make_unique<ClientRole>(given, evaluates);
 }
 
 }  // namespace gossamer

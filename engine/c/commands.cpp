@@ -1,4 +1,4 @@
-// The program's commands account, keygen and list as functions of gossamer.h.
+// The program's commands without models or data, as functions of gossamer.h.
 #include <array>
 #include <nlohmann/json.hpp>
 
@@ -10,6 +10,7 @@
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
 #include "engine/key_folder.h"
+#include "engine/site/commands.h"
 #include "privacy/accountants/account.h"
 
 namespace gossamer {
@@ -78,6 +79,21 @@ Json list_with_uses() {
 
 }  // namespace
 }  // namespace gossamer
+
+gossamer_status gossamer_command(const char* name, const char* const* words, size_t word_count,
+                                 const char* const* settings, size_t count, const char** output) {
+  using namespace gossamer;
+  return status_of([&] {
+    thread_local std::string text;
+    text.clear();
+    *not_null(output, "output") = text.c_str();
+    const auto print = [&](const std::string& line) { *output = text.append(line).append("\n").c_str(); };
+    SiteCommand command{{}, options_of(settings, count), print};
+    for (const char* const word : array_of(words, word_count, "words"))
+      command.words.emplace_back(not_null(word, "a word"));
+    run_site_command(not_null(name, "name"), command, {});
+  });
+}
 
 gossamer_status gossamer_account(const char* const* settings, size_t count, const char** json) {
   using namespace gossamer;

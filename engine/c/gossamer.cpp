@@ -105,6 +105,33 @@ gossamer_status gossamer_batch(gossamer_handle* handle, size_t size, size_t open
   return status_of([&] { own_handle(handle).batch({size, open}); });
 }
 
+gossamer_status gossamer_strategy(gossamer_handle* handle, uint32_t parts, const gossamer_tensor* extras,
+                                  size_t extra_count) {
+  return status_of([&] { own_handle(handle).use_strategy(parts, array_of(extras, extra_count, "extras")); });
+}
+
+gossamer_status gossamer_vector(gossamer_handle* handle, uint64_t request, int64_t index, float* values,
+                                size_t count) {
+  return status_of([&] {
+    own_handle(handle).copy_vector(request, index, {not_null(values, "values"), count});
+  });
+}
+
+gossamer_status gossamer_decide(gossamer_handle* handle, uint64_t request,
+                                const gossamer_decision* decision) {
+  return status_of([&] { own_handle(handle).decide(request, *not_null(decision, "decision")); });
+}
+
+gossamer_status gossamer_questions(gossamer_handle* handle) {
+  return status_of([&] { own_handle(handle).use_questions(); });
+}
+
+gossamer_status gossamer_reply(gossamer_handle* handle, uint64_t request, const void* answer, size_t size) {
+  return status_of([&] {
+    own_handle(handle).reply(request, array_of(static_cast<const std::byte*>(answer), size, "answer"));
+  });
+}
+
 gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor) {
   return status_of([&] {
     *not_null(descriptor, "descriptor") = -1;

@@ -14,7 +14,7 @@
 // A program that is built for version 1.x runs with every later libgossamer.so.1. A minor version only adds
 // functions, constants, and fields at the end of gossamer_request and gossamer_result.
 #define GOSSAMER_INTERFACE_MAJOR 1
-#define GOSSAMER_INTERFACE_MINOR 5
+#define GOSSAMER_INTERFACE_MINOR 6
 
 #ifdef __cplusplus
 extern "C" {
@@ -89,6 +89,15 @@ enum {
   // The rest need no answer. A loop ignores a task that it does not know.
   GOSSAMER_LISTENING = 5,  // a server can be reached at the address in `text`
   GOSSAMER_RECORDED = 6,  // a server or simulation has completed a round; `text` is its line of metrics.jsonl
+  // Since 1.6, only after gossamer_strategy(), which describes them.
+  GOSSAMER_RESTORED = 7,
+  GOSSAMER_PLAN = 8,
+  GOSSAMER_AGGREGATE = 9,
+  GOSSAMER_UPDATE = 10,
+  GOSSAMER_AFTER_ROUND = 11,
+  // Likewise after gossamer_questions().
+  GOSSAMER_ASK = 12,
+  GOSSAMER_QUESTION = 13,
 };
 
 // A request to the loop. It belongs to the handle, and is valid until the next gossamer_next() or
@@ -120,6 +129,10 @@ typedef struct gossamer_request {
   // Since 1.5, in a client's request after gossamer_batch(), and otherwise 0:
   uint64_t model_checksum;  // equal for requests with equal models
   uint64_t batch;           // in GOSSAMER_TRAIN: equal for the requests of one batch
+  // Since 1.6, in GOSSAMER_TRAIN: this client's gossamer_order.settings. They are the server's, so check
+  // them.
+  const void* settings;
+  size_t settings_size;
 } gossamer_request;
 
 // A named metric. The server records it per round in metrics.jsonl, under "metrics" for training and
@@ -156,6 +169,14 @@ typedef struct gossamer_result {
   const void* state;
   size_t state_size;
   uint32_t missing;  // figures that the loop has not measured; they are recorded as null
+  // Since 1.6, after training. A run that cannot honour one of them ends with GOSSAMER_ERROR_CONFIG.
+  double weight;  // replaces `examples` in the mean; 0: not given
+  // GOSSAMER_BOOL, with the names and shapes of some tensors. Only their true values are sent, and the server
+  // averages each value over the clients that have sent it.
+  const gossamer_tensor* masks;
+  size_t mask_count;
+  const gossamer_tensor* extras;  // GOSSAMER_F32: all that the server has given to gossamer_strategy()
+  size_t extra_count;
 } gossamer_result;
 
 // Flags of gossamer_join(), gossamer_serve() and gossamer_simulate().
@@ -236,7 +257,9 @@ gossamer_status gossamer_skip(gossamer_handle* handle, uint64_t request, const c
 // still needs gossamer_answer() or gossamer_fail() to free the request's memory.
 gossamer_status gossamer_called_off(gossamer_handle* handle, uint64_t request, int32_t* called_off);
 
-// Gets the run's value of a setting, from GOSSAMER_DECLARE on. It is valid until gossamer_close().
+// Gets the run's value of a setting, from GOSSAMER_DECLARE on. It is valid until gossamer_close(). Since 1.6,
+// settings whose names begin with "app." are your own, and the name "app." gives a JSON object of them all.
+// "site.questions" gives the names that the site's policy lets your loop answer, as JSON; null allows all.
 gossamer_status gossamer_setting(gossamer_handle* handle, const char* key, const char** value);
 
 // Gets a file descriptor for poll() and select(), which is readable while a request or an error waits for
@@ -254,6 +277,70 @@ gossamer_status gossamer_stop(gossamer_handle* handle);
 // Cancels all requests, leaves or stops a run that is not over, waits for its end, and frees the handle,
 // which may be null.
 void gossamer_close(gossamer_handle* handle);
+
+// The parts of a strategy. Since 1.6, like all up to gossamer_reply().
+enum { GOSSAMER_PLANS = 1, GOSSAMER_AGGREGATES = 2, GOSSAMER_UPDATES = 4 };
+
+// Lets the loop of a server or simulation make the decisions of synchronous rounds (docs/strategies.md). Call
+// it before answering GOSSAMER_DECLARE. `extras` are GOSSAMER_F32 tensors that each client sends beside its
+// update; only their names and shapes are read. The run waits for the answer to each of the following
+// requests but the first, which is gossamer_decide() or gossamer_fail(). gossamer_stop() then cancels
+// nothing.
+//
+//   GOSSAMER_RESTORED     A resumed run has this `state` of the strategy in its checkpoint.
+//   GOSSAMER_PLAN         `text` is a JSON array of the clients that may train. Answer with `orders`.
+//   GOSSAMER_AGGREGATE    `text` is a JSON array with "client", "weight", "samples" and "metrics" of each
+//                         update. Answer with the round's update as `values`.
+//   GOSSAMER_UPDATE       Vector 0 is the round's update. `text` is a JSON object with the "clients" and the
+//                         "weight" behind it, unless noise hides them. Answer with the next model as
+//                         `values`. Only its parameters are read; buffers get their update.
+//   GOSSAMER_AFTER_ROUND  `text` is the round's line of metrics.jsonl. Answer with `state` and `ends_run`.
+//
+// Their `tensors` include the extras, with "gossamer.extra/" before their names. A vector has the values of
+// these tensors one after another, as floats. A server that resumes from its journal repeats the requests
+// since its checkpoint, and needs the same answers.
+gossamer_status gossamer_strategy(gossamer_handle* handle, uint32_t parts, const gossamer_tensor* extras,
+                                  size_t extra_count);
+
+// Copies a vector of a strategy's request: an update by its index, or GOSSAMER_MODEL, which GOSSAMER_PLAN
+// does not have.
+gossamer_status gossamer_vector(gossamer_handle* handle, uint64_t request, int64_t index, float* values,
+                                size_t count);
+enum { GOSSAMER_MODEL = -1 };
+
+// A client that trains in this round. Orders with the same `settings` pointer and size share one copy.
+typedef struct gossamer_order {
+  int64_t client;
+  const void* settings;  // at most 256 MiB, plus 8 bytes per value of the model
+  size_t settings_size;
+} gossamer_order;
+
+// The answer to a strategy's request. Set unused fields to 0.
+typedef struct gossamer_decision {
+  size_t size;  // sizeof(gossamer_decision)
+  const gossamer_order* orders;
+  size_t order_count;
+  const float* values;
+  size_t value_count;
+  const void* state;  // for this round's checkpoint
+  size_t state_size;
+  int32_t ends_run;
+  double timeout_s;  // for GOSSAMER_ASK; 0: until each site has answered or is lost
+} gossamer_decision;
+
+// After GOSSAMER_ERROR_CALL or _VALUE the request stays open.
+gossamer_status gossamer_decide(gossamer_handle* handle, uint64_t request, const gossamer_decision* decision);
+
+// Makes a server or client one for questions without a model (docs/questions.md). Call it before the first
+// gossamer_next(), and answer GOSSAMER_DECLARE without tensors. Questions and answers are bytes, 1 GiB at
+// most.
+//
+// The server gets GOSSAMER_ASK once its sites are there, and again with their answers. `text` is a JSON
+// object with the connected "clients", and the "answers" as pairs of a client and a length; `settings` has
+// their bytes one after another. Call gossamer_decide() with the next questions as `orders`, or with none to
+// end the run. A site gets GOSSAMER_QUESTION with the bytes in `settings`, and calls gossamer_reply().
+gossamer_status gossamer_questions(gossamer_handle* handle);
+gossamer_status gossamer_reply(gossamer_handle* handle, uint64_t request, const void* answer, size_t size);
 
 // The levels of the log.
 enum { GOSSAMER_LOG_DEBUG = 0, GOSSAMER_LOG_INFO = 1, GOSSAMER_LOG_WARNING = 2, GOSSAMER_LOG_ERROR = 3 };
@@ -304,6 +391,11 @@ gossamer_status gossamer_account(const char* const* settings, size_t count, cons
 // object has the number of pairs "made", and the settings of the "server" and of each of the "clients". For
 // secure aggregation it has the path of the "roster", and those of the clients' "signing_keys".
 gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json);
+
+// Since 1.6: runs `gossamer check`, `enrol`, `admit`, `revoke` or `audit`, with the words after its name, and
+// with settings as for gossamer_join(). Gets the lines that it prints, also after an error.
+gossamer_status gossamer_command(const char* name, const char* const* words, size_t word_count,
+                                 const char* const* settings, size_t count, const char** output);
 
 // Gets part of `gossamer list --json`: the settings under "keys", the "registries" of methods, and
 // Gossamer's "version". Each setting also has its "use" with a loop of your own: "honoured", "advice",

@@ -1,16 +1,21 @@
 #include "engine/c/handle.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/strategy_rules.h"
 #include "core/tensors/mask.h"
+#include "engine/c/loop_update.h"
+#include "engine/c/questions.h"
 
 namespace gossamer {
 namespace {
 
 bool needs_answer(gossamer_task task) {
-  return task == GOSSAMER_DECLARE || task == GOSSAMER_TRAIN || task == GOSSAMER_EVALUATE;
+  return task == GOSSAMER_DECLARE || task == GOSSAMER_TRAIN || task == GOSSAMER_EVALUATE ||
+         task >= GOSSAMER_PLAN;
 }
 
 CallError fault_of_request(std::uint64_t id, const char* what) {
@@ -45,6 +50,12 @@ void LoopHandle::batch(Batching batching) {
   role_->batch(batching);
 }
 
+void LoopHandle::use_questions() {
+  if (role_->allows_several()) throw wrong_call("a simulation has no questions");
+  if (shown_.id > 0) throw wrong_call("call gossamer_questions() before gossamer_next()");
+  role_->use_questions();
+}
+
 const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
   or_end([&] {
     if (shown_.task == GOSSAMER_FINISHED) return;
@@ -72,8 +83,14 @@ void LoopHandle::make_way() {
 void LoopHandle::show(LoopRequest request) {
   if (request.task == GOSSAMER_RECORDED) zero_updates_.end_round();
   knows_run_ = knows_run_ || request.task == GOSSAMER_DECLARE;
-  const bool shows_model = request.task == GOSSAMER_DECLARE || !request.model.values.empty();
-  if (shows_model && views_.empty()) views_ = views_of(role_->tensors());
+  const bool shows_model = request.task == GOSSAMER_DECLARE || request.has_model();
+  if (shows_model && views_.empty()) {
+    views_ = views_with_extras_ = views_of(role_->tensors());
+    std::erase_if(views_,
+                  [](const auto& view) { return std::string_view(view.name).starts_with(kExtraPrefix); });
+  }
+  const std::vector<gossamer_tensor>& views = request.call != nullptr ? views_with_extras_ : views_;
+  work_settings_ = std::move(request.settings);
   text_ = std::move(request.text);
   state_ = std::move(request.state);
   if (!request.folder.empty()) folder_ = std::move(request.folder);
@@ -81,8 +98,8 @@ void LoopHandle::show(LoopRequest request) {
             .task = request.task,
             .client = request.client,
             .round = request.round,
-            .tensors = shows_model ? views_.data() : nullptr,
-            .tensor_count = shows_model ? views_.size() : 0,
+            .tensors = shows_model ? views.data() : nullptr,
+            .tensor_count = shows_model ? views.size() : 0,
             .text = text_.c_str(),
             .learning_rate = request.learning_rate,
             .steps = request.steps,
@@ -93,7 +110,9 @@ void LoopHandle::show(LoopRequest request) {
             .folder = folder_.c_str(),
             .mask = request.mask ? request.mask->flags().data() : nullptr,
             .model_checksum = request.model_checksum,
-            .batch = request.batch};
+            .batch = request.batch,
+            .settings = work_settings_.data(),
+            .settings_size = work_settings_.size()};
   mask_ = request.mask;
   held_[shown_.id] = {std::move(request)};
 }
@@ -103,20 +122,21 @@ void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
   const auto found = held_.find(id);
   if (found == held_.end()) throw fault_of_request(id, " is over, and has no model to load");
   const LoopRequest& request = found->second.request;
-  if (request.model.values.empty())
+  if (!request.has_model())
     throw fault_of_request(id, request.task == GOSSAMER_FINISHED
                                    ? " has no model to load; a server sends it after a whole run, by its "
                                      "model.send"
                                    : " has no model to load");
   // A borrowed model has gone back to its run.
-  if (is_stopped_ && !request.model.owner && called_off(id))
+  if (is_stopped_ && !request.model.owner && !request.narrow.owner && called_off(id))
     throw fault_of_request(id, " is cancelled, and has no model to load");
-  load_model(role_->tensors(), request.model.values, tensors);
+  load_request(role_->tensors(), request, tensors);
   found->second.is_loaded = true;
 }
 
 void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
-  const Held& held = open_request(id);
+  Held& held = open_request(id);
+  if (held.request.call != nullptr) throw fault_of_request(id, " is a strategy's; call gossamer_decide()");
   const gossamer_result result = complete_result(given);
   or_end([&] {
     if ((is_stopped_ || role_->allows_several()) && called_off(id)) return;
@@ -127,13 +147,52 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     if (!held.is_loaded && held.request.model_checksum == 0)
       throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
     LoopAnswer answer = answer_of(*role_, held.request, result);
-    if (const auto* update = std::get_if<Update>(&answer.content)) {
-      zero_updates_.add(role_->tensors(), held.request, *update);
+    if (std::holds_alternative<Update>(answer.content)) {
+      zero_updates_.add(held.request, answer.has_change);
       if (!role_->allows_several()) zero_updates_.end_round();
     }
     role_->answer(held.request, std::move(answer));
   });
   held_.erase(id);
+}
+
+void LoopHandle::copy_vector(std::uint64_t id, std::int64_t index, std::span<float> values) {
+  const LoopRequest& request = strategy_request(id);
+  if (!request.has_model() || index < GOSSAMER_MODEL || std::cmp_greater_equal(index, request.call->updates))
+    throw fault_of_request(id, " has no vector of this index");
+  if (values.size() != request.model.size())
+    throw wrong_call("count = " + std::to_string(values.size()) + "; expected " +
+                     std::to_string(request.model.size()));
+  if (index == GOSSAMER_MODEL) {
+    std::ranges::copy(request.model.values, values.begin());
+  } else {
+    request.call->read_update(static_cast<std::size_t>(index), values);
+  }
+}
+
+void LoopHandle::decide(std::uint64_t id, const gossamer_decision& decision) {
+  const LoopRequest& request = strategy_request(id);
+  if (decision.size != sizeof decision)
+    throw wrong_call("decision.size = " + std::to_string(decision.size) +
+                     "; expected sizeof(gossamer_decision)");
+  request.call->take(decision);
+  role_->answer(request, {Decided{}});
+  held_.erase(id);
+}
+
+void LoopHandle::reply(std::uint64_t id, std::span<const std::byte> answer) {
+  const LoopRequest& request = open_request(id).request;
+  if (request.task != GOSSAMER_QUESTION) throw fault_of_request(id, " is no question");
+  if (answer.size() > kMostQuestionBytes)
+    throw wrong_call("the answer has " + std::to_string(answer.size()) + " bytes; expected at most 1 GiB");
+  or_end([&] { role_->answer(request, {SharedBytes::of(ByteBuffer(answer.begin(), answer.end()))}); });
+  held_.erase(id);
+}
+
+const LoopRequest& LoopHandle::strategy_request(std::uint64_t id) {
+  const LoopRequest& request = open_request(id).request;
+  if (request.call == nullptr) throw fault_of_request(id, " is not a strategy's");
+  return request;
 }
 
 void LoopHandle::fail(std::uint64_t id, const std::string& reason) {
@@ -177,6 +236,19 @@ int LoopHandle::descriptor() const {
 const char* LoopHandle::setting(const std::string& key) {
   if (!knows_run_) throw wrong_call(key + ": the run's settings are known from GOSSAMER_DECLARE on");
   const Options& options = role_->options();
+  if (key == "app.") {
+    const nlohmann::json all = options.app();
+    return settings_.insert(all.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace))
+        .first->c_str();
+  }
+  if (key == "site.questions") {
+    const auto names = role_->permitted_questions();
+    const nlohmann::json all = names ? nlohmann::json(*names) : nlohmann::json();
+    return settings_.insert(all.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace))
+        .first->c_str();
+  }
+  if (const auto own = options.app().find(key); own != options.app().end())
+    return settings_.insert(own->second).first->c_str();
   if (options.schema().find(key) == nullptr)
     throw CallError(GOSSAMER_ERROR_CONFIG,
                     key + ": unknown setting; the nearest known one is " + options.schema().nearest(key));

@@ -19,9 +19,14 @@ class LoopHandle {
   explicit LoopHandle(std::unique_ptr<LoopRole> role) : role_(std::move(role)) {}
 
   void batch(Batching batching);
+  void use_strategy(std::uint32_t parts, LoopTensors extras) { role_->use_strategy(parts, extras); }
+  void use_questions();
   const gossamer_request& next(std::int32_t timeout_ms);
   void load(std::uint64_t id, LoopTensors tensors);
   void answer(std::uint64_t id, const gossamer_result* given);
+  void copy_vector(std::uint64_t id, std::int64_t index, std::span<float> values);
+  void decide(std::uint64_t id, const gossamer_decision& decision);
+  void reply(std::uint64_t id, std::span<const std::byte> answer);
   void fail(std::uint64_t id, const std::string& reason);
   // `answer` has a Skip.
   void skip(std::uint64_t id, LoopAnswer answer);
@@ -42,13 +47,14 @@ class LoopHandle {
   void show(LoopRequest request);
   void require_known(std::uint64_t id) const;
   Held& open_request(std::uint64_t id);
+  const LoopRequest& strategy_request(std::uint64_t id);
 
   std::unique_ptr<LoopRole> role_;
   // By id: the requests that wait for their answers, and the last one if it needs none.
   std::map<std::uint64_t, Held> held_;
-  gossamer_request shown_{};  // the last request, which points into the next four
-  std::vector<gossamer_tensor> views_;
-  std::string text_, state_, folder_;
+  gossamer_request shown_{};  // the last request, which points into the next three lines
+  std::vector<gossamer_tensor> views_, views_with_extras_;
+  std::string text_, state_, folder_, work_settings_;
   std::shared_ptr<const Mask> mask_;
   ZeroUpdates zero_updates_;
   bool knows_run_ = false;

@@ -6,6 +6,10 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/strategy_rules.h"
+#include "engine/c/loop_strategy.h"
+#include "engine/c/questions.h"
+#include "server/coordinator.h"
 
 namespace gossamer {
 namespace {
@@ -26,7 +30,9 @@ class HostingRole final : public LoopRole {
 
   void declare(LoopTensors tensors, std::int64_t) override {
     RunSetup setup{.options = options_};
-    if (options_.text("model.initial").empty())
+    if (has_questions_)
+      set_up_questions(setup);
+    else if (options_.text("model.initial").empty())
       setup.initial = std::make_shared<const Parameters>(declared_model(tensors));
     const std::string frozen = frozen_checksum(tensors);
     check_frozen(options_, frozen);
@@ -36,9 +42,15 @@ class HostingRole final : public LoopRole {
     setup.recorded = [this](const RoundMetrics& metrics) {
       queue_.tell({.task = GOSSAMER_RECORDED, .round = metrics.round, .text = to_json(metrics)});
     };
+    if (strategy_) {
+      setup.strategy = &*strategy_;
+      setup.extras = strategy_->extras();
+      setup.options.set(kStrategyKey, strategy_->setting());
+    }
     hosted_.set_up(setup);
     const ParameterLayout& layout = *setup.initial->layout;
-    if (declared_layout(layout.tensors(), tensors).fingerprint() != layout.fingerprint())
+    if (strategy_) strategy_->set_layout(layout);
+    if (!has_questions_ && declared_layout(layout.tensors(), tensors).fingerprint() != layout.fingerprint())
       throw CallError(GOSSAMER_ERROR_TENSOR,
                       "the frozen tensors have other values here than in model.initial");
     options_ = setup.options;
@@ -56,7 +68,7 @@ class HostingRole final : public LoopRole {
     is_stopping_ = true;
     if (!layout_) {
       queue_.tell({.task = GOSSAMER_FINISHED, .text = "signal"});
-    } else if (hosted_.stop_calls_off) {
+    } else if (hosted_.stop_calls_off && !strategy_) {  // a checkpoint needs its answers
       queue_.call_off();
     } else {
       queue_.wake();
@@ -65,6 +77,15 @@ class HostingRole final : public LoopRole {
 
   bool allows_several() const override { return hosted_.allows_several; }
   void batch(Batching batching) override { queue_.set_batching(batching); }
+  void use_strategy(std::uint32_t parts, LoopTensors extras) override {
+    if (layout_) throw wrong_call("the model is declared; call gossamer_strategy() before");
+    if (has_questions_) throw wrong_call("a run of questions has no strategy");
+    strategy_.emplace(queue_, parts, extras);
+  }
+  void use_questions() override {
+    if (strategy_) throw wrong_call("a run of questions has no strategy");
+    has_questions_ = true;
+  }
   std::optional<int> descriptor() const override { return queue_.descriptor(); }
   const Options& options() const override { return options_; }
   RunTensors tensors() const override { return layout_ ? RunTensors(layout_->tensors()) : RunTensors(); }
@@ -82,6 +103,7 @@ class HostingRole final : public LoopRole {
 
   void run(RunSetup& setup) noexcept {
     try {
+      if (has_questions_) setup.coordinator = [&] { return make_question_coordinator(setup, queue_); };
       LoopRequest finished{.task = GOSSAMER_FINISHED};
       if (const std::optional<RunResult> result = hosted_.run(setup, queue_)) {
         finished.round = result->model.version;
@@ -99,10 +121,12 @@ class HostingRole final : public LoopRole {
 
   Options options_;  // as given, until the model is declared
   bool evaluates_;
+  bool has_questions_ = false;
   HostedRun hosted_;
   std::shared_ptr<const ParameterLayout> layout_;
   std::atomic<bool> is_stopping_ = false;
   RequestQueue queue_;
+  std::optional<LoopStrategy> strategy_;
   std::jthread thread_;  // last, so that it ends first
 };
 

@@ -26,7 +26,7 @@ std::size_t open_requests(const Options& options, std::size_t floats) {
 LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates states)
     : SimulatedClients(setup.options, std::move(states)),
       loop_(loop),
-      journey_(setup.options, setup.initial->layout),
+      journey_(setup.options, setup.initial->layout, {.model_memory = ModelMemory::shared}),
       ahead_(std::max(loop.least_open(), open_requests(setup.options, setup.initial->layout->size()))) {
   journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
   share_with(setup.options, journey_);
@@ -52,6 +52,7 @@ Result<Parcel> LoopClients::outcome(Work work) {
   }
   Assignment& assignment = *begun.assignment();
   LoopAnswer answer = loop_.wait(begun.ticket, assignment, should_stop);
+  loop_.attack(assignment, answer, states());
   const bool has_residual = journey_.keeps_state() && assignment.terms.task == WorkTerms::kTrain;
   std::optional<ClientState> state;
   if (answer.state && *answer.state == loop_state({states().copy_training(assignment.client), {}}))

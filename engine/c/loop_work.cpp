@@ -28,6 +28,7 @@ LoopWork::LoopWork(const Options& options, RequestQueue& queue, std::span<const 
   for (const std::int64_t count : examples) {
     if (count > 0) fewest_examples_ = std::min(fewest_examples_, count);
   }
+  if (options.text("attack.name") != "none") attackers_.emplace(options, make_update_attack(options));
 }
 
 RequestQueue::Ticket LoopWork::ask(Assignment work, const ClientStates& states) {
@@ -56,6 +57,28 @@ LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
   }
   if (answer.state && !answer.state->empty() && !std::exchange(has_states_, true)) warn_of_stored_states();
   return answer;
+}
+
+void LoopWork::attack(const Assignment& work, LoopAnswer& answer, const ClientStates& states) {
+  auto* const update = std::get_if<Update>(&answer.content);
+  if (update == nullptr || !attackers_ || !attackers_->clients().contains(work.client)) return;
+  if (attack_needs_model() && !attackers_->has_estimate(work.round, work.model.values)) {
+    std::map<ClientId, RequestQueue::Ticket> tickets;
+    Assignment other = work;
+    for (const ClientId client : attackers_->clients()) {
+      other.client = client;
+      if (client != work.client) tickets[client] = ask(other, states);
+    }
+    attackers_->estimate(work.round, work.model.values, [&](ClientId client) {
+      if (client == work.client) return update->values;
+      if (tickets[client] == kNoExamples) return FloatBuffer();
+      LoopAnswer honest = queue_.wait(tickets[client]);
+      if (std::holds_alternative<std::monostate>(honest.content)) throw SimulationStopped();
+      auto* const trained = std::get_if<Update>(&honest.content);
+      return trained != nullptr ? std::move(trained->values) : FloatBuffer();
+    });
+  }
+  attackers_->forge(update->values, work.client, work.round);
 }
 
 void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <span>
 
+#include "client/attacks/forgery.h"
 #include "client/client_states.h"
 #include "engine/c/request_queue.h"
 
@@ -29,6 +30,10 @@ class LoopWork {
   // loop closes or `gives_up`.
   LoopAnswer wait(RequestQueue::Ticket ticket, const Assignment& work,
                   const std::function<bool()>& gives_up = {});
+  // If `answer` is a bad client's update, the attack changes it. It may first ask all bad clients to train on
+  // the model of `work`, and throws as wait().
+  void attack(const Assignment& work, LoopAnswer& answer, const ClientStates& states);
+  bool attack_needs_model() const { return attackers_ && attackers_->attack().estimates(); }
   void call_off(RequestQueue::Ticket ticket) { queue_.call_off(ticket); }
   std::size_t least_open() const { return queue_.least_open(); }
 
@@ -44,6 +49,7 @@ class LoopWork {
   std::map<ClientId, std::int64_t> failures_;  // in a row
   std::int64_t skipped_examples_ = 0;          // of all clients, since the last update
   bool has_states_ = false;
+  std::optional<Attackers> attackers_;
 };
 
 // The update, the skip or the failure in an answer to GOSSAMER_TRAIN.

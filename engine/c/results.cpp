@@ -8,7 +8,10 @@
 #include "core/metrics/metric_reductions.h"
 #include "core/metrics/reported_loss.h"
 #include "core/metrics/site_report.h"
+#include "core/tensors/narrow_form.h"
 #include "core/text.h"
+#include "engine/c/loop_update.h"
+#include "engine/c/update_parts.h"
 #include "privacy/privacy_plan.h"
 #include "server/cohort/cohort_sampler.h"
 
@@ -64,8 +67,8 @@ double training_loss_of(const Options& options, const gossamer_result& result) {
   return kNoLoss;
 }
 
-Update update_of(const LoopRole& role, const LoopRequest& request, const gossamer_result& result,
-                 bool is_private) {
+void set_update(const LoopRole& role, LoopRequest& request, const gossamer_result& result, bool is_private,
+                LoopAnswer& answer) {
   const std::int64_t examples = result.examples > 0 ? result.examples : request.examples;
   if (examples == 0) throw wrong_call("the client's number of examples is missing; give it with the update");
   Update update;
@@ -73,19 +76,23 @@ Update update_of(const LoopRole& role, const LoopRequest& request, const gossame
   update.info.samples = result.samples > 0 ? result.samples : examples;
   if (!is_private)
     set_named_metrics(update.info.notes, metrics_of(role.options(), result, update.info.weight));
-  update.values = difference_to(role.tensors(), request.model.values,
-                                array_of(result.tensors, result.tensor_count, "result.tensors"));
+  const UpdateParts parts(role.options(), role.tensors(), result);
+  LoopUpdate trained(role.tensors(), request, array_of(result.tensors, result.tensor_count, "result.tensors"),
+                     !parts.is_partial() && has_narrow_updates(role.options(), role.tensors()));
   update.info.train_loss = training_loss_of(role.options(), result);
-  return update;
+  answer.has_change = trained.write(update);
+  parts.add_to(update);
+  answer.content = std::move(update);
 }
 
 }  // namespace
 
 gossamer_result complete_result(const gossamer_result* given) {
-  constexpr std::size_t kFirstSize = offsetof(gossamer_result, state);  // in version 1.0
+  constexpr std::size_t kFirstSize = offsetof(gossamer_result, state);    // in version 1.0
+  constexpr std::size_t kSecondSize = offsetof(gossamer_result, weight);  // up to 1.5
   std::size_t size = 0;
   std::memcpy(&size, given, sizeof size);
-  if (size != sizeof(gossamer_result) && size != kFirstSize)
+  if (size != sizeof(gossamer_result) && size != kFirstSize && size != kSecondSize)
     throw wrong_call("result.size = " + std::to_string(size) +
                      "; expected sizeof(gossamer_result) = " + std::to_string(sizeof(gossamer_result)));
   gossamer_result result{};
@@ -102,7 +109,7 @@ gossamer_result complete_result(const gossamer_result* given) {
   return result;
 }
 
-LoopAnswer answer_of(const LoopRole& role, const LoopRequest& request, const gossamer_result& result) {
+LoopAnswer answer_of(const LoopRole& role, LoopRequest& request, const gossamer_result& result) {
   LoopAnswer answer;
   if (result.state != nullptr) {
     if (request.client < 0) throw wrong_call("result.state: only a client has a state; leave it out");
@@ -114,7 +121,7 @@ LoopAnswer answer_of(const LoopRole& role, const LoopRequest& request, const gos
   }
   const bool is_private = privacy_plan(role.options()).is_private();
   try {
-    answer.content = update_of(role, request, result, is_private);
+    set_update(role, request, result, is_private, answer);
   } catch (const CallError& error) {
     // A loop that ended on this error would tell the server that its data has made it diverge.
     if (error.status() != GOSSAMER_ERROR_VALUE || !is_private) throw;
@@ -123,16 +130,9 @@ LoopAnswer answer_of(const LoopRole& role, const LoopRequest& request, const gos
   return answer;
 }
 
-void ZeroUpdates::add(RunTensors tensors, const LoopRequest& request, const Update& update) {
+void ZeroUpdates::add(const LoopRequest& request, bool has_change) {
   if (has_warned_ || has_change_ || request.learning_rate == 0) return;
-  const auto is_parameter = [](const TensorSpec& tensor) { return tensor.role == TensorRole::parameter; };
-  // Batch norm moves its buffers without any training.
-  const bool has_parameters = std::ranges::any_of(tensors, is_parameter);
-  has_change_ = std::ranges::any_of(tensors, [&](const TensorSpec& tensor) {
-    if (tensor.role == TensorRole::frozen || (has_parameters && !is_parameter(tensor))) return false;
-    const auto values = std::span(update.values).subspan(tensor.offset, tensor.size);
-    return std::ranges::any_of(values, [](float value) { return value != 0; });
-  });
+  has_change_ = has_change;
   round_ = request.round;
 }
 

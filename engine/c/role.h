@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,12 +17,19 @@
 
 namespace gossamer {
 
+// The run's side of a strategy's request. The loop's thread calls it while the run's thread waits.
+struct StrategyCall {
+  std::size_t updates = 0;
+  std::function<void(std::size_t index, std::span<float> values)> read_update{};
+  std::function<void(const gossamer_decision&)> take{};  // changes nothing if it throws CallError
+};
+
 // A gossamer_request before it has an id.
 struct LoopRequest {
   gossamer_task task = GOSSAMER_IDLE;
   ClientId client = -1;
   Round round = 0;
-  SharedFloats model{};  // empty: there is none to load
+  SharedFloats model{};
   std::string text{};
   double learning_rate = 0;
   std::int64_t steps = 0;
@@ -33,6 +41,11 @@ struct LoopRequest {
   std::shared_ptr<const Mask> mask{};
   std::uint64_t model_checksum = 0;
   std::uint64_t batch = 0;
+  SharedBytes narrow{};  // in place of `model` (core/tensors/narrow_form.h)
+  std::string settings{};
+  const StrategyCall* call = nullptr;  // valid until the request is answered or called off
+
+  bool has_model() const noexcept { return model.size() + narrow.size() > 0; }
 };
 
 // The arguments of gossamer_batch().
@@ -51,11 +64,16 @@ struct Skip {
   std::optional<std::string> error{};
 };
 
-// To GOSSAMER_TRAIN an Update or a Skip, to GOSSAMER_EVALUATE an Evaluation, or to either the loop's reason
-// as a Fault.
+// StrategyCall::take() has accepted the answer.
+struct Decided {};
+
+// To GOSSAMER_TRAIN an Update or a Skip, to GOSSAMER_EVALUATE an Evaluation, to GOSSAMER_QUESTION bytes,
+// or to any request the loop's reason as a Fault.
 struct LoopAnswer {
-  std::variant<std::monostate, Update, Evaluation, Fault, Skip> content{};  // monostate: called off
-  std::optional<std::string> state{};                                       // not set: unchanged
+  std::variant<std::monostate, Update, Evaluation, Fault, Skip, Decided, SharedBytes>
+      content{};                       // monostate: called off
+  std::optional<std::string> state{};  // not set: unchanged
+  bool has_change = false;             // an Update's parameters are not all zero
 };
 
 // "client 3, round 7: " and the text.
@@ -79,6 +97,13 @@ class LoopRole {
   virtual bool allows_several() const = 0;
   // Only for a role that allows several, before declare().
   virtual void batch(Batching) {}
+  // Before declare(). The arguments are those of gossamer_strategy().
+  virtual void use_strategy(std::uint32_t /*parts*/, LoopTensors /*extras*/) {
+    throw wrong_call("only a server or a simulation has a strategy");
+  }
+  // Before the first next(), for a role that does not allow several.
+  virtual std::optional<std::vector<std::string>> permitted_questions() const { return std::nullopt; }
+  virtual void use_questions() = 0;
   virtual std::optional<int> descriptor() const = 0;
   // From GOSSAMER_DECLARE on; a server has its tensors once they are declared.
   virtual const Options& options() const = 0;
@@ -86,7 +111,7 @@ class LoopRole {
 };
 
 // All throw ConfigError and FileError for faults that are known before the run.
-std::unique_ptr<LoopRole> make_client_role(Options given, bool evaluates);
+std::unique_ptr<LoopRole> make_client_role(const Options& given, bool evaluates);
 std::unique_ptr<LoopRole> make_server_role(Options given, bool evaluates);
 std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
                                                std::vector<std::int64_t> examples);

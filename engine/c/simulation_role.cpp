@@ -28,13 +28,15 @@ class LoopPeers final : public VirtualPeers {
   void begin(const PeerProtocol::Train& work) override {
     Assignment assignment{.client = work.client, .round = work.round, .model = work.model};
     const RequestQueue::Ticket ticket = loop_.ask(assignment, states_);
-    assignment.model = {};  // the peer changes its model in place if nobody shares it
+    // The peer changes its model in place if nobody shares it.
+    if (!loop_.attack_needs_model()) assignment.model = {};
     begun_[work.client] = {std::move(assignment), ticket};
   }
 
   Result<PrivateUpdate> outcome(ClientId client) override {
     const auto [assignment, ticket] = std::move(begun_.extract(client).mapped());
     LoopAnswer answer = loop_.wait(ticket, assignment);
+    loop_.attack(assignment, answer, states_);
     if (answer.state) {
       ClientState state;
       set_loop_state(state, *answer.state);

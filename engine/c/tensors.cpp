@@ -10,6 +10,7 @@
 
 #include "core/checksum.h"
 #include "core/printable.h"
+#include "core/tensors/narrow_form.h"
 
 namespace gossamer {
 namespace {
@@ -33,12 +34,7 @@ CallError fault_of(gossamer_status status, std::string_view tensor, const std::s
   return {status, "tensor " + std::string(tensor) + ": " + what};
 }
 
-// The text of a shape, type or role.
-std::string text_of(const std::vector<std::int64_t>& shape) {
-  std::string text;
-  for (const std::int64_t extent : shape) text += (text.empty() ? "" : ", ") + std::to_string(extent);
-  return "[" + text + "]";
-}
+using gossamer::text_of;
 std::string text_of(TensorType type) { return std::string(name_of(type)); }
 std::string text_of(TensorRole role) {
   return std::array{"parameter", "frozen", "buffer", "companion"}.at(static_cast<std::size_t>(role));
@@ -83,6 +79,7 @@ std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool n
   std::vector<std::span<std::byte>> bytes(run.size());
   const TensorSpec* missing = nullptr;
   for (std::size_t i = 0; i < run.size(); ++i) {
+    if (is_extra(run[i])) continue;
     const auto found = unmatched.extract(run[i].name);
     if (!found) {
       if (missing == nullptr && (needs_frozen || run[i].role != TensorRole::frozen)) missing = &run[i];
@@ -149,7 +146,8 @@ std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
   for (const gossamer_tensor& tensor : loop) {
     if (tensor.role == GOSSAMER_FROZEN) continue;
     const TensorSpec& spec = specs.emplace_back(declared_tensor(tensor));
-    if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__")
+    if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__" ||
+        is_extra(spec))
       throw fault_of(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
                      "a model file cannot have this name; expected printable UTF-8");
     if (spec.role == TensorRole::parameter && is_integer(spec.type))
@@ -162,11 +160,20 @@ std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
   };
   if (std::ranges::none_of(specs, is_trained))
     throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a parameter");
+  std::size_t values = 0;
+  for (const TensorSpec& spec : specs) values += spec.size;
+  check_model_size(values);
   std::ranges::stable_sort(specs, {}, &TensorSpec::role);
   return specs;
 }
 
 }  // namespace
+
+std::string text_of(const std::vector<std::int64_t>& shape) {
+  std::string text;
+  for (const std::int64_t extent : shape) text += (text.empty() ? "" : ", ") + std::to_string(extent);
+  return "[" + text + "]";
+}
 
 std::vector<gossamer_tensor> views_of(RunTensors run) {
   std::vector<gossamer_tensor> views;
@@ -241,6 +248,10 @@ void check_frozen(const Options& run, const std::string& checksum) {
                       " there); load the same weights everywhere");
 }
 
+std::vector<std::span<std::byte>> memory_of(RunTensors run, LoopTensors loop) {
+  return match(run, loop, false);
+}
+
 FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop) {
   return finite_values(layout, loop, "");
 }
@@ -248,18 +259,16 @@ FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop) {
 void load_model(RunTensors run, std::span<const float> model, LoopTensors loop) {
   const auto bytes = match(run, loop, false);
   for (std::size_t i = 0; i < run.size(); ++i) {
-    if (run[i].role != TensorRole::frozen)
-      from_floats(run[i].type, model.subspan(run[i].offset, run[i].size), bytes[i]);
+    if (is_exchanged(run[i])) from_floats(run[i].type, model.subspan(run[i].offset, run[i].size), bytes[i]);
   }
 }
 
 FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTensors loop) {
   const auto bytes = match(run, loop, false);
   FloatBuffer difference(model.size());
-  FloatBuffer rounded;
   for (std::size_t i = 0; i < run.size(); ++i) {
     const TensorSpec& tensor = run[i];
-    if (tensor.role == TensorRole::frozen) {
+    if (!is_exchanged(tensor)) {
       std::ranges::fill(std::span(difference).subspan(tensor.offset, tensor.size), 0.0F);
       continue;
     }
@@ -267,15 +276,11 @@ FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTens
     const std::size_t width = element_bytes(tensor.type);
     for (std::size_t first = 0; first < tensor.size; first += kCachedFloats) {
       const std::size_t count = std::min(kCachedFloats, tensor.size - first);
-      std::span<const float> received = model.subspan(tensor.offset + first, count);
-      if (tensor.type != TensorType::f32) {
-        rounded.assign(received.begin(), received.end());
-        round_to(tensor.type, rounded);
-        received = rounded;
-      }
+      const auto elements = bytes[i].subspan(first * width, count * width);
       const auto values = std::span(difference).subspan(tensor.offset + first, count);
-      read_floats(tensor, bytes[i].subspan(first * width, count * width), values);
-      for (std::size_t k = 0; k < count; ++k) values[k] -= received[k];
+      if (tensor.type == TensorType::f64 || is_integer(tensor.type))
+        read_floats(tensor, elements, values);  // refuses those that float32 cannot hold
+      subtract_received(tensor, elements, model.subspan(tensor.offset + first, count), values);
       require_finite(tensor, values, first);
     }
   }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "core/layout.h"
+#include "core/strategy_rules.h"
 #include "engine/c/calls.h"
 
 // The edge between a loop's named tensors and the engine's flat floats. All of it throws CallError.
@@ -14,6 +15,14 @@ inline constexpr const char* kFrozenChecksumKey = "model.frozen_checksum";
 
 using LoopTensors = std::span<const gossamer_tensor>;
 using RunTensors = std::span<const TensorSpec>;
+
+// Whether a loop loads and submits this tensor.
+inline bool is_exchanged(const TensorSpec& tensor) {
+  return tensor.role != TensorRole::frozen && !is_extra(tensor);
+}
+
+// For messages.
+std::string text_of(const std::vector<std::int64_t>& shape);
 
 // Without data. Names and shapes point into `run`.
 std::vector<gossamer_tensor> views_of(RunTensors run);
@@ -32,11 +41,13 @@ std::string frozen_checksum(LoopTensors loop);
 // Compares it with the run's, if both have one.
 void check_frozen(const Options& run, const std::string& checksum);
 
+// The loop's memory for each tensor of the run; empty unless it is_exchanged().
+std::vector<std::span<std::byte>> memory_of(RunTensors run, LoopTensors loop);
 // The flat vector of the loop's tensors, which are finite.
 FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop);
 // Writes all tensors but the frozen ones, or none.
 void load_model(RunTensors run, std::span<const float> model, LoopTensors loop);
-// The loop's tensors minus those that load_model() has written; 0 for frozen ones.
+// The loop's tensors minus those that load_model() has written; 0 for the others.
 FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTensors loop);
 
 }  // namespace gossamer

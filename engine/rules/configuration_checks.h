@@ -74,6 +74,9 @@ void check_private_states(Options& options, RunsIn place);
 // the checks that read them.
 void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree, RunsIn place);
 
+// The settings site.* and WebSocket's addresses, and how long a run over ZeroMQ waits by default.
+void check_links(Options& options, const Topology& topology, RunsIn place);
+
 void check_energy(const Options& options, RunsIn place);
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);

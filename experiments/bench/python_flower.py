@@ -16,7 +16,7 @@ from flwr.clientapp import ClientApp
 from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import FedAvg
 
-from python_task import (COHORT, Turns, case, large_model, mnist, network, part_of, require_isolation, shift,
+from python_task import (Turns, case, large_model, mnist, network, part_of, require_isolation, shift,
                          test_in_two_threads, train)
 
 ENDLESS = 1_000_000
@@ -67,7 +67,7 @@ class StrictFedAvg(FedAvg):
     def aggregate_train(self, server_round: int, replies: Any) -> Any:
         """A round whose clients fail would be fast."""
         replies = list(replies)
-        if len(replies) != min(COHORT, case().clients) or any(reply.has_error() for reply in replies):
+        if len(replies) != min(case().cohort, case().clients) or any(reply.has_error() for reply in replies):
             print(f"{len(replies)} replies", *(reply.error for reply in replies if reply.has_error()), flush=True)
             os._exit(1)
         return super().aggregate_train(server_round, replies)
@@ -84,7 +84,7 @@ def main(grid: Any, context: Any) -> None:
             net.load_state_dict(arrays.to_torch_state_dict())
             turns.end_round(test_in_two_threads(net))
 
-    cohort = min(COHORT, case().clients)
+    cohort = min(case().cohort, case().clients)
     strategy = StrictFedAvg(fraction_train=cohort / case().clients, fraction_evaluate=0, min_train_nodes=cohort,
                             min_available_nodes=case().clients)
     strategy.start(grid, record_of(large_model()) if net is None else ArrayRecord(net.state_dict()), ENDLESS,
@@ -98,6 +98,11 @@ def simulation() -> None:
     setattr(ray._private.node.Node, "start_api_server", lambda *_, **__: None)
     run_simulation(server_app, client_app, case().clients, backend_config={
         "client_resources": {"num_cpus": 1, "num_gpus": 0}, "init_args": {"num_cpus": 2, "_temp_dir": os.getcwd()}})
+
+
+def through_gossamer() -> None:
+    pathlib.Path("pyproject.toml").write_text(PROJECT)
+    os.execv(sys.executable, [sys.executable, "-m", "gossamer.flower", ".", f"--clients={case().clients}"])
 
 
 def wait_for(port: int) -> None:

@@ -1,4 +1,4 @@
-"""The subjects of python_table.py other than Flower: python_subjects.py FUNCTION [ARGUMENT...]"""
+"""The subjects of python_table.py other than Flower and NVFlare: python_subjects.py FUNCTION [ARGUMENT...]"""
 
 import itertools
 import os
@@ -34,7 +34,7 @@ def bare_vmap(size: str) -> None:
         turns.end_round()
 
 
-def simulate(size: str = "") -> None:
+def simulate(size: str = "", strategy: Any = None) -> None:
     import gossamer
     net, data, turns = network(), mnist("train"), Turns()
 
@@ -55,9 +55,19 @@ def simulate(size: str = "") -> None:
         return {"accuracy": accuracy}
 
     gossamer.simulate(train_batch if size else train_client, net, examples=[case().examples] * case().clients,
-                      workers=2, evaluate=evaluate, batch=int(size) if size else None,
+                      workers=2, evaluate=evaluate, batch=int(size) if size else None, strategy=strategy,
                       config={"cohort.size": case().cohort, "run.rounds": ENDLESS, "server.checkpoint_every": 0,
                               "run.eval_every": 1 if case().tests else case().rounds})
+
+
+def simulate_with_strategy() -> None:
+    import gossamer
+
+    class PlainStep(gossamer.Strategy):
+        def update(self, round: int, model: dict[str, Any], mean: gossamer.Mean) -> dict[str, Any]:
+            return dict(super().update(round, model, mean))
+
+    simulate(strategy=PlainStep())
 
 
 def pfl(processes: str, rank: str) -> None:

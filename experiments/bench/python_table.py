@@ -44,6 +44,12 @@ def round_plans(case: Case) -> list[Plan]:
     return [plan for plan in plans if case.model != "cnn" or "one process" not in plan.name]
 
 
+def app_plans(examples: int) -> list[Plan]:
+    case = Case("logistic", 100, 3, examples, 10_000, cohort=100)
+    return [Plan("Gossamer's Grid", case, ["flower through_gossamer"]),
+            Plan("Flower", case, ["flower simulation"], polls=True)]
+
+
 def batch_plans(clients: int) -> list[Plan]:
     case = Case("mlp", clients, 3000 // clients, 50, cohort=clients)
     few = case._replace(rounds=max(1, case.rounds // 6))
@@ -61,7 +67,21 @@ def large_plans(case: Case) -> list[Plan]:
 
     return [ours("Gossamer", 5555), ours("Gossamer without its journal", 5556, "server.journal=false"),
             Plan("Flower, start_server", case, ["flower legacy_server", *["flower legacy_client"] * 2]),
-            Plan("Flower, SuperLink", case, ["flower deployment"], polls=True)]
+            Plan("Flower, SuperLink", case, ["flower deployment"], polls=True),
+            Plan("NVFlare", case, ["nvflare"], polls=True)]
+
+
+def size_plans(kind: str, sites: int, tiny: bool) -> list[Plan]:
+    case = Case(kind, sites, 1, floats=250_000 if tiny else 120_000_000)
+
+    def fleet(name: str, prefix: str, arguments: str) -> Plan:
+        joins = [f"sizes {prefix}join {client} {arguments}" for client in range(sites)]
+        return Plan(name, case, [f"sizes {prefix}serve {arguments}", *joins], sites)
+
+    plans = [fleet("plain sockets", "plain_", "5554"), fleet("no journal", "", "5555"),
+             fleet("journal", "", "5556 journal"), Plan("writing and syncing alone", case, ["sizes write"]),
+             fleet("keys, no journal", "", "5557 keys"), Plan("cipher alone", case, ["sizes cipher"] * 2, 2)]
+    return plans[:2] if sites > 2 else plans if kind == "float32" else plans[:4]
 
 
 def groups(tiny: bool) -> dict[str, list[Plan]]:
@@ -69,10 +89,17 @@ def groups(tiny: bool) -> dict[str, list[Plan]]:
     return {"cnn": round_plans(Case("cnn", 100, 1, *((10, 200) if tiny else (600, 10_000)))),
             "logistic": round_plans(small),
             "untested": round_plans(small._replace(tests=0))[:2],
+            "strategy": [Plan("Gossamer", small, ["subjects simulate"]),
+                         Plan("Gossamer, with update()", small, ["subjects simulate_with_strategy"])],
+            "app-10": app_plans(10),
+            "app-60": app_plans(60),
             "clients": [Plan(f"Gossamer, {clients:,} clients", small._replace(clients=clients, parts=100),
                              ["subjects simulate"]) for clients in (100, 100_000)],
             "batches-100": batch_plans(100),
             "batches-1000": batch_plans(1000),
+            "sizes": size_plans("float32", 2, tiny),
+            "sizes-bfloat16": size_plans("bfloat16", 2, tiny),
+            "sizes-8": size_plans("float32", 8, tiny),
             "large": large_plans(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
 
 
@@ -99,7 +126,7 @@ class Subject:
         listener.listen()
         environment = {**os.environ, **ENVIRONMENT, "BENCH_CASE": json.dumps(plan.case),
                        "BENCH_SOCKET": f"{folder}/turns"}
-        if plan.case.model == "large":  # kept memory would count as copies
+        if plan.case.floats:  # kept memory would count as copies
             del environment["MALLOC_MMAP_THRESHOLD_"], environment["MALLOC_TRIM_THRESHOLD_"]
         with open(self._log, "w") as log:
             self._processes = [
@@ -155,6 +182,15 @@ class Subject:
                 ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
         return ticks / os.sysconf("SC_CLK_TCK")
 
+    def memory(self) -> str:
+        """Returns each process's peak, and in brackets the float32 models that it has added to its own."""
+        def text(pid: int, peak: float) -> str:
+            before = self._log.with_name(f"before-{pid}")
+            if not before.exists():
+                return f"{peak:.0f}"
+            return f"{peak:.0f} ({(peak - float(before.read_text())) / 4e-6 / self.plan.case.floats:.2f})"
+        return ", ".join(text(*entry) for entry in list(self.peaks_mb.items())[:12])
+
     def take_turn(self) -> None:
         self._signal(signal.SIGCONT)
         time.sleep(0.5)  # the last subject's threads fall asleep, and this one's overdue timers run
@@ -172,11 +208,11 @@ def measure(group: str, plans: list[Plan], repeats: int) -> list[dict[str, Any]]
             for subject in subjects:
                 subject.take_turn()
                 print(f"{group}, {subject.plan.name}: {subject.seconds[-1]:.4g} s", file=sys.stderr)
+        memory = [subject.memory() for subject in subjects]
     first = statistics.median(subjects[0].seconds)
-    for subject in subjects:
+    for subject, peaks in zip(subjects, memory):
         times = [1e3 * seconds for seconds in subject.seconds]
         low, median, high = min(times), statistics.median(times), max(times)
-        peaks = ", ".join(f"{peak:.0f}" for peak in list(subject.peaks_mb.values())[:12])
         print(f"| {group} | {subject.plan.name} | {median:.1f} ({low:.1f} to {high:.1f}) | "
               f"{median / 1e3 / first:.2f} | {1e3 * statistics.median(subject.processor_s):.1f} | "
               f"{subject.accuracy:.3f} | {peaks} |", flush=True)
@@ -196,9 +232,10 @@ def main() -> None:
     if unknown := [group for group in arguments.groups if group not in known]:
         parser.error(f"{unknown[0]}: expected {', '.join(known)}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # ends the subjects
-    print(", ".join(f"{name} {importlib.metadata.version(name)}" for name in ("torch", "flwr", "ray", "pfl")))
-    print("| Group | Subject | Round, ms | Over the first | Processor ms | Accuracy | Peak MB per process |\n"
-          "|---|---|---:|---:|---:|---:|---|", flush=True)
+    packages = ("torch", "flwr", "ray", "pfl", "nvflare")
+    print(", ".join(f"{name} {importlib.metadata.version(name)}" for name in packages))
+    print("| Group | Subject | Round, ms | Over the first | Processor ms | Accuracy | "
+          "Peak MB (copies) per process |\n|---|---|---:|---:|---:|---:|---|", flush=True)
     rows = []
     for group in arguments.groups or known:
         if plans := [plan for plan in known[group] if plan.name.startswith(tuple(arguments.only or [""]))]:

@@ -16,12 +16,12 @@ _HELPER = ThreadPoolExecutor(1)
 
 
 class Case(NamedTuple):
-    model: str  # "cnn", "mlp", "logistic", or "large": arrays that a client only shifts
+    model: str  # "cnn", "mlp", "logistic", "large" (arrays that a client only shifts), or a type for python_sizes.py
     clients: int
     rounds: int  # per turn
     examples: int = 0  # per client
     tests: int = 0
-    floats: int = 0  # in the case "large"
+    floats: int = 0  # in the last two cases
     parts: int = 0  # MNIST has so many, if several clients share one
     cohort: int = COHORT
 

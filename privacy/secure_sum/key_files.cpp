@@ -11,6 +11,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/pasted_text.h"
+#include "core/system/secret_file.h"
 
 namespace gossamer::secure_sum {
 namespace {
@@ -43,11 +44,7 @@ PublicKey read_public_file(const std::filesystem::path& file) {
 }
 
 Key read_secret_file(const std::filesystem::path& file) {
-  namespace fs = std::filesystem;
-  std::error_code missing;  // reported by the read
-  const fs::file_status status = fs::status(file, missing);
-  if (fs::is_regular_file(status) && (status.permissions() & fs::perms::others_read) != fs::perms::none)
-    throw FileError(file.string() + ": everybody may read this secret key; chmod 600 " + file.string());
+  check_secret_file(file);
   return Key{read_public_file(file)};
 }
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 
+#include "core/memory.h"
 #include "privacy/secure_sum/two_servers.h"
 
 namespace gossamer::secure_sum {
@@ -15,7 +16,7 @@ class SecondService {
   // `folder` gets one small file per run; empty: nothing is stored, and only the latest run is remembered.
   // `rules.run` is not read.
   SecondService(const Key& secret, SiteRules rules, std::shared_ptr<const Roster> roster,
-                std::filesystem::path folder = {});
+                std::filesystem::path folder = {}, std::uint64_t memory = usable_memory() / 2);
 
   // The state is on disk before this returns an answer. Throws FileError if a stored state is damaged, and
   // RunError if it cannot be written.
@@ -29,6 +30,7 @@ class SecondService {
   SiteRules rules_;
   std::shared_ptr<const Roster> roster_;
   std::filesystem::path folder_;
+  std::uint64_t memory_;                // that one sum may take
   std::optional<SecondServer> server_;  // for rules_.run
 };
 

@@ -67,7 +67,7 @@ std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
   const auto signed_by_client = [&](const Digest& statement) -> std::optional<Fault> {
     if (roster_->verifies(context_.terms().cohort[position], statement, in.get<Signature>()))
       return std::nullopt;
-    return malformed("a signature that does not match the roster");
+    return malformed("a signature that does not match the roster, which is read once at the start");
   };
   const std::vector<Position>& holders = holders_[position];
   switch (step_) {

@@ -16,9 +16,11 @@ from .config import Config, methods
 from .errors import ConfigError, Error, FileError, ForkError, NumberError, RunError, TensorError, UsageError
 from .keys import Keys, keygen
 from .privacy import Account, account
+from .questions import Answers, Sites, answer, sites
 from .run import Failure, Run
 from .server import serve
 from .simulation import Batch, ClientError, WorkerError, simulate
+from .strategy import Mean, Reply, Strategy
 from .work import Work
 
 if TYPE_CHECKING:
@@ -27,9 +29,10 @@ if TYPE_CHECKING:
     __version__: str
 
 __all__ = [
-    "Account", "Batch", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Failure",
-    "FileError", "ForkError", "Keys", "NumberError", "Run", "RunError", "TensorError", "UsageError", "Work",
-    "WorkerError", "account", "join", "keygen", "methods", "serve", "simulate",
+    "Account", "Answers", "Batch", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Failure",
+    "FileError", "ForkError", "Keys", "Mean", "NumberError", "Reply", "Run", "RunError", "Sites", "Strategy",
+    "TensorError", "UsageError", "Work", "WorkerError", "account", "answer", "join", "keygen", "methods", "serve",
+    "simulate", "sites",
 ]
 
 if not TYPE_CHECKING:  # a type checker would accept every name

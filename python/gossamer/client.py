@@ -3,17 +3,18 @@
 import contextlib
 import os
 import sys
-from collections.abc import Generator, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from typing import Any, Self
 
 from . import adapters, evaluation
 from .config import Config
-from .errors import Error, RunError, UsageError
+from .errors import Error, RunError, TensorError, UsageError
 from .evaluation import Evaluate, EvaluateClient
 from .handle import Handle
-from .layout import Layout
+from .layout import Array, Layout
 from .log import logger
 from .requests import DECLARE, EVALUATE, FINISHED, TRAIN, Request, Result, count_of
+from .staying import Stay
 from .work import Work
 
 
@@ -35,14 +36,17 @@ class Client:
     run in which this client has failed in each of its rounds.
     """
 
-    def __init__(self, handle: Handle, model: object, examples: int | None, roles: Mapping[str, str] | None,
-                 evaluate: EvaluateClient | None) -> None:
+    def __init__(self, open_handle: Callable[[], Handle], model: object, examples: int | None,
+                 roles: Mapping[str, str] | None, evaluate: EvaluateClient | None,
+                 finished: Callable[[Any], object] | None) -> None:
         self.model: Any = None
         """After the loop, the final model; `None` if the server was interrupted, or `model.send` is `none`."""
         self.stopped_by = ""
         """After the loop, the server's reason for the end of the run."""
-        self._handle, self._own, self._examples, self._evaluate = handle, model, examples, evaluate
-        self._layout = None if model is None else adapters.describe(model, roles)
+        self._open_handle, self._stay, self._finished = open_handle, Stay(), finished
+        self._handle, self._own, self._examples, self._evaluate = open_handle(), model, examples, evaluate
+        self._layout = None if model is None else adapters.describe(model, roles, has_clients=True)
+        self._personal: Mapping[str, Array] = {}  # as they were last submitted
         self._has_begun = False
 
     def __iter__(self) -> Iterator[Work]:
@@ -53,6 +57,7 @@ class Client:
 
     def close(self) -> None:
         """Leaves the run. A loop that ends does this by itself."""
+        self._stay.goes_on = False
         self._handle.close()
 
     def __enter__(self) -> Self:
@@ -62,10 +67,24 @@ class Client:
         self.close()
 
     def _works(self) -> Generator[Work, None, None]:
+        while True:
+            with self._stay.run(), contextlib.closing(self._works_of_run()) as works:
+                for work in works:
+                    try:
+                        yield work
+                    except GeneratorExit:  # Python does not show an iterator the exception of its loop
+                        self._give_up(work, f"the loop was left{_place_of_loop()} before work.submit()")
+                        raise
+            if not self._stay.goes_on:
+                return
+            self._handle, self._personal = self._open_handle(), {}
+
+    def _works_of_run(self) -> Generator[Work, None, None]:
         failure, has_submitted = None, False
         with self._handle as handle:
             while (request := handle.next()).task != FINISHED:
                 if request.task == DECLARE:
+                    self._stay.follow(handle)
                     self._declare(request)
                 elif request.task == EVALUATE and self._evaluate is not None:
                     with Work(request, handle) as work:
@@ -74,11 +93,7 @@ class Client:
                     handle.answer(request.id, Result(is_skip=True))
                 elif request.task == TRAIN:
                     work = Work(request, handle)
-                    try:
-                        yield work
-                    except GeneratorExit:  # Python does not show an iterator the exception of its loop
-                        self._give_up(work, f"the loop was left{_place_of_loop()} before work.submit()")
-                        raise
+                    yield work
                     if not work.is_answered and not work.called_off:
                         work.fail("the loop's body has ended without work.submit()")
                         raise UsageError(f"{work}: the loop's body has ended without work.submit(); "
@@ -87,9 +102,12 @@ class Client:
                         failure = f"{work}: {work.failure}"
                     elif work.is_answered:
                         has_submitted = True
+                        self._personal = work._personal or self._personal
             self._finish(request)
         if failure and not has_submitted:  # a private client stays after a failure, so a broken loop would seem to work
             raise RunError(f"{failure}; this client has failed in each of its rounds")
+        if self._finished is not None and request.has_model:
+            self._finished(self.model)
 
     def _declare(self, request: Request) -> None:
         shown, examples = self._handle.shown, self._examples or 0
@@ -101,7 +119,10 @@ class Client:
             return
         # The run knows most frozen tensors by their hashes alone, and does not show them.
         hidden = [spec for spec in self._layout.specs if spec.role == "frozen" and spec.name not in shown.names]
-        self._handle.declare(request.id, self._own, Layout([*shown.specs, *hidden]), examples)
+        for spec, _ in self._layout.personal:
+            if spec.name in shown.names:
+                raise TensorError(f"tensor {spec.name}: personal here, and not in the run; give the server these roles")
+        self._handle.declare(request.id, self._own, Layout([*shown.specs, *hidden], self._layout.personal), examples)
 
     def _give_up(self, work: Work, reason: str) -> None:
         if work.is_answered or not self._handle.is_usable:
@@ -121,29 +142,37 @@ class Client:
             handle.load(request.id, arrays)
             self.model = handle.layout.named(arrays)
         else:
-            self.model = adapters.write(self._own, handle.layout, lambda arrays: handle.load(request.id, arrays))
+            layout = handle.layout
+
+            def fill(arrays: list[Array]) -> None:
+                handle.load(request.id, arrays[:len(layout.sent)])
+                for target, (spec, _) in zip(arrays[len(layout.sent):], layout.personal):
+                    target[...] = self._personal[spec.name]
+            self.model = adapters.write(self._own, layout.whole if self._personal else layout, fill)
 
 
 def join(address: str | None, model: object = None, *, examples: int | None = None, config: Config = None,
          roles: Mapping[str, str] | None = None, evaluate: Evaluate | None = None,
-         evaluate_client: EvaluateClient | None = None) -> Client:
+         evaluate_client: EvaluateClient | None = None, finished: Callable[[Any], object] | None = None) -> Client:
     """Joins a run as one client.
 
     The client gets the run's settings from the server. A thread of the library keeps the connection alive, so training
     may take any time. Unlike `simulate()`, this seeds no random generator.
 
     Args:
-        address: The server, such as `"tcp://127.0.0.1:5555"`. `None` takes `server.connect` from `config`.
+        address: The server, such as `"tcp://127.0.0.1:5555"` or `"wss://study.example.org"`. `None` takes
+            `server.connect` from `config`.
         model: A model as in `serve()`, which is checked against the run's tensors. Unless it is a JAX tree or a list,
             it holds the final model after the loop. Without a model, use `Work.arrays()`.
         examples: The number of training examples, which is the default weight of this client's updates. With 0 the
             client skips all its rounds, and only evaluates.
         config: This site's own settings, such as `client.id` and its key files, in any form that `serve()` takes.
         roles: As in `serve()`. A site adopts the server's parameters and buffers, so it needs `roles` only to name
-            frozen tensors.
+            frozen and personal tensors.
         evaluate: Tests the global model on this site's data if `server.evaluate` is `clients`. It is a function as in
             `serve()`, and must also return `examples`, by which the server weights the sites.
         evaluate_client: The same, but called with a `Work` in place of the model. Give at most one of the two.
+        finished: Called with the final model. With `site.stay` the loop goes on to the next run, so save it here.
 
     Returns:
         The client. Iterate over it to train.
@@ -155,10 +184,13 @@ def join(address: str | None, model: object = None, *, examples: int | None = No
     """
     if not isinstance(address, str | None):
         raise UsageError(f"the address has type {type(address).__name__}; expected one like 'tcp://127.0.0.1:5555'")
+    if model is None and "personal" in (roles or {}).values():
+        raise UsageError("personal tensors begin with the values of a model; pass one with the server's shapes")
     if evaluate is not None:
         if evaluate_client is not None:
             raise UsageError("both evaluate and evaluate_client are given; leave one out")
         evaluate_client = evaluation.of_model(evaluate, model)
     count = None if examples is None else count_of("examples", examples, 0)
     settings: Config = [config, None if address is None else {"server.connect": address}]
-    return Client(Handle("join", settings, evaluate_client is not None), model, count, roles, evaluate_client)
+    return Client(lambda: Handle("join", settings, evaluate_client is not None), model, count, roles, evaluate_client,
+                  finished)

@@ -69,6 +69,15 @@ def value_of(kind: str, text: str) -> Value:
         return text
 
 
+def app_value_of(text: str) -> Value:
+    """Returns the value of one of the user's own settings: a number or flag if it reads as one in JSON."""
+    try:
+        value = json.loads(text) if text[:1] not in "[{" else None
+    except ValueError:
+        return text
+    return value if isinstance(value, (int, float)) else text
+
+
 def methods(key: str) -> dict[str, str]:
     """Lists the methods that a setting chooses from.
 

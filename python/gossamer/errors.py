@@ -1,5 +1,8 @@
 """The package's exceptions. Each message is one line."""
 
+import sys
+from typing import NoReturn
+
 
 class Error(Exception):
     """The base class of Gossamer's exceptions. Each has a message of one line."""
@@ -34,3 +37,9 @@ class NumberError(Error, ValueError):
 
 class RunError(Error, RuntimeError):
     """The run cannot go on for this process, for instance because the server is gone. Join again, or resume."""
+
+
+def exit_with(error: Error) -> NoReturn:
+    """Ends a command with the program's line and exit code."""
+    print(f"gossamer: {error}", file=sys.stderr, flush=True)
+    sys.exit(3 if isinstance(error, RunError) else 4 if isinstance(error, FileError) else 2)

@@ -2,15 +2,19 @@
 
 import ctypes
 import functools
+import json
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from . import adapters, log
-from .config import Config, Value, catalogue, settings_of, value_of
+from .config import Config, Value, app_value_of, catalogue, settings_of, value_of
+from .errors import TensorError
 from .layout import ROLES, TYPES, Array, Layout, Spec
-from .library import CMetric, CRequest, CResult, TensorTable, copied, decoded, encoded, library, texts
+from .library import (CDecision, CMetric, COrder, CRequest, CResult, TensorTable, copied, decoded, encoded, library,
+                      texts)
 from .masks import Masks
-from .requests import DECLARE, Request, Result
+from .requests import AGGREGATE, DECLARE, Request, Result
 from .resources import Resource
 
 WAIT_MS = 100  # Python handles signals only between calls of the library
@@ -19,6 +23,18 @@ _NO_LOSS, _NO_ACCURACY = 1, 2
 
 def _line_of(reason: str) -> bytes:
     return reason.replace("\0", "\\0").encode(errors="backslashreplace")
+
+
+def _layout_of(request: CRequest) -> Layout:
+    return Layout(Spec(decoded(t.name), TYPES[t.type], ROLES[t.role], tuple(t.shape[:t.rank]))
+                  for t in request.tensors[:request.tensor_count])
+
+
+def _table_of(arrays: Mapping[str, Array]) -> tuple[Any, int]:
+    if not arrays:
+        return None, 0
+    specs = [Spec(name, array.dtype.name, "parameter", array.shape) for name, array in arrays.items()]
+    return TensorTable(specs).at(list(arrays.values())), len(specs)
 
 
 class Handle:
@@ -35,6 +51,7 @@ class Handle:
         getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_close)
         self.shown = Layout(())  # the run's tensors, as DECLARE shows them to a client
+        self.with_extras = Layout(())  # as the requests of a strategy show them
         self._masks = Masks()
 
     @property
@@ -50,23 +67,52 @@ class Handle:
                 self._resource.call(self._c.gossamer_next, timeout_ms, ctypes.byref(pointer))
                 c = pointer.contents
                 if c.task == DECLARE:
-                    self.shown = Layout(Spec(decoded(t.name), TYPES[t.type], ROLES[t.role], tuple(t.shape[:t.rank]))
-                                        for t in c.tensors[:c.tensor_count])
+                    self.shown = _layout_of(c)
+                elif c.task >= AGGREGATE and not self.with_extras.specs:
+                    self.with_extras = _layout_of(c)
                 # Every framework accepts a seed of 31 bits.
                 return Request(c.id, c.task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
                                copied(c.state, c.state_size), decoded(c.text), c.last_round, os.fsdecode(c.folder),
-                               c.tensor_count > 0, self._masks.of(c), c.model_checksum, c.batch)
+                               c.tensor_count > 0, self._masks.of(c), c.model_checksum, c.batch,
+                               copied(c.settings, c.settings_size))
             finally:
                 log.pull()
 
     def batch(self, size: int, open_requests: int) -> None:
         self._resource.call(self._c.gossamer_batch, size, open_requests)
 
+    def use_strategy(self, plans: bool, aggregates: bool, updates: bool, extras: Sequence[Spec]) -> None:
+        self._resource.call(self._c.gossamer_strategy, plans | aggregates << 1 | updates << 2,
+                            TensorTable(extras).at(None), len(extras))
+
+    def copy_vector(self, request: int, index: int, vector: Array) -> None:
+        self._resource.call(self._c.gossamer_vector, request, index, vector.ctypes.data, vector.size)
+
+    def decide(self, request: int, orders: Mapping[int, bytes] | None = None, values: Array | None = None,
+               state: bytes = b"", ends_run: bool = False, timeout_s: float = 0) -> None:
+        table = [COrder(client, settings, len(settings)) for client, settings in (orders or {}).items()]
+        decision = CDecision(ctypes.sizeof(CDecision), (COrder * len(table))(*table), len(table),
+                             *((None, 0) if values is None else (values.ctypes.data, values.size)), state, len(state),
+                             ends_run, timeout_s)
+        self._resource.call(self._c.gossamer_decide, request, ctypes.byref(decision))
+
+    def use_questions(self) -> None:
+        self._resource.call(self._c.gossamer_questions)
+
+    def reply(self, request: int, answer: bytes) -> None:
+        self._resource.call(self._c.gossamer_reply, request, answer, len(answer))
+
     def declare(self, request: int, model: object, layout: Layout, examples: int = 0) -> None:
         """Answers DECLARE."""
         self.layout, self._table = layout, TensorTable(layout.sent)
         result = Result(adapters.read(model, layout, with_frozen=True), examples)
-        self._answer(request, TensorTable(layout.specs), result)
+        try:
+            self._answer(request, TensorTable(layout.specs), result)
+        except TensorError as error:
+            if any(str(error).startswith(f"tensor {spec.name} ") for spec, _ in layout.personal):
+                raise TensorError(f"{error}, since it is personal; load the weights of model.initial into the model "
+                                  "instead") from None
+            raise
         self.__dict__.pop("config", None)  # a server resolves its keys only now
 
     def load(self, request: int, arrays: Sequence[Array]) -> None:
@@ -88,7 +134,8 @@ class Handle:
         missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
         with self._resource.locked():
             c = CResult(ctypes.sizeof(CResult), table.at(arrays or None), len(arrays), examples, samples, loss or 0.0,
-                        accuracy or 0.0, named, len(metrics), state, len(state or b""), missing)
+                        accuracy or 0.0, named, len(metrics), state, len(state or b""), missing, result.weight,
+                        *_table_of(result.masks), *_table_of(result.extras))
             self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
 
     def fail(self, request: int, reason: str) -> None:
@@ -111,7 +158,16 @@ class Handle:
             for key in catalogue()["keys"]:
                 self._resource.call(self._c.gossamer_setting, key["key"].encode(), ctypes.byref(text))
                 values[key["key"]] = value_of(key["kind"], os.fsdecode(text.value or b""))
-        return values
+            self._resource.call(self._c.gossamer_setting, b"app.", ctypes.byref(text))
+            return values | {key: app_value_of(own) for key, own in json.loads(text.value or b"").items()}
+
+    def permitted_questions(self) -> list[str] | None:
+        """By a site's policy, from DECLARE on; None allows all."""
+        text = ctypes.c_char_p()
+        with self._resource.locked():
+            self._resource.call(self._c.gossamer_setting, b"site.questions", ctypes.byref(text))
+            names: list[str] | None = json.loads(text.value or b"")
+        return names
 
     def fileno(self) -> int:
         """A descriptor that is readable while a request of a server or simulation waits."""

@@ -28,11 +28,17 @@ class Spec(NamedTuple):
 class Layout:
     """A model's tensors. "Host arrays" are a list of dense arrays of the STORAGE types, one per entry of `sent`."""
 
-    def __init__(self, specs: Iterable[Spec]) -> None:
+    def __init__(self, specs: Iterable[Spec], personal: Iterable[tuple[Spec, Array]] = ()) -> None:
         self.specs = tuple(specs)
+        self.personal = tuple(personal)  # with their first values; the library does not know them
         self.sent = tuple(spec for spec in self.specs if spec.role != "frozen")
         self.frozen = frozenset(spec.name for spec in self.specs if spec.role == "frozen")
-        self.names = frozenset(spec.name for spec in self.specs)
+        self.names = frozenset(spec.name for spec in self.specs) | {spec.name for spec, _ in self.personal}
+
+    @property
+    def whole(self) -> "Layout":
+        """The tensors that a client loads and submits: its `sent` ends with the personal ones."""
+        return Layout([*self.specs, *(spec for spec, _ in self.personal)]) if self.personal else self
 
     def empty(self) -> list[Array]:
         return [spec.empty() for spec in self.sent]

@@ -11,7 +11,7 @@ from typing import Any
 from . import errors
 from .layout import ROLES, TYPES, Array, Spec
 
-MAJOR, MINOR = 1, 5
+MAJOR, MINOR = 1, 6
 
 
 class CTensor(ctypes.Structure):
@@ -24,7 +24,8 @@ class CRequest(ctypes.Structure):
                 ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("text", c_char_p),
                 ("learning_rate", c_double), ("steps", c_int64), ("seed", c_uint64), ("state", c_void_p),
                 ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p), ("mask", c_void_p),
-                ("model_checksum", c_uint64), ("batch", c_uint64)]
+                ("model_checksum", c_uint64), ("batch", c_uint64), ("settings", c_void_p),
+                ("settings_size", c_size_t)]
 
 
 class CMetric(ctypes.Structure):
@@ -34,7 +35,19 @@ class CMetric(ctypes.Structure):
 class CResult(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("examples", c_int64),
                 ("samples", c_int64), ("loss", c_double), ("accuracy", c_double), ("metrics", POINTER(CMetric)),
-                ("metric_count", c_size_t), ("state", c_char_p), ("state_size", c_size_t), ("missing", c_uint32)]
+                ("metric_count", c_size_t), ("state", c_char_p), ("state_size", c_size_t), ("missing", c_uint32),
+                ("weight", c_double), ("masks", POINTER(CTensor)), ("mask_count", c_size_t),
+                ("extras", POINTER(CTensor)), ("extra_count", c_size_t)]
+
+
+class COrder(ctypes.Structure):
+    _fields_ = [("client", c_int64), ("settings", c_char_p), ("settings_size", c_size_t)]
+
+
+class CDecision(ctypes.Structure):
+    _fields_ = [("size", c_size_t), ("orders", POINTER(COrder)), ("order_count", c_size_t), ("values", c_void_p),
+                ("value_count", c_size_t), ("state", c_char_p), ("state_size", c_size_t), ("ends_run", c_int32),
+                ("timeout_s", c_double)]
 
 
 class CNews(ctypes.Structure):
@@ -59,6 +72,11 @@ _CHECKED: dict[str, list[Any]] = {
     "serve": [_P, c_size_t, c_uint32, _P],
     "simulate": [_P, c_size_t, c_uint32, _P, c_size_t, _P],
     "batch": [_P, c_size_t, c_size_t],
+    "strategy": [_P, c_uint32, _P, c_size_t],
+    "vector": [_P, c_uint64, c_int64, _P, c_size_t],
+    "decide": [_P, c_uint64, _P],
+    "questions": [_P],
+    "reply": [_P, c_uint64, c_char_p, c_size_t],
     "next": [_P, c_int32, _P],
     "load": [_P, c_uint64, _P, c_size_t],
     "answer": [_P, c_uint64, _P],
@@ -75,6 +93,7 @@ _CHECKED: dict[str, list[Any]] = {
     "account": [_P, c_size_t, _P],
     "keygen": [c_char_p, c_int64, _P],
     "list": [_P],
+    "command": [c_char_p, _P, c_size_t, _P, c_size_t, _P],
     "peer_open": [_P, c_size_t, _P, c_size_t, c_char_p, _P],
     "peer_open_buckets": [_P, c_size_t, _P, c_size_t, c_char_p, c_size_t, c_int64, _P],
     "peer_buckets": [_P, _P],

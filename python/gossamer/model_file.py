@@ -2,6 +2,7 @@
 
 import json
 import math
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from .layout import STORAGE, TYPES, Array, Layout, Spec
 _TYPE_OF = dict(zip(("F32", "BF16", "F16", "F64", "I8", "I16", "I32", "I64", "U8", "U16", "U32", "U64", "BOOL"), TYPES))
 
 
-def read_model(file: Path, like: Any) -> Any:
+def read_model(file: Path, like: Any, personal: Iterable[tuple[Spec, Array]] = ()) -> Any:
     """Returns a copy of `like` with the file's tensors, or a dict of arrays if `like` is None."""
     with file.open("rb") as stream:
         header = json.loads(stream.read(int.from_bytes(stream.read(8), "little")))
@@ -36,6 +37,7 @@ def read_model(file: Path, like: Any) -> Any:
     own = adapters.describe(like)
     if unknown := stored.names - own.names:
         raise TensorError(f"tensor {min(unknown)}: is in {file}, and no longer in the run's model")
-    frozen = (spec._replace(role="frozen") for spec in own.specs if spec.name not in stored.names)
-    layout = Layout([*stored.specs, *frozen])
+    known = Layout(stored.specs, personal)
+    frozen = (spec._replace(role="frozen") for spec in own.specs if spec.name not in known.names)
+    layout = Layout([*stored.specs, *frozen], known.personal)
     return adapters.write(adapters.copied(like, layout), layout, fill)

@@ -9,6 +9,7 @@ from .errors import UsageError
 from .layout import Array
 
 IDLE, DECLARE, TRAIN, EVALUATE, FINISHED, LISTENING, RECORDED = range(7)
+RESTORED, PLAN, AGGREGATE, UPDATE, AFTER_ROUND, ASK, QUESTION = range(7, 14)
 
 _MOST_EXAMPLES = 2 ** 32 - 1
 
@@ -31,6 +32,7 @@ class Request(NamedTuple):
     mask: Mapping[str, Array] = {}
     model_checksum: int = 0
     batch: int = 0
+    settings: bytes = b""
 
 
 class Result(NamedTuple):
@@ -45,6 +47,9 @@ class Result(NamedTuple):
     state: bytes | None = None  # None: unchanged
     is_skip: bool = False  # gossamer_skip() with the state
     failure: str | None = None  # gossamer_fail() with this reason
+    weight: float = 0.0
+    masks: Mapping[str, Array] = {}  # dense, of bool
+    extras: Mapping[str, Array] = {}  # dense, of float32
 
 
 def count_of(name: str, value: Any, least: int = 1) -> int:

@@ -7,9 +7,10 @@ import os
 import sys
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, TypeVar, overload
+from typing import Any, Generic, NamedTuple, Self, TypeVar, overload
 
 from .errors import FileError, UsageError
+from .layout import Array, Layout, Spec
 from .model_file import read_model
 from .progress import columns_of, measures_of, text_curve
 
@@ -89,6 +90,11 @@ class Run(Generic[Model]):
             raise FileError(f"{self.folder / 'summary.json'} is missing, and so is metrics.jsonl; expected the folder "
                             "of a run")
         self._best_version = _version_of(self.folder / _BEST_MODEL)
+        self._personal: tuple[tuple[Spec, Array], ...] = ()  # the files lack them
+
+    def _with_personal(self, layout: Layout) -> Self:
+        self._personal = layout.personal
+        return self
 
     def _file(self, name: str) -> bytes:
         if name not in self._files:
@@ -122,7 +128,7 @@ class Run(Generic[Model]):
         if self._best_version is None or _version_of(file) != self._best_version:
             raise FileError(f"{file} is missing, or was replaced after this run; read best_model before the folder is "
                             "used again")
-        model: Model = read_model(file, self.model)
+        model: Model = read_model(file, self.model, self._personal)
         return model
 
     @property

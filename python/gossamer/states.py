@@ -47,16 +47,16 @@ class _Unpickler(pickle.Unpickler):
         return super().find_class(re.sub(r"^numpy\._?core\b", core, module), name)
 
 
-def dumps(state: dict[str, Any]) -> bytes:
+def dumps(state: dict[str, Any], name: str = "work.state") -> bytes:
     if not state:
         return b""
     pickler = _Pickler(stream := io.BytesIO())
     try:
         pickler.dump(state)
     except (pickle.PicklingError, TypeError, AttributeError) as error:
-        raise UsageError(f"work.state cannot be pickled: {error}") from None
+        raise UsageError(f"{name} cannot be pickled: {error}") from None
     if pickler.optimized and not pickler.optimized <= _TensorsOutsideOptimizers(state).ids:
-        raise UsageError("work.state holds an optimizer, which would come back with copies of the parameters and train "
+        raise UsageError(f"{name} holds an optimizer, which would come back with copies of the parameters and train "
                          "nothing; keep optimizer.state_dict() there, and load it into a new optimizer")
     return stream.getvalue()
 

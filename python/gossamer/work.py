@@ -9,13 +9,17 @@ from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType, TracebackType
 from typing import Any, Protocol
 
-from . import adapters, frozen, states
+import numpy as np
+
+from . import adapters, frozen, parts, payloads, states
 from .adapters import Model
 from .config import Value
 from .errors import Error, ForkError, RunError, UsageError
 from .layout import Array, Layout
 from .log import logger
 from .requests import EVALUATE, Request, Result, count_of, numbers_of
+
+_PERSONAL = "gossamer.personal"  # the entry of a client's stored state that has its personal tensors
 
 
 class Source(Protocol):
@@ -44,6 +48,13 @@ def _is_result_dropped() -> bool:
         frame = frame.f_back
     following = (opcode.opname[code] for code in frame.f_code.co_code[frame.f_lasti + 2::2])
     return next((name for name in following if name != "CACHE"), "") == "POP_TOP"
+
+
+def _extras_of(extra: object) -> dict[str, Array]:
+    if not isinstance(extra, Mapping) or not all(isinstance(name, str) for name in extra):
+        raise UsageError(f"extra has type {type(extra).__name__}; expected a dict of arrays by name")
+    return {name: np.array(adapters.numpy_of(values, f"extra {name}"), np.float32, order="C")
+            for name, values in extra.items()}
 
 
 class _State(dict[str, Any]):
@@ -100,6 +111,7 @@ class Work:
         self._request, self._source = request, source
         self._process = os.getpid()
         self._state: _State | None = None
+        self._personal: dict[str, Array] = {}  # as they were last submitted
         self._is_loaded = False
 
     def __str__(self) -> str:
@@ -127,6 +139,14 @@ class Work:
         """
         return {name: kept.copy() for name, kept in self._request.mask.items()}
 
+    @functools.cached_property
+    def settings(self) -> dict[str, Any]:
+        """What the server's `Strategy.plan()` has told this client for this round; else empty."""
+        settings = payloads.loads(self._request.settings or payloads.dumps({}, ""), "the server's settings")
+        if not isinstance(settings, dict):
+            raise RunError("the server's settings are not a dict")
+        return settings
+
     @property
     def state(self) -> dict[str, Any]:
         """A dict that stays with this client from round to round, for instance for an optimizer's state.
@@ -138,6 +158,7 @@ class Work:
         self._require_open("state")
         if self._state is None:
             self._state = _State(states.loads(self._request.state))
+            self._personal = self._state.pop(_PERSONAL, {})
         return self._state
 
     @property
@@ -146,12 +167,13 @@ class Work:
         self._require_open("called_off")
         return self._source.called_off(self._request.id)
 
-    def load(self, model: Model) -> Model:
+    def load(self, model: Model, *, sliced: bool = False) -> Model:
         """Loads the round's global model.
 
         Args:
             model: It is written in place, so optimizers stay attached; a dict's read-only array is replaced. For a JAX
                 tree or a list, write `params = work.load(params)`. float32 is accepted for bfloat16.
+            sliced: Whether its tensors may be smaller than the run's. They then get the leading slices.
 
         Returns:
             The same model, or a new JAX tree or list.
@@ -162,11 +184,14 @@ class Work:
         """
         self._require_open("load()")
         try:
-            loaded = adapters.write(model, self._source.layout, self._fill)
+            layout = self._source.layout.whole
+            smaller = adapters.smaller_layout(model, layout) if sliced else None
+            loaded = adapters.write(model, smaller or layout, self._fill_slices if smaller else self._fill)
             if loaded is not model and _is_result_dropped():
                 self._is_loaded = False
                 raise UsageError("a JAX tree or a list is not changed in place; write params = work.load(params)")
-            frozen.remember(loaded, self._source.layout)
+            if not sliced:
+                frozen.remember(loaded, self._source.layout)
             return loaded
         except Error as error:
             raise self._located(error) from None
@@ -177,22 +202,30 @@ class Work:
         Frozen tensors are left out, and bfloat16 comes as float32.
         """
         self._require_open("arrays()")
-        arrays = self._source.layout.empty()
-        self._fill(arrays)
-        return self._source.layout.named(arrays)
+        layout = self._source.layout.whole
+        self._fill(arrays := layout.empty())
+        return layout.named(arrays)
 
     def submit(self, model: object, examples: int | None = None, metrics: Mapping[str, Any] | None = None, *,
-               samples: int | None = None) -> None:
+               samples: int | None = None, weight: float | None = None, mask: Mapping[str, Any] | None = None,
+               extra: Mapping[str, Any] | None = None) -> None:
         """Sends the trained model. If it raises, nothing was sent and the call may be repeated.
 
         Args:
-            model: The trained model, or a PyTorch `state_dict` of it. float32 is accepted for bfloat16.
+            model: The trained model, or a PyTorch `state_dict` of it. float32 is rounded to a run's bfloat16. A tensor
+                that is smaller than the run's is its leading slice, and is sent as with a `mask`.
             examples: The weight of the update; by default as given to `join()` or `simulate()`. 0 is `skip()`.
             metrics: Numbers that the server records: `loss` as `train_loss`, and up to 32 others under `metrics`. A
                 value of `None` is left out. A private client sends none.
             samples: The number of examples processed, counting repeats; by default `examples`.
+            weight: The update's weight in the mean, in place of `examples`; 0 is `skip()`.
+            mask: Bool arrays by tensor name, or one bool for a whole tensor. Only the marked values of these tensors
+                are sent, and the server averages each value over the clients that have sent it.
+            extra: The arrays that the server's `Strategy.extra` names. They are clipped, noised, compressed and
+                averaged together with the update.
 
         Raises:
+            ConfigError: The run cannot honour `weight` or `mask`. This ends the client, or the simulation.
             TensorError: A name, shape or type differs from the run's, or a frozen tensor has changed. Of a frozen
                 tensor with more than 8,000 values, only a sample is compared.
             NumberError: The model or the loss has NaN or an infinity. A private client sends zeros with noise instead.
@@ -202,12 +235,16 @@ class Work:
         try:
             if self._request.task == EVALUATE:
                 raise UsageError("work.submit() in an evaluation; return the metrics instead")
-            if examples is not None and count_of("examples", examples, 0) == 0:
+            weight = numbers_of({"weight": weight}).get("weight")
+            if weight == 0 or (examples is not None and count_of("examples", examples, 0) == 0):
                 return self._answer(Result(state=self._pickled_state(), is_skip=True))
             self._require_loaded()
-            arrays = adapters.read(model, self._source.layout)
-            frozen.check(model, self._source.layout)
-            self._answer(self._update(arrays, examples, metrics, samples))
+            layout = self._source.layout
+            arrays, masks = parts.read(model, layout.whole, mask)
+            frozen.check(model, layout)
+            if layout.personal:
+                self._keep_personal(arrays[len(layout.sent):])
+            self._answer(self._update(arrays[:len(layout.sent)], examples, metrics, samples, weight, extra, masks))
         except Error as error:
             raise self._located(error) from None
 
@@ -267,15 +304,29 @@ class Work:
             raise self._located(error) from None
 
     def _update(self, arrays: Sequence[Array], examples: int | None, metrics: Mapping[str, Any] | None,
-                samples: int | None) -> Result:
+                samples: int | None, weight: float | None, extra: object, masks: Mapping[str, Array]) -> Result:
         named = {} if metrics is None else numbers_of(metrics)
         return Result(arrays, 0 if examples is None else count_of("examples", examples),
                       0 if samples is None else count_of("samples", samples),
-                      named.pop("loss", None), None, named, self._pickled_state())
+                      named.pop("loss", None), None, named, self._pickled_state(), weight=weight or 0.0, masks=masks,
+                      extras={} if extra is None else _extras_of(extra))
 
     def _fill(self, arrays: Sequence[Array]) -> None:
-        self._source.load(self._request.id, arrays)
+        layout = self._source.layout
+        self._source.load(self._request.id, arrays[:len(layout.sent)])
+        stored = states.loads(self._request.state).get(_PERSONAL, {}) if layout.personal else {}
+        for target, (spec, first) in zip(arrays[len(layout.sent):], layout.personal):
+            target[...] = stored.get(spec.name, first)
         self._is_loaded = True
+
+    def _fill_slices(self, arrays: Sequence[Array]) -> None:
+        self._fill(whole := self._source.layout.whole.empty())
+        for target, full in zip(arrays, whole):
+            target[...] = parts.leading(full, target.shape)
+
+    def _keep_personal(self, arrays: Sequence[Array]) -> None:
+        self.state.pop(_PERSONAL, None)  # opens the state, which is stored with them
+        self._personal = {spec.name: array.copy() for (spec, _), array in zip(self._source.layout.personal, arrays)}
 
     def _answer(self, result: Result) -> None:
         self._source.answer(self._request.id, result)
@@ -284,7 +335,9 @@ class Work:
             self._state.is_stored = True
 
     def _pickled_state(self) -> bytes | None:
-        return None if self._state is None else states.dumps(dict(self._state))
+        if self._state is None:
+            return None
+        return states.dumps(self._state | ({_PERSONAL: self._personal} if self._personal else {}))
 
     def _require_open(self, name: str) -> None:
         if os.getpid() != self._process:

@@ -7,6 +7,7 @@
 
 #include "compression/compressor.h"
 #include "core/registry.h"
+#include "server/aggregators/update_ranges.h"
 
 namespace gossamer {
 
@@ -32,6 +33,12 @@ class Aggregator {
                                             const Compressor& compressor) = 0;
   // The same for an update that is decoded already; begin()'s size of floats.
   virtual void accumulate(std::span<const float> update, double weight) = 0;
+  // The same for an update that is not in memory as floats. A copy of `update` stays valid.
+  virtual void accumulate_ranges(const UpdateRanges& update, double weight) {
+    FloatBuffer values(update.size);
+    update.read(0, values);
+    accumulate(values, weight);
+  }
   // Requires at least one accumulated update; writes begin()'s size of floats. The next call is begin(). A
   // mean divides by the sum of the weights, or by `denominator`.
   virtual void finish(std::span<float> pseudo_gradient, std::optional<double> denominator) = 0;

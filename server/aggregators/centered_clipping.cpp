@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-class CenteredClipping final : public WholeRounds {
+class CenteredClipping final : public RangedRounds {
  public:
   CenteredClipping(double radius, std::int64_t iterations, bool history)
       : radius_(radius), iterations_(iterations), history_(history) {}
@@ -17,24 +17,26 @@ class CenteredClipping final : public WholeRounds {
   FloatBuffer* state() noexcept override { return history_ ? &last_ : nullptr; }
 
  private:
-  void combine(RoundUpdates updates, std::span<float> centre) override {
+  void combine_ranges(std::span<float> centre) override {
     if (last_.size() == centre.size()) {
       std::ranges::copy(last_, centre.begin());
     } else {
       std::ranges::fill(centre, 0.0F);
     }
-    moved_.resize(centre.size());
     for (std::int64_t left = iterations_; left > 0; --left) {
-      const std::vector<double> distances = distances_to(centre, updates);
+      const std::vector<double> distances = distances_from(centre);
       const double radius = radius_ > 0 ? radius_ : median_distance(distances);
-      std::ranges::copy(centre, moved_.begin());
-      for (std::size_t k = 0; k < updates.size(); ++k) {
-        const double within = distances[k] > radius ? radius / distances[k] : 1;
-        const auto share = static_cast<float>(within / static_cast<double>(updates.size()));
-        if (share == 0) continue;
-        for (std::size_t i = 0; i < centre.size(); ++i) moved_[i] += share * (updates[k][i] - centre[i]);
-      }
-      std::ranges::copy(moved_, centre.begin());
+      for_each_range([&](std::size_t first, RoundUpdates ranges) {
+        const std::span<float> part = centre.subspan(first, ranges[0].size());
+        moved_.assign(part.begin(), part.end());
+        for (std::size_t k = 0; k < ranges.size(); ++k) {
+          const double within = distances[k] > radius ? radius / distances[k] : 1;
+          const auto share = static_cast<float>(within / static_cast<double>(ranges.size()));
+          if (share == 0) continue;
+          for (std::size_t i = 0; i < part.size(); ++i) moved_[i] += share * (ranges[k][i] - part[i]);
+        }
+        std::ranges::copy(moved_, part.begin());
+      });
     }
     if (history_) last_.assign(centre.begin(), centre.end());
   }

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::size_t kPart = 2048;  // floats: a hundred updates' parts stay in the second cache
 constexpr std::size_t kLanes = 32;
+static_assert(kRangeFloats % kPart == 0);
 
 // For at most kPart floats. Each lane has a sum of its own, so that all machines get the same bits.
 GOSSAMER_MULTIVERSION
@@ -34,16 +35,15 @@ double block_distance(const float* a, const float* b, std::size_t size) {
 
 }  // namespace
 
-double squared_distance(std::span<const float> a, std::span<const float> b) {
-  double sum = 0;
+double squared_distance(std::span<const float> a, std::span<const float> b, double sum) {
   for (std::size_t begin = 0; begin < a.size(); begin += kPart)
     sum += block_distance(&a[begin], &b[begin], std::min(kPart, a.size() - begin));
   return sum;
 }
 
-std::vector<double> squared_distances(RoundUpdates updates) {
+std::vector<double> squared_distances(RoundUpdates updates, std::vector<double> distances) {
   const std::size_t count = updates.size(), size = updates.front().size();
-  std::vector<double> distances(count * count);
+  distances.resize(count * count);
   for (std::size_t begin = 0; begin < size; begin += kPart) {
     const std::size_t width = std::min(kPart, size - begin);
     for (std::size_t i = 0; i < count; ++i) {

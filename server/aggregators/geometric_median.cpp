@@ -13,30 +13,33 @@ namespace {
 
 constexpr double kSmoothing = 1e-6;
 
-class GeometricMedian final : public WholeRounds {
+class GeometricMedian final : public RangedRounds {
  public:
   explicit GeometricMedian(std::int64_t iterations) : iterations_(iterations) {}
   AggregatorTraits traits() const noexcept override { return {.whole_rounds = true}; }
 
  private:
-  void combine(RoundUpdates updates, std::span<float> result) override {
-    median_of_each_float(updates, result);
-    std::vector<double> weights(updates.size());
+  void combine_ranges(std::span<float> result) override {
+    for_each_range(
+        [&](std::size_t first, RoundUpdates ranges) { median_of_each_float(ranges, result.subspan(first)); });
+    std::vector<double> weights(update_count());
     for (std::int64_t done = 0; done < iterations_; ++done) {
-      const std::vector<double> distances = distances_to(result, updates);
+      const std::vector<double> distances = distances_from(result);
       // An update at the start would hold the steps there, so in the first one the nearer half counts alike.
       const double least = done == 0 ? std::max(kSmoothing, median_distance(distances)) : kSmoothing;
       double sum = 0;
-      for (std::size_t k = 0; k < updates.size(); ++k) {
+      for (std::size_t k = 0; k < update_count(); ++k) {
         weights[k] = 1 / std::max(least, distances[k]);
         sum += weights[k];
       }
       if (sum == 0) return;  // all are infinitely far away
       std::ranges::fill(result, 0.0F);
-      for (std::size_t k = 0; k < updates.size(); ++k) {
-        const auto share = static_cast<float>(weights[k] / sum);
-        for (std::size_t i = 0; i < result.size(); ++i) result[i] += share * updates[k][i];
-      }
+      for_each_range([&](std::size_t first, RoundUpdates ranges) {
+        for (std::size_t k = 0; k < ranges.size(); ++k) {
+          const auto share = static_cast<float>(weights[k] / sum);
+          for (std::size_t i = 0; i < ranges[k].size(); ++i) result[first + i] += share * ranges[k][i];
+        }
+      });
     }
   }
 

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-class Krum final : public WholeRounds {
+class Krum final : public RangedRounds {
  public:
   Krum(std::int64_t bad, bool takes_one) : bad_(static_cast<std::size_t>(bad)), takes_one_(takes_one) {}
   AggregatorTraits traits() const noexcept override {
@@ -19,17 +19,19 @@ class Krum final : public WholeRounds {
   }
 
  private:
-  void combine(RoundUpdates updates, std::span<float> result) override {
-    const std::vector<double> scores = scores_of(updates);
-    std::vector<std::size_t> order(updates.size());
+  void combine_ranges(std::span<float> result) override {
+    const std::vector<double> scores = scores_of_updates();
+    std::vector<std::size_t> order(update_count());
     std::iota(order.begin(), order.end(), std::size_t{0});
     std::ranges::stable_sort(order, {}, [&](std::size_t k) { return scores[k]; });
-    order.resize(takes_one_ ? 1 : less_bad(updates.size(), 0));
+    order.resize(takes_one_ ? 1 : less_bad(update_count(), 0));
     std::ranges::sort(order);
     std::ranges::fill(result, 0.0F);
-    for (const std::size_t k : order) {
-      for (std::size_t i = 0; i < result.size(); ++i) result[i] += updates[k][i];
-    }
+    for_each_range([&](std::size_t first, RoundUpdates ranges) {
+      for (const std::size_t k : order) {
+        for (std::size_t i = 0; i < ranges[k].size(); ++i) result[first + i] += ranges[k][i];
+      }
+    });
     for (float& value : result) value /= static_cast<float>(order.size());
   }
 
@@ -38,9 +40,12 @@ class Krum final : public WholeRounds {
     return count > bad_ + more ? count - bad_ - more : 1;
   }
 
-  std::vector<double> scores_of(RoundUpdates updates) const {
-    const std::size_t count = updates.size();
-    std::vector<double> distances = squared_distances(updates);
+  std::vector<double> scores_of_updates() {
+    const std::size_t count = update_count();
+    std::vector<double> distances;
+    for_each_range([&](std::size_t, RoundUpdates ranges) {
+      distances = squared_distances(ranges, std::move(distances));
+    });
     std::vector<double> scores(count);
     const std::size_t near = std::min(less_bad(count, 2), count - 1);
     for (std::size_t k = 0; k < count; ++k) {

@@ -27,8 +27,7 @@ const Registry<Aggregator>& aggregators() {
       "aggregators",
       "server.aggregator",
       "mean",
-      "how a round's updates are aggregated; all but mean withstand bad clients, and need the memory of one "
-      "model per update of a round",
+      "how a round's updates are aggregated; all but mean withstand bad clients",
       {{{"mean",
          "weighted mean over the sampled cohort",
          "McMahan et al., Communication-efficient learning of deep networks from decentralized data, 2017",

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "comms/codec.h"
+#include "core/byte_source.h"
 #include "core/checkpoint.h"
 #include "core/error.h"
 
@@ -115,7 +116,10 @@ ByteBuffer HeldRange::snapshot() {
   for (const auto& [client, work] : work_) {
     const FrameHeader part = work.part ? work.part->header : FrameHeader{};
     servings.push_back({client, work.round, work.serving, part.round, part.elements});
-    if (work.part) writer.add(section_of_part(client), work.part->payload.bytes);
+    if (!work.part) continue;
+    const SharedBytes& payload = work.part->payload;
+    writer.add_stream(section_of_part(client), payload.size(),
+                      [payload](const auto& sink) { for_each_piece(payload, sink); });
   }
   writer.add_array<SavedServing>("servings", servings);
   return writer.encode();

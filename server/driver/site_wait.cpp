@@ -8,14 +8,16 @@ namespace gossamer {
 
 SiteWait::SiteWait(const Options& options, bool can_return)
     : patience_s_(can_return ? options.real("cohort.wait_s") : 0),
-      min_size_(options.integer("cohort.min_size")) {}
+      min_size_(options.integer("cohort.min_size")),
+      wait_for_(options.text("cohort.wait_for")) {}
 
-std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, Seconds now) {
+std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, Seconds now, bool is_final) {
   std::vector<Event> events;
-  const auto here = [&] { return std::ssize(coordinator.present()) - std::ssize(missing_); };
-  const bool waits = patience_s_ > 0 && !coordinator.children().are_aggregators;
+  const bool waits =
+      patience_s_ > 0 && !coordinator.children().are_aggregators && (!is_final || wait_for_ == "needed");
   const auto* left = std::get_if<Left>(&event);
-  if (waits && left != nullptr && coordinator.is_present(left->client) && (is_on() || here() <= min_size_)) {
+  if (waits && left != nullptr && coordinator.is_present(left->client) &&
+      (is_on() || wait_for_ == "each" || here(coordinator) <= min_size_)) {
     if (!is_on()) until_ = now + patience_s_;
     missing_.emplace(left->client, left->reason);
   } else if (!is_on()) {
@@ -26,11 +28,34 @@ std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, S
     // It is asked again, and shards then drop their parts of its earlier answer.
     std::erase_if(held_, [&](const Event& held) { return client_of(held) == client; });
     events.push_back(std::move(event));
-    if (here() + (coordinator.is_present(client) ? 0 : 1) >= min_size_) return release(std::move(events), "");
+    const bool has_enough = here(coordinator) + (coordinator.is_present(client) ? 0 : 1) >= min_size_;
+    if (!is_on() || (has_enough && wait_for_ != "each")) return release(std::move(events), "");
+  } else if (left != nullptr && missing_.contains(left->client)) {
+    return give_up(left->client);
   } else {
     held_.push_back(std::move(event));
   }
   return events;
+}
+
+std::vector<Event> SiteWait::give_up(ClientId client) {
+  if (const auto gone = missing_.extract(client)) held_.emplace_back(Left{client, gone.mapped()});
+  return is_on() ? std::vector<Event>() : release({}, "");
+}
+
+std::vector<Event> SiteWait::go_on(const Coordinator& coordinator) {
+  return is_on() && here(coordinator) >= min_size_ ? release({}, "") : std::vector<Event>();
+}
+
+std::vector<ClientId> SiteWait::missing() const {
+  std::vector<ClientId> clients;
+  clients.reserve(missing_.size());
+  for (const auto& [client, reason] : missing_) clients.push_back(client);
+  return clients;
+}
+
+std::int64_t SiteWait::here(const Coordinator& coordinator) const {
+  return std::ssize(coordinator.present()) - std::ssize(missing_);
 }
 
 std::vector<Event> SiteWait::due(Seconds now) {
@@ -42,8 +67,9 @@ std::string SiteWait::describe(const Children& children) const {
   std::vector<std::string> names;
   names.reserve(missing_.size());
   for (const auto& [client, reason] : missing_) names.push_back(children.name_of(client));
-  return "fewer clients than cohort.min_size = " + std::to_string(min_size_) + "; waiting up to " +
-         shortest(patience_s_) + " s for " + joined(names);
+  return (wait_for_ == "each" ? "cohort.wait_for = each"
+                              : "fewer clients than cohort.min_size = " + std::to_string(min_size_)) +
+         "; waiting up to " + shortest(patience_s_) + " s for " + joined(names);
 }
 
 std::vector<Event> SiteWait::release(std::vector<Event> events, const std::string& remark) {

@@ -10,8 +10,8 @@
 
 namespace gossamer {
 
-// cohort.wait_s: stands between a driver and its coordinator. If a loss would leave fewer clients than
-// cohort.min_size, it holds back that loss and all answers, so that the run stands still. A client that
+// cohort.wait_s: stands between a driver and its coordinator. If a client of cohort.wait_for is missing, it
+// holds back that loss and all answers, so that the run stands still. A client that
 // returns in time has only reconnected, as far as coordinator and journal know. No I/O and no clock.
 class SiteWait {
  public:
@@ -19,19 +19,28 @@ class SiteWait {
   SiteWait(const Options& options, bool can_return);
 
   // Returns the events that the coordinator of a run that has begun is to hear now, in order.
-  std::vector<Event> hear(Event event, const Coordinator& coordinator, Seconds now);
+  // `is_final`: a client that leaves has said so, or is expelled.
+  std::vector<Event> hear(Event event, const Coordinator& coordinator, Seconds now, bool is_final = false);
   // The same without an event: all that were held back, once the time is over.
   std::vector<Event> due(Seconds now);
 
+  // Ends the wait if the run can go on without the missing clients.
+  std::vector<Event> go_on(const Coordinator& coordinator);
+
+  std::vector<ClientId> missing() const;
   bool is_on() const noexcept { return !missing_.empty(); }
+  // A missing client is not going to return.
+  std::vector<Event> give_up(ClientId client);
   // For people, while is_on().
   std::string describe(const Children& children) const;
 
  private:
+  std::int64_t here(const Coordinator& coordinator) const;
   std::vector<Event> release(std::vector<Event> events, const std::string& remark);
 
   Seconds patience_s_;
   std::int64_t min_size_;
+  std::string wait_for_;
   Seconds until_ = 0;
   std::map<ClientId, std::string> missing_;  // with the reasons; present for the coordinator
   std::vector<Event> held_;

@@ -25,13 +25,21 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
     for (const IniEntry& entry : parse_ini(read_text(file), file.string())) stored[entry.key] = entry.value;
     Options earlier = options;
     for (const IniEntry& entry : parse_ini(options.to_ini(), "the configuration")) {
-      const OptionSpec& spec = *options.schema().find(entry.key);
       const auto found = stored.find(entry.key);
+      if (Options::is_app_key(entry.key)) {
+        if (found == stored.end() || found->second != entry.value)
+          changed.push_back({entry.key, entry.value, found == stored.end() ? "" : found->second});
+        continue;
+      }
+      const OptionSpec& spec = *options.schema().find(entry.key);
       // A file lacks the keys of other methods, and those that are newer than it.
       if (!is_in_digest(spec) || (found == stored.end() && !options.changed(entry.key))) continue;
       earlier.set(entry.key, found == stored.end() ? spec.default_value : found->second);
       if (earlier.raw(entry.key) != entry.value)
         changed.push_back({entry.key, entry.value, earlier.raw(entry.key)});
+    }
+    for (const auto& [key, value] : stored) {
+      if (Options::is_app_key(key) && !options.app().contains(key)) changed.push_back({key, "", value});
     }
   } catch (const Error&) {
     return {};

@@ -5,6 +5,7 @@
 #include <sstream>
 #include <utility>
 
+#include "core/byte_source.h"
 #include "core/checksum.h"
 #include "core/text.h"
 #include "server/optimizers/search_directions.h"
@@ -28,9 +29,10 @@ struct PooledLoss {
   void add(const CompressedUpdate& update, double more) {
     weight += more;
     loss += more * update.info.train_loss;
+    const SharedBytes payload = in_memory(update.content.payload);
     for (std::size_t i = 0; i < gradient.size(); ++i) {
       float descent = 0;
-      std::memcpy(&descent, update.content.payload.bytes.data() + i * sizeof descent, sizeof descent);
+      std::memcpy(&descent, payload.bytes.data() + i * sizeof descent, sizeof descent);
       gradient[i] -= more * static_cast<double>(descent);
     }
   }

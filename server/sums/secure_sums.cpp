@@ -34,6 +34,12 @@ std::string note_of_miss(const MeanUpdate::Miss& miss, std::uint32_t bits) {
          (bits < 32 ? "; more privacy.sum_bits lower that" : "");
 }
 
+// Padding may double the values of a sum, and a gradient has three totals per value.
+void check_sum_size(const Options& options, const ParameterLayout& layout) {
+  check_model_size(layout.size(), kMostModelValues / (has_line_search(options) ? 4 : 2),
+                   " with privacy.secure_aggregation");
+}
+
 Verdict give_up_updates(RoundView& view, const std::string& reason) {
   note_given_up(view, "the updates", reason);
   return Verdict::give_up;
@@ -154,6 +160,7 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
   Server& server = view_->server;
   std::vector<std::byte> encoding = gradient_ > 0 ? std::vector<std::byte>() : encoding_->settings(bounds_);
   if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
+  encoding.insert(encoding.end(), view_->settings.bytes.begin(), view_->settings.bytes.end());
   ModelStream::Broadcast broadcast;
   int broadcasts = 0;
   const auto encode = [&](const std::shared_ptr<const Parameters>& model) {
@@ -227,12 +234,15 @@ void SecureSums::restore(const CheckpointReader& reader) {
 }
 
 std::unique_ptr<SecureSums> make_secure_sums(const Options& options, const ParameterLayout& layout) {
-  return secure_sum::is_chosen(options) ? std::make_unique<SecureSums>(options, layout) : nullptr;
+  if (!secure_sum::is_chosen(options)) return nullptr;
+  check_sum_size(options, layout);
+  return std::make_unique<SecureSums>(options, layout);
 }
 
 std::uint64_t most_sum_bytes(const Options& options, const ParameterLayout& layout, std::uint64_t model_bytes,
                              std::size_t features, std::int64_t classes) {
   if (!secure_sum::is_chosen(options)) return 0;
+  check_sum_size(options, layout);
   secure_sum::Shape update =
       make_round_encoding(options, make_summed_form(options, layout)->layout())->largest_shape();
   update.totals += static_cast<std::uint32_t>(SummedNotes(options).size(true));

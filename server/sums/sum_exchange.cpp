@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/byte_source.h"
 #include "privacy/secure_sum/sum_server.h"
 #include "privacy/secure_sum/two_servers.h"
 #include "privacy/sum_wire.h"
@@ -146,7 +147,7 @@ std::optional<std::string> SumExchange::read(const CompressedUpdate& answer) {
 }
 
 std::optional<std::string> SumExchange::take(const CompressedUpdate& answer) {
-  auto reason = read(answer);
+  auto reason = read({answer.info, {answer.content.elements, in_memory(answer.content.payload)}});
   if (!reason) survivors_.push_back(answer.info.client);
   return reason;
 }

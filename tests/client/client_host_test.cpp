@@ -82,6 +82,18 @@ TEST(ClientHost, StatesFollowAServerThatGoesBackToItsCheckpoint) {
   EXPECT_EQ(site.count(3), 3);
 }
 
+TEST(ClientHost, FreesAnUpdateForALaterModelAndTrainsItsRoundAgainFromTheEarlierState) {
+  Hosted site({{"server.checkpoint_every", "2"}}, true);
+  site.host.states().expect_returns();
+  for (Round round = 1; round <= 3; ++round) site.count(round);
+  site.host.answers().release_for(request(0, 3).header());
+  site.host.answers().release_for(request(1, 4).header());
+  EXPECT_EQ(site.host.hello_of(0).held, 3);
+  site.host.answers().release_for(request(0, 4).header());
+  EXPECT_EQ(site.host.hello_of(0).held, 0);
+  EXPECT_EQ(site.count(3), 3);
+}
+
 TEST(ClientHost, StatesOutliveTheProcessInTheirFolder) {
   const TemporaryFolder folder;
   const Keys keys{{"client.state_dir", (folder / "states").string()}};

@@ -51,6 +51,13 @@ TEST_P(MpiAllReduce, KnowsItsWorld) {
 
 TEST_P(MpiAllReduce, GathersEverySize) { gather_awkward_sizes(*all_reduce_); }
 
+TEST(MpiOwnAllReduce, GathersAndSumsMoreThanOneCallTakes) {
+  const auto all_reduce = make_mpi_all_reduce(*mpi_session, 10'007);
+  gather_awkward_sizes(*all_reduce);
+  sum_awkward_sizes(*all_reduce, nullptr);
+  MPI_Barrier(MPI_COMM_WORLD);
+}
+
 TEST_P(MpiAllReduce, IsTheSumForEverySize) { sum_awkward_sizes(*all_reduce_, topology_.get()); }
 
 TEST_P(MpiAllReduce, SumsSeveralBucketsAtOnce) { sum_buckets(*all_reduce_, topology_.get()); }

@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <malloc.h>
 #include <mpi.h>
 
 #include <cstdint>
@@ -75,6 +76,24 @@ TEST(MpiTransport, APayloadBeyondTheLimitIsRefusedBeforeItIsAllocated) {
     expect_sent(*transport, 0, update_frame(mpi_session->rank(), 1, random_bytes(kLimit + 1, 1)));
     EXPECT_EQ(transport->flush(in(100ms)).fault().kind, FaultKind::timeout);  // nobody takes it
   }
+  MPI_Barrier(MPI_COMM_WORLD);
+}
+
+TEST(MpiTransport, LargeFramesAreReceivedAFewAtATime) {
+  constexpr std::size_t kBytes = 40'000'000, kFrames = 6;
+  const auto transport = make_mpi_transport(*mpi_session, kBytes);
+  const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const std::size_t before = allocated();
+  if (mpi_session->rank() == 1) {
+    const Frame frame = update_frame(1, 1, random_bytes(kBytes, 1));
+    for (std::size_t i = 0; i < kFrames; ++i) expect_sent(*transport, 0, frame);
+  }
+  MPI_Barrier(MPI_COMM_WORLD);
+  for (std::size_t i = 0; i < kFrames && mpi_session->rank() == 0 && mpi_session->world_size() > 1; ++i) {
+    EXPECT_TRUE(expect_message(*transport));
+    EXPECT_LT(allocated(), before + 3 * kBytes);
+  }
+  EXPECT_TRUE(transport->flush(soon()).ok());
   MPI_Barrier(MPI_COMM_WORLD);
 }
 

@@ -12,7 +12,7 @@ gossamer_test(core_tests LABELS unit
           run_folder_test.cpp
           text_test.cpp
           tuning_test.cpp
-          measures_test.cpp printable_test.cpp named_metrics_test.cpp tensor_type_test.cpp value_range_test.cpp
+          measures_test.cpp printable_test.cpp named_metrics_test.cpp tensor_type_test.cpp narrow_form_test.cpp value_range_test.cpp
           metric_reductions_test.cpp
           ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
   LINKS gossamer_core)

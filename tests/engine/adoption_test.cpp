@@ -114,6 +114,7 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
                                          "pipeline.cuts",
                                          "pruning.skip",
                                          "run.reduce",
+                                         "server.strategy",
                                          "split.cut"};
   auto schema = std::make_shared<OptionSchema>(*full_schema());
   schema->add(text_option("model.cache", "", "a key whose author has not thought of scopes"));

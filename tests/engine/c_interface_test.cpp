@@ -23,7 +23,7 @@ gossamer_status run_loop(decltype(gossamer_join)* open, const std::vector<std::s
   for (const std::string& setting : settings) texts.push_back(setting.c_str());
   const std::int64_t extent = 2;
   const gossamer_tensor tensor{"w", GOSSAMER_F32, GOSSAMER_PARAMETER, 1, &extent, values.data()};
-  const gossamer_result result{sizeof result, &tensor, 1, 1, 0, 0, 0, nullptr, 0, nullptr, 0, 0};
+  const gossamer_result result{.size = sizeof result, .tensors = &tensor, .tensor_count = 1, .examples = 1};
   gossamer_handle* handle = nullptr;
   const gossamer_request* request = nullptr;
   gossamer_status status = open(texts.data(), texts.size(), GOSSAMER_EVALUATES, &handle);

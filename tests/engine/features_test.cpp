@@ -126,7 +126,8 @@ TEST(FeaturePairs, HaveTheVerdictOfTheRules) {
   EXPECT_EQ(pair_of({"tree", "secure_aggregation"}).refusal, "");
   EXPECT_EQ(pair_of({"elastic_peers", "data_parallel"}).refusal, "");
   EXPECT_THAT(pair_of({"tree", "pruning"}).refusal, StartsWith("topology.name = tree: "));
-  EXPECT_THAT(pair_of({"foreign_loop", "attack"}).refusal, StartsWith("attack.name = sign_flip: "));
+  EXPECT_EQ(pair_of({"foreign_loop", "attack"}).refusal, "");
+  EXPECT_THAT(pair_of({"foreign_loop", "quantization"}).refusal, StartsWith("quantization."));
   EXPECT_FALSE(pair_of({"tree", "gossip"}).settings);
   EXPECT_EQ(pair_of({"tree", "gossip"}).refusal, "topology.name is either tree or gossip");
 }

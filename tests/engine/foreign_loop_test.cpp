@@ -98,7 +98,7 @@ TEST(ForeignLoop, SixAlgorithmsRemain) {
 TEST(ForeignLoop, FalseClaimsAreRefusedOnBothSides) {
   const testing::GivenKeys claims{{"privacy.placement", "example"}, {"sync.correction", "delay_compensation"},
                                   {"sync.local_steps", "adaptive"}, {"sync.pull", "on_request"},
-                                  {"devices.partial_work", "keep"}, {"attack.name", "sign_flip"},
+                                  {"devices.partial_work", "keep"}, {"attack.name", "label_flip"},
                                   {"data.standardize", "shared"},   {"model.personal", "fc3"},
                                   {"run.device", "cuda"},           {"privacy.setup_noise", "2"},
                                   {"topology.name", "ring"}};

@@ -7,11 +7,15 @@
 
 #include <atomic>
 #include <future>
+#include <thread>
 
+#include "comms/codec.h"
 #include "comms/curve_keys.h"
+#include "comms/zmq_transport.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "privacy/secure_sum/key_files.h"
+#include "privacy/secure_sum/second_service.h"
 #include "privacy/secure_sum/settings.h"
 #include "privacy/secure_sum/two_servers.h"
 #include "tests/core/temporary_folder.h"
@@ -117,6 +121,31 @@ TEST_F(SecondServing, AnAbsentSecondEndsTheRunUnlessItIsStopped) {
   options_.set("client.server_timeout_s", "0.01");
   EXPECT_THAT([&] { outcome(second_link(options_), collect(1)); },
               ThrowsMessage<RunError>(HasSubstr("has not answered")));
+}
+
+TEST_F(SecondServing, TheFirstWaitsAsLongAsTheSecondIsAtWork) {
+  using namespace std::chrono_literals;
+  ZmqServerSettings settings;
+  settings.listen = address_;
+  settings.limits = {.max_payload_bytes = 100'000, .heartbeat_interval = 20ms};
+  const auto second = make_zmq_server(settings);
+  options_.set("security.key_file", "");
+  options_.set("client.server_timeout_s", "2");
+  auto first = std::async(std::launch::async, [&] { return outcome(second_link(options_), collect(1)); });
+  const Rank rank = second->receive(Transport::Clock::now() + 100s).value().from;
+  ASSERT_TRUE(second->send(rank, encode_signal(FrameType::ready, 0, 0, 1)));
+  std::this_thread::sleep_for(2500ms);
+  ASSERT_TRUE(second->send(rank, encode_rejection(0, 0, 1, "at last", false)));
+  EXPECT_THAT(first.get(), HasSubstr("refuses at last"));
+}
+
+TEST_F(SecondServing, ASumMayTakeAllMemoryThatItIsGiven) {
+  secure_sum::SecondService service(
+      secure_sum::read_secret_file(folder_ / "second/second.key"),
+      secure_sum::settings_of(options_).value_or(secure_sum::Settings{}).rules(0), nullptr, {}, 8'000);
+  const SecondLink link = [&](secure_sum::ByteSpan question) { return service.answer(question); };
+  EXPECT_EQ(outcome(link, collect(1, 4, 7, 1'000)), "10");
+  EXPECT_THAT(outcome(link, collect(2, 4, 7, 1'001)), HasSubstr("needs 8008 bytes of its memory"));
 }
 
 TEST_F(SecondServing, HearsOnlyTheFirstServersKey) {

@@ -100,5 +100,20 @@ TEST_F(TensorFiles, RefusalsNameTheTensor) {
               HasSubstr("tensor q has the type F8_E4M3"));
 }
 
+TEST_F(TensorFiles, AreWrittenWithEachTensorAligned) {
+  const std::vector<std::uint16_t> half{0x3C00};
+  const TensorFile file = read(
+      {{tensor_of("a", "F16", half), tensor_of("b", "F32", floats_), tensor_of("c", "I64", counts_)}, {}});
+  write_tensor_file(path_, *file.model, file.form);
+  const std::string bytes = read_text(path_);
+  const Safetensors written = parse_safetensors(path_, bytes);
+  ASSERT_EQ(written.tensors.size(), 3U);
+  for (const StoredTensor& tensor : written.tensors) {
+    const auto offset = tensor.bytes.data() - std::as_bytes(std::span(bytes)).data();
+    EXPECT_EQ(offset % (std::ssize(tensor.bytes) / tensor.shape[0]), 0) << tensor.name;
+  }
+  EXPECT_THAT(read_tensor_file(path_).model->values, ElementsAre(1.5, -2, 1, 7));
+}
+
 }  // namespace
 }  // namespace gossamer

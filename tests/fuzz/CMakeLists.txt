@@ -2,3 +2,4 @@ foreach(targets checkpoint compression decoder experiment ledger model_file read
   include(${targets}.cmake)
 endforeach()
 gossamer_fuzzer(split_fuzz SOURCES split_fuzz.cpp LINKS gossamer_split gossamer_engine)
+gossamer_fuzzer(site_fuzz SOURCES site_fuzz.cpp LINKS gossamer_engine)

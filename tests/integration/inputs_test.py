@@ -51,6 +51,11 @@ class Memory(Inputs):
             file.truncate(900_000_000)
         self.assertIn("rows.csv: needs 900 MB of memory", self.refusal("csv", "rows.csv"))
 
+    def test_initial_weights(self):
+        with open(self.top / "weights.pt", "wb") as file:
+            file.truncate(900_000_000)
+        self.assertIn("weights.pt: needs 900 MB of memory", self.refusal("digits", "", "--model.initial", "weights.pt"))
+
     def test_a_packed_table(self):
         (self.top / "rows.csv.gz").write_bytes(gzip.compress(b"x,y\n") + gzip.compress(b"1,0\n" * 250_000) * 900)
         self.assertIn("rows.csv.gz: decompresses to at least", self.refusal("csv", "rows.csv.gz"))

@@ -13,8 +13,9 @@ set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/python PYTHONDONTWRITEBYTECODE=
     OMP_NUM_THREADS=1 OPENBLAS_NUM_THREADS=1 FLWR_TELEMETRY_ENABLED=0)
 function(gossamer_package_test name python file)
   add_test(NAME ${name} COMMAND ${python} ${CMAKE_CURRENT_SOURCE_DIR}/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+  set(sessions OMPI_MCA_orte_tmpdir_base=${PROJECT_BINARY_DIR}/mpi/${name})  # as in tests/support/process.cpp
   set_tests_properties(${name} PROPERTIES LABELS "integration;zmq" TIMEOUT 900 SKIP_RETURN_CODE 77
-    ENVIRONMENT "${environment};GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/${name}")
+    ENVIRONMENT "${environment};${sessions};GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/${name}")
   if(ARGN OR file MATCHES "_slow_test")
     set_tests_properties(${name} PROPERTIES LABELS "integration;zmq;slow" TIMEOUT 3600 ${ARGN})
   endif()

@@ -60,6 +60,13 @@ class Dicts(Federations):
         layout, model = Layout([Spec("w", "bfloat16", "parameter", ())]), {"w": np.zeros((), np.float32)}
         adapters.write(model, layout, lambda hosts: hosts[0].fill(0x4040))
         self.assertEqual((model["w"], adapters.read(model, layout)), (3, [0x4040]))
+        adapters._warn_of_rounding.cache_clear()
+        with self.assertNoLogs("gossamer"):
+            adapters.read(model, layout)
+        with self.assertLogs("gossamer") as log:
+            for _ in range(2):
+                self.assertEqual(adapters.read({"w": np.array(3.001, np.float32)}, layout), [0x4040])
+        self.assertEqual(["start the run with a float32 model" in line for line in log.output], [True])
 
 
 class Tools(Federations):

@@ -1,7 +1,8 @@
 """The oracle of combinations for loops of one's own. It draws three to six features from the library's list.
 
 A draw is refused in one line, or it gives one model: with any number of workers, in batches, under an executor, from
-its own config.ini, after a stop and a resumption, and with serve() and join().
+its own config.ini, after a stop and a resumption, and with serve() and join(). Half of the draws have a strategy,
+masks or weights.
 
 To repeat a finding: combinations.py SEED [LAST_SEED]
 """
@@ -9,6 +10,7 @@ To repeat a finding: combinations.py SEED [LAST_SEED]
 import collections
 import concurrent.futures
 import contextlib
+import functools
 import logging
 import os
 import pathlib
@@ -20,6 +22,7 @@ import numpy as np
 
 import gossamer
 import simulations
+import strategies
 from federations import LIMIT_S, PATIENT, in_thread
 from gossamer.config import catalogue
 
@@ -35,6 +38,8 @@ USES = {key["key"]: key["use"] for key in catalogue()["keys"]}
 WEIGHTS = {"honoured": 1, "limited": 0.4, "advice": 0.2, "built_in": 0.05}
 # These choose the files of a run, or processes that only the program starts.
 NOT_DRAWN = ("model.initial", "model.file", "server.tensors_only", "server.start_clients")
+OWN_PARTS = ("after_round", "update", "update extra", "plan", "plan choice", "plan update extra", "aggregate",
+             "plan choice aggregate update extra weight", "mask", "plan update extra mask weight", "weight")
 
 
 class Finding(AssertionError):
@@ -87,20 +92,29 @@ def write_inputs(folder):
     (folder / "batteries.csv").write_text("speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
 
 
-def simulate(folder, keys, function=simulations.train, workers=0, config=None, **placement):
+def strategy_for(keys, parts):
+    hides_clients = (keys.get("privacy.secure_aggregation", "none") != "none"
+                     or keys.get("privacy.placement") in ("central", "distributed"))
+    return strategies.drawn([part for part in parts.split() if part != "choice" or not hides_clients])
+
+
+def simulate(folder, keys, function=strategies.train_drawn, workers=0, config=None, halves=(), parts="", **placement):
     at_clients = keys.get("server.evaluate") == "clients"
     named = {"evaluate_client": simulations.evaluate_client} if at_clients else {"evaluate": simulations.evaluate}
     sizes = [len(simulations.rows(client)[1]) for client in range(int(keys.get("data.clients", 4)))]
-    return gossamer.simulate(function, simulations.initial(), examples=sizes, workers=workers, progress=False,
-                             config=[config or keys, {"run.out": folder}], **named, **placement)
+    return gossamer.simulate(function, simulations.initial(halves), examples=sizes, workers=workers, progress=False,
+                             config=[config or keys, {"run.out": folder}, {"app.parts": parts} if parts else None],
+                             strategy=strategy_for(keys, parts), **named, **placement)
 
 
-def federate(folder, keys, function=simulations.train, listen="tcp://127.0.0.1:*", connect=None, tolerated=()):
+def federate(folder, keys, function=strategies.train_drawn, listen="tcp://127.0.0.1:*", connect=None, tolerated=(),
+             halves=(), parts=""):
     """Runs a server and its clients on threads. A client may end with a `tolerated` exception."""
     at_clients = keys.get("server.evaluate") == "clients"
     clients, address = int(keys.get("data.clients", 4)), concurrent.futures.Future()
-    server = in_thread(gossamer.serve, simulations.initial(), listen, listening=address.set_result,
-                       config=[keys, {"run.out": folder, "data.clients": clients, "server.client_timeout_s": 200}],
+    server = in_thread(gossamer.serve, simulations.initial(halves), listen, listening=address.set_result,
+                       config=[keys, {"run.out": folder, "data.clients": clients, "server.client_timeout_s": 200},
+                               {"app.parts": parts} if parts else None], strategy=strategy_for(keys, parts),
                        evaluate=None if at_clients else simulations.evaluate, progress=False)
     concurrent.futures.wait([address, server], LIMIT_S, concurrent.futures.FIRST_COMPLETED)
     if server.done():
@@ -112,7 +126,7 @@ def federate(folder, keys, function=simulations.train, listen="tcp://127.0.0.1:*
                 with work:
                     function(work)
 
-    own = {key: value for key, value in keys.items() if key.startswith("privacy.")}  # a site consents to them
+    own = {key: value for key, value in keys.items() if key.startswith(("privacy.", "attack."))}  # a site consents
     joined = [gossamer.join(connect or address.result(0), examples=len(simulations.rows(client)[1]),
                             evaluate_client=simulations.evaluate_client,
                             config=[PATIENT, own, {"client.id": client}]) for client in range(clients)]
@@ -160,33 +174,38 @@ class Trial:
     def __init__(self, seed, folder, counts):
         self.draw, self.folder, self.counts = Draw(seed, folder), folder, counts
         self.config = {}
+        self.halves = self.draw.rng("types").choice([(), (), ("fc2.bias",), tuple(simulations.initial())])
+        self.parts = self.draw.rng("own parts").choice([*OWN_PARTS, *[""] * len(OWN_PARTS)])
+        self.simulate = functools.partial(simulate, halves=self.halves, parts=self.parts)
 
     def train(self, work):
         self.config = work.config
-        simulations.train(work)
+        strategies.train_drawn(work)
 
     def run(self, workers):
         write_inputs(self.folder)
         expected = first_run(self.draw, self.folder, self.counts,
-                             lambda folder, keys: simulate(folder, keys, self.train))
+                             lambda folder, keys: self.simulate(folder, keys, self.train))
         if expected is None or not self.config:
             return
         self.counts["ran"] += 1
+        self.counts.update(f"ran with {part}" for part in self.parts.split())
         keys = self.draw.all_keys()
-        texts = {key: str(value) for key, value in self.config.items()}
+        texts = {key: str(value) for key, value in self.config.items() if key in USES}
         texts = {key: text for key, text in texts.items() if self.draw.schema.applies(key, texts)}
         plan = ways.Plan(texts, 0, texts["topology.name"] not in ("parameter_server", "tree"), [], {})
         whole = RESULT + ("epsilon", "bytes_up", "bytes_down", "time_s")
-        compare("from its config.ini", simulate(self.folder / "again", keys, config=expected.folder / "config.ini"),
-                expected, whole)
-        batches = {"function": simulations.train_batch, "batch": self.draw.rng("batch").choice([1, 2, 3, 100])}
-        compare(f"batches of {batches['batch']}", simulate(self.folder / "batches", keys, **batches), expected, whole)
+        again = self.simulate(self.folder / "again", keys, config=expected.folder / "config.ini")
+        compare("from its config.ini", again, expected, whole)
+        batches = {"function": strategies.train_drawn_batch, "batch": self.draw.rng("batch").choice([1, 2, 3, 100])}
+        compare(f"batches of {batches['batch']}", self.simulate(self.folder / "batches", keys, **batches), expected,
+                whole)
         for count in workers:
-            run = simulate(self.folder / f"workers-{count}", keys, workers=count)
+            run = self.simulate(self.folder / f"workers-{count}", keys, workers=count)
             compare(f"{count} workers", run, expected, whole)
             with concurrent.futures.ThreadPoolExecutor(count) as executor:
-                run = simulate(self.folder / f"executor-{count}", keys, workers=count, executor=executor,
-                               **self.draw.rng("executor").choice([{}, batches]))
+                run = self.simulate(self.folder / f"executor-{count}", keys, workers=count, executor=executor,
+                                    **self.draw.rng("executor").choice([{}, batches]))
             compare("under an executor", run, expected, whole)
         self.resume(keys, plan, expected)
         is_alone = texts["topology.name"] == "parameter_server" and plan.number("server.shards") == 1
@@ -200,10 +219,10 @@ class Trial:
             calls.append(work.round)
             if len(calls) == last:
                 os.kill(os.getpid(), signal.SIGINT)
-            simulations.train(work)
+            strategies.train_drawn(work)
 
         try:
-            simulate(self.folder / "resumed", keys, interrupting)
+            self.simulate(self.folder / "resumed", keys, interrupting)
             return
         except KeyboardInterrupt:
             if len(calls) < last:
@@ -211,7 +230,7 @@ class Trial:
         if (stopped := gossamer.Run(self.folder / "resumed")).summary["stopped_by"] != "signal":
             return compare("stopped in its last round", stopped, expected, RESULT)
         try:
-            resumed = simulate(self.folder / "resumed", {**keys, "run.resume": True})
+            resumed = self.simulate(self.folder / "resumed", {**keys, "run.resume": True})
         except gossamer.Error as error:
             if isinstance(error, gossamer.ConfigError) and "run.resume" in str(error) and "another" not in str(error):
                 self.counts["refused to resume"] += 1
@@ -228,7 +247,7 @@ class Trial:
 
     def serve(self, keys, expected):
         try:
-            served = federate(self.folder / "served", keys)
+            served = federate(self.folder / "served", keys, halves=self.halves, parts=self.parts)
         except gossamer.ConfigError as refusal:
             if "\n" in str(refusal):
                 raise
@@ -246,7 +265,7 @@ def check(seed, counts, workers=(2,)):
         try:
             trial.run(workers)
         except Exception as error:
-            error.add_note(f"seed {seed}: {trial.draw.keys}\nto repeat it: {__file__} {seed}")
+            error.add_note(f"seed {seed}: {trial.draw.keys}, {trial.parts!r}\nto repeat it: {__file__} {seed}")
             raise
         finally:
             logging.disable(logging.NOTSET)

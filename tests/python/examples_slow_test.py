@@ -3,10 +3,13 @@
 import importlib.util
 import os
 import pathlib
+import runpy
 import subprocess
 import sys
 import unittest
 from unittest import mock
+
+import numpy as np
 
 import gossamer
 from federations import Federations
@@ -134,6 +137,41 @@ class Examples(Federations):
     @needs("sklearn")
     def test_scikit_learn(self):
         self.learned("sklearn_digits", 0.9)
+
+    @needs("torch", "sklearn")
+    def test_strategies_and_slices(self):
+        for name, least in (("scaffold", 0.85), ("heterofl", 0.9), ("prototypes", 0.95), ("exact_lora", 0.7)):
+            with self.subTest(name):
+                self.folder = self.top / name
+                self.assertGreater(self.finished(name).summary["final_test_accuracy"], least)
+                self.assertLess(len((ROOT / "examples" / "python" / f"{name}.py").read_text().splitlines()), 80)
+
+    @needs("torch", "sklearn")
+    def test_exact_lora_is_the_mean_of_the_clients_matrices(self):
+        example = runpy.run_path(ROOT / "examples" / "python" / "exact_lora.py")
+        rng, matrices = np.random.default_rng(0), {}
+        adapter = {"a": np.float32(rng.normal(0, 0.3, (2, 6))), "b": np.zeros((5, 2), np.float32)}
+
+        def whole(residuals, model):
+            return sum(left @ right for left, right in residuals) + model["b"] @ model["a"]
+
+        def train(work):
+            work.state["merged"] = work.state.get("merged", [])[:work.settings["first"]] + work.settings["residuals"]
+            model = {name: array + np.float32(rng.normal(0, 0.1, array.shape)) for name, array in work.arrays().items()}
+            matrices[work.client] = whole(work.state["merged"], model)
+            work.submit(model)
+
+        def check(record, model):
+            expected = np.average(list(matrices.values()), 0, [client + 1 for client in matrices])
+            np.testing.assert_allclose(whole(strategy.residuals, model), expected, rtol=0, atol=1e-6)
+            self.assertEqual(np.abs(np.matmul(*strategy.residuals[-1])).max() > 1e-3, len(matrices) > 1)
+            matrices.clear()
+
+        for cohort in (3, 1):
+            strategy = example["ExactLora"]()
+            strategy.after_round = check
+            gossamer.simulate(train, adapter, examples=[1, 2, 3, 4, 5], strategy=strategy, workers=0,
+                              config={"run.out": self.top / str(cohort), "run.rounds": 8, "cohort.size": cohort})
 
     @needs("mypy", "torch", "transformers", "peft", "jax", "flax", "keras", "lightning", "opacus", "sklearn")
     def test_strict_mypy_accepts_every_example(self):

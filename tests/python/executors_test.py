@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 import unittest
 from unittest import mock
 
@@ -43,6 +44,13 @@ class InTurns(concurrent.futures.Executor):
     def shutdown(self, wait=True):
         for pool in self.pools:
             pool.shutdown(wait)
+
+
+def wait_until(condition):
+    limit = time.monotonic() + LIMIT_S
+    while not condition():
+        assert time.monotonic() < limit
+        time.sleep(0.02)
 
 
 def killing_once(mark, victim):
@@ -86,6 +94,23 @@ class Executors(Federations):
             run = simulate(self.folder, draw, executor=executor, workers=None)
             self.assertEqual({os.path.exists(f"/proc/{file.stem}") for file in top.glob("*.pid")}, {False})
         self.assert_equals_local(run, function=draw)
+
+    def test_an_executor_that_stays_silent_gets_a_warning(self):
+        self.enterContext(mock.patch("gossamer.simulation.executor._SILENCE_S", 0))
+        with concurrent.futures.ThreadPoolExecutor(1) as executor:
+            executor.submit(wait_until, lambda: "has completed no task" in self.log.text)
+            simulate(self.folder, executor=executor, workers=1)
+        self.assertEqual(self.log.text.count("has completed no task"), 1)
+
+    def test_idle_workers_are_released_and_start_again(self):
+        def evaluate(_):
+            wait_until(lambda: not remote._runs)
+            return {"loss": 1}
+
+        self.enterContext(mock.patch.object(remote, "_IDLE_S", 0.3))
+        with concurrent.futures.ThreadPoolExecutor(1) as executor:
+            run = simulate(self.folder, config={"run.rounds": 2}, executor=executor, workers=1, evaluate=evaluate)
+        self.assert_equals_local(run, config={"run.rounds": 2})
 
     def test_a_worker_that_dies_costs_no_update(self):
         with concurrent.futures.ThreadPoolExecutor(2) as executor:

@@ -7,10 +7,11 @@ import gossamer
 SIZES = [12, 7, 20, 9, 15, 11]
 
 
-def initial():
-    rng = np.random.default_rng(0)
-    return {"fc1.weight": rng.normal(0, 0.3, (6, 8)).astype(np.float32), "fc2.weight": np.zeros((3, 6), np.float32),
-            "fc2.bias": np.zeros(3, np.float32)}
+def initial(halves=()):
+    """The tensors named in `halves` have float16."""
+    model = {"fc1.weight": np.random.default_rng(0).normal(0, 0.3, (6, 8)), "fc2.weight": np.zeros((3, 6)),
+             "fc2.bias": np.zeros(3)}
+    return {name: array.astype(np.float16 if name in halves else np.float32) for name, array in model.items()}
 
 
 def rows(client):

@@ -55,9 +55,10 @@ class Rank:
 
     def ended(self, code=0):
         self.process.join(LIMIT_S)
-        log = (self.folder / "log").read_text()
-        self.test.assertEqual(self.process.exitcode, code, log)
-        return log
+        if self.process.exitcode != code:  # the cause is often in another rank's log
+            logs = "".join(f"\n{log}:\n{log.read_text()}" for log in sorted(self.test.top.glob("*/log")))
+            self.test.fail(f"rank {self.rank} ended with {self.process.exitcode}, not with {code}{logs}")
+        return (self.folder / "log").read_text()
 
     def result(self):
         self.ended()

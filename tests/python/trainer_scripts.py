@@ -5,6 +5,7 @@ import lightning
 import torch
 import transformers
 from lightning.pytorch import callbacks
+from lightning.pytorch.plugins.environments import LightningEnvironment
 from lightning.pytorch.strategies import DDPStrategy
 from torch import nn
 from torch.utils import data
@@ -67,7 +68,10 @@ def with_lightning(run, manual=False, checkpoint=None, patience=9, monitor="erro
         named["plugins"] = lightning.pytorch.plugins.MixedPrecision("16-mixed", "cpu", torch.amp.GradScaler("cpu", 2e6))
     lightning.seed_everything(3, verbose=False)
     model = (TwoOptimizers if manual else Regression)(run)
-    strategy = gossamer.torch.lightning.GossamerStrategy(run.address, run.config) if run.address else DDPStrategy()
+    if run.address:
+        strategy = gossamer.torch.lightning.GossamerStrategy(run.address, run.config)
+    else:  # to find its environment Lightning would start MPI in each rank, if mpi4py is installed
+        strategy = DDPStrategy(cluster_environment=LightningEnvironment())
     settings = {"max_epochs": EPOCHS} | ({} if manual else {"accumulate_grad_batches": 2, "gradient_clip_val": 0.5})
     trainer = lightning.Trainer(
         strategy=strategy, accelerator="cpu", devices=1 if run.address else 2, enable_progress_bar=False,

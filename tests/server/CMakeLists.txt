@@ -6,7 +6,13 @@ gossamer_test(server_tests LABELS unit TIMEOUT 600
   LINKS gossamer_server gossamer_compat SLOW Ssp.TheBoundHoldsUnderEverySchedule)
 gossamer_test(driver_parts_tests LABELS unit
   SOURCES client_traffic_test.cpp connections_test.cpp journaled_run_test.cpp shard_registry_test.cpp shard_relay_test.cpp
+          update_store_test.cpp
   LINKS gossamer_server)
+if(GOSSAMER_HAVE_ZMQ)
+  gossamer_test(farewell_tests THREADS LABELS zmq SOURCES farewell_test.cpp LINKS gossamer_server
+    ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
+                "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
+endif()
 gossamer_test(phases_tests LABELS unit
   SOURCES line_search_test.cpp named_metrics_rounds_test.cpp phases_test.cpp search_directions_test.cpp
   LINKS gossamer_server gossamer_compat)

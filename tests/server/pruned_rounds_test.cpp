@@ -10,8 +10,10 @@
 #include "client/model_decoder.h"
 #include "comms/codec.h"
 #include "comms/final_model.h"
+#include "comms/work_settings.h"
 #include "server/keeper/best_round.h"
 #include "server/server_coordinator.h"
+#include "server/strategy/strategy.h"
 #include "tests/server/pruning_support.h"
 
 namespace gossamer {
@@ -96,8 +98,10 @@ class PrunedRun {
   void ask(const SendModel& send, ClientId client) {
     Frame request = encode_model(0, send.round, client, send.base(), send.model, send.terms);
     if (send.terms.task == WorkTerms::kTrain) {
+      SharedBytes model = request.payload;
+      ASSERT_TRUE(!options.changed("server.strategy") || take_settings(model).ok());
       const bool has_mask =
-          send.model.elements < kPrunedFloats && !MaskedModel::split(request.payload).value().mask.empty();
+          send.model.elements < kPrunedFloats && !MaskedModel::split(model).value().mask.empty();
       const std::size_t bytes = request.payload.size();
       sent.push_back({send.round, client, bytes, bytes - send.repeated_bytes, has_mask});
       on_request(request);
@@ -235,6 +239,42 @@ TEST(PrunedRounds, AClientThatIsGivenAnotherMaskIsNotInTheSecureSum) {
   EXPECT_THAT(run.faults, ::testing::IsEmpty());
   const float mean_of_others = 0.01F * (1 + 3 + 4) / 3;
   EXPECT_NEAR(run.values().back(), before.back() + mean_of_others - before.back() / 64, 1e-5);
+}
+
+class EqualSettings final : public Strategy {
+ public:
+  Parts parts() const noexcept override { return {.plans = true}; }
+  Plan plan(Round, std::span<const ClientId> clients, PlanRules) override {
+    Plan all;
+    for (const ClientId client : clients) all[client] = SharedBytes::of(ByteBuffer(3, std::byte{1}));
+    return all;
+  }
+  FloatBuffer aggregate(Round, const Parameters&, std::span<const Reply>, const ReadReply&) override {
+    return {};
+  }
+  void update(Round, const Parameters&, std::span<float>, std::optional<Totals>) override {}
+  void after_round(const RoundMetrics&, const Parameters&) override {}
+  bool has_ended_run() const noexcept override { return false; }
+  void save(CheckpointWriter&) const override {}
+  void restore(const CheckpointReader&) override {}
+};
+
+TEST(PrunedRounds, AClientThatIsGivenOtherSettingsIsNotInTheSecureSum) {
+  EqualSettings strategy;
+  PrunedRun run(PruningKeys{{"privacy.secure_aggregation", "bonawitz"}, {"server.strategy", "plan"}});
+  run.coordinator->use(strategy);
+  run.run(4);
+  const float before = run.values().back();
+  run.on_request = [&](Frame& request) {
+    if (request.header.client != 1) return;
+    SharedBytes model = request.payload;
+    EXPECT_EQ(take_settings(model).value(), "\1\1\1");
+    request = make_frame(request.header, with_settings(model, SharedBytes::of(ByteBuffer(3, std::byte{0}))));
+  };
+  run.run(5);
+  EXPECT_THAT(run.faults, ::testing::IsEmpty());
+  const float mean_of_others = 0.01F * (1 + 3 + 4) / 3;
+  EXPECT_NEAR(run.values().back(), before + mean_of_others - before / 64, 1e-5);
 }
 
 TEST(PrunedRounds, NoDenserModelIsTheBestOrReachesTheTarget) {

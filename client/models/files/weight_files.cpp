@@ -64,9 +64,11 @@ NamedTensors read_safetensors_weights(const std::string& path) {
 
 at::Tensor read_storage(caffe2::serialize::PyTorchStreamReader& archive, const PickledTensor& entry,
                         at::ScalarType type) {
-  const auto [data, size] = archive.getRecord("data/" + entry.record);
+  auto [data, size] = archive.getRecord("data/" + entry.record);
+  const auto held = std::make_shared<at::DataPtr>(std::move(data));
   const auto elements = static_cast<std::int64_t>(size / at::elementSize(type));
-  return at::from_blob(data.get(), {elements}, type).clone();
+  return at::from_blob(
+      held->get(), {elements}, [held](void*) {}, type);
 }
 
 // A copy if the elements are not aligned.
@@ -157,7 +159,12 @@ std::map<std::string, ZipMember> records_of(const std::string& path, std::istrea
 
 NamedTensors read_weights(const std::string& path) {
   if (is_safetensors_file(path)) return read_safetensors_weights(path);
-  std::istringstream bytes(read_file(path));
+  std::error_code error;
+  const std::uintmax_t size = std::filesystem::file_size(path, error);
+  std::ifstream bytes;
+  if (!error) bytes.open(path, std::ios::binary);
+  if (!bytes.is_open()) read_file(path);  // throws with the reason
+  require_memory(path, size);
   return read_pickled_weights(path, bytes, read_storage);
 }
 

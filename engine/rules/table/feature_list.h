@@ -75,6 +75,8 @@ void add_compression_features(FeatureList& t);
 void add_pruning_features(FeatureList& t);
 void add_training_features(FeatureList& t);
 void add_simulated_features(FeatureList& t);
+void add_strategy_features(FeatureList& t);
+void add_update_features(FeatureList& t);
 void add_loop_features(FeatureList& t);
 void add_data_parallel_features(FeatureList& t);
 

@@ -8,6 +8,7 @@ const std::vector<Feature>& feature_table() {
     FeatureList list;
     add_split_features(list);
     list.when = Checked::after_presets;
+    add_strategy_features(list);
     for (const auto add :
          {add_pipeline_features, add_topology_features, add_gossip_features, add_privacy_features,
           add_secure_sum_features, add_round_features, add_compression_features, add_pruning_features,
@@ -15,6 +16,7 @@ const std::vector<Feature>& feature_table() {
       add(list);
     list.when = Checked::by_name;
     add_loop_features(list);
+    add_update_features(list);
     add_data_parallel_features(list);
     return list.features;
   }();

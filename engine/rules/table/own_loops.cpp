@@ -23,9 +23,10 @@ void add_loop_features(FeatureList& t) {
   t.require("sync.local_steps", "configured", "needs reports from inside the local steps" + own);
   t.require("sync.pull", "with_work", "needs clients that train on between exchanges" + own);
   t.require("devices.partial_work", "drop", "cuts the local steps short" + own);
-  t.require_default("attack.name attack.clients", "changes the training of some clients" + own);
+  t.require("attack.name", "none sign_flip gaussian alie ipm", "changes the examples of some clients" + own);
   t.require("data.standardize", "false true", "measures and scales the clients' examples" + own);
-  t.require_default("model.personal", "keeps layers between the rounds of a client" + own);
+  t.require_default("model.personal", "keeps layers between the rounds of a client" + own,
+                    "the role \"personal\" in Python");
   t.require_default("quantization.", "needs the values inside the model" + own);
   t.require_default("distillation.", "changes the loss of the local steps" + own);
   t.require_default("pipeline.stages pipeline.cuts", "cuts the model into stages" + own);

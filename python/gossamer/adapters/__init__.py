@@ -101,6 +101,23 @@ def host_of(tensor: Any) -> Array:
     return host
 
 
+def numpy_of(values: Any, name: str = "the array") -> Array:
+    """Returns a tensor of any framework, or nested lists, as numbers that NumPy knows. They may share its memory."""
+    if _is_a(values, "numpy.ma", "MaskedArray"):
+        raise TensorError(f"{name}: a masked array, which would lose its mask; use filled()")
+    try:
+        tensor = values if hasattr(values, "dtype") and hasattr(values, "shape") else np.asarray(values)
+        if _adapter_of(tensor) is arrays:
+            tensor = np.asarray(tensor)
+            tensor = tensor.astype(tensor.dtype.newbyteorder("="), copy=False)
+        type_name = _adapter_of(tensor).type_of(tensor)
+    except (ValueError, TypeError):
+        type_name = type(values).__name__
+    if type_name not in TYPES:
+        raise TensorError(f"{name}: type {type_name}; expected an array of numbers")
+    return widened(host_of(tensor)) if type_name == "bfloat16" else host_of(tensor)
+
+
 def _is_mask(tensor: Any, type_name: str) -> bool:
     """Returns whether a buffer has both numbers and -inf, as an attention mask has. It could not be averaged."""
     host = host_of(tensor)
@@ -108,15 +125,29 @@ def _is_mask(tensor: Any, type_name: str) -> bool:
     return bool(np.isneginf(values).any() and np.isfinite(values).any())
 
 
-def describe(model: object, roles: Mapping[str, str] | None = None) -> Layout:
-    """Returns the model's layout. `roles` maps patterns of names to roles, and the last match holds."""
+def ties_of(model: object) -> dict[str, str]:
+    """Returns the run's name of PyTorch's tied tensors by each of their other names."""
+    kind, entries = _entries_of(model)
+    if kind not in ("pytorch", "dicts") or "torch" not in sys.modules:
+        return {}
+    return {name: first for name, first in _adapter("pytorch").ties_of(model).items()
+            if first in entries and name not in entries}
+
+
+def describe(model: object, roles: Mapping[str, str] | None = None, has_clients: bool = False) -> Layout:
+    """Returns the model's layout. `roles` maps patterns of names to roles, and the last match holds.
+
+    Only a model that `has_clients` can have personal tensors.
+    """
     tensors, given = _entries_of(model)[1], {}
     if warning := _optional("warning_of", model):
         logger.warning("%s", warning)
+    known = (*ROLES, "personal") if has_clients else ROLES
+    own_names = {name: name for name in tensors} | (ties_of(model) if roles else {})
     for pattern, role in (roles or {}).items():
-        if role not in ROLES:
-            raise UsageError(f"roles[{pattern!r}] = {role!r}; expected one of {', '.join(ROLES)}")
-        names = [name for name in tensors if name == pattern or fnmatch.fnmatchcase(name, pattern)]
+        if role not in known:
+            raise UsageError(f"roles[{pattern!r}] = {role!r}; expected one of {', '.join(known)}")
+        names = [own for name, own in own_names.items() if name == pattern or fnmatch.fnmatchcase(name, pattern)]
         if not names:
             raise UsageError(f"roles: {pattern!r} matches no tensor; the names are like {next(iter(tensors), '')!r}")
         given.update(dict.fromkeys(names, role))
@@ -130,7 +161,8 @@ def describe(model: object, roles: Mapping[str, str] | None = None) -> Layout:
         elif own == "buffer" and "float" in type_name and _is_mask(tensor, type_name):
             own = "frozen"
         specs.append(Spec(name, type_name, given.get(name, own), tuple(tensor.shape)))
-    return Layout(specs)
+    return Layout((spec for spec in specs if spec.role != "personal"),
+                  ((spec, host_of(tensors[spec.name][0]).copy()) for spec in specs if spec.role == "personal"))
 
 
 def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
@@ -179,6 +211,16 @@ def _matched(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) 
     return matches
 
 
+def smaller_layout(model: object, layout: Layout) -> Layout | None:
+    """Returns the layout with the shapes of the model's tensors that are smaller than the run's, if it has any."""
+    tensors, specs = _renamed(model, layout)[1], []
+    for spec in layout.specs:
+        shape = tuple(getattr(tensors.get(spec.name), "shape", spec.shape))
+        fits = len(shape) == len(spec.shape) and all(own <= full for own, full in zip(shape, spec.shape))
+        specs.append(spec._replace(shape=shape) if fits else spec)
+    return None if tuple(specs) == layout.specs else Layout(specs)
+
+
 def named(model: object) -> Mapping[str, Any]:
     """Returns the model's own tensors by name; for a variable of Keras, that of its back end."""
     return {name: tensor.value if _is_a(tensor, "keras", "Variable") else tensor
@@ -205,6 +247,12 @@ def _is_dense(array: Array) -> bool:
     return flags.c_contiguous and flags.aligned
 
 
+@functools.cache
+def _warn_of_rounding() -> None:
+    logger.warning("float32 values are rounded to the run's bfloat16, so a client's change of under 0.2% of a value is "
+                   "lost; to keep it, start the run with a float32 model")
+
+
 def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array]:
     """Returns the model's host arrays, which may share its memory; with frozen ones, one per layout.specs."""
     _optional("before_read", model, layout)
@@ -214,6 +262,8 @@ def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array
         host = adapter.to_host(tensor)[0]
         if not _is_dense(host):
             host = host.copy()
+        if is_wide and (host.view(np.uint32) & 0xFFFF).any():
+            _warn_of_rounding()
         hosts.append(narrowed(host) if is_wide else host)
     return hosts
 

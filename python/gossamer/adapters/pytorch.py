@@ -153,6 +153,16 @@ def copied(module: Any) -> Any:
     return other
 
 
+def ties_of(model: Any) -> dict[str, str]:
+    """Returns the first name of a module's or state_dict's tied tensors by each later name."""
+    tensors = model if isinstance(model, Mapping) else {
+        prefix + name: tensor for one, prefix, _ in _walk(model)
+        for name, tensor in (*one._parameters.items(), *one._buffers.items()) if tensor is not None}
+    first: dict[object, str] = {}
+    names = {name: first.setdefault(_identity(tensor), name) for name, tensor in tensors.items()}
+    return {name: own for name, own in names.items() if name != own}
+
+
 def without_ties(tensors: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a state_dict without the later names of tied tensors, as tensors_of() does for its module."""
     first: dict[object, tuple[str, Any]] = {}

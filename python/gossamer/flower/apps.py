@@ -26,22 +26,45 @@ def is_one_client(app: object) -> bool:
     return isinstance(app, (Client, NumPyClient))
 
 
-def _project(folder: Path) -> tuple[Any, dict[str, Any]]:
-    """Returns the ClientApp and the run's configuration that a project's pyproject.toml names."""
-    file = folder / "pyproject.toml"
+def read_toml(file: Path) -> dict[str, Any]:
     try:
-        section = tomllib.loads(file.read_text(encoding="utf-8"))["tool"]["flwr"]["app"]
-        module, attribute = section["components"]["clientapp"].split(":")
+        return tomllib.loads(file.read_text(encoding="utf-8-sig"))
     except OSError as error:
-        raise FileError(f"{file}: {error.strerror}; expected the folder of a Flower project") from None
+        raise FileError(f"{file}: {error.strerror}") from None
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
         raise FileError(f"{file}: {error}") from None
-    except (KeyError, ValueError):
-        raise FileError(f'{file}: expected clientapp = "MODULE:NAME" in [tool.flwr.app.components]') from None
-    if (path := str(folder.resolve())) not in sys.path:
-        sys.path.insert(0, path)
-    app = functools.reduce(getattr, attribute.split("."), importlib.import_module(module))
-    return app, flatten_dict(section.get("config"))
+
+
+class Project:
+    """The folder of a Flower project."""
+
+    def __init__(self, folder: Path, run_config: Mapping[str, Any] | None = None) -> None:
+        """`run_config` overrides the project's own."""
+        self._folder, self._file = folder, folder / "pyproject.toml"
+        if not self._file.exists():
+            raise FileError(f"{self._file}: No such file or directory; expected the folder of a Flower project")
+        self._flwr = read_toml(self._file).get("tool", {}).get("flwr", {})
+        own, given = flatten_dict(self._flwr.get("app", {}).get("config")), flatten_dict(dict(run_config or {}))
+        for key in given.keys() - own.keys():
+            raise ConfigError(f"run_config[{key!r}]: not in {self._file}, which has {', '.join(own)}")
+        self.overrides: dict[str, Any] = given
+        self.run_config: dict[str, Any] = own | given
+
+    def component(self, name: str) -> Any:
+        """Imports the "clientapp" or the "serverapp"."""
+        try:
+            module, attribute = self._flwr["app"]["components"][name].split(":")
+        except (KeyError, ValueError):
+            raise FileError(f'{self._file}: expected {name} = "MODULE:NAME" in [tool.flwr.app.components]') from None
+        if (path := str(self._folder.resolve())) not in sys.path:
+            sys.path.insert(0, path)
+        return functools.reduce(getattr, attribute.split("."), importlib.import_module(module))
+
+    def supernodes(self) -> int | None:
+        """Returns the number of clients of its default federation. Newer projects have none."""
+        federations = self._flwr.get("federations", {})
+        count: int | None = federations.get(federations.get("default"), {}).get("options", {}).get("num-supernodes")
+        return count
 
 
 def _client_app(app: Any) -> Any:
@@ -59,18 +82,16 @@ def app_of(app: Any, run_config: Mapping[str, Any] | None) -> App:
     """`run_config` overrides a project's own."""
     values = flatten_dict(dict(run_config or {}))
     if isinstance(app, (str, os.PathLike)):
-        folder = Path(app)
-        app, own = _project(folder)
-        for key in values.keys() - own.keys():
-            raise ConfigError(f"run_config[{key!r}]: not in {folder / 'pyproject.toml'}, which has {', '.join(own)}")
-        values = own | values
+        project = Project(Path(app), values)
+        app, values = project.component("clientapp"), project.run_config
     app = _client_app(app)
     # Flower has no public way to ask an app for its functions.
     if app._call is not None:
         return App(app, True, True, values)
     functions = list(app._registered_funcs)
     if any(name.startswith("query.") for name in functions):
-        raise UsageError("the app has an @app.query() function, and Gossamer sends no queries; remove it")
+        raise UsageError("the app has an @app.query() function, which the engine's rounds do not call; run the whole "
+                         "app with python -m gossamer.flower")
     if "train.default" not in functions:
         raise UsageError(f"the app has {', '.join(functions) or 'no function'}; expected one with a plain @app.train()")
     return App(app, False, "evaluate.default" in functions, values)

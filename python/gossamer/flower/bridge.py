@@ -1,6 +1,7 @@
 """Turns a Work into a Message and a Context for the app, and the app's reply into the Work's answer."""
 
 import dataclasses
+import json
 import time
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
@@ -11,6 +12,7 @@ from flwr.common import (DEFAULT_TTL, Array, ArrayRecord, ConfigRecord, Context,
 from flwr.common.serde import recorddict_from_proto, recorddict_to_proto
 from flwr.proto.recorddict_pb2 import RecordDict as StoredRecords
 
+from .. import adapters
 from ..errors import TensorError, UsageError
 from ..work import Work
 from . import replies
@@ -20,11 +22,16 @@ from .models import order_of, positions
 # A dict, or a function of the round or client that returns one.
 Values: TypeAlias = Mapping[str, Any] | Callable[[int], Mapping[str, Any]] | None
 
+SHARED_SETTING = "app.flower"  # JSON: a ServerApp's configurations "train", "evaluate" and "run"
 _STATE = "flower"
 
 
 def _values_for(values: Values, number: int) -> dict[str, Any]:
     return dict((values(number) if callable(values) else values) or {})
+
+
+def _shared(work: Work, part: str) -> dict[str, Any]:
+    return dict(json.loads(work.config.get(SHARED_SETTING, "{}")).get(part, {}))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,6 +60,7 @@ class Bridge:
             if not np.array_equal(trained[name], self.frozen[name]):
                 raise TensorError(f"tensor {name}: frozen in the run, and changed by the app; to train it, start the "
                                   f"run with roles={{{name!r}: 'parameter'}}")
+        adapters.read(trained, work.layout)  # submit() would take a smaller array for a slice, which Flower does not
         work.submit(trained, reply.examples, reply.metrics)
 
     def evaluate(self, work: Work) -> dict[str, float]:
@@ -72,7 +80,7 @@ class Bridge:
         context = Context(run_id=0, node_id=work.client,
                           node_config=node_config | _values_for(self.node_config, work.client),
                           state=recorddict_from_proto(StoredRecords.FromString(stored)),
-                          run_config=dict(self.app.run_config))
+                          run_config=self.app.run_config | _shared(work, "run"))
         try:
             message = self.app.call(self._message(work, model, trains), context)
         except KeyError as error:
@@ -89,13 +97,15 @@ class Bridge:
         return reply
 
     def _message(self, work: Work, model: ArrayRecord, trains: bool) -> Message:
-        config = ConfigRecord(_values_for(self.train_config if trains else self.evaluate_config, work.round))
+        config = ConfigRecord(_shared(work, "train" if trains else "evaluate")
+                              | _values_for(self.train_config if trains else self.evaluate_config, work.round))
         if self.app.is_legacy:
             name = "fitins" if trains else "evaluateins"
             content = RecordDict({f"{name}.parameters": model, f"{name}.config": config})
         else:
             config["server-round"] = work.round
             content = RecordDict({self.arrayrecord_key: model, self.configrecord_key: config})
+        config.update(work.settings)
         # Without metadata, a Message takes its sender from globals that only Flower's own processes set.
         metadata = Metadata(run_id=0, message_id="", src_node_id=0, dst_node_id=work.client, reply_to_message_id="",
                             group_id=str(work.round), created_at=time.time(), ttl=DEFAULT_TTL,

@@ -14,6 +14,7 @@ from ..layout import Array
 from ..log import logger
 from ..requests import DECLARE, count_of
 from ..run import Run
+from ..strategy import Strategy
 from .apps import app_of, is_one_client
 from .attempts import Attempts
 from .bridge import Bridge, Values
@@ -85,7 +86,7 @@ def run(app: Any, address: str | None, model: object = None, *, config: Config =
 
 def serve(model: object, listen: str | None = None, *, config: Config = None, roles: Mapping[str, str] | None = None,
           evaluate: Evaluate | None = None, listening: Callable[[str], object] | None = None,
-          progress: bool | None = None) -> Run:
+          progress: bool | None = None, strategy: Strategy | None = None) -> Run:
     """Runs the server for Flower clients, like `gossamer.serve()`.
 
     As in Flower, all entries of the model travel, and all clients train in each round unless `config` sets a cohort or
@@ -102,6 +103,7 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
         evaluate: Tests the global model, which it gets as a dict of arrays.
         listening: Called with the server's address once clients can connect.
         progress: Whether to show progress, as in `gossamer.serve()`.
+        strategy: A `gossamer.Strategy`, not one of Flower's. A plan's settings join the message's configuration.
 
     Returns:
         The finished run, whose `model` is a dict of arrays.
@@ -109,7 +111,7 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
     arrays = arrays_of(model)
     roles = roles_of(model, arrays, roles, lambda: _settings(config))
     return server.serve(arrays, listen, config=_with_all_clients(config), roles=roles,
-                        evaluate=evaluate, listening=listening, progress=progress)
+                        evaluate=evaluate, listening=listening, progress=progress, strategy=strategy)
 
 
 def simulate(app: Any, model: object, *, clients: int | None = None, examples: Sequence[int] | None = None,
@@ -118,7 +120,7 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
              arrayrecord_key: str = "arrays", configrecord_key: str = "config", roles: Mapping[str, str] | None = None,
              evaluate: Evaluate | None = None, workers: int | None = None, threads: int = 1,
              progress: bool | None = None, devices: Sequence[int | str] | None = None,
-             executor: Executor | None = None) -> Run:
+             executor: Executor | None = None, strategy: Strategy | None = None) -> Run:
     """Simulates a federation of Flower clients, like `gossamer.simulate()`.
 
     Clients evaluate after each round if the app can, unless `evaluate` is given. The run's loss and accuracy come from
@@ -146,6 +148,7 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
         progress: Whether to show progress, as in `gossamer.serve()`.
         devices: GPUs for the workers, as in `gossamer.simulate()`.
         executor: Starts the workers on other machines, as in `gossamer.simulate()`.
+        strategy: As in `serve()`.
 
     Returns:
         The finished run, whose `model` is a dict of arrays. Its `failures` list the app's errors.
@@ -165,12 +168,18 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
                     evaluate_config, weighted_by_key, arrayrecord_key, configrecord_key)
     start = functools.partial(simulation.simulate, bridge.train, arrays, roles=roles, examples=sizes,
                               evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,
-                              workers=workers, threads=threads, progress=progress, devices=devices, executor=executor)
+                              workers=workers, threads=threads, progress=progress, devices=devices, executor=executor,
+                              strategy=strategy)
+    return with_evaluation_if_possible(lambda evaluation: start(config=[evaluation, *_with_all_clients(config)]))
+
+
+def with_evaluation_if_possible(start: Callable[[Config], Run]) -> Run:
+    """Calls `start` again, with settings that end the clients' evaluation, if the run rules that out."""
     try:
-        return start(config=_with_all_clients(config))
+        return start(None)
     except ConfigError as error:
         # Only the library knows which runs rule this out. If the user has set the key, it is refused again.
         if not str(error).startswith("server.evaluate = clients: "):
             raise
         logger.warning("the app's evaluation cannot be used; pass evaluate= to test at the server (%s)", error)
-    return start(config=[{"server.evaluate": "never"}, *_with_all_clients(config)])
+    return start({"server.evaluate": "never"})

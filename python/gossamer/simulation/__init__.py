@@ -8,6 +8,7 @@ from ..config import Config
 from ..evaluation import Evaluate, EvaluateClient
 from ..layout import Array
 from ..run import Run
+from ..strategy import Strategy
 from ..work import Work
 from .batch import Batch
 from .failures import ClientError, WorkerError
@@ -19,7 +20,8 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
              examples: Sequence[int] | Array, config: Config = None, workers: int | None = None, threads: int = 1,
              evaluate: Evaluate | None = None, evaluate_client: EvaluateClient | None = None,
              roles: Mapping[str, str] | None = None, progress: bool | None = None, batch: int | None = None,
-             devices: Sequence[int | str] | None = None, executor: Executor | None = None) -> Run[Model]:
+             devices: Sequence[int | str] | None = None, executor: Executor | None = None,
+             strategy: Strategy | None = None) -> Run[Model]:
     """Simulates a server and all its clients in virtual time.
 
     Before each call of a client's function, `random` and `numpy.random` are seeded with `work.seed`, and so are
@@ -45,8 +47,8 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
             framework sees a GPU. With 0 everything runs in this process and with its threads, which suits a debugger.
         threads: The number of OpenMP and BLAS threads in each worker.
         evaluate: Tests the global model in this process, as in `serve()`.
-        evaluate_client: Tests it on one client's data in a worker, as in `join()`. If both functions are given,
-            `server.evaluate` chooses.
+        evaluate_client: Tests it on one client's data in a worker. It gets a `Work`, loads its model, and returns
+            metrics with `examples`. If both functions are given, `server.evaluate` chooses.
         roles: The roles of tensors, as in `serve()`.
         progress: Whether to show progress, as in `serve()`.
         batch: The most clients that one call trains. `train_client` then gets a `Batch`, and the global generators the
@@ -55,6 +57,7 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
             only its own, as `cuda:0`.
         executor: Starts the workers in its processes, which may be on other machines. `workers` is the number of tasks
             that it runs at once; mpi4py's and Python's own executors state it themselves. It is not shut down.
+        strategy: The server's own method, which runs in this process.
 
     Returns:
         The finished run. Its `model` is a copy.
@@ -70,4 +73,4 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
     from .placement import Placement
     from .session import run_simulation
     return run_simulation(train_client, model, examples, config, Placement(workers, threads, batch, devices, executor),
-                          evaluate, evaluate_client, roles, progress)
+                          evaluate, evaluate_client, roles, progress, strategy)

@@ -7,7 +7,7 @@ from .. import adapters, frozen
 from ..adapters import Model
 from ..errors import TensorError, UsageError
 from ..layout import Array, Layout
-from ..requests import Result
+from ..requests import Result, numbers_of
 from ..work import Work
 
 
@@ -56,7 +56,7 @@ class Batch:
         return self._loader.arrays()
 
     def submit(self, models: object, examples: Any = None, metrics: Mapping[str, Any] | None = None, *,
-               samples: Any = None) -> None:
+               samples: Any = None, weight: Any = None, extra: Mapping[str, Any] | None = None) -> None:
         """Sends each client's trained model, as `Work.submit()` does.
 
         The row of a work that has already been skipped, failed or submitted is ignored.
@@ -66,6 +66,8 @@ class Batch:
             examples: One weight per client; by default as given to `simulate()`. A client with 0 skips the round.
             metrics: One number per client under each name, such as `{"loss": losses}`.
             samples: The number of examples that each client has processed; by default `examples`.
+            weight: One number per client, as in `Work.submit()`.
+            extra: The extras, each with a first axis of clients.
 
         Raises:
             TensorError: A name, shape or type differs from the run's, or a frozen tensor has changed.
@@ -80,12 +82,17 @@ class Batch:
         stacks = self._read(models)
         examples, samples = self._per_client("examples", examples), self._per_client("samples", samples)
         columns = {name: self._per_client(f"metric {name!r}", values) for name, values in (metrics or {}).items()}
+        weights = [numbers_of({"weight": one}).get("weight") for one in self._per_client("weight", weight)]
+        extras = {name: adapters.numpy_of(stack, f"extra {name}") for name, stack in (extra or {}).items()}
+        if any(stack.shape[:1] != (len(self),) for stack in extras.values()):
+            raise TensorError("extra: expected arrays with a first axis of clients")
 
         def result(row: int, work: Work) -> Result:
-            if examples[row] == 0:
+            if examples[row] == 0 or weights[row] == 0:
                 return Result(state=work._pickled_state(), is_skip=True)
             return work._update([stack[row] for stack in stacks], examples[row],
-                                {name: column[row] for name, column in columns.items()}, samples[row])
+                                {name: column[row] for name, column in columns.items()}, samples[row], weights[row],
+                                {name: stack[row] for name, stack in extras.items()}, {})
 
         for work, answer in [(work, result(row, work)) for row, work in enumerate(self) if not work.is_answered]:
             work._answer(answer)

@@ -92,9 +92,9 @@ class SimulatedWork(Work):
     def __exit__(self, *_: object) -> None:
         """Leaves an exception to the Caller, which keeps its traceback."""
 
-    def load(self, model: Model) -> Model:
+    def load(self, model: Model, *, sliced: bool = False) -> Model:
         self._source.snapshot.add(model)
-        loaded = super().load(model)
+        loaded = super().load(model, sliced=sliced)
         self._source.check_frozen(loaded)
         return loaded
 

@@ -12,16 +12,17 @@ from ..layout import Array
 from ..progress import Progress
 from ..requests import EVALUATE, FINISHED, RECORDED, TRAIN, Request, Result
 from ..run import Failure
+from ..strategy.runner import Runner
 from .caller import Outcome
 from .failures import Failures, WorkerError
 from .pool import Pool
 
 
 class Dispatcher:
-    def __init__(self, handle: Handle, pool: Pool, evaluate: evaluation.EvaluateClient, failures: Failures,
-                 interruption: Interruption, progress: Progress) -> None:
+    def __init__(self, handle: Handle, pool: Pool, evaluate: evaluation.EvaluateClient, runner: Runner,
+                 failures: Failures, interruption: Interruption, progress: Progress) -> None:
         self._handle, self._pool, self._evaluate, self._failures = handle, pool, evaluate, failures
-        self._interruption, self._progress = interruption, progress
+        self._runner, self._interruption, self._progress = runner, interruption, progress
         self._waiting: collections.deque[Request] = collections.deque()
         self._repeated: set[int] = set()
         self._in_batches: set[int] = set()  # the ids of running requests that share their call
@@ -64,6 +65,8 @@ class Dispatcher:
                 of_server = request
             elif request.task in (TRAIN, EVALUATE):
                 self._waiting.append(request)
+            else:
+                self._runner.answer(request)
         if of_server:
             self._start_waiting()  # only now are all batches complete
             evaluation.answer_server(of_server, self._handle, self._evaluate, self._interruption)

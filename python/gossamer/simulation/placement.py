@@ -77,6 +77,9 @@ class Placement:
         """Before the model is declared."""
         if self.workers is None:
             self.workers = int(handle.config["run.threads"]) or default_workers(self._threads)
+        if self.batch and layout.personal:
+            raise UsageError("batch= loads one model for all its clients, so it takes no personal tensors; keep them "
+                             "in each work.state")
         self.batch = min(self.batch, len(examples))
         if self.batch or self._executor:
             slots = slots_for(layout, self.batch)

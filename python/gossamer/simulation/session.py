@@ -18,6 +18,8 @@ from ..log import logger
 from ..progress import Progress
 from ..requests import DECLARE, count_of
 from ..run import Run
+from ..strategy import Strategy
+from ..strategy.runner import Runner
 from . import isolation, shipment
 from .caller import Functions, Terms, frozen_checksums
 from .dispatcher import Dispatcher
@@ -67,7 +69,7 @@ def _check_evaluation(mode: object, evaluate: object, evaluate_client: object) -
 
 def run_simulation(train_client: Callable[[Any], object], model: Any, examples: Any, config: Config,
                    placement: Placement, evaluate: Evaluate | None, evaluate_client: EvaluateClient | None,
-                   roles: Mapping[str, str] | None, shows_progress: bool | None) -> Run:
+                   roles: Mapping[str, str] | None, shows_progress: bool | None, strategy: Strategy | None) -> Run:
     if IMPORTING in os.environ:
         raise UsageError("the module of a client's function calls simulate() when a worker imports it; move the call "
                          "into a function, or run the file as a script")
@@ -76,7 +78,7 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
         if not callable(function) and (function is not None or name == "train_client"):
             raise UsageError(f"{name} has type {type(function).__name__}; expected a function")
     sizes = _sizes_of(examples)
-    layout = adapters.describe(model, roles)
+    layout = adapters.describe(model, roles, has_clients=True)
     settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config,
                            placement.settings()]
     functions, evaluates = Functions(train_client, evaluate_client), bool(evaluate or evaluate_client)
@@ -88,11 +90,11 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
         if evaluates:
             _check_evaluation(handle.config["server.evaluate"], evaluate, evaluate_client)
         placement.resolve(handle, layout, sizes)
-        workers = placement.workers
+        workers, runner = placement.workers, Runner(strategy, handle)
         result = adapters.copied(model, layout)
         with contextlib.ExitStack() as parts:
             if evaluate or not workers:
-                parts.callback(_restore, model, result, layout)
+                parts.callback(_restore, model, result, layout.whole)
             if workers:
                 packed = shipment.pack(functions)
                 parts.callback(os.close, packed)
@@ -107,7 +109,9 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
             parts.callback(pool.close)
             progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
             of_model = evaluation.of_model(_keeping_modes(evaluate or dict), model)  # `dict` is never asked for
-            finished = Dispatcher(handle, pool, of_model, failures, interruption, progress).run()
+            finished = Dispatcher(handle, pool, of_model, runner, failures, interruption, progress).run()
+        runner.raise_postponed()
         interruption.raise_if_requested(finished.folder)
         result = adapters.write(result, layout, lambda arrays: handle.load(finished.id, arrays))
-    return Run(finished.folder, result, sorted(failures.kept, key=lambda failure: (failure.round, failure.client)))
+    failed = sorted(failures.kept, key=lambda failure: (failure.round, failure.client))
+    return Run(finished.folder, result, failed)._with_personal(layout)

@@ -1,0 +1,129 @@
+#include "comms/web/address.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdlib>
+
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+std::optional<unsigned> whole_number(std::string_view text, int base = 10) {
+  unsigned number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+// The 4 or 16 bytes of an IP number; empty for a name.
+std::string ip_bytes(const std::string& host) {
+  std::array<char, sizeof(in6_addr)> bytes{};
+  if (inet_pton(AF_INET, host.c_str(), bytes.data()) == 1) return {bytes.data(), sizeof(in_addr)};
+  return {bytes.data(), inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1 ? bytes.size() : 0};
+}
+
+// `rest` follows "SCHEME://".
+std::optional<WebAddress> read_address(std::string scheme, std::string_view rest, const char* default_port) {
+  const std::size_t slash = std::min(rest.find('/'), rest.size());
+  WebAddress address{std::move(scheme), in_lower_case(rest.substr(0, slash)), default_port,
+                     slash < rest.size() ? std::string(rest.substr(slash)) : "/"};
+  std::string& host = address.host;
+  if (const std::size_t colon = host.rfind(':'); colon != std::string::npos && !host.ends_with(']')) {
+    address.port = host.substr(colon + 1);
+    host.erase(colon);
+  }
+  const bool has_brackets = host.starts_with('[') && host.ends_with(']');
+  if (has_brackets) host = host.substr(1, host.size() - 2);
+  const bool is_host =
+      has_brackets
+          ? ip_bytes(host).size() == sizeof(in6_addr)
+          : host == "*" || (!host.empty() &&
+                            host.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_") == host.npos);
+  const bool is_port = address.port == "*" || whole_number(address.port).value_or(65536) < 65536;
+  const bool is_path = std::ranges::all_of(address.target, [](char c) { return c > ' ' && c < '\x7f'; });
+  return is_host && is_port && is_path ? std::optional(address) : std::nullopt;
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string plain;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte =
+        text[i] == '%' && i + 2 < text.size() ? whole_number(text.substr(i + 1, 2), 16) : std::nullopt;
+    plain += byte ? static_cast<char>(*byte) : text[i];
+    if (byte) i += 2;
+  }
+  return plain;
+}
+
+// `network`: an IP number, with or without /BITS.
+bool is_in_network(const std::string& host, const std::string& network) {
+  const std::size_t slash = network.find('/');
+  const std::string ours = ip_bytes(host), theirs = ip_bytes(network.substr(0, slash));
+  const std::size_t all = 8 * theirs.size();
+  const std::size_t bits =
+      slash == network.npos ? all : whole_number(network.substr(slash + 1)).value_or(129);
+  if (ours.empty() || ours.size() != theirs.size() || bits > all) return false;
+  for (std::size_t bit = 0; bit < bits; ++bit) {
+    if (((ours[bit / 8] ^ theirs[bit / 8]) & (0x80 >> (bit % 8))) != 0) return false;
+  }
+  return true;
+}
+
+bool is_excepted(const WebAddress& server, std::string entry) {
+  if (entry == "*" || entry == server.authority() || is_in_network(server.host, entry)) return true;
+  if (entry.ends_with(':' + server.port)) entry.erase(entry.rfind(':'));
+  entry.erase(0, entry.find_first_not_of("*."));
+  return !entry.empty() && ip_bytes(server.host).empty() && ('.' + server.host).ends_with('.' + entry);
+}
+
+std::string_view variable(const char* lower, const char* upper) {
+  for (const char* name : {lower, upper}) {
+    if (const char* const value = std::getenv(name); value != nullptr && *value != '\0') return value;
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string WebAddress::authority() const {
+  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+}
+
+bool is_web_address(std::string_view text) noexcept {
+  return text.starts_with("ws://") || text.starts_with("wss://");
+}
+
+WebAddress parse_web_address(const std::string& key, const std::string& text) {
+  const std::size_t end = text.find("://");
+  const std::string scheme = text.substr(0, end), rest = end == text.npos ? "" : text.substr(end + 3);
+  if (rest.find('@') != std::string::npos)
+    throw ConfigError(key + ": an address takes no user or password; those of a proxy go into HTTPS_PROXY");
+  if (auto address = read_address(scheme, rest, scheme == "wss" ? "443" : "80")) return *std::move(address);
+  throw ConfigError(key + " = " + text + ": expected an address like wss://study.example.org/gossamer");
+}
+
+std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
+                               std::string_view exceptions) {
+  std::string list = "localhost,127.0.0.0/8,::1," + in_lower_case(exceptions);
+  std::ranges::replace(list, ' ', ',');
+  const auto excepts = [&](const std::string& entry) { return is_excepted(server, entry); };
+  if (proxy.empty() || server.scheme == "tcp" || std::ranges::any_of(split(list), excepts))
+    return std::nullopt;
+
+  if (in_lower_case(proxy).starts_with("http://")) proxy.remove_prefix(7);
+  const std::size_t at = proxy.rfind('@');
+  const auto address = read_address("http", at == proxy.npos ? proxy : proxy.substr(at + 1), "80");
+  if (!address || proxy.find("://") != proxy.npos)
+    throw ConfigError("HTTPS_PROXY: expected http://HOST:PORT or http://USER:PASSWORD@HOST:PORT");
+  return Proxy{*address, at == proxy.npos ? "" : percent_decoded(proxy.substr(0, at))};
+}
+
+std::optional<Proxy> proxy_for(const WebAddress& server) {
+  return proxy_for(server, variable("https_proxy", "HTTPS_PROXY"), variable("no_proxy", "NO_PROXY"));
+}
+
+}  // namespace gossamer

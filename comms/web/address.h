@@ -1,0 +1,34 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace gossamer {
+
+struct WebAddress {
+  std::string scheme;  // ws or wss; tcp only for try_link()
+  std::string host;    // an IPv6 number without its brackets
+  std::string port;
+  std::string target;  // the path, from its slash on
+
+  // HOST:PORT
+  std::string authority() const;
+  std::string text() const { return scheme + "://" + authority() + (target == "/" ? "" : target); }
+};
+
+bool is_web_address(std::string_view text) noexcept;
+// SCHEME://HOST[:PORT][/PATH]; the port may be *. Throws ConfigError, which names `key`.
+WebAddress parse_web_address(const std::string& key, const std::string& text);
+
+struct Proxy {
+  WebAddress address;
+  std::string credentials;  // USER:PASSWORD, or empty; never for a message
+};
+
+// By the values of HTTPS_PROXY and NO_PROXY. Loopback has no proxy. Throws ConfigError without the value.
+std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy, std::string_view exceptions);
+// The same by this process's environment, in which the lower-case names come first.
+std::optional<Proxy> proxy_for(const WebAddress& server);
+
+}  // namespace gossamer

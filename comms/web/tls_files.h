@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+
+namespace gossamer {
+
+// PEM files, for wss://.
+struct TlsFiles {
+  std::string ca_file{};  // a client's; empty: the system's certificates
+  std::string certificate{};
+  std::string certificate_key{};
+};
+
+}  // namespace gossamer

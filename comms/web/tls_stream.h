@@ -1,0 +1,83 @@
+#pragma once
+
+#include <openssl/ssl.h>
+
+#include <array>
+#include <boost/asio/ip/tcp.hpp>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "comms/web/tls_files.h"
+
+namespace gossamer {
+
+namespace asio = boost::asio;
+using Tcp = asio::ip::tcp;
+using NetError = boost::system::error_code;
+using TlsContext = std::shared_ptr<SSL_CTX>;
+
+// Both throw FileError, and ConfigError if a server's file is not named.
+TlsContext client_tls(const TlsFiles& files);
+TlsContext server_tls(const TlsFiles& files);
+
+// A TCP connection that may turn to TLS, as a stream for Beast. Unlike Asio's, it is one type for both, which
+// halves the time to compile, and it reads many records at once.
+class TlsStream {
+ public:
+  using executor_type = Tcp::socket::executor_type;  // NOLINT(readability-identifier-naming)
+  using Done = std::function<void(NetError, std::size_t)>;
+
+  explicit TlsStream(Tcp::socket socket) : socket_(std::move(socket)) {}
+
+  executor_type get_executor() noexcept { return socket_.get_executor(); }
+  Tcp::socket& socket() noexcept { return socket_; }
+
+  // `host`: the name that a client expects in the certificate; empty at a server.
+  void start_tls(const TlsContext& context, const std::string& host, Done done);
+  // After a client's start_tls(): X509_V_OK, or why the certificate is refused.
+  long verdict() const { return SSL_get_verify_result(ssl_.get()); }  // NOLINT(google-runtime-int)
+
+  template <class Buffers, class Handler>
+  void async_read_some(const Buffers& buffers, Handler&& handler) {
+    read(first_of<asio::mutable_buffer>(buffers), copyable(std::forward<Handler>(handler)));
+  }
+
+  template <class Buffers, class Handler>
+  void async_write_some(const Buffers& buffers, Handler&& handler) {
+    auto bytes = first_of<asio::const_buffer>(buffers);
+    // A frame's header must not travel alone.
+    if (bytes.size() < gathered_.size())
+      bytes = asio::buffer(gathered_, asio::buffer_copy(asio::buffer(gathered_), buffers));
+    write(bytes, copyable(std::forward<Handler>(handler)));
+  }
+
+ private:
+  // An OpenSSL call: it returns 1 and adds to its argument, or fails.
+  using Call = std::function<int(std::size_t&)>;
+
+  template <class Buffer, class Buffers>
+  static Buffer first_of(const Buffers& buffers) {
+    for (auto at = asio::buffer_sequence_begin(buffers); at != asio::buffer_sequence_end(buffers); ++at) {
+      if (const Buffer buffer(*at); buffer.size() > 0) return buffer;
+    }
+    return {};
+  }
+
+  template <class Handler>
+  static Done copyable(Handler&& handler) {
+    return [held = std::make_shared<std::decay_t<Handler>>(std::forward<Handler>(handler))](
+               NetError error, std::size_t bytes) { (*held)(error, bytes); };
+  }
+
+  void read(asio::mutable_buffer into, Done done);
+  void write(asio::const_buffer bytes, Done done);
+  void repeat(Call call, Done done);
+
+  Tcp::socket socket_;
+  std::unique_ptr<SSL, decltype(&SSL_free)> ssl_{nullptr, SSL_free};
+  std::array<char, 4096> gathered_{};
+};
+
+}  // namespace gossamer

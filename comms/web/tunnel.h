@@ -1,0 +1,64 @@
+#pragma once
+
+#include <boost/asio/steady_timer.hpp>
+#include <boost/beast/websocket/stream.hpp>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "comms/web/tls_stream.h"
+
+namespace gossamer {
+
+namespace beast = boost::beast;
+namespace http = beast::http;
+
+// Beast calls these two at the end of a WebSocket. The tunnel closes its sockets itself.
+inline void beast_close_socket(TlsStream& /*stream*/) {}
+template <class Handler>
+void async_teardown(beast::role_type /*role*/, TlsStream& stream, Handler&& handler) {
+  asio::post(stream.get_executor(), beast::bind_front_handler(std::forward<Handler>(handler), NetError()));
+}
+
+// A WebSocket and a connection on loopback, which get each other's bytes. It lives as long as one of its
+// operations is pending. Used by the relay's thread.
+class Tunnel : public std::enable_shared_from_this<Tunnel> {
+ public:
+  Tunnel(Tcp::socket outer, Tcp::socket local);
+  ~Tunnel();
+  Tunnel(const Tunnel&) = delete;
+  Tunnel& operator=(const Tunnel&) = delete;
+
+  beast::websocket::stream<TlsStream, false>& web() noexcept { return web_; }
+  TlsStream& stream() noexcept { return web_.next_layer(); }
+  Tcp::socket& local() noexcept { return local_; }
+
+  // Once both are connected. It cancels close_after().
+  void carry();
+  void close();
+  // Replaces an earlier call. Closes only the outer connection unless it carries.
+  void close_after(std::chrono::seconds time);
+
+  bool is_carrying() const noexcept { return inward_ != nullptr; }
+  std::uint64_t bytes_sent() const noexcept { return bytes_sent_; }
+
+ private:
+  using Buffer = std::array<char, std::size_t{1} << 18U>;
+
+  void carry_inward();
+  void carry_outward();
+  void end_writing(Tcp::socket& socket);
+
+  beast::websocket::stream<TlsStream, false> web_;
+  Tcp::socket local_;
+  asio::steady_timer timer_;
+  std::unique_ptr<Buffer> inward_, outward_;
+  std::uint64_t bytes_sent_ = 0;
+  bool is_ending_ = false;
+};
+
+// Asio's descriptors would outlive an exec().
+void close_on_exec(int descriptor);
+
+}  // namespace gossamer

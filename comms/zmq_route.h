@@ -1,0 +1,40 @@
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "comms/web/relay.h"
+#include "comms/zmq_socket.h"
+
+namespace gossamer {
+
+// The addresses to which a client's socket connects: each one of a name in turn, or that of its relay.
+class ZmqRoute {
+ public:
+  // Throws like make_zmq_client().
+  explicit ZmqRoute(const ZmqClientSettings& settings);
+
+  // For people.
+  const std::string& server() const noexcept { return server_; }
+  // If so, next() may wait for a name server.
+  bool has_name() const noexcept { return !name_.empty(); }
+
+  // Not set if the name is unknown.
+  std::optional<ZmqAddress> next();
+  bool has_untried() const noexcept { return !untried_.empty(); }
+  // This address has led to the server, and is the next one too.
+  void keep(const ZmqAddress& address) { untried_ = {address}; }
+  // Why the last attempt has failed before libzmq had a part in it; once.
+  std::optional<LinkFailure> take_failure();
+
+ private:
+  std::unique_ptr<Relay> relay_;
+  ZmqAddress address_;
+  std::string server_, name_;
+  std::deque<ZmqAddress> untried_;
+  bool is_unknown_ = false;
+};
+
+}  // namespace gossamer

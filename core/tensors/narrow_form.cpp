@@ -1,0 +1,156 @@
+#include "core/tensors/narrow_form.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "core/byte_source.h"
+#include "core/checksum.h"
+#include "core/strategy_rules.h"
+
+namespace gossamer {
+namespace {
+
+bool is_set_to(const Options& options, const char* key, const char* value) {
+  return options.schema().find(key) == nullptr || options.text(key) == value;
+}
+
+bool is_at_most_one(const Options& options, const char* key) {
+  return options.schema().find(key) == nullptr || options.integer(key) <= 1;
+}
+
+bool is_16_bits(TensorType type) { return type == TensorType::bf16 || type == TensorType::f16; }
+
+}  // namespace
+
+TensorType narrow_type(const TensorSpec& tensor) noexcept {
+  return is_16_bits(tensor.type) && tensor.role != TensorRole::buffer ? tensor.type : TensorType::f32;
+}
+
+void subtract_received(const TensorSpec& tensor, std::span<const std::byte> elements,
+                       std::span<const float> model, std::span<float> difference) {
+  if (!is_16_bits(tensor.type) || tensor.role != TensorRole::buffer)
+    return subtract_rounded(tensor.type, elements, model, difference);
+  FloatBuffer values(difference.size());
+  static_cast<void>(to_floats(tensor.type, elements, values));
+  std::ranges::transform(values, model, difference.begin(), std::minus());
+}
+
+// Aggregators and stages go on with all bits, and a secure sum tells models apart by their last ones.
+bool has_narrow_models(const Options& options, std::span<const TensorSpec> tensors) {
+  const auto has_16_bits = [](const TensorSpec& tensor) {
+    return tensor.size > 0 && narrow_type(tensor) != TensorType::f32;
+  };
+  return std::ranges::any_of(tensors, has_16_bits) && std::ranges::all_of(tensors, &TensorSpec::travels) &&
+         is_set_to(options, "topology.name", "parameter_server") &&
+         is_at_most_one(options, "pipeline.stages") && is_set_to(options, "compression.down", "none") &&
+         is_set_to(options, "privacy.secure_aggregation", "none") &&
+         is_set_to(options, "pruning.method", "none") && !strategy_has(options, "extra");
+}
+
+bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors) {
+  return has_narrow_models(options, tensors) && is_set_to(options, "compression.up", "none") &&
+         is_set_to(options, "privacy.mechanism", "none") && is_set_to(options, "sync.mode", "bsp") &&
+         is_at_most_one(options, "server.shards") && is_set_to(options, "attack.name", "none");
+}
+
+class NarrowForm::Rounded final : public ByteSource {
+ public:
+  Rounded(NarrowForm form, SharedFloats model) : form_(std::move(form)), model_(std::move(model)) {}
+
+  std::size_t size() const noexcept override { return form_.bytes(); }
+  void read(std::size_t offset, std::span<std::byte> into) const override {
+    form_.write(model_.values, offset, into);
+  }
+  std::uint64_t checksum() const override {
+    RunningScan seen;
+    for_each_piece({nullptr, {}, false, this}, [&](std::span<const std::byte> piece) { seen.add(piece); });
+    return seen.result().checksum;
+  }
+
+ private:
+  NarrowForm form_;
+  SharedFloats model_;
+};
+
+NarrowForm::NarrowForm(std::span<const TensorSpec> tensors) {
+  for (const TensorSpec& tensor : tensors) {
+    const TensorType type = narrow_type(tensor);
+    if (stretches_.empty() || stretches_.back().type != type)
+      stretches_.push_back({type, floats_, 0, bytes_});
+    stretches_.back().size += tensor.size;
+    floats_ += tensor.size;
+    bytes_ += tensor.size * element_bytes(type);
+  }
+}
+
+SharedBytes NarrowForm::of(SharedFloats model) const {
+  constexpr std::size_t kMostInMemory = std::size_t{4} << 20U;
+  if (model.owner && bytes_ > kMostInMemory)
+    return bytes_from(std::make_shared<const Rounded>(*this, std::move(model)), false);
+  ByteBuffer bytes(bytes_);
+  write(model.values, 0, bytes);
+  return SharedBytes::of(std::move(bytes));
+}
+
+// `offset` and the length are even, but may divide a float32.
+void NarrowForm::write(std::span<const float> model, std::size_t offset, std::span<std::byte> into) const {
+  for (auto next = std::ranges::upper_bound(stretches_, offset, {}, &Stretch::offset) - 1; !into.empty();
+       ++next) {
+    const auto values = model.subspan(next->begin, next->size);
+    const std::size_t first = offset - next->offset;
+    const auto part = into.first(std::min(into.size(), next->size * element_bytes(next->type) - first));
+    if (next->type == TensorType::f32) {
+      std::ranges::copy(std::as_bytes(values).subspan(first, part.size()), part.begin());
+    } else {
+      from_floats(next->type, values.subspan(first / 2, part.size() / 2), part);
+    }
+    offset += part.size();
+    into = into.subspan(part.size());
+  }
+}
+
+// use(type, elements, the place of the first, their number)
+template <class Use>
+void NarrowForm::for_each_part(const SharedBytes& payload, std::size_t begin, std::size_t size,
+                               const Use& use) const {
+  ByteBuffer room;
+  for (const std::size_t end = begin + size; begin < end;) {
+    const Stretch& own = *(std::ranges::upper_bound(stretches_, begin, {}, &Stretch::begin) - 1);
+    const std::size_t width = element_bytes(own.type), first = begin - own.begin;
+    const std::size_t count = std::min({end - begin, own.size - first, kPieceBytes / sizeof(float)});
+    use(own.type, view_bytes(payload, own.offset + first * width, count * width, room), begin, count);
+    begin += count;
+  }
+}
+
+bool NarrowForm::is_within(const SharedBytes& payload, Magnitude bound) const {
+  if (payload.size() != bytes_) return false;
+  bool all = true;
+  for_each_part(payload, 0, floats_, [&](TensorType type, auto elements, std::size_t, std::size_t) {
+    all = all && are_all(type == TensorType::f32 ? Magnitude::finite : bound, type, elements);
+  });
+  return all;
+}
+
+void NarrowForm::read_model(const SharedBytes& payload, std::size_t begin, std::span<float> values) const {
+  for_each_part(payload, begin, values.size(),
+                [&](TensorType type, auto elements, std::size_t first, std::size_t count) {
+                  static_cast<void>(to_floats(type, elements, values.subspan(first - begin, count)));
+                });
+}
+
+void NarrowForm::read_update(const SharedBytes& payload, std::span<const float> model, std::size_t begin,
+                             std::span<float> values) const {
+  for_each_part(payload, begin, values.size(),
+                [&](TensorType type, auto elements, std::size_t first, std::size_t count) {
+                  const auto part = values.subspan(first - begin, count);
+                  if (type == TensorType::f32) {
+                    std::ranges::copy(elements, std::as_writable_bytes(part).begin());
+                  } else {
+                    subtract_rounded(type, elements, model.subspan(first, count), part);
+                  }
+                });
+}
+
+}  // namespace gossamer

@@ -1,0 +1,203 @@
+#include "engine/c/loop_strategy.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <utility>
+
+#include "core/checksum.h"
+#include "core/metrics/named_metrics.h"
+#include "core/metrics/reported_loss.h"
+#include "core/printable.h"
+#include "core/strategy_rules.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kStateSection = "strategy";
+constexpr const char* kEndSection = "strategy has ended";
+
+std::vector<TensorSpec> declared_extras(LoopTensors given) {
+  std::vector<TensorSpec> extras;
+  std::set<std::string> names;
+  for (const gossamer_tensor& tensor : given) {
+    TensorSpec& extra = extras.emplace_back(declared_tensor(tensor));
+    if (extra.type != TensorType::f32 || extra.size == 0 || printable(extra.name) != extra.name ||
+        !names.insert(extra.name).second)
+      throw wrong_call("extra " + extra.name +
+                       ": expected float32, at least one value, and a name of its own");
+    extra.name.insert(0, kExtraPrefix);
+    extra.role = TensorRole::parameter;
+  }
+  return extras;
+}
+
+void check_plan(const Strategy::Plan& plan, std::size_t clients, Strategy::PlanRules rules) {
+  if (rules.needs_all != nullptr && plan.size() < clients)
+    throw wrong_call("the plan has " + std::to_string(plan.size()) + " of " + std::to_string(clients) +
+                     " clients; expected all, since " + rules.needs_all);
+  if (!rules.needs_equal_settings) return;
+  for (const auto& [client, settings] : plan) {
+    const auto& [first, common] = *plan.begin();
+    if (settings.owner != common.owner && !std::ranges::equal(settings.bytes, common.bytes))
+      throw wrong_call("clients " + std::to_string(first) + " and " + std::to_string(client) +
+                       " have different settings; with privacy.secure_aggregation all get the same");
+  }
+}
+
+// The first `used` of the decision's values, which are finite.
+std::span<const float> decided_values(const gossamer_decision& decision, const ParameterLayout& layout,
+                                      std::size_t used) {
+  if (decision.value_count != layout.size())
+    throw wrong_call("decision.value_count = " + std::to_string(decision.value_count) + "; expected " +
+                     std::to_string(layout.size()));
+  const auto values = array_of(decision.values, decision.value_count, "decision.values");
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (tensor.offset < used && !all_finite(std::as_bytes(values.subspan(tensor.offset, tensor.size))))
+      throw CallError(GOSSAMER_ERROR_VALUE,
+                      "tensor " + tensor.name + " has NaN or an infinity; expected finite numbers");
+  }
+  return values.first(used);
+}
+
+std::string described_replies(std::span<const Strategy::Reply> replies) {
+  nlohmann::json all = nlohmann::json::array();
+  for (const auto& [update, weight] : replies) {
+    nlohmann::json metrics = nlohmann::json::object();
+    for (const auto& [name, sum] : named_metrics_of(update.info.notes)) metrics[name] = sum.mean();
+    // A private client reports neither samples nor a loss.
+    if (update.info.samples > 0 && !std::isnan(loss_of(update.info)))
+      metrics["loss"] = update.info.train_loss;
+    all.push_back({{"client", update.info.client},
+                   {"weight", weight},
+                   {"samples", update.info.samples},
+                   {"metrics", std::move(metrics)}});
+  }
+  return all.dump();
+}
+
+}  // namespace
+
+Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
+                       std::uint64_t most_bytes) {
+  Strategy::Plan plan;
+  std::map<std::pair<const void*, std::size_t>, SharedBytes> copies;
+  for (const gossamer_order& order : orders) {
+    const std::string client = "client " + std::to_string(order.client);
+    if (!std::ranges::binary_search(clients, order.client))
+      throw wrong_call(client +
+                       " is not among this round's clients; with cohort.fraction = 1 all are offered");
+    if (order.settings_size > most_bytes)
+      throw wrong_call("the settings of " + client + " have " + std::to_string(order.settings_size) +
+                       " bytes; expected at most " + std::to_string(most_bytes));
+    const auto bytes =
+        array_of(static_cast<const std::byte*>(order.settings), order.settings_size, "settings");
+    const auto [copy, is_new] = copies.try_emplace({order.settings, order.settings_size});
+    if (is_new) copy->second = SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()));
+    if (!plan.emplace(order.client, copy->second).second) throw wrong_call(client + " comes twice");
+  }
+  return plan;
+}
+
+LoopStrategy::LoopStrategy(RequestQueue& queue, std::uint32_t parts, LoopTensors extras)
+    : queue_(queue),
+      parts_{(parts & GOSSAMER_PLANS) != 0, (parts & GOSSAMER_AGGREGATES) != 0,
+             (parts & GOSSAMER_UPDATES) != 0},
+      extras_(declared_extras(extras)) {
+  if (parts > (GOSSAMER_PLANS | GOSSAMER_AGGREGATES | GOSSAMER_UPDATES))
+    throw wrong_call("parts = " + std::to_string(parts) +
+                     "; expected the bits GOSSAMER_PLANS, GOSSAMER_AGGREGATES and GOSSAMER_UPDATES");
+  if (!extras_.empty() && !parts_.aggregates && !parts_.updates)
+    throw wrong_call("the strategy has extras, but neither aggregate() nor update(), which would get them");
+}
+
+std::string LoopStrategy::setting() const {
+  return std::string(parts_.plans ? "plan," : "") + (parts_.aggregates ? "aggregate," : "") +
+         (parts_.updates ? "update," : "") + (extras_.empty() ? "" : "extra,") + "after_round";
+}
+
+void LoopStrategy::set_layout(const ParameterLayout& layout) {
+  most_settings_bytes_ = most_settings_bytes(layout);
+}
+
+Strategy::Plan LoopStrategy::plan(Round round, std::span<const ClientId> clients, PlanRules rules) {
+  Plan made;
+  const auto take = [&](const gossamer_decision& decision) {
+    made = plan_of(array_of(decision.orders, decision.order_count, "decision.orders"), clients,
+                   most_settings_bytes_);
+    check_plan(made, clients.size(), rules);
+  };
+  const nlohmann::json offered = std::vector(clients.begin(), clients.end());
+  ask({.task = GOSSAMER_PLAN, .round = round, .text = offered.dump()}, {.take = take});
+  return made;
+}
+
+FloatBuffer LoopStrategy::aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
+                                    const ReadReply& read) {
+  FloatBuffer result;
+  const auto read_update = [&](std::size_t index, std::span<float> values) {
+    std::ranges::copy(read(replies[index].update), values.begin());
+  };
+  const auto take = [&](const gossamer_decision& decision) {
+    const auto values = decided_values(decision, *model.layout, model.values.size());
+    result.assign(values.begin(), values.end());
+    std::ranges::fill(
+        std::span(result).subspan(model.layout->parameter_count(), model.layout->frozen().size()), 0.0F);
+  };
+  ask({.task = GOSSAMER_AGGREGATE,
+       .round = round,
+       .model = {nullptr, model.values},
+       .text = described_replies(replies)},
+      {replies.size(), read_update, take});
+  return result;
+}
+
+void LoopStrategy::update(Round round, const Parameters& model, std::span<float> update,
+                          std::optional<Totals> totals) {
+  nlohmann::json known = nlohmann::json::object();
+  if (totals) known = {{"clients", totals->updates}, {"weight", totals->weight}};
+  const auto read_update = [&](std::size_t, std::span<float> values) {
+    std::ranges::copy(update, values.begin());
+  };
+  const auto take = [&](const gossamer_decision& decision) {
+    std::ranges::copy(decided_values(decision, *model.layout, model.layout->parameter_count()),
+                      update.begin());
+  };
+  ask({.task = GOSSAMER_UPDATE, .round = round, .model = {nullptr, model.values}, .text = known.dump()},
+      {1, read_update, take});
+}
+
+void LoopStrategy::after_round(const RoundMetrics& metrics, const Parameters& model) {
+  const auto take = [&](const gossamer_decision& decision) {
+    const auto state =
+        array_of(static_cast<const char*>(decision.state), decision.state_size, "decision.state");
+    state_.assign(state.begin(), state.end());
+    has_ended_run_ = decision.ends_run != 0;
+  };
+  ask({.task = GOSSAMER_AFTER_ROUND,
+       .round = metrics.round,
+       .model = {nullptr, model.values},
+       .text = to_json(metrics)},
+      {.take = take});
+}
+
+void LoopStrategy::save(CheckpointWriter& writer) const {
+  writer.add(kStateSection, std::as_bytes(std::span(state_)));
+  writer.add_pod(kEndSection, static_cast<std::uint8_t>(has_ended_run_));
+}
+
+void LoopStrategy::restore(const CheckpointReader& reader) {
+  state_ = reader.text(kStateSection);
+  has_ended_run_ = reader.pod<std::uint8_t>(kEndSection) != 0;
+  queue_.tell({.task = GOSSAMER_RESTORED, .state = state_});
+}
+
+void LoopStrategy::ask(LoopRequest request, const StrategyCall& call) {
+  const std::string failed = "the strategy has failed in round " + std::to_string(request.round) + ": ";
+  request.call = &call;
+  const LoopAnswer answer = queue_.wait(queue_.ask(std::move(request)));
+  if (const auto* fault = std::get_if<Fault>(&answer.content)) throw StrategyError(failed + fault->reason);
+  if (!std::holds_alternative<Decided>(answer.content)) throw StrategyError(failed + "its loop has ended");
+}
+
+}  // namespace gossamer

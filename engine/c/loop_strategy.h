@@ -1,0 +1,48 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "engine/c/request_queue.h"
+#include "server/strategy/strategy.h"
+
+namespace gossamer {
+
+// Copies the settings once, however many orders point to them. `clients` are ascending. Throws CallError.
+Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
+                       std::uint64_t most_bytes);
+
+// A strategy whose decisions are the loop's answers. Made on the loop's thread, and then used by the run's.
+class LoopStrategy final : public Strategy {
+ public:
+  // `queue` outlives it; the others are the arguments of gossamer_strategy(). Throws CallError.
+  LoopStrategy(RequestQueue& queue, std::uint32_t parts, LoopTensors extras);
+
+  // The value of server.strategy.
+  std::string setting() const;
+  const std::vector<TensorSpec>& extras() const noexcept { return extras_; }
+  void set_layout(const ParameterLayout& layout);
+
+  Parts parts() const noexcept override { return parts_; }
+  Plan plan(Round round, std::span<const ClientId> clients, PlanRules rules) override;
+  FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
+                        const ReadReply& read) override;
+  void update(Round round, const Parameters& model, std::span<float> update,
+              std::optional<Totals> totals) override;
+  void after_round(const RoundMetrics& metrics, const Parameters& model) override;
+  bool has_ended_run() const noexcept override { return has_ended_run_; }
+  void save(CheckpointWriter& writer) const override;
+  void restore(const CheckpointReader& reader) override;
+
+ private:
+  void ask(LoopRequest request, const StrategyCall& call);
+
+  RequestQueue& queue_;
+  Parts parts_;
+  std::vector<TensorSpec> extras_;
+  std::uint64_t most_settings_bytes_ = 0;
+  std::string state_;
+  bool has_ended_run_ = false;
+};
+
+}  // namespace gossamer

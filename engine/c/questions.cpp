@@ -1,0 +1,97 @@
+#include "engine/c/questions.h"
+
+#include <chrono>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "core/byte_source.h"
+#include "core/strategy_rules.h"
+#include "engine/c/loop_strategy.h"
+#include "server/server_coordinator.h"
+
+namespace gossamer {
+namespace {
+
+class QuestionPhase final : public RoundPhase {
+ public:
+  explicit QuestionPhase(RequestQueue& queue) : queue_(queue) {}
+
+  Moment moment() const override { return Moment::prepare; }
+  bool needs_current_members() const override { return true; }
+  std::optional<std::string> ends_run() const override {
+    return is_over_ ? std::optional<std::string>(kQuestionsPart) : std::nullopt;
+  }
+
+  Poll ask(RoundView& view) override {
+    const auto began = std::chrono::steady_clock::now();
+    const std::vector<ClientId> present = view.present();
+    Strategy::Plan questions;
+    Poll poll{.task = WorkTerms::kQuestion, .number = ++polls_};
+    const StrategyCall call{.take = [&](const gossamer_decision& decision) {
+      questions = plan_of(array_of(decision.orders, decision.order_count, "decision.orders"), present,
+                          kMostQuestionBytes);
+      poll.patience_s = decision.timeout_s;
+    }};
+    const LoopAnswer answer = queue_.wait(queue_.ask(next_request(present, call)));
+    if (const auto* fault = std::get_if<Fault>(&answer.content)) throw RunError(fault->reason);
+    // The poll's time counts from the coordinator's last event.
+    const std::chrono::duration<double> waited = std::chrono::steady_clock::now() - began;
+    if (poll.patience_s > 0) poll.patience_s += waited.count();
+    for (auto& [client, bytes] : questions)
+      poll.questions.push_back({{0, std::move(bytes)}, std::vector{client}});
+    is_over_ = questions.empty();
+    if (is_over_) view.cohort.clear();
+    return poll;
+  }
+
+  Verdict close(const Answers& answers, RoundView& /*view*/) override {
+    answers_ = answers;
+    return Verdict::again;
+  }
+
+ private:
+  LoopRequest next_request(const std::vector<ClientId>& present, const StrategyCall& call) {
+    LoopRequest request{.task = GOSSAMER_ASK, .call = &call};
+    nlohmann::json lengths = nlohmann::json::array();
+    for (const auto& [client, answer] : std::exchange(answers_, {})) {
+      const SharedBytes payload = in_memory(answer.content.payload);
+      request.settings.append(reinterpret_cast<const char*>(payload.bytes.data()), payload.size());
+      lengths.push_back({client, payload.size()});
+    }
+    request.text = nlohmann::json{{"clients", present}, {"answers", std::move(lengths)}}.dump();
+    return request;
+  }
+
+  RequestQueue& queue_;
+  Answers answers_;
+  std::int64_t polls_ = 0;
+  bool is_over_ = false;
+};
+
+}  // namespace
+
+void set_up_questions(RunSetup& setup) {
+  // A run whose last round has no update would count as failed.
+  for (const auto& [key, value] : {std::pair{kStrategyKey, kQuestionsPart},
+                                   {"run.rounds", "2"},
+                                   {"cohort.fraction", "1"},
+                                   {"server.checkpoint_every", "0"},
+                                   {"model.send", "none"}}) {
+    if (setup.options.changed(key) && setup.options.raw(key) != value)
+      throw ConfigError(std::string(key) + " = " + setup.options.raw(key) +
+                        ": a run of questions has neither rounds nor a model; leave it out");
+    setup.options.set(key, value);
+  }
+  auto layout = std::make_shared<const ParameterLayout>(
+      std::vector<TensorSpec>{{"none", {1}, 0, 0, TensorRole::parameter}});
+  setup.initial = std::make_shared<const Parameters>(Parameters{std::move(layout), FloatBuffer(1, 0.0F)});
+  setup.least_payload_bytes = kMostQuestionBytes;
+}
+
+std::unique_ptr<Coordinator> make_question_coordinator(const RunSetup& setup, RequestQueue& queue) {
+  RoundPhases phases;
+  phases.push_back(std::make_unique<QuestionPhase>(queue));
+  return make_server_coordinator(setup.options, setup.initial, {}, std::move(phases));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,47 @@
+#include "engine/changed_sites.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/checkpoint.h"
+#include "core/ini.h"
+#include "core/logging.h"
+#include "core/resumed_folder.h"
+#include "core/run_folder.h"
+#include "engine/rules/configuration_checks.h"
+
+namespace gossamer {
+
+void follow_change_of_sites(Options& options) {
+  options.set("data.first_clients", "0");
+  if (!options.flag("run.resume") || !options.flag("data.own")) return;
+  const RunFolder folder(resumed_folder(options));
+  if (!std::filesystem::exists(folder.config()) || !latest_checkpoint(folder.checkpoint_dir())) return;
+  const std::string& now = options.raw("data.clients");
+  std::string before = now, first = "0";
+  for (const IniEntry& entry : read_ini(folder.config().string())) {
+    if (entry.key == "data.clients") before = entry.value;
+    if (entry.key == "data.first_clients") first = entry.value;
+  }
+  if (first == "0") first = before;
+  if (first != now) options.set("data.first_clients", first);
+  if (before == now) return;
+
+  // The others have the number in their epsilon, their rule or their stored state.
+  const std::vector<std::pair<std::string, std::vector<std::string>>> independent{
+      {"privacy.placement", {"none", "example", "client"}},
+      {"algorithm.name", {"fedavg", "fedprox", "fednova"}},
+      {"topology.name", {"parameter_server"}},
+      {"sync.mode", {"bsp"}},
+      {"cohort.sampler", {"uniform", "poisson"}},
+      {"server.shards", {"1"}}};
+  for (const auto& [key, values] : independent) {
+    refuse_if(std::ranges::count(values, options.raw(key)) == 0, options, "data.clients",
+              "the run in " + folder.path().string() + " has " + before + ", and its " +
+                  with_value(options, key) +
+                  " rests on that number; begin a new run with its model as model.initial");
+  }
+  log_info("run.resume: the run goes on with " + now + " sites in place of " + before);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,35 @@
+#include "core/cohort_size.h"
+#include "engine/rules/configuration_checks.h"
+#include "pipeline/plan.h"
+
+namespace gossamer {
+
+void check_links(Options& options, const Topology& topology, RunsIn place) {
+  if (place == RunsIn::simulation || place == RunsIn::mpi) {
+    options.set("data.first_clients", "0");
+    for (const char* key : {"site.policy", "site.record", "site.stay"})
+      refuse_if(options.changed(key), options, key, "only a client over ZeroMQ has it; leave it out");
+  }
+  if (place != RunsIn::zmq) return;
+  const bool has_only_servers = topology.kind() == TopologyKind::server && !is_pipelined(options);
+  for (const char* key : {"server.listen", "server.connect"}) {
+    if (options.text(key).starts_with("ws") && (!has_only_servers || options.integer("server.shards") > 1))
+      refuse(std::string(key) +
+             ": peers, pipelines and shards connect to each other directly, so they need tcp://");
+  }
+  if (!has_only_servers) return;
+
+  constexpr const char* kMinutes = "600";
+  // A larger cohort that is drawn by chance is one of devices, which come and go.
+  constexpr std::int64_t kMostSampledSites = 30;
+  options.set_default("client.server_timeout_s", kMinutes);
+  if (options.given("cohort.wait_s")) return;
+  const std::int64_t clients = options.integer("data.clients");
+  const bool needs_each = options.flag("data.own") && options.text("sync.mode") == "bsp" &&
+                          (clients <= kMostSampledSites || cohort_size(options) == clients) &&
+                          options.real("cohort.deadline_s") == 0 && !options.changed("cohort.min_size");
+  options.set_default("cohort.wait_s", kMinutes);
+  options.set_default("cohort.wait_for", needs_each ? "each" : "lost");
+}
+
+}  // namespace gossamer

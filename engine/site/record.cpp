@@ -1,0 +1,161 @@
+#include "engine/site/record.h"
+
+#include <fcntl.h>
+#include <sodium.h>
+#include <sys/file.h>
+
+#include <cerrno>
+#include <fstream>
+#include <utility>
+
+#include "core/error.h"
+#include "core/json_depth.h"
+#include "core/logging.h"
+#include "engine/site/hashes.h"
+#include "privacy/secure_sum/key_files.h"
+
+namespace gossamer {
+namespace {
+
+// A line's hash is that of its text before this.
+constexpr std::string_view kSignatureField = R"(,"signature":")";
+constexpr std::size_t kSignatureDigits = 2 * sizeof(secure_sum::Signature);
+
+// The key also signs the messages of secure sums.
+secure_sum::Digest statement_of(const secure_sum::Digest& hash) { return secure_sum::hash("record", hash); }
+
+std::optional<SignedHash> signed_hash_of(std::string_view line, const secure_sum::PublicKey& key) {
+  const std::size_t end = line.rfind(kSignatureField);
+  if (end == line.npos || line.size() != end + kSignatureField.size() + kSignatureDigits + 2)
+    return std::nullopt;
+  SignedHash result{key,
+                    secure_sum::key_of_hex(sha256_of(line.substr(0, end))).value_or(secure_sum::Digest{})};
+  if (sodium_hex2bin(result.signature.data(), result.signature.size(), &line[end + kSignatureField.size()],
+                     kSignatureDigits, nullptr, nullptr, nullptr) != 0)
+    return std::nullopt;
+  return result;
+}
+
+}  // namespace
+
+bool SignedHash::is_valid() const {
+  const secure_sum::Digest statement = statement_of(hash);
+  return crypto_sign_verify_detached(signature.data(), statement.data(), statement.size(), key.data()) == 0;
+}
+
+std::string text_in(const RecordLine& line, const char* field, const std::string& fallback) {
+  const auto found = line.find(field);
+  return found != line.end() && found->is_string() ? found->get<std::string>() : fallback;
+}
+
+double number_in(const RecordLine& line, const char* field, double fallback) {
+  const auto found = line.find(field);
+  return found != line.end() && found->is_number() ? found->get<double>() : fallback;
+}
+
+std::uint64_t read_json_lines(
+    const std::filesystem::path& file,
+    const std::function<void(std::size_t, const RecordLine&, std::string_view)>& use) {
+  constexpr std::size_t kLongestLine = 1 << 20;
+  static_cast<void>(InputFile(file));  // says why it cannot be read
+  std::ifstream in(file, std::ios::binary);
+  std::string room(kLongestLine, '\0');
+  std::uint64_t bytes = 0;
+  for (std::size_t number = 1; in.getline(room.data(), std::ssize(room)); ++number) {
+    const auto length = static_cast<std::size_t>(in.gcount());
+    std::string_view text(room.data(), length - (in.eof() ? 0 : 1));
+    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+    text = text.substr(0, text.find_last_not_of(" \t\r") + 1);
+    const RecordLine line =
+        is_nested_too_deeply(text) ? RecordLine() : RecordLine::parse(text, nullptr, false);
+    if (in.eof() && !line.is_object() && number > 1) break;
+    if (!text.empty()) use(number, line.is_object() ? line : RecordLine(), text);
+    bytes += length;
+  }
+  if (!in.eof()) throw FileError(file.string() + ": expected lines of JSON, each shorter than 1 MiB");
+  return bytes;
+}
+
+ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signature,
+                       const std::function<void(const RecordLine&, const std::string& hash)>& use) {
+  constexpr std::size_t kMostFaults = 20;
+  secure_sum::start_crypto();
+  ReadRecord record;
+  std::optional<secure_sum::PublicKey> key;
+  bool follows_fault = false;
+  record.whole_bytes =
+      read_json_lines(file, [&](std::size_t number, const RecordLine& line, std::string_view text) {
+        if (!key) key = secure_sum::key_of_hex(text_in(line, "key"));
+        const auto before =
+            std::exchange(record.last, signed_hash_of(text, key.value_or(secure_sum::PublicKey{})));
+        const bool is_changed =
+            !record.last || line.is_null() || (key && checks_each_signature && !record.last->is_valid());
+        const bool is_chained =
+            std::exchange(follows_fault, is_changed) ||
+            text_in(line, "previous") == secure_sum::hex_of(before ? before->hash : secure_sum::Digest{});
+        if ((is_changed || !is_chained) && record.faults.size() < kMostFaults)
+          record.faults.push_back(
+              "line " + std::to_string(number) +
+              (is_changed ? " was changed" : ": lines before it were removed, moved or changed"));
+        if (record.last) use(line, secure_sum::hex_of(record.last->hash));
+      });
+  if (record.faults.empty() && record.last && !record.last->is_valid())
+    record.faults.emplace_back("its last signature is invalid");
+  return record;
+}
+
+RecordWriter::RecordWriter(const std::filesystem::path& file, const std::filesystem::path& key_file,
+                           std::function<void(const RecordLine&)> follow)
+    : key_(secure_sum::read_secret_file(key_file)), follow_(std::move(follow)), last_{key_.public_key()} {
+  file_ = std::make_unique<AppendFile>(file, AppendFile::Start::at_end);
+  lock_ = Descriptor(::open(file.c_str(), O_RDWR | O_CLOEXEC));
+  if (flock(lock_.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    throw ConfigError("site.record = " + file.string() +
+                      ": another process writes this record; end it first");
+  const ReadRecord record =
+      read_record(file, false, [&](const RecordLine& line, const std::string&) { follow_(line); });
+  if (!record.faults.empty())
+    throw FileError(file.string() + ": " + record.faults.front() + "; restore the record, or name a new one");
+  if (!record.last) return;
+  if (record.last->key != last_.key)
+    throw FileError(file.string() + ": is signed with another key than " + key_file.string() +
+                    "; name a new record");
+  last_ = *record.last;
+  // Nothing has left after a line that is not whole.
+  std::filesystem::resize_file(file, record.whole_bytes);
+  std::byte end{};
+  InputFile(file).read(record.whole_bytes - 1, {&end, 1});
+  if (end != std::byte{'\n'}) file_->append("\n");
+}
+
+// A fork of this process would keep the lock.
+RecordWriter::~RecordWriter() { flock(lock_.get(), LOCK_UN); }
+
+void RecordWriter::require_whole() const {
+  if (!file_) throw FileError("site.record: a line could not be written; start the site again");
+}
+
+void RecordWriter::append(const RecordLine& fields) {
+  require_whole();
+  std::string time = timestamp();
+  time.pop_back();
+  RecordLine line{{"time", time}};
+  line.update(fields);
+  if (last_.hash == secure_sum::Digest{}) line["key"] = secure_sum::hex_of(last_.key);
+  line["previous"] = secure_sum::hex_of(last_.hash);
+  std::string text = line.dump(-1, ' ', false, RecordLine::error_handler_t::replace);
+  text.pop_back();
+  SignedHash next{last_.key, secure_sum::key_of_hex(sha256_of(text)).value_or(secure_sum::Digest{})};
+  next.signature = key_.sign(statement_of(next.hash));
+  std::array<char, kSignatureDigits + 1> digits{};
+  sodium_bin2hex(digits.data(), digits.size(), next.signature.data(), next.signature.size());
+  // After a failure the file may end in half a line.
+  auto file = std::exchange(file_, nullptr);
+  file->append(text.append(kSignatureField).append(digits.data()).append("\"}\n"));
+  file->sync();
+  file_ = std::move(file);
+  last_ = next;
+  follow_(line);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,73 @@
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/files.h"
+#include "privacy/secure_sum/roster.h"
+
+// A site's record: lines of JSON, each with the hash of the one before it and a signature (docs/audit.md).
+namespace gossamer {
+
+using RecordLine = nlohmann::ordered_json;
+
+// A line's hash, signed.
+struct SignedHash {
+  secure_sum::PublicKey key{};
+  secure_sum::Digest hash{};
+  secure_sum::Signature signature{};
+
+  bool is_valid() const;
+};
+
+// The field of a line that may be anybody's; `fallback` if it is missing or has another type.
+std::string text_in(const RecordLine& line, const char* field, const std::string& fallback = "");
+double number_in(const RecordLine& line, const char* field, double fallback = 0);
+
+// Calls `use` with the number of each line, its JSON object (or else null), and its text. Returns the length
+// of the file without a last line that a crash has cut off. Throws FileError.
+std::uint64_t read_json_lines(
+    const std::filesystem::path& file,
+    const std::function<void(std::size_t, const RecordLine&, std::string_view)>& use);
+
+struct ReadRecord {
+  std::vector<std::string> faults;  // "line 7: ..."
+  std::optional<SignedHash> last;
+  std::uint64_t whole_bytes = 0;
+};
+// Calls `use` with each line and its hash. The last signature covers all lines, but only each line's own
+// tells which one was changed. Throws FileError.
+ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signature,
+                       const std::function<void(const RecordLine&, const std::string& hash)>& use);
+
+// Appends to a record, and keeps other processes out of it.
+class RecordWriter {
+ public:
+  // `follow` gets the lines that are there, and each new one. Throws FileError if the record is damaged or
+  // another key's, and ConfigError if it is in use.
+  RecordWriter(const std::filesystem::path& file, const std::filesystem::path& key_file,
+               std::function<void(const RecordLine&)> follow);
+  ~RecordWriter();
+  RecordWriter(const RecordWriter&) = delete;
+  RecordWriter& operator=(const RecordWriter&) = delete;
+
+  // Adds the time. The line is on disk afterwards. Throws RunError, and like require_whole().
+  void append(const RecordLine& fields);
+  // Throws FileError if a line could not be written.
+  void require_whole() const;
+  const SignedHash& last() const noexcept { return last_; }
+
+ private:
+  secure_sum::SigningKey key_;
+  std::function<void(const RecordLine&)> follow_;
+  Descriptor lock_;
+  std::unique_ptr<AppendFile> file_;  // null after a failure
+  SignedHash last_;
+};
+
+}  // namespace gossamer

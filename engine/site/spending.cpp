@@ -1,0 +1,73 @@
+#include "engine/site/spending.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "privacy/accountants/renyi.h"
+#include "privacy/privacy_plan.h"
+
+namespace gossamer {
+
+RecordLine own_noise(const Options& options) {
+  const PrivacyPlan plan = privacy_plan(options);
+  const bool is_added_here = plan.placement == Placement::example || plan.placement == Placement::client;
+  // Under `position`, one example more moves others between training and test.
+  const bool moves_examples =
+      plan.placement == Placement::example && options.text("data.split") == "position";
+  if (!is_added_here || moves_examples || plan.noise_multiplier == 0 || plan.insecure_seed ||
+      plan.setup_noise > 0)
+    return {};
+  return {{"protects", options.text("privacy.placement")},
+          {"mechanism", name_of(plan.noise)},
+          {"noise_multiplier", plan.noise_multiplier},
+          {"sampling_rate", plan.sampling_rate},
+          {"steps", plan.steps}};
+}
+
+void Spending::follow(const RecordLine& line) {
+  if (text_in(line, "kind") == "join") noise_ = line.value("noise", RecordLine());
+  if (!line.contains("epsilon")) return;
+  add(total_, cost_of(noise_), 1);
+  ++updates_[text_in(line, "run")];
+}
+
+double Spending::epsilon(double delta, const RecordLine& noise, std::uint64_t more) const {
+  std::optional<Cost> total = total_;
+  if (more > 0) add(total, cost_of(noise), static_cast<double>(more));
+  if (!total) return 0;
+  double least = std::numeric_limits<double>::infinity();
+  for (std::size_t i = 0; i < total->divergences.size(); ++i)
+    least =
+        std::min(least, epsilon_of(renyi_orders()[i], total->divergences[i], delta, Conversion::improved));
+  return least;
+}
+
+std::uint64_t Spending::updates_in(const std::string& run) const {
+  const auto found = updates_.find(run);
+  return found == updates_.end() ? 0 : found->second;
+}
+
+const Spending::Cost& Spending::cost_of(const RecordLine& noise) const {
+  if (known_ && known_->first == noise) return known_->second;
+  Cost& cost = known_.emplace(noise, Cost{}).second;
+  for (const NoiseKind kind : {NoiseKind::gaussian, NoiseKind::laplace, NoiseKind::pure}) {
+    const PrivacyEvent step{kind, number_in(noise, "noise_multiplier"), number_in(noise, "sampling_rate")};
+    const double steps = number_in(noise, "steps");
+    if (text_in(noise, "mechanism") != name_of(kind) || step.noise_multiplier < kLeastNoiseMultiplier ||
+        step.sampling_rate <= 0 || step.sampling_rate > 1 || steps < 1)
+      continue;
+    cost.unit = text_in(noise, "protects");
+    for (const double order : renyi_orders())
+      cost.divergences.push_back(steps * renyi_divergence(step, order));
+  }
+  return cost;
+}
+
+void Spending::add(std::optional<Cost>& total, const Cost& cost, double times) {
+  if (!total) total = Cost{cost.unit, std::vector<double>(cost.divergences.size())};
+  if (total->unit != cost.unit || total->divergences.size() != cost.divergences.size()) total = Cost{};
+  for (std::size_t i = 0; i < total->divergences.size(); ++i)
+    total->divergences[i] += times * cost.divergences[i];
+}
+
+}  // namespace gossamer

@@ -1,0 +1,187 @@
+#include "engine/site/witness.h"
+
+#include <sodium.h>
+
+#include <algorithm>
+#include <cstring>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "comms/codec.h"
+#include "comms/final_model.h"
+#include "comms/flood_guard.h"
+#include "comms/throttled_warning.h"
+#include "engine/site/hashes.h"
+#include "engine/site/notices.h"
+#include "engine/site/policy.h"
+#include "privacy/secure_sum/key_files.h"
+
+namespace gossamer {
+namespace {
+
+class Witness final : public ForwardingTransport {
+ public:
+  Witness(std::unique_ptr<Transport> listener, std::filesystem::path folder, std::string run_id,
+          std::int64_t clients)
+      : ForwardingTransport(*listener),
+        listener_(std::move(listener)),
+        folder_(std::move(folder)),
+        run_id_(std::move(run_id)),
+        clients_(clients) {
+    if (folder_.empty() || !std::filesystem::exists(folder_ / kSignaturesFile)) return;
+    read_json_lines(folder_ / kSignaturesFile,
+                    [&](std::size_t, const RecordLine& line, std::string_view text) {
+                      if (const double client = number_in(line, "client", -1); client >= 0 && client < 1e15)
+                        signatures_[static_cast<ClientId>(client)] = text;
+                    });
+  }
+
+  ~Witness() override {
+    try {
+      save_signatures();
+    } catch (const std::exception& error) {
+      log_warning(error.what());
+    }
+  }
+  Witness(const Witness&) = delete;
+  Witness& operator=(const Witness&) = delete;
+
+  Result<Message> receive(Clock::time_point deadline) override {
+    for (;;) {
+      if (Clock::now() >= next_save_) save_signatures();
+      Result<Message> message = ForwardingTransport::receive(deadline);
+      if (!message) {
+        if (message.fault().kind == FaultKind::disconnected) forget(message.fault().peer);
+        return message;
+      }
+      const Rank from = message.value().from;
+      if (message.value().frame.header.type == FrameType::site) {
+        take(message.value());
+      } else if (!strays_.contains(from)) {
+        unpaired_.erase(from);
+        return message;
+      } else {
+        limit(message.value());
+      }
+      if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "no frame"};
+    }
+  }
+
+ private:
+  void forget(Rank rank) {
+    flood_.forget(rank);
+    unpaired_.erase(rank);
+    strays_.erase(rank);
+  }
+
+  void limit(const Message& message) {
+    if (flood_.admits_other(message.from, message.frame.payload.size(), message.arrived)) return;
+    warnings_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
+    disconnect(message.from);
+  }
+
+  void take(const Message& message) {
+    // One comes before each other frame, which has its own limits.
+    if (!unpaired_.insert(message.from).second) limit(message);
+    const Frame& frame = message.frame;
+    const ClientId client = frame.header.client;
+    if (frame.header.sequence == kRunRefused) {
+      const std::string rule = decode_text(frame).value_or("");
+      if (std::ranges::count(kPolicyRules, rule) > 0)
+        warnings_.warn((client < clients_ ? "client " + std::to_string(client) : "a site") +
+                       " refuses this run by its policy: " + rule);
+      return;
+    }
+    RecordEnd end{};
+    if (client >= clients_ || frame.payload.bytes.size() != sizeof end) return;
+    std::memcpy(&end, frame.payload.bytes.data(), sizeof end);
+    if (std::string_view(end.run.data(), end.run.size()) != run_id_) {
+      if (strays_.insert(message.from).second)
+        static_cast<void>(
+            send(message.from, encode_text(FrameType::refuse, 0, 0, "another run has begun; join again")));
+    } else if (end.line.is_valid()) {
+      keep(client, end.line);
+    } else {
+      warnings_.warn("client " + std::to_string(client) + " has sent an invalid signature of its record");
+    }
+  }
+
+  void keep(ClientId client, const SignedHash& line) {
+    if (!models_) {
+      models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
+      // An earlier process may have been killed within a line.
+      const bool is_new = std::filesystem::file_size(folder_ / kSentModelsFile) == 0;
+      models_->append((is_new ? "" : "\n") + RecordLine{{"run", run_id_}}.dump() + '\n');
+      models_->sync();
+    }
+    std::array<char, 2 * sizeof line.signature + 1> digits{};
+    sodium_bin2hex(digits.data(), digits.size(), line.signature.data(), line.signature.size());
+    signatures_[client] = RecordLine{
+        {"client", client},
+        {"key", secure_sum::hex_of(line.key)},
+        {"line", secure_sum::hex_of(line.hash)},
+        {"signature",
+         digits.data()}}.dump();
+    recording_.insert(client);
+    has_news_ = true;
+  }
+
+  void save_signatures() {
+    if (!std::exchange(has_news_, false)) return;
+    std::string text;
+    for (const auto& [client, line] : signatures_) text += line + '\n';
+    write_atomically(folder_ / kSignaturesFile, text);
+    if (models_) models_->sync();
+    next_save_ = Clock::now() + std::chrono::seconds(1);
+  }
+
+  Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
+    const FrameHeader& header = frame.header;
+    if (header.type == FrameType::model && models_ && recording_.contains(header.client) &&
+        frame.payload.size() > 0) {
+      if (std::exchange(hashed_checksum_, header.payload_checksum) != header.payload_checksum ||
+          hash_.empty())
+        hash_ = sha256_of(frame.payload);
+      models_->append(RecordLine{{"client", header.client}, {"round", header.round}, {"sent", hash_}}.dump() +
+                      '\n');
+    }
+    return forward(to, frame);
+  }
+
+  std::unique_ptr<Transport> listener_;
+  std::filesystem::path folder_;
+  std::string run_id_;
+  std::int64_t clients_;
+  std::optional<AppendFile> models_;
+  std::map<ClientId, std::string> signatures_;  // the lines of their file
+  std::set<ClientId> recording_;
+  bool has_news_ = false;
+  Clock::time_point next_save_{};
+  std::uint64_t hashed_checksum_ = 0;  // a model for many is hashed once
+  std::string hash_;
+  std::set<Rank> unpaired_;  // their last frame was a site's
+  std::set<Rank> strays_;    // they have recorded another run
+  FloodGuard flood_;
+  ThrottledWarning warnings_{ThrottledWarning::kManyLines};
+};
+
+}  // namespace
+
+std::string run_id_of(const std::filesystem::path& folder) {
+  std::string id;
+  if (std::filesystem::exists(folder / kSentModelsFile)) {
+    read_json_lines(folder / kSentModelsFile, [&](std::size_t, const RecordLine& line, std::string_view) {
+      id = text_in(line, "run", id);
+    });
+  }
+  return is_random_id(id) ? id : random_id();
+}
+
+std::unique_ptr<Transport> witnessing(std::unique_ptr<Transport> listener,
+                                      const std::filesystem::path& folder, const std::string& run_id,
+                                      std::int64_t clients) {
+  return std::make_unique<Witness>(std::move(listener), folder, run_id, clients);
+}
+
+}  // namespace gossamer

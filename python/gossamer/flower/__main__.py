@@ -1,0 +1,165 @@
+"""Runs a Flower project's ServerApp and ClientApp: simulated, or at a server and its sites."""
+
+import argparse
+import logging
+import re
+import tomllib
+from pathlib import Path
+from typing import Any, NoReturn
+
+from flwr.common import Context, RecordDict
+from flwr.common.config import flatten_dict
+
+from .. import errors, questions
+from ..log import logger
+from ..simulation.placement import default_workers
+from . import nodes, runs, stock
+from .apps import Project, app_of, read_toml
+from .grid import SitesGrid
+
+_DEFAULT_CLIENTS = 10
+_PAIR = r"""[\w.-]+=(?:"[^"]*"|'[^']*'|[^\s"']+)"""
+
+
+def _arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m gossamer.flower", description=__doc__)
+    parser.add_argument("folder", type=Path, help="the project, with its pyproject.toml")
+    parser.add_argument("settings", nargs="*", metavar="NAME=VALUE", help="Gossamer's settings, or config=FILE")
+    parser.add_argument("--clients", type=int, help=f"by default the project's num-supernodes, or {_DEFAULT_CLIENTS}")
+    parser.add_argument("--workers", type=int, help="processes for simulated clients, by default one per core; with 0 "
+                        "they run in the server's")
+    role = parser.add_mutually_exclusive_group()
+    role.add_argument("--serve", metavar="ADDRESS", help="run the ServerApp for real sites")
+    role.add_argument("--join", metavar="ADDRESS", help="run the ClientApp as a site")
+    for name, use in (("run", "overrides the project's configuration"), ("node", "added to Context.node_config")):
+        parser.add_argument(f"--{name}-config", action="append", default=[], metavar="KEY=VALUE", help=use)
+    parser.add_argument("--engine", action="store_true",
+                        help="replace a stock strategy by Gossamer's rounds, with compression, privacy and checkpoints")
+    return parser.parse_intermixed_args()
+
+
+def _pairs(texts: list[str]) -> list[tuple[str, str]]:
+    for text in texts:
+        if "=" not in text:
+            raise errors.UsageError(f"{text}: expected NAME=VALUE")
+    return [text.partition("=")[::2] for text in texts]
+
+
+def _value_of(key: str, text: str) -> Any:
+    """A value is TOML, or else text."""
+    try:
+        return tomllib.loads(f"value = {text}")["value"]
+    except tomllib.TOMLDecodeError:
+        if re.fullmatch(r"(?i)true|false|none|[-+]?[\d.]*\d[\d.]*(e[-+]?\d+)?|.*=.*", text):
+            raise errors.UsageError(f"{key}={text}: expected TOML, such as false, 0.5, or a text in quotes") from None
+        return text
+
+
+def _flower_config(texts: list[str]) -> dict[str, Any]:
+    """As in Flower, a text may have several pairs, or name a TOML file."""
+    values: dict[str, Any] = {}
+    for text in texts:
+        if text.endswith(".toml") and "=" not in text:
+            values |= flatten_dict(read_toml(Path(text)))
+            continue
+        pairs = re.findall(_PAIR, text) if re.fullmatch(rf"\s*{_PAIR}(\s+{_PAIR})*\s*", text) else [text]
+        values |= flatten_dict({key: _value_of(key, value) for key, value in _pairs(pairs)})
+    return values
+
+
+class _NoGrid:
+    def __init__(self, clients: int) -> None:
+        self.get_node_ids = lambda: list(range(nodes.FIRST_NODE, nodes.FIRST_NODE + clients))
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise errors.UsageError(f"the app sends messages of its own, so leave out --engine; it replaces {stock.STOCK}")
+
+
+class Command:
+    def __init__(self, args: argparse.Namespace) -> None:
+        self._args, self._project = args, Project(args.folder, _flower_config(args.run_config))
+        self._settings = [value if key == "config" else {key: value} for key, value in _pairs(args.settings)]
+        self._node_config = _flower_config(args.node_config)
+        if args.serve and args.clients is None:
+            raise errors.UsageError("--serve needs --clients, the number of sites")
+        if (args.serve or args.join) and args.workers is not None:
+            raise errors.UsageError("--workers is for simulated clients; leave it out")
+        if self._node_config and args.serve or "partition-id" in self._node_config and not args.join:
+            raise errors.UsageError("--node-config is a site's, and simulated ones have their own partition-id")
+        if args.join and args.run_config:
+            raise errors.UsageError("--run-config is the server's, which sends it to the sites; leave it out")
+        self._clients = args.clients if args.clients is not None else self._project.supernodes() or _DEFAULT_CLIENTS
+        if self._clients < 1:
+            raise errors.UsageError(f"--clients {self._clients}: expected at least 1")
+
+    def run(self) -> None:
+        nodes.take_identity(nodes.SERVER_NODE)
+        if self._args.join and self._args.engine:
+            runs.run(self._args.folder, self._args.join, config=self._settings, node_config=self._node_config)
+        elif self._args.join:
+            questions.answer(self._args.join, self._site(), config=self._settings)
+        elif self._args.engine:
+            self._with_engine()
+        else:
+            self._with_grid()
+
+    def _site(self) -> dict[str, nodes.Node]:
+        return {nodes.QUESTION: nodes.Node(self._project, self._node_config, nodes.codec_for(not self._args.join))}
+
+    def _call_server_app(self, app: Any, grid: object) -> None:
+        app(grid, Context(run_id=nodes.RUN_ID, node_id=nodes.SERVER_NODE, node_config={}, state=RecordDict(),
+                          run_config=dict(self._project.run_config)))
+
+    def _with_grid(self) -> None:
+        def start(original: Any, strategy: Any, *arguments: Any, **named: Any) -> Any:
+            if stock.fits(strategy):
+                logger.info("with --engine this %s gets compression, privacy and checkpoints", type(strategy).__name__)
+            return original(strategy, *arguments, **named)
+
+        if self._settings and not self._args.serve:
+            raise errors.UsageError(f"{self._args.settings[0]}: a simulated app has Gossamer's settings only with "
+                                    "--engine; the app's own go after --run-config")
+        app = self._project.component("serverapp")
+        simulated = None if self._args.serve else [self._site() for _ in range(self._clients)]
+        workers = default_workers(1) if self._args.workers is None else self._args.workers
+        with questions.sites(self._args.serve, [{"data.clients": self._clients}, self._settings], simulated=simulated,
+                             workers=workers) as sites, stock.intercepted(start):
+            grid = SitesGrid(sites, self._project, simulated is not None)
+            self._call_server_app(app, grid)
+            grid.close()
+        for kind, failures in (+grid.failures).items():
+            if failures == grid.replies[kind]:
+                raise errors.RunError(f"all {failures} messages to the clients have failed, of the type {kind}")
+        if grid.failures.total():
+            logger.warning("%d of %d messages to the clients have failed", grid.failures.total(), grid.replies.total())
+
+    def _with_engine(self) -> None:
+        def run(model: Any, settings: dict[str, Any], **named: Any) -> Any:
+            if not self._args.serve:
+                return runs.simulate(self._args.folder, model, clients=self._clients, config=[settings, self._settings],
+                                     node_config=self._node_config, workers=self._args.workers, **named)
+            at_sites = {"server.evaluate": "clients"} if app_of(self._args.folder, None).evaluates else None
+            return runs.with_evaluation_if_possible(lambda evaluation: runs.serve(
+                model, self._args.serve, config=[at_sites, evaluation, settings, {"data.clients": self._clients},
+                                                 self._settings], **named))
+
+        rounds = stock.EngineRounds(run, self._clients, self._project.run_config)
+        with stock.intercepted(rounds):
+            self._call_server_app(self._project.component("serverapp"), _NoGrid(self._clients))
+        if not rounds.runs:
+            raise errors.UsageError(f"--engine has found no strategy to replace; it knows {stock.STOCK}")
+        print(*rounds.runs, sep="\n")
+
+
+def main() -> None:
+    logger.addHandler(logging.StreamHandler())
+    logger.setLevel(logging.INFO)
+    logger.propagate = False
+    try:
+        Command(_arguments()).run()
+    except errors.Error as error:
+        errors.exit_with(error)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,94 @@
+"""Plain data as bytes: a length, a JSON header, and the arrays' values. Reading it runs no code."""
+
+import json
+import math
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from . import adapters
+from .errors import RunError, TensorError, UsageError
+from .layout import STORAGE, Array
+
+_MOST_BYTES = 2 ** 30
+_MOST_HEADER_BYTES = 2 ** 24  # its objects take many times that
+_LENGTH_BYTES = 4
+_TYPES = {name: dtype for name, dtype in STORAGE.items() if name != "bfloat16"}
+
+
+def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
+    """Appends the value's arrays to `parts`. Each JSON object of the result has one entry, which names its kind."""
+    if isinstance(value, (np.bool_, np.number)) and value.dtype.name in _TYPES:
+        return value.item()
+    if value is None or isinstance(value, (bool, int, float, str)):
+        return value
+    if isinstance(value, (list, tuple)):
+        return [_header_of(item, f"{place}[{index}]", parts) for index, item in enumerate(value)]
+    if isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
+        return {"dict": {key: _header_of(item, f"{place}[{key!r}]", parts) for key, item in value.items()}}
+    if isinstance(value, bytes):
+        parts.append(np.frombuffer(value, np.uint8))
+        return {"bytes": len(value)}
+    try:
+        if hasattr(value, "shape") and hasattr(value, "dtype"):
+            parts.append(array := adapters.numpy_of(value))
+            return {"array": [array.dtype.name, array.shape]}
+    except TensorError:
+        pass
+    raise UsageError(f"{place} has type {type(value).__name__}; expected numbers, texts, bytes or arrays of numbers, "
+                     "or lists of these, or dicts with texts as keys")
+
+
+def dumps(value: Any, name: str) -> bytes:
+    """`name` is the value's in messages. Tuples come back as lists, and tensors as NumPy's arrays."""
+    parts: list[Array] = []
+    try:
+        header = json.dumps(_header_of(value, name, parts)).encode()
+    except RecursionError:
+        raise UsageError(f"{name} contains itself, or is nested too deeply") from None
+    if len(header) > _MOST_HEADER_BYTES:
+        raise UsageError(f"{name} has more than 16 MiB of texts and single numbers; use arrays or bytes")
+    if _LENGTH_BYTES + len(header) + sum(part.nbytes for part in parts) > _MOST_BYTES:
+        raise UsageError(f"{name} has more than 1 GiB")
+    return b"".join([len(header).to_bytes(_LENGTH_BYTES, "little"), header, *(part.tobytes() for part in parts)])
+
+
+class _Reader:
+    def __init__(self, data: bytes) -> None:
+        self.rest = memoryview(data)
+
+    def take(self, size: int) -> memoryview:
+        if not 0 <= size <= len(self.rest):
+            raise ValueError("it ends too early")
+        part, self.rest = self.rest[:size], self.rest[size:]
+        return part
+
+    def value_of(self, header: Any) -> Any:
+        if isinstance(header, list):
+            return [self.value_of(item) for item in header]
+        if not isinstance(header, dict):
+            return header
+        (kind, content), = header.items()
+        if kind == "dict":
+            return {key: self.value_of(item) for key, item in content.items()}
+        if kind == "bytes":
+            return bytes(self.take(content))
+        name, shape = content
+        if kind != "array" or len(shape) > 32 or not all(isinstance(extent, int) and extent >= 0 for extent in shape):
+            raise ValueError("it has an invalid array")
+        return np.frombuffer(self.take(math.prod(shape) * _TYPES[name].itemsize), _TYPES[name]).reshape(shape).copy()
+
+
+def loads(data: bytes, name: str) -> Any:
+    """Raises RunError if the bytes, which are a peer's, are invalid."""
+    reader = _Reader(data)
+    try:
+        if (length := int.from_bytes(reader.take(_LENGTH_BYTES), "little")) > _MOST_HEADER_BYTES:
+            raise ValueError("its header is too long")
+        value = reader.value_of(json.loads(bytes(reader.take(length))))
+        if reader.rest:
+            raise ValueError("it has bytes beyond its end")
+    except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+        raise RunError(f"{name} cannot be read") from None
+    return value

@@ -1,0 +1,36 @@
+"""site.stay: a site that takes part in one run after another."""
+
+import contextlib
+import time
+from collections.abc import Iterator
+
+from .errors import ConfigError, RunError, TensorError
+from .handle import Handle
+from .log import logger
+
+_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.2, 30
+
+
+class Stay:
+    """The library waits for a run that the site's policy allows. This opens a new handle after each run."""
+
+    def __init__(self) -> None:
+        self.goes_on = False
+        self._pause_s = _FIRST_PAUSE_S
+
+    def follow(self, handle: Handle) -> None:
+        """At DECLARE. Earlier errors are the site's own, and end it."""
+        self.goes_on = bool(handle.config.get("site.stay"))
+
+    @contextlib.contextmanager
+    def run(self) -> Iterator[None]:
+        self.goes_on = False
+        try:
+            yield
+            self._pause_s = _FIRST_PAUSE_S
+        except (ConfigError, RunError, TensorError) as error:
+            if not self.goes_on:
+                raise
+            logger.error("%s", error)
+            time.sleep(self._pause_s)
+            self._pause_s = min(2 * self._pause_s, _LONGEST_PAUSE_S)

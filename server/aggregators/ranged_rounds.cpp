@@ -1,0 +1,74 @@
+#include "server/aggregators/ranged_rounds.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "privacy/clip.h"
+#include "server/aggregators/distances.h"
+
+namespace gossamer {
+
+void RangedRounds::begin(std::size_t size) {
+  size_ = size;
+  count_ = 0;
+  for (Kept& kept : kept_) kept.ranges = {};
+}
+
+RangedRounds::Kept& RangedRounds::next(std::size_t floats) {
+  if (count_ == kept_.size()) kept_.emplace_back();
+  kept_[count_].values.resize(floats);
+  return kept_[count_];
+}
+
+Result<std::monostate> RangedRounds::accumulate(const Compressed& update, double weight,
+                                                const Compressor& compressor) {
+  auto decoded = compressor.decompress(update, next(size_).values);
+  if (decoded) shrink(kept_[count_++].values, weight);
+  return decoded;
+}
+
+void RangedRounds::accumulate(std::span<const float> update, double weight) {
+  std::ranges::copy(update, next(size_).values.begin());
+  shrink(kept_[count_++].values, weight);
+}
+
+void RangedRounds::accumulate_ranges(const UpdateRanges& update, double weight) {
+  next(0) = {{}, update, weight};
+  ++count_;
+}
+
+void RangedRounds::finish(std::span<float> pseudo_gradient, std::optional<double>) {
+  combine_ranges(pseudo_gradient);
+  begin(size_);
+}
+
+void RangedRounds::for_each_range(const std::function<void(std::size_t, RoundUpdates)>& use,
+                                  std::size_t width) {
+  if (std::ranges::none_of(kept_, [](const Kept& kept) { return kept.ranges.size > 0; })) width = size_;
+  std::vector<std::span<const float>> ranges(count_);
+  for (std::size_t first = 0; first < size_; first += width) {
+    const std::size_t floats = std::min(width, size_ - first);
+    for (std::size_t k = 0; k < count_; ++k) {
+      Kept& kept = kept_[k];
+      if (kept.ranges.read) {
+        kept.values.resize(floats);
+        kept.ranges.read(first, kept.values);
+        shrink(kept.values, kept.weight);
+      }
+      ranges[k] = std::span(kept.values).subspan(kept.ranges.read ? 0 : first, floats);
+    }
+    use(first, ranges);
+  }
+}
+
+std::vector<double> RangedRounds::distances_from(std::span<const float> point) {
+  std::vector<double> distances(count_);
+  for_each_range([&](std::size_t first, RoundUpdates ranges) {
+    for (std::size_t k = 0; k < count_; ++k)
+      distances[k] = squared_distance(ranges[k], point.subspan(first), distances[k]);
+  });
+  for (double& distance : distances) distance = std::sqrt(distance);
+  return distances;
+}
+
+}  // namespace gossamer

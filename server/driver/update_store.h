@@ -1,0 +1,50 @@
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "comms/payload_place.h"
+#include "core/files.h"
+
+namespace gossamer {
+
+// Where a server's updates wait until they are added: a few in memory, and the others in a file without a
+// name. An update that could not be written throws RunError when it is read. Safe from any thread.
+class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
+ public:
+  struct Settings {
+    std::uint64_t max_payload_bytes = 0;
+    bool encrypts = false;  // each update with a key that only this process's memory has
+    std::uint64_t memory_bytes = std::uint64_t{32} << 20U;
+  };
+  // Its folder is $TMPDIR, or else /var/tmp.
+  explicit UpdateStore(Settings settings);
+
+  void use_folder(std::filesystem::path folder);
+  // A ChoosePlace; null for anything but an update of training.
+  std::unique_ptr<PayloadPlace> place(const FrameHeader& header);
+  // For a transport that has received the whole frame into memory.
+  Frame keep(Frame frame);
+
+ private:
+  class Slot;
+  class SlotPlace;
+
+  bool is_meant(const FrameHeader& header) const;
+  std::shared_ptr<const void> reserve_memory(std::uint64_t bytes, std::shared_ptr<const void> owner = {});
+  std::unique_ptr<PayloadPlace> place_in_file(const FrameHeader& header);
+
+  const Settings settings_;
+  const std::shared_ptr<SpareBuffer> spare_ = std::make_shared<SpareBuffer>();
+  std::mutex mutex_;  // guards what follows
+  std::filesystem::path folder_;
+  std::uint64_t in_memory_ = 0;
+  std::optional<ScratchFile> file_;
+  bool has_tried_ = false;      // to make the file
+  std::vector<bool> is_taken_;  // by slot
+};
+
+}  // namespace gossamer

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "core/checkpoint.h"
+#include "core/error.h"
+#include "core/layout.h"
+#include "core/metrics.h"
+#include "core/update.h"
+
+namespace gossamer {
+
+// A strategy has failed inside a round. The server's model is still that of the round before.
+class StrategyError : public RunError {
+ public:
+  using RunError::RunError;
+};
+
+// The user's own decisions at a server in lockstep (docs/strategies.md). To a coordinator they are functions
+// of their arguments and of the saved state, so that a journal replays. All throw StrategyError.
+class Strategy {
+ public:
+  struct Parts {
+    bool plans = false, aggregates = false, updates = false;
+  };
+  // The clients that train, with their settings. Equal settings may share their memory.
+  using Plan = std::map<ClientId, SharedBytes>;
+  struct PlanRules {
+    const char* needs_all = nullptr;  // why the plan must have all clients; null: it need not
+    bool needs_equal_settings = false;
+  };
+  struct Reply {
+    CompressedUpdate update;
+    double weight = 0;
+  };
+  using ReadReply = std::function<FloatBuffer(const CompressedUpdate&)>;
+  struct Totals {
+    std::int64_t updates = 0;
+    double weight = 0;
+  };
+
+  virtual ~Strategy() = default;
+  virtual Parts parts() const noexcept = 0;
+
+  // The result has only some of `clients`, which are ascending, and keeps to the rules.
+  virtual Plan plan(Round round, std::span<const ClientId> clients, PlanRules rules) = 0;
+  // Returns the round's update, in place of the aggregator's.
+  virtual FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
+                                const ReadReply& read) = 0;
+  // In place of the optimizer: replaces the parameters in the round's update with those of the next model.
+  // `totals` is not set if the sum has noise, which hides who has taken part.
+  virtual void update(Round round, const Parameters& model, std::span<float> update,
+                      std::optional<Totals> totals) = 0;
+  // Before a round is recorded. It fixes the state that save() writes until the next call.
+  virtual void after_round(const RoundMetrics& metrics, const Parameters& model) = 0;
+  virtual bool has_ended_run() const noexcept = 0;
+
+  virtual void save(CheckpointWriter& writer) const = 0;
+  virtual void restore(const CheckpointReader& reader) = 0;
+};
+
+}  // namespace gossamer

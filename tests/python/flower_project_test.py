@@ -1,0 +1,162 @@
+"""python -m gossamer.flower, on a project of either API."""
+
+import importlib.util
+import json
+import sys
+import unittest
+
+import numpy as np
+
+import gossamer
+from federations import Federations
+
+HAS_STRATEGIES = all(map(importlib.util.find_spec, ("flwr", "flwr.serverapp", "flwr.serverapp.strategy")))
+PROJECT = """
+[tool.flwr.app.components]
+serverapp = "parts:{0}server"
+clientapp = "parts:{0}client"
+[tool.flwr.app.config]
+rounds = 3
+step = 1.0
+mode = "stock"
+[tool.flwr.federations]
+default = "local"
+local.options.num-supernodes = 3
+"""
+PARTS = """
+import json, time
+import numpy as np
+from flwr.app import Array, ArrayRecord, ConfigRecord, Message, MetricRecord, RecordDict
+from flwr.client import NumPyClient
+from flwr.clientapp import ClientApp
+from flwr.common import ndarrays_to_parameters
+from flwr.server import ServerAppComponents, ServerConfig, strategy as older
+from flwr.serverapp import ServerApp, strategy
+
+client, server = ClientApp(), ServerApp()
+
+@client.train()
+def train(message, context):
+    k, calls = context.node_config["partition-id"], context.state.setdefault("own", ConfigRecord({"calls": 0}))
+    calls["calls"] += 1
+    change = context.run_config["step"] * message.content["config"]["lr"] * (k + calls["calls"])
+    w = message.content["arrays"]["w"].numpy() + np.float32(change)
+    if context.run_config["mode"] == "broken":
+        raise OSError("no data")
+    return Message(RecordDict({"arrays": ArrayRecord({"w": Array(w)}),
+                               "metrics": MetricRecord({"num-examples": k + 1})}), reply_to=message)
+
+@client.evaluate()
+def evaluate(message, context):
+    return Message(RecordDict({"metrics": MetricRecord({"num-examples": 1})}), reply_to=message)
+
+@client.query("place")
+def place(message, context):
+    return Message(RecordDict({"node": ConfigRecord(context.node_config)}), reply_to=message)
+
+@client.query("count")
+def count(message, context):
+    calls = context.state.setdefault("own", ConfigRecord({"calls": 0}))
+    calls["calls"] += 1
+    if message.metadata.group_id == "fail":
+        raise OSError("no data")
+    time.sleep(4 * (context.node_config["partition-id"] == 1))
+    return Message(RecordDict({"own": calls}), reply_to=message)
+
+plain = ClientApp()
+plain.train()(train)
+plainserver, plainclient = server, plain
+
+@server.main()
+def main(grid, context):
+    if context.run_config["mode"] == "query":
+        assert grid.run.override_config == {"mode": "query", "rounds": 1} and not grid.run.fab_id
+        ids = grid.push_messages(Message(RecordDict(), node, "query.place") for node in 2 * list(grid.get_node_ids()))
+        replies = []
+        while len(replies) < len(ids):
+            replies += grid.pull_messages(ids)
+        return print(json.dumps(sorted(list(reply.content["node"].values()) for reply in replies)))
+    if context.run_config["mode"] == "late":
+        for group in ("fail", "count"):
+            messages = [Message(RecordDict(), node, "query.count", group_id=group) for node in grid.get_node_ids()]
+            replies = grid.send_and_receive(messages, timeout=3)
+        return print(json.dumps([0 if reply.has_error() else reply.content["own"]["calls"] for reply in replies]))
+    result = strategy.FedAvg(fraction_evaluate=float(context.run_config["mode"] == "broken")).start(
+        grid, ArrayRecord({"w": Array(np.zeros(2, np.float32))}), context.run_config["rounds"],
+        train_config=ConfigRecord({"lr": 0.5}),
+        evaluate_fn=lambda round, arrays: MetricRecord({"w": float(arrays["w"].numpy()[0])}))
+    print(json.dumps([metrics["w"] for metrics in result.evaluate_metrics_serverapp.values()]))
+
+class Adder(NumPyClient):
+    def fit(self, parameters, config):
+        return [parameters[0] + 1], 1, {}
+
+oldclient = ClientApp(client_fn=lambda context: Adder().to_client())
+oldserver = ServerApp(server_fn=lambda context: ServerAppComponents(config=ServerConfig(2), strategy=older.FedAvg(
+    fraction_evaluate=0, min_fit_clients=3, min_available_clients=3,
+    initial_parameters=ndarrays_to_parameters([np.zeros(1)]),
+    evaluate_fn=lambda round, arrays, _: print([float(arrays[0][0])]))))
+"""
+# The mean of k, weighted by k + 1, is 4/3, and the calls count from 1.
+EXPECTED = np.cumsum([0, *(0.5 * (4 / 3 + np.arange(1, 4)))])
+
+
+@unittest.skipUnless(HAS_STRATEGIES, "flwr with its Message API's strategies is not installed")
+class Projects(Federations):
+    def command(self, *arguments, kind=""):
+        if not (folder := self.top / f"{kind}app").exists():
+            folder.mkdir()
+            (folder / "pyproject.toml").write_text(PROJECT.format(kind))
+            (folder / "parts.py").write_text(PARTS)
+        return self.start(sys.executable, "-m", "gossamer.flower", folder, *arguments)
+
+    def printed(self, process):
+        out, self.errors = self.end_of(process)
+        return json.loads([line for line in out.splitlines() if line.startswith("[")][-1])
+
+    def fleet(self, *flags, server=(), kind=""):
+        address = self.reserved_address()
+        sites = [self.command("--join", address, f"client.id={k}", *flags, kind=kind) for k in range(3)]
+        printed = self.printed(self.command("--serve", address, "--clients", 3, *flags, *server, kind=kind))
+        for site in sites:
+            self.end_of(site)
+        return printed
+
+    def test_a_strategy_simulated_and_at_real_sites(self):
+        np.testing.assert_allclose(self.printed(self.command()), EXPECTED, atol=1e-6)
+        self.assertIn("with --engine this FedAvg", self.errors)
+        (self.top / "double.toml").write_text("step = 2")
+        np.testing.assert_allclose(self.fleet(server=["--run-config", "double.toml"]), 2 * EXPECTED, atol=1e-6)
+
+    def test_queries_that_are_pushed_and_pulled(self):
+        process = self.command("--clients=2", "--run-config=mode='query' rounds=1", "--node-config=data=a.csv")
+        self.assertEqual(self.printed(process), 2 * [[0, 2, "a.csv"]] + 2 * [[1, 2, "a.csv"]])
+
+    def test_a_late_client_costs_only_its_reply_and_a_failed_call_keeps_no_state(self):
+        self.assertEqual(self.printed(self.command("--run-config=mode=late")), [1, 0, 1])
+        self.assertEqual(self.fleet(server=["--run-config=mode=late"]), [1, 0, 1])
+
+    def test_the_older_api(self):
+        self.assertEqual(self.printed(self.command(kind="old")), [2])
+        self.assertEqual(self.fleet(kind="old"), [2])
+
+    def test_the_engine_replaces_a_stock_strategy_and_resumes(self):
+        flags = ["--engine", f"run.out={self.folder}", "run.resume=true", "compression.up=fp16"]
+        for more in (["run.rounds=2"], []):
+            printed = self.printed(self.command(*flags, *more, kind="plain"))
+        np.testing.assert_allclose(printed, EXPECTED, atol=1e-6)
+        self.assertEqual(len(gossamer.Run(self.folder).records), 3)
+        np.testing.assert_allclose(self.fleet("--engine", server=["--run-config", "step=2"], kind="plain"),
+                                   2 * EXPECTED, atol=1e-6)
+
+    def test_failures_end_with_one_line(self):
+        for arguments, kind, code, line in [
+                (["--run-config=mode=broken"], "", 3, "all 9 messages to the clients have failed, of the type train"),
+                (["compression.up=int8"], "", 2, "only with --engine"), (["--run-config=nope=1"], "", 2, "'nope'"),
+                (["--run-config=mode=False"], "", 2, "expected TOML"), (["--node-config=partition-id=0"], "", 2, "own"),
+                (["--engine"], "old", 2, "leave out --engine")]:
+            self.assertIn(line, self.end_of(self.command(*arguments, kind=kind), code)[1].splitlines()[-1])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,370 @@
+"""Strategies at the server: their results, their refusals, and their state."""
+
+import ast
+import operator
+import os
+import pathlib
+import re
+import threading
+import unittest
+
+import numpy as np
+
+import combinations
+import gossamer
+import simulations
+import strategies
+from federations import LIMIT_S, PRIVATE, Federations
+from gossamer import payloads
+from gossamer.model_file import read_model
+
+SECURE = {"privacy.secure_aggregation": "bonawitz"}
+CENTRAL = {"privacy": {"placement": "central", "mechanism": "gaussian", "clip_norm": 1, "noise_multiplier": 0.5,
+                       "insecure_seed": 1}}
+HERE = pathlib.Path(__file__).resolve().parent
+
+
+def with_methods(**methods):
+    return type("Own", (gossamer.Strategy,), methods)()
+
+
+def stored_model(folder):
+    return read_model(folder / "model.safetensors", None)
+
+
+def plain_step(self, round, model, mean):
+    return {name: model[name] + mean[name] for name in model}
+
+
+class Runs(Federations):
+    def simulate(self, strategy=None, config=None, function=simulations.train, **named):
+        self.count = getattr(self, "count", 0) + 1
+        return simulations.simulate(self.top / str(self.count), function, config, strategy=strategy, **named)
+
+    def scaffold(self, config=None, **named):
+        return self.simulate(strategies.Scaffold(simulations.initial(), 4), config, strategies.train_scaffold, **named)
+
+    def assert_near(self, found, expected, within=1e-6):
+        self.assertEqual(sorted(found), sorted(expected))
+        for name in expected:
+            np.testing.assert_allclose(found[name], expected[name], 0, within, err_msg=name)
+
+
+class Results(Runs):
+    def test_fedadam_equals_the_built_in_one(self):
+        tree = {"topology.name": "tree", "topology.tree.fanout": 2}
+        for config in (None, {"compression.up": "one_bit", "compression.min_size": 1}, SECURE, CENTRAL, tree):
+            with self.subTest(config):
+                self.assert_near(self.simulate(strategies.FedAdam(), config).model,
+                                 self.simulate(None, [strategies.FedAdam.BUILT_IN, config]).model)
+
+    def test_the_manuals_example(self):
+        block = (HERE.parents[1] / "docs/strategies.md").read_text().split("```")[1].removeprefix("python")
+        self.assertEqual(self.end_of(self.script(block))[0].strip(), block.rpartition("# ")[2].strip())
+
+    def test_buffers_get_their_plain_mean(self):
+        roles = {"fc2.bias": "buffer"}
+        self.assert_near(self.simulate(strategies.FedAdam(), roles=roles).model,
+                         self.simulate(None, strategies.FedAdam.BUILT_IN, roles=roles).model)
+
+    def test_the_median_equals_the_built_in_one(self):
+        for clients, config in ((4, None), (5, {"server.optimizer": "momentum"}), (5, {"compression.up": "int8"})):
+            with self.subTest(config):
+                self.assert_near(self.simulate(strategies.Median(), config, clients=clients).model,
+                                 self.simulate(None, [{"server.aggregator": "median"}, config], clients=clients).model)
+
+    @unittest.skipUnless(os.environ.get("GOSSAMER"), "GOSSAMER does not name the program")
+    def test_scaffold_equals_the_programs(self):
+        rows = [simulations.rows(client) for client in range(4)]
+        x, y = (np.concatenate(part) for part in zip(*rows))
+        np.savez(self.top / "rows.npz", x_train=x, y_train=y, x_test=x, y_test=y,
+                 client_train=np.repeat(range(4), simulations.SIZES[:4]))
+
+        def program(name, *flags):
+            self.end_of(self.start(os.environ["GOSSAMER"], "simulate", "--data.path=rows.npz", "--data.clients=4",
+                                   "--data.partition=natural", "--model.name=logistic", "--data.standardize=false",
+                                   "--client.batch_size=0", "--client.lr=0.2", f"--run.out={name}", *flags))
+            return stored_model(self.top / name)
+
+        def gradients(model, client):
+            (weight, bias), (x, labels) = sorted(model, key=lambda name: -model[name].ndim), rows[client]
+            exps = np.exp(x @ model[weight].T + model[bias])
+            error = (exps / exps.sum(1, keepdims=True) - np.eye(3, dtype=np.float32)[labels]) / len(x)
+            return {weight: error.T @ x, bias: error.sum(0)}
+
+        initial = program("initial", "--run.rounds=1")
+        expected = program("built-in", "--algorithm.name=scaffold", "--model.initial=initial/model.safetensors",
+                           f"--client.local_steps={strategies.STEPS}", "--run.rounds=8", "--cohort.fraction=0.5",
+                           "--server.weighting=uniform")
+        found = self.simulate(strategies.Scaffold(initial, 4), {"run.rounds": 8, "cohort.fraction": 0.5},
+                              lambda work: strategies.train_scaffold(work, gradients), model=initial)
+        self.assert_near(found.model, expected)
+
+    def test_scaffold_with_compression_and_under_a_secure_sum(self):
+        plain = self.scaffold()
+        self.assert_near(self.scaffold(SECURE).model, plain.model, 1e-5)
+        compressed = self.scaffold({"compression.up": "one_bit", "compression.min_size": 1, "run.rounds": 30})
+        losses = [sum(simulations.forward(run.model, *simulations.rows(client))[2]["loss"] for client in range(4))
+                  for run in (compressed, self.scaffold({"run.rounds": 30}))]
+        self.assertLess(losses[0], 1.1 * losses[1])
+        payload = {name: run.records[0]["bytes_up"] / 4 - 96 for name, run in (("all", plain), ("bits", compressed))}
+        self.assertEqual(payload["all"], 2 * 69 * 4)
+        self.assertLess(payload["bits"], payload["all"] / 16)
+
+    def test_extras_are_no_part_of_the_model(self):
+        run = self.scaffold(workers=2)
+        self.assertEqual(run.model_sha256, self.scaffold().model_sha256)
+        self.assertEqual(sorted(stored_model(run.folder)), sorted(simulations.initial()))
+        settings = len(payloads.dumps(strategies.Scaffold(simulations.initial(), 4).control, ""))
+        self.assertEqual(run.records[0]["bytes_down"], 4 * (96 + 69 * 4 + settings + 8))
+        resumed = self.scaffold({"model.initial": run.folder / "model.safetensors", "client.lr": 1e-9, "run.rounds": 1})
+        self.assert_near(resumed.model, run.model)
+
+    def test_a_plan_chooses_clients_and_tells_each_its_settings(self):
+        told = {}
+
+        def train(work):
+            told[work.round, work.client] = work.settings
+            simulations.train(work)
+
+        def settings(client):
+            return {"text": f"é{client}", "nested": [{"half": np.float16([client]), "none": None}, b"\0"], "x": 0.5}
+
+        strategy = with_methods(plan=lambda _, round, clients: {one: settings(one) for one in clients[round:]})
+        run = self.simulate(strategy, function=train)
+        self.assertEqual(sorted(told), [(1, 1), (1, 2), (1, 3), (2, 2), (2, 3), (3, 3)])
+        np.testing.assert_equal(told, {key: settings(key[1]) for key in told})
+        self.assertEqual([(one["clients"], one["dropped"]) for one in run.records], [(3, 0), (2, 0), (1, 0), (0, 0)])
+
+    def test_replies_have_weights_and_metrics(self):
+        seen = []
+
+        def aggregate(self, round, model, replies):
+            seen.append([(reply.client, reply.weight, reply.samples, sorted(reply.metrics)) for reply in replies])
+            return replies[-1].update
+
+        self.simulate(with_methods(aggregate=aggregate), {"run.rounds": 1}, clients=2)
+        self.simulate(with_methods(aggregate=aggregate), [PRIVATE, {"run.rounds": 1}], clients=2)
+        self.assertEqual(seen, [[(0, 12, 12, ["client", "loss"]), (1, 7, 7, ["client", "loss"])],
+                                [(0, 1, 0, []), (1, 1, 0, [])]])
+
+    def test_with_central_noise_it_sees_neither_the_cohort_nor_the_plain_mean(self):
+        seen = []
+
+        def update(self, round, model, mean):
+            seen.append((mean.clients, mean.weight, float(np.abs(mean["fc2.bias"]).min()) > 0))
+            return model
+
+        strategy = with_methods(plan=lambda _, round, clients: seen.append(clients) or clients, update=update)
+        self.simulate(strategy, [CENTRAL, {"cohort.fraction": 0.3, "run.rounds": 1}], gossamer.Work.skip, clients=8)
+        self.assertEqual(seen, [list(range(8)), (None, None, True)])
+
+    def test_extras_are_clipped_together_with_the_update(self):
+        def train(work):
+            model = work.arrays()
+            model["fc2.bias"][0] += 3
+            work.submit(model, extra={"x": [4]})
+
+        seen = []
+        strategy = with_methods(extra={"x": 1}, update=lambda _, round, model, mean: seen.append(mean) or model)
+        self.simulate(strategy, [PRIVATE, {"privacy.noise_multiplier": 0, "run.rounds": 1}], train)
+        np.testing.assert_allclose([seen[0]["fc2.bias"][0], seen[0].extra["x"][0]], [0.6, 0.8], atol=1e-3)
+
+    def test_large_extras_make_no_outlier(self):
+        def train(work):
+            work.submit({name: array + 1 for name, array in work.arrays().items()}, 1,
+                        extra={"rare": [4e6 * (work.client == 2)]})
+
+        seen = []
+        strategy = with_methods(extra={"rare": 1}, update=lambda _, round, model, mean: seen.append(mean) or model)
+        self.simulate(strategy, {"run.rounds": 1}, train)
+        self.assertEqual((seen[0].clients, seen[0].extra["rare"][0]), (4, 1e6))
+
+    def test_a_reply_cannot_be_changed_or_kept(self):
+        for use, kind, line in [(lambda _, reply: reply.update["fc2.bias"].fill(0), ValueError, "read-only"),
+                                (lambda _, reply: operator.setitem(reply.update, "x", 0), TypeError, "read-only"),
+                                (lambda own, reply: setattr(own, "kept", reply), gossamer.UsageError, "a Reply")]:
+            self.refused(kind, line, self.simulate,
+                         with_methods(aggregate=lambda own, _, model, replies: use(own, replies[0]) or model))
+
+    def test_after_round_ends_a_run_for_good(self):
+        seen = []
+        ends = {"after_round": lambda _, record, model: seen.append((record, model)) or record["round"] == 2}
+        run = self.simulate(with_methods(**ends), evaluate=simulations.evaluate)
+        self.assertEqual((run.summary["stopped_by"], [record for record, _ in seen]), ("strategy", run.records))
+        self.assert_equal_models(seen[-1][1], run.model)
+        resumed = self.simulate(with_methods(**ends), {"run.out": run.folder, "run.resume": True},
+                                evaluate=simulations.evaluate)
+        self.assertEqual((resumed.summary["rounds"], resumed.model_sha256), (2, run.model_sha256))
+
+
+class Refusals(Runs):
+    def test_settings_are_refused_by_name(self):
+        tree = {"topology.name": "tree", "topology.tree.fanout": 2}
+        plans = with_methods(plan=lambda _, round, clients: clients)
+        for strategy, config, key in [
+                (strategies.Median(), SECURE, "privacy.secure_aggregation"),
+                (strategies.Median(), tree, "topology.name"),
+                (strategies.Median(), CENTRAL, "privacy.placement"), (plans, tree, "topology.name"),
+                (strategies.Median(), {"server.aggregator": "median"}, "server.aggregator"),
+                (strategies.FedAdam(), {"server.optimizer": "adam"}, "server.optimizer"),
+                (strategies.FedAdam(), {"server.lr": 0.5}, "server.lr"), (plans, {"sync.mode": "async"}, "sync.mode"),
+                (plans, {"server.shards": 2}, "server.shards"), (plans, {"topology.name": "ring"}, "topology.name"),
+                (strategies.Scaffold(simulations.initial(), 4), {"pruning.method": "magnitude"}, "pruning.method"),
+                (strategies.Scaffold(simulations.initial(), 4), tree, "topology.name"),
+                (with_methods(update=plain_step, extra={"x": 1}), tree | {"topology.tree.rounds": 2}, "tree.rounds"),
+                (None, {"server.strategy": "update"}, "server.strategy")]:
+            with self.subTest(key):
+                line = str(self.refused(gossamer.ConfigError, f"{key} = ", self.simulate, strategy, config))
+                self.assertIn("strategy", line)
+
+    def test_plans_that_privacy_rules_out(self):
+        for config, plan, line in [(SECURE, lambda clients: clients[1:], "3 of 4 clients; expected all"),
+                                   (CENTRAL, lambda clients: clients[1:], "epsilon rests on the cohorts"),
+                                   (SECURE, lambda clients: {one: {"k": one} for one in clients}, "different")]:
+            self.refused(gossamer.UsageError, line, self.simulate,
+                         with_methods(plan=lambda _, round, clients: plan(clients)), config)
+
+    def test_a_wrong_result_gets_one_line(self):
+        model = simulations.initial()
+        for method, result, line in [
+                ("plan", None, "type NoneType"), ("plan", [7], "client 7 is not among"), ("plan", [0, 0], "twice"),
+                ("plan", ["0"], "ids of clients"), ("plan", {0: 3}, "expected a dict"),
+                ("plan", {0: {"f": print}}, "settings['f'] has type"), ("plan", {0: {"o": np.array([None])}}, "['o']"),
+                ("update", None, "type NoneType"), ("update", {}, "fc1.weight: missing"),
+                ("update", model | {"x": 1}, "tensor x"), ("update", model | {"fc2.bias": np.zeros(4)}, "shape [4]"),
+                ("update", model | {"fc2.bias": "abc"}, "fc2.bias: type"), ("after_round", 0.3, "type float"),
+                ("aggregate", model | {"fc2.bias": np.full(3, 1e40)}, "fc2.bias has NaN or an infinity")]:
+            with self.subTest(line):
+                error = self.refused(gossamer.Error, line, self.simulate, with_methods(**{method: lambda *_: result}))
+                self.assertTrue(str(error).startswith(f"strategy.{method}() in round 1: "), error)
+
+    def test_things_that_are_no_strategy(self):
+        locked = strategies.FedAdam()
+        locked.lock = threading.Lock()
+        for strategy, line in [(strategies.FedAdam, "is the class FedAdam"), (object(), "has type builtins.object"),
+                               (with_methods(aggregate_fit=print), "has none of the methods"),
+                               (locked, "strategy.lock cannot be pickled"),
+                               (with_methods(update=plain_step, extra=["x"]), "strategy.extra"),
+                               (with_methods(after_round=print, extra={"x": 1}), "neither aggregate() nor update()")]:
+            self.refused(gossamer.UsageError, line, self.simulate, strategy)
+
+    def test_extras_must_be_those_of_the_strategy(self):
+        for extra, line in [(None, "extra x: the server's strategy expects it"), ({"x": [1]}, "shape [1] here, [2]"),
+                            ({"x": [1, 2], "y": 1}, "extra y: the server's strategy does not list it")]:
+            self.refused(gossamer.TensorError, line, self.simulate, with_methods(update=plain_step, extra={"x": 2}),
+                         None, lambda work: work.submit(work.arrays(), extra=extra))
+
+    def test_damaged_settings_are_refused(self):
+        whole = payloads.dumps({"a": [np.arange(6).reshape(2, 3), b"xy", {"b": 1.5}]}, "")
+        headers = [b'{"array":["object",[1]]}', b'{"array":["int8",[-1]]}', b'{"bytes":-1}', b"[" * 100_000,
+                   b'{"array":["int8",[1000000000000,1000000000000]]}', b'{"dict":3}', b"{}", b"\xff"]
+        for data in [*(whole[:end] for end in range(len(whole))), whole + b"\0",
+                     *(len(header).to_bytes(4, "little") + header + b"\0" for header in headers)]:
+            self.refused(gossamer.RunError, "it cannot be read", payloads.loads, data, "it")
+
+
+class States(Runs):
+    def test_an_exception_leaves_a_checkpoint(self):
+        def train(work):
+            model = work.arrays()
+            model["fc2.bias"] += work.settings["shift"] + np.float32(1)
+            work.submit(model)
+
+        parts = ["plan", "aggregate", "update"]
+        expected = self.simulate(strategies.Drawn(parts), function=train)
+        for method in (*parts, "after_round"):
+            with self.subTest(method):
+                broken, calls = strategies.Drawn(parts), []
+
+                def failing(*arguments):
+                    calls.append(getattr(strategies.Drawn, method)(broken, *arguments))
+                    return calls[-1] if len(calls) < 3 else 1 / 0
+
+                setattr(broken, method, failing)
+                with self.assertRaises(ZeroDivisionError) as raised:
+                    self.simulate(broken, function=train)
+                note, rounds = raised.exception.__notes__[0], set()
+                self.assertIn(f"strategy.{method}() in round 3", note)
+                resumed = self.simulate(strategies.Drawn(parts), ast.literal_eval(re.search("{.*}", note)[0]),
+                                        lambda work: (rounds.add(work.round), train(work)))
+                self.assertEqual((resumed.model_sha256, min(rounds)),
+                                 (expected.model_sha256, 4 if method == "after_round" else 3))
+
+    def test_a_run_resumes_only_with_such_a_strategy(self):
+        first = strategies.FedAdam()
+        keys = {"run.out": self.simulate(first).folder, "run.resume": True}
+        self.refused(gossamer.ConfigError, "server.strategy = update,after_round", self.simulate, None, keys)
+        self.simulate(second := strategies.FedAdam(), keys)
+        self.assert_equal_models(second.second, first.second)
+        self.assertNotIn("earlier one", self.log.text)
+        self.simulate(first)
+        self.assertIn("make a new FedAdam for each run", self.log.text)
+
+    def test_a_method_in_an_attribute_is_restored_and_other_arguments_get_a_warning(self):
+        class Cooling(gossamer.Strategy):
+            def __init__(self, rate):
+                self.rate, self.factor = rate, self.hot
+
+            def hot(self):
+                self.factor = self.cool
+                return 1
+
+            def cool(self):
+                return self.rate
+
+            def update(self, round, model, mean):
+                factor = self.factor()
+                return {name: model[name] + factor * mean[name] for name in model}
+
+        keys = {"run.out": self.simulate(Cooling(0.1), {"run.rounds": 2}).folder, "run.resume": True}
+        self.assertEqual(self.simulate(Cooling(0.9), keys).model_sha256, self.simulate(Cooling(0.1)).model_sha256)
+        self.assertIn("began with strategy.rate = 0.1, not 0.9", self.log.text)
+
+    def test_a_fleet_equals_its_simulation(self):
+        for number, (parts, config) in enumerate([
+                ("plan choice aggregate update extra weight", {}), ("plan update extra mask", {}),
+                ("plan update extra", SECURE), ("plan update extra", {"compression.down": "one_bit"})]):
+            with self.subTest(parts):
+                keys = {"run.rounds": 3, "cohort.fraction": 1, **config}
+                self.assertEqual(combinations.federate(self.top / f"fleet{number}", keys, parts=parts).model_sha256,
+                                 combinations.simulate(self.top / str(number), keys, parts=parts).model_sha256)
+
+    def test_long_settings_reach_each_site(self):
+        def train(work):
+            model = work.arrays()
+            work.submit({"w": model["w"] + work.settings["rows"].mean(0).astype(np.float16)}, 1)
+
+        def plan(self, round, clients):
+            return {client: {"rows": np.full((5, 300_001), 2 * client, np.float32)} for client in clients}
+
+        server = self.serve({"w": np.zeros(300_001, np.float16)}, clients=2, strategy=with_methods(plan=plan))
+        sites = [self.site(train) for _ in range(2)]
+        for model in (server.result(LIMIT_S).model, *(site.result(LIMIT_S) for site in sites)):
+            np.testing.assert_array_equal(model["w"], 2)
+
+    def test_a_killed_server_goes_on_to_the_same_model(self):
+        script = """
+            sys.path.insert(0, here)
+            import simulations, strategies
+            strategy = strategies.FedAdam() if name == "FedAdam" else strategies.Scaffold(simulations.initial(), 4)
+            update = strategy.update
+            strategy.update = lambda round, *rest: os.kill(os.getpid(), 9) if round == last else update(round, *rest)
+            gossamer.serve(simulations.initial(), address, config=keys, strategy=strategy)
+            """
+        keys = {"run.rounds": 7, "server.checkpoint_every": 3, "client.lr": 0.2}
+        for name, train, expected in [("FedAdam", simulations.train, self.simulate(strategies.FedAdam(), keys)),
+                                      ("Scaffold", strategies.train_scaffold, self.scaffold(keys))]:
+            with self.subTest(name):
+                self.reserve_address()
+                own = self.server_keys(4) | keys | {"run.out": str(self.top / name), "run.resume": True}
+                sites = [self.site(train, config={"client.id": client}, examples=1) for client in range(4)]
+                for last in (2, 6, 0):
+                    self.end_of(self.script(script, here=str(HERE), name=name, last=last, address=self.address,
+                                            keys=own), -9 if last else 0)
+                for site in sites:
+                    self.assert_equal_models(site.result(LIMIT_S), expected.model)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,10 +1,14 @@
 // Addresses, proxies, and frames through both relays.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "comms/codec.h"
 #include "comms/link_check.h"
 #include "comms/web/address.h"
+#include "comms/web/relay.h"
 #include "comms/zmq_transport.h"
 #include "core/error.h"
 
@@ -42,7 +46,7 @@ TEST(WebAddress, AProxysPasswordIsDecodedAndInNoMessage) {
               testing::ThrowsMessage<ConfigError>(testing::Not(testing::HasSubstr("secret"))));
 }
 
-TEST(WebRelay, CarriesLongFramesAndTheLastOneOfAClosedEnd) {
+TEST(WebRelay, CarriesLongFrames) {
   const auto next = [](Transport& transport) {
     for (;;) {
       Message message = transport.receive(Transport::Clock::now() + std::chrono::minutes(2)).value();
@@ -61,9 +65,40 @@ TEST(WebRelay, CarriesLongFramesAndTheLastOneOfAClosedEnd) {
   const Message received = next(*server);
   EXPECT_EQ(received.frame.header, sent.header);
   ASSERT_TRUE(server->send(received.from, encode_finish(0, 0, "rounds", true)));
-  server.reset();
   EXPECT_EQ(decode_text(next(*client).frame).value(), "rounds");
+  server.reset();
   EXPECT_EQ(try_link(settings).value_or(LinkFailure{LinkStep::name, ""}).step, LinkStep::connection);
+}
+
+// With plain sockets, since libzmq may drop a message that arrives together with the end of its connection.
+TEST(WebRelay, CarriesTheLastBytesOfAClosedEnd) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  auto* const name = reinterpret_cast<sockaddr*>(&address);
+  socklen_t size = sizeof address;
+  const int listener = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0);
+  ASSERT_EQ(bind(listener, name, size), 0);
+  ASSERT_EQ(listen(listener, 1), 0);
+  ASSERT_EQ(getsockname(listener, name, &size), 0);
+  auto at_server =
+      make_server_relay({"ws", "127.0.0.1", "*", "/"}, {}, ntohs(address.sin_port), std::chrono::minutes(2));
+  const auto at_client = make_client_relay(parse_web_address("key", at_server->endpoint()), {});
+  ASSERT_EQ(getsockname(at_client->listener(), name, &size), 0);
+  ASSERT_EQ(connect(client, name, size), 0);
+  const int server = accept(listener, nullptr, nullptr);
+  std::string received(8, ' ');
+  ASSERT_EQ(write(client, "a", 1), 1);
+  ASSERT_EQ(read(server, received.data(), 1), 1);
+
+  ASSERT_EQ(write(server, "last", 4), 4);
+  close(server);
+  shutdown(client, SHUT_WR);
+  at_server.reset();
+  EXPECT_EQ(recv(client, received.data(), received.size(), MSG_WAITALL), 4);
+  EXPECT_EQ(received, "last    ");
+  close(client);
+  close(listener);
 }
 
 }  // namespace

@@ -57,9 +57,6 @@ if(GOSSAMER_WARNINGS)
 else()
   target_compile_options(gossamer_flags INTERFACE -w)
 endif()
-if(NOT GOSSAMER_BUILD_ONCE)  # whoever only uses the program cannot mend what a newer compiler warns of
-  target_compile_options(gossamer_flags INTERFACE -Werror)
-endif()
 # a * b + c rounds twice everywhere: which processors fuse it depends on the machine (core/simd.h), and so would models.
 target_compile_options(gossamer_flags INTERFACE -ffp-contract=off)
 # Roots that need not set errno can be vectorised.

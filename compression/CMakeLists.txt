@@ -17,8 +17,7 @@ if(GOSSAMER_HAVE_CUDA)
   target_include_directories(gossamer_compression_kernels PRIVATE ${PROJECT_SOURCE_DIR})
   # Relaxed: constexpr functions are the GPU's, too.
   target_compile_options(gossamer_compression_kernels PRIVATE --expt-relaxed-constexpr
-    --fmad=false --ftz=false --prec-div=true --prec-sqrt=true -Xcompiler=-Wall,-Wextra -Werror=all-warnings
-    -Wno-deprecated-gpu-targets)
+    --fmad=false --ftz=false --prec-div=true --prec-sqrt=true -Xcompiler=-Wall,-Wextra -Wno-deprecated-gpu-targets)
   set_target_properties(gossamer_compression_kernels PROPERTIES CUDA_STANDARD 17)
   gossamer_library(gossamer_compression_cuda
     SOURCES cuda/bench.cpp cuda/device.cpp cuda/device_method.cpp cuda/encoder.cpp $<TARGET_OBJECTS:gossamer_compression_kernels>

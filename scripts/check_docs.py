@@ -156,12 +156,23 @@ def attributes_of(package: Path) -> Iterator[str]:
                     yield f"{owner.name.lower()}.{node.attr}"
 
 
-def names_of(root: Path) -> Names:
+def files_of(root: Path) -> set[str]:
+    """Files and folders. In a clone only those that git tracks, since another clone would lack the others."""
     files: set[str] = set()
+    if (root / ".git").exists():
+        for name in subprocess.check_output(["git", "-C", root, "ls-files", "-z"], encoding="utf-8").split("\0"):
+            if (root / name).is_file():
+                files.update([name, *map(str, Path(name).parents[:-1])])
+        return files
     for folder, inner, here in os.walk(root):
         inner[:] = [name for name in inner if name not in MADE and name != "__pycache__"]
         relative = Path(folder).relative_to(root)
         files.update(str(relative / name) for name in here + inner)
+    return files
+
+
+def names_of(root: Path) -> Names:
+    files = files_of(root)
     reference = (root / "docs/reference.md").read_text(encoding="utf-8")
     keys = set(re.findall(r"^\| `([a-z_]+\.[\w.]+)` \|", reference, re.MULTILINE))
     flags = set(FLAG.findall((root / "docs/commands.md").read_text(encoding="utf-8")))
@@ -227,6 +238,8 @@ class Checker:
         name = os.path.normpath(os.path.join(os.path.dirname(page.name), path)) if path else page.name
         if not (self.root / name).exists():
             yield f"dead link: {target}: no such file"
+        elif name != "." and name not in self.names.files:
+            yield f"dead link: {target}: git does not track it"
         elif anchor and name in self.pages and anchor not in anchors_of(self.pages[name]):
             yield f"dead link: {target}: no such heading"
 
@@ -279,9 +292,9 @@ class Checker:
         if name.split("/")[0] not in self.names.folders and Path(name).suffix not in SOURCES:
             return True
         if "*" in name:
-            return any(self.root.glob(name))
+            return any(str(path.relative_to(self.root)) in self.names.files for path in self.root.glob(name))
         if "/" in name:
-            return (self.root / "docs" / name).exists()
+            return os.path.normpath(f"docs/{name}") in self.names.files
         return any(known.endswith("/" + name) for known in self.names.files)
 
 
@@ -291,12 +304,7 @@ def written_words(text: str) -> int:
 
 
 def words_by_page(root: Path, names: Names) -> dict[str, int]:
-    """Covers the Markdown files that git tracks, or outside a clone all that .gitignore does not name."""
-    if (root / ".git").exists():
-        files = subprocess.run(["git", "-C", root, "ls-files", "-z"], check=True, stdout=subprocess.PIPE,
-                               encoding="utf-8").stdout.split("\0")
-    else:
-        files = [name for name in names.files if name.split("/")[0] not in names.made]
+    files = [name for name in names.files if name.split("/")[0] not in names.made]
     return {name: written_words((root / name).read_text(encoding="utf-8")) for name in sorted(files)
             if name.endswith(".md") and name not in GENERATED_PAGES and (root / name).is_file()}
 

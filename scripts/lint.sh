@@ -2,19 +2,23 @@
 # Runs clang-format, clang-tidy, shellcheck, flake8 and (tests left out) mypy over the files that the commit below does
 # not have; its own are exempt. It ends with 1 if one of them finds something.
 #
-#   scripts/lint.sh [--all] [PRESET=release]     --all: with clang-tidy's slowest checks; PRESET: the build with its flags
+#   scripts/lint.sh [--all | --quick | --tidy] [PRESET=release]
+#
+# --all: with clang-tidy's slowest checks; --quick: without clang-tidy, which takes its flags from the build PRESET;
+# --tidy: only clang-tidy.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
 before=1699ff9969e11fdd85d5d46015f56d08e93064c2
-all=()
-if [[ ${1:-} == --all ]]; then
-  all=(--all)
-  shift
-fi
+all=() quick=true tidy=true
+case ${1:-} in
+  --all) all=(--all) && shift ;;
+  --quick) tidy=false && shift ;;
+  --tidy) quick=false && shift ;;
+esac
 preset=${1:-release}
 if (($# > 1)) || [[ $preset == -* ]]; then
-  echo "usage: scripts/lint.sh [--all] [PRESET=release]" >&2
+  echo "usage: scripts/lint.sh [--all | --quick | --tidy] [PRESET=release]" >&2
   exit 2
 fi
 fail() {
@@ -22,13 +26,15 @@ fail() {
   exit 1
 }
 
+# The system's linters, not those of a virtual environment, whose versions and packages give other findings.
+PATH=/usr/bin:$PATH
 for tool in clang-format "$(command -v clang-tidy-22 || echo clang-tidy)" shellcheck flake8 mypy; do
   command -v "$tool" >/dev/null || fail "$tool was not found. Install it with: scripts/install_deps.sh --ci"
 done
 git cat-file -e "$before^{tree}" 2>/dev/null || git fetch --quiet --depth=1 origin "$before" 2>/dev/null ||
   fail "commit $before, whose files are exempt, is not in this clone. Fetch it with: git fetch --unshallow"
 
-mapfile -t files < <(comm -13 <(git ls-tree -r --name-only "$before" | LC_ALL=C sort) \
+mapfile -t files < <(LC_ALL=C comm -13 <(git ls-tree -r --name-only "$before" | LC_ALL=C sort) \
   <(git ls-files --cached --others --exclude-standard | LC_ALL=C sort))
 cpp=() headers=() shell=() python=() typed=()
 for file in "${files[@]}"; do
@@ -46,15 +52,15 @@ for file in "${files[@]}"; do
 done
 
 status=0
-if ((${#cpp[@]} + ${#headers[@]})); then
-  clang-format --dry-run -Werror "${cpp[@]}" "${headers[@]}" || status=1
+if $quick; then
+  ((${#cpp[@]} + ${#headers[@]} == 0)) || clang-format --dry-run -Werror "${cpp[@]}" "${headers[@]}" || status=1
+  ((${#shell[@]} == 0)) || shellcheck --external-sources "${shell[@]}" || status=1
+  ((${#python[@]} == 0)) || flake8 --max-line-length 120 "${python[@]}" || status=1
+  ((${#typed[@]} == 0)) || mypy --ignore-missing-imports --no-error-summary "${typed[@]}" || status=1
 fi
-if ((${#cpp[@]})); then
+if $tidy && ((${#cpp[@]})); then
   [[ -f build/$preset/compile_commands.json ]] || cmake --preset "$preset" >/dev/null || exit 1
   scripts/tidy.py "${all[@]}" "build/$preset" "${cpp[@]}" "${headers[@]}" || status=1
 fi
-((${#shell[@]} == 0)) || shellcheck --external-sources "${shell[@]}" || status=1
-((${#python[@]} == 0)) || flake8 --max-line-length 120 "${python[@]}" || status=1
-((${#typed[@]} == 0)) || mypy --ignore-missing-imports --no-error-summary "${typed[@]}" || status=1
 echo "lint.sh: ${#cpp[@]} C and C++ files, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"
 exit $status

@@ -3,7 +3,9 @@
 # The last line is "N passed, N failed, N skipped" over all suites; the exit code is 0 if nothing failed.
 #
 #   scripts/test.sh                  the tests of the program, the libraries and the Python package
-#   scripts/test.sh --ci             and the benchmarks' tests, linters, the manual's site, and one sanitizer
+#   scripts/test.sh --ci             linters, the manual, a build without warnings and those tests, until a step fails
+#   scripts/test.sh --only REGEX[:CASES] [--repeat N]
+#                                    builds and runs the tests with such names; CASES is a pattern like 'Rng.*'
 #   scripts/test.sh --all [PART...]  these parts, or all of them, which takes many hours
 #   scripts/test.sh --chaos          the same as --all chaos kills
 #   scripts/test.sh --parts          prints the names of the parts
@@ -15,19 +17,21 @@ exec </dev/null
 all_parts=(quick lint site asan tsan fuzz cuda current wheel pythons slow oracles network chaos kills
   experiments-{fedavg,methods,privacy} asan-torch tsan-torch package package-debian-13 arm64 docker fresh-machine)
 
-last_release=1b86fe9
-
 refuse() {
-  echo "usage: scripts/test.sh [--ci | --all [PART...] | --chaos | --parts]   (unknown: $1)" >&2
+  echo "usage: scripts/test.sh [--ci | --only REGEX[:CASES] [--repeat N] | --all [PART...] | --chaos | --parts]   ($1)" >&2
   exit 2
 }
 
 tier=${1:-}
 parts=("${@:2}")
 case $tier in
-  '' | --ci | --chaos | --parts) (($# < 2)) || refuse "$2" ;;
-  --all) for part in "${parts[@]}"; do [[ " ${all_parts[*]} " == *" $part "* ]] || refuse "$part"; done ;;
-  *) refuse "$tier" ;;
+  '' | --ci | --chaos | --parts) (($# < 2)) || refuse "unknown: $2" ;;
+  --all) for part in "${parts[@]}"; do [[ " ${all_parts[*]} " == *" $part "* ]] || refuse "unknown: $part"; done ;;
+  --only)
+    [[ ${2:-} == [^:-]* ]] || refuse "REGEX is missing"
+    (($# == 2)) || [[ $# == 4 && $3 == --repeat && $4 =~ ^[1-9][0-9]{0,8}$ ]] || refuse "invalid: ${*:3}"
+    ;;
+  *) refuse "unknown: $tier" ;;
 esac
 case $tier in
   --parts) exec printf '%s\n' "${all_parts[@]}" ;;
@@ -36,7 +40,7 @@ case $tier in
 esac
 case $tier in
   --all) scripts/install_deps.sh --slow ;;
-  --ci) scripts/install_deps.sh --ci ;;
+  --ci | --only) scripts/install_deps.sh --ci ;;
   *) scripts/install_deps.sh --tests ;;
 esac || exit 1
 
@@ -50,9 +54,26 @@ export OMPI_MCA_rmaps_base_oversubscribe=1 PRTE_MCA_rmaps_default_mapping_policy
 if ((EUID == 0)); then
   export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
 fi
-export UBSAN_OPTIONS=print_stacktrace=1
+export UBSAN_OPTIONS=print_stacktrace=1 PYTHONHASHSEED=0
+# These choose cases and seeds, and the gate's are always the same.
+[[ $tier != --ci ]] || unset SEED SEEDS GOSSAMER_{ALL_BITS,ATTEMPTS,CHAOS_SEED,CHAOS_SEEDS,SUM_SEEDS,TRANSFER_BYTES} \
+  "${!GOSSAMER_TEST_@}" "${!GTEST_@}"
 # The environment with PyPI's current packages, which outlives the clone.
 current_python=${XDG_CACHE_HOME:-$HOME/.cache}/gossamer/current_python
+
+# One set of flags for all but the plain command, which keeps those that the build has.
+release_options=(-DGOSSAMER_BUILD_TESTS=ON "-DGOSSAMER_CURRENT_PYTHON=$current_python")
+strict=(-DGOSSAMER_WARNINGS=ON -DCMAKE_COMPILE_WARNING_AS_ERROR=ON)
+[[ -z $tier ]] || release_options+=("${strict[@]}" -DGOSSAMER_WITH_{BENCHMARKS,MPI,ZMQ}=ON -DGOSSAMER_CUDA=OFF)
+
+# Runs sync their files in each round, so quick tests take far less time with their folders in memory.
+quick_folder=${TMPDIR:-/tmp}
+if (($(df --output=avail /dev/shm 2>/dev/null | tail -n 1) + 0 > 4 << 20)) && [[ -w /dev/shm ]] &&
+  [[ $(findmnt --noheadings --output OPTIONS --target /dev/shm) != *noexec* ]]; then
+  quick_folder=$(mktemp -d /dev/shm/testXXXX) || exit 1
+  trap 'rm -rf "$quick_folder"' EXIT
+  chmod 1777 "$quick_folder"
+fi
 
 # Starts the clock of the suite NAME.
 begin() {
@@ -60,33 +81,43 @@ begin() {
   printf '\n== %s\n' "$name"
 }
 
-# record STATUS [options of test_report.py add]: ends the suite.
+# record STATUS [options of test_report.py add]: ends the suite, and fails if that has failed.
+status=0
 record() {
-  scripts/test_report.py add "$name" "$1" "$built" $((SECONDS - began - built)) "${@:2}" || exit 1
+  scripts/test_report.py add "$name" "$1" "$built" $((SECONDS - began - built)) --command "$command" "${@:2}" && return
+  status=1
+  return 1
 }
 
-# build PRESET TARGET...: a failure ends the suite.
-build() {
-  local preset=$1 configure=(cmake --preset "$1") status=0
-  [[ $preset != release ]] || configure=(scripts/configure.sh "${release_options[@]}")
-  { "${configure[@]}" --log-level=WARNING && cmake --build --preset "$preset" -j "$jobs" --target "${@:2}"; } 2>&1 |
-    tee "$reports/$name.log" || status=1
+# build_step COMMAND...: a failure ends the suite.
+build_step() {
+  local failed=0
+  "$@" 2>&1 | tee "$reports/$name.log" || failed=1
   built=$((SECONDS - began))
-  # Users' builds go on after a warning, since they cannot mend what a newer compiler finds. Ours do not.
-  if ((status == 0)) && [[ -n $tier ]] && grep -q ': warning: ' "$reports/$name.log"; then
-    grep ': warning: ' "$reports/$name.log" >"$reports/warnings.log"
-    scripts/test_report.py add warnings 1 0 0 --test "the compiler's, in $name" || exit 1
-  fi
-  ((status == 0)) || record 1 --test "the build"
-  return $status
+  ((failed == 0)) || record 1 --test "the build"
 }
+
+# configure PRESET
+configure() {
+  if [[ $1 == release ]]; then
+    build_step scripts/configure.sh "${release_options[@]}" --log-level=WARNING
+  else
+    build_step cmake --preset "$1" "${strict[@]}" --log-level=WARNING
+  fi
+}
+
+# compile PRESET TARGET...
+compile() { build_step cmake --build --preset "$1" -j "$jobs" --target "${@:2}"; }
+build() { configure "$1" && compile "$@"; }
 
 # run_tests PRESET [ctest options]: ends the suite.
 run_tests() {
-  rm -f "build/$1/results/"*
+  local retry=()
+  [[ $tier == --all || $tier == --only ]] || retry=(--retry)
+  rm -f "build/$1/results/"* "$reports/$name.xml"
   ctest --test-dir "build/$1" --output-on-failure --no-tests=error -j "$jobs" --output-junit "$reports/$name.xml" \
     --test-output-truncation head "${@:2}"
-  record $? --ctest "build/$1"
+  record $? --ctest "build/$1" "${retry[@]}"
 }
 
 # suite NAME PRESET [ctest options]
@@ -95,31 +126,17 @@ suite() {
   build "$2" all && run_tests "${@:2}"
 }
 
-# run_script COMMAND...: ends the suite. Exit code 77 means that this machine cannot run it.
+# run_script COMMAND...: ends the suite. Exit code 77 and a line "skipped: REASON" mean that this machine cannot run it.
 run_script() {
-  local status=0 remark=()
-  GOSSAMER_TEST_REPORT=$reports/$name.txt "$@" 2>&1 | tee "$reports/$name.log" || status=$?
-  ((status != 77)) || remark=(--remark "$(tail -n 1 "$reports/$name.log")")
-  record $status "${remark[@]}"
+  GOSSAMER_TEST_REPORT=$reports/$name.txt "$@" 2>&1 | tee "$reports/$name.log"
+  record $?
 }
 
 # script NAME COMMAND...
 script() {
   begin "$1"
-  run_script "${@:2}"
+  command=${*:2} run_script "${@:2}"
 }
-
-# not_run NAME REASON
-not_run() {
-  begin "$1"
-  echo "$2"
-  record 77 --remark "not run: $1: $2"
-}
-
-release_options=(-DGOSSAMER_BUILD_TESTS=ON "-DGOSSAMER_CURRENT_PYTHON=$current_python")
-[[ -z $tier ]] || release_options+=(-DGOSSAMER_WITH_BENCHMARKS=ON)
-# Turning warnings on compiles everything again, which the other parts need not wait for.
-if [[ $tier == --ci || " ${parts[*]} " == *" quick "* ]]; then release_options+=(-DGOSSAMER_WARNINGS=ON); fi
 
 # The slow tests of each part. The part `slow` has all others.
 declare -A slow_tests=(
@@ -134,12 +151,16 @@ declare -A slow_tests=(
 )
 
 # Many of these tests wait for processes and sockets, so one more job than cores keeps the cores busy.
-part_quick() { suite quick release -LE "${1:-slow}" -j $((jobs + 1)); }
+run_quick_tests() { TMPDIR=$quick_folder run_tests release -j $((jobs + 1)) "$@"; }
+
+part_quick() {
+  begin quick
+  build release all && run_quick_tests -LE "${1:-slow}"
+}
 part_lint() {
   begin lint
   # Some files include headers that the build writes.
-  build release gossamer_headers || return
-  if [[ $tier == --all ]]; then run_script scripts/lint.sh --all; else run_script scripts/lint.sh; fi
+  build release gossamer_headers && run_script scripts/lint.sh --all
 }
 part_site() { script site scripts/build_docs.sh; }
 # These two leave out tests that start a compiler or a script, and no code of the build.
@@ -150,14 +171,14 @@ part_tsan() {
 }
 part_fuzz() {
   begin fuzz
-  build asan fuzzers && run_script scripts/fuzz.sh "${1:-60}"
+  build asan fuzzers && run_script scripts/fuzz.sh 60
 }
 part_cuda() {
+  begin cuda
   if [[ -z $(PATH=$PATH:/usr/local/cuda/bin command -v "${CUDACXX:-nvcc}") ]]; then
-    not_run cuda "nvcc was not found"
+    run_script sh -c 'echo "skipped: nvcc was not found"; exit 77'
     return
   fi
-  begin cuda
   build cuda gossamer compression_cuda_tests && run_tests cuda -R '^compression_cuda_tests$'
 }
 part_pythons() {
@@ -182,34 +203,47 @@ part_arm64() {
 part_docker() { script docker docker/test.sh; }
 part_fresh-machine() { script fresh-machine tests/scripts/fresh_machine_test.sh; }
 
+# The cheapest steps come first. Tests with the label `pages` compare the manual with the program.
 ci() {
-  part_quick
-  part_lint
-  part_site
-  if cmp -s tests/python/requirements.txt "$current_python/requirements.txt"; then
-    suite current release -R '^python\.current\.' -E _slow -FS current_python
-  else
-    not_run current "there is no environment with the current packages; scripts/test.sh --all current makes it"
-  fi
-  if git diff --quiet "$last_release" -- '*.cu' compression/cuda; then
-    not_run cuda "its files are those of the last release; scripts/test.sh --all cuda compiles them"
-  else
-    part_cuda
-  fi
-  # Both together take too long.
-  if [[ $(git rev-parse HEAD) == *[13579bdf] ]]; then
-    part_tsan
-    not_run asan "it is the turn of tsan, since the commit's hash is odd; scripts/test.sh --all asan fuzz runs it"
-  else
-    part_asan
-    part_fuzz 3
-    not_run tsan "it is the turn of asan, since the commit's hash is even; scripts/test.sh --all tsan runs it"
-  fi
+  script lint scripts/lint.sh --quick &&
+    script pages scripts/check_docs.py &&
+    part_site &&
+    suite build release -L pages &&
+    script clang-tidy scripts/lint.sh --tidy &&
+    begin quick && run_quick_tests -LE 'slow|pages'
 }
 
+# test_names [ctest options]
+test_names() { ctest --test-dir build/release --show-only "$@" 2>/dev/null | sed -n 's/^ *Test *#[0-9]*: //p'; }
+
+# only REGEX[:CASES] RUNS
+only() {
+  local chosen=(-R "${1%%:*}") run=(run_tests release) targets slow number
+  [[ $1 != *:* ]] || export GOSSAMER_TEST_CASES=${1#*:}
+  begin "run 1"
+  configure release || return
+  [[ -n $(test_names "${chosen[@]}") ]] || refuse "no test matches ${chosen[1]}; ctest --test-dir build/release -N lists them"
+  if [[ -n $(test_names "${chosen[@]}" -LE slow) ]]; then
+    slow=$(test_names "${chosen[@]}" -L slow | xargs)
+    [[ -z $slow ]] || echo "Slow tests run only if no other test matches. Left out: $slow"
+    chosen+=(-LE slow) run=(run_quick_tests)
+  fi
+  # A binary's tests are named after it. Scripts need the programs, unless they are unit tests.
+  mapfile -t targets < <(test_names "${chosen[@]}" | grep -oE '^\w+_tests\b' | sort -u)
+  [[ -z $(test_names "${chosen[@]}" -L integration) ]] || targets+=(test_programs)
+  ((${#targets[@]} == 0)) || compile release "${targets[@]}" || return
+  for ((number = 1; number <= $2; ++number)); do
+    ((number == 1)) || begin "run $number"
+    "${run[@]}" "${chosen[@]}" || return
+  done
+}
+
+# The summary names it as the way to repeat a failed suite.
+command="scripts/test.sh $tier"
 case $tier in
   --all)
     for part in "${parts[@]}"; do
+      command="scripts/test.sh --all $part"
       if [[ -v slow_tests[$part] ]]; then
         suite "$part" release -L slow -R "${slow_tests[$part]}"
       else
@@ -218,6 +252,7 @@ case $tier in
     done
     ;;
   --ci) ci ;;
+  --only) command+=" ${2@Q}" && only "$2" "${4:-1}" ;;
   *) part_quick 'slow|linters' ;;
 esac
-exec scripts/test_report.py summary
+scripts/test_report.py summary && exit $status

@@ -8,7 +8,7 @@ import argparse
 import json
 import os
 import re
-import shutil
+import shlex
 import subprocess
 import sys
 from collections import Counter
@@ -21,6 +21,10 @@ REPORTS = Path(__file__).resolve().parent.parent / "build" / "reports"
 RESULTS = ("passed", "failed", "skipped")
 # Labels of tests that start processes or wait for sockets.
 MAY_RACE = "mpi|zmq|integration"
+# Their findings count even if they are rare.
+ORACLES = r"oracle|^python\.(combinations|planted_values|secure_means|secure_secrets)$"
+MOST_FLAKY = 3
+SHOWN_LINES = 40
 
 
 @dataclass
@@ -28,19 +32,25 @@ class Test:
     result: str
     seconds: float
     name: str  # FILE or FILE:CASE
+    output: list[str] = field(default_factory=list)  # its end, if the test has failed or is flaky
+    flaky: bool = False
+    command: str = ""  # repeats it, if not the suite's
 
 
 @dataclass
 class Suite:
     name: str
-    building_s: int
-    testing_s: int
+    building_s: int = 0
+    testing_s: int = 0
+    command: str = ""  # repeats it
     tests: list[Test] = field(default_factory=list)
-    output: list[str] = field(default_factory=list)  # of failed tests
-    remarks: list[str] = field(default_factory=list)
+    lacking: list[str] = field(default_factory=list)  # per skipped file, its line "skipped: REASON" or ""
 
-    def names(self, result: str) -> list[str]:
-        return [test.name for test in self.tests if test.result == result]
+    def with_result(self, result: str) -> list[Test]:
+        return [test for test in self.tests if test.result == result]
+
+    def fail(self, reason: str) -> None:
+        self.tests.append(Test("failed", 0, reason))
 
     def save(self) -> None:
         with (REPORTS / "suites.jsonl").open("a", encoding="utf-8") as file:
@@ -54,97 +64,144 @@ def saved_suites() -> Iterator[Suite]:
         yield Suite(**fields | {"tests": [Test(**test) for test in fields["tests"]]})
 
 
-def tests_of(name: str, result: str, seconds: float, report: Path) -> list[Test]:
-    """The tests in a report, and the whole as a test if the report is empty or does not explain its failure."""
+def excerpt(output: str, case: str) -> list[str]:
+    """The end of a GoogleTest case's output, the beginning of a failed compiler's, or else the end of all."""
+    name = re.escape(case)
+    if own := re.search(rf"^\[ RUN +\] {name}$.*?^failed \S+ \S+ {name}$", output, re.MULTILINE | re.DOTALL):
+        output = own[0]
+    lines = [line[:300] for line in output.splitlines() if line and not re.match(r"(passed|skipped) \d", line)]
+    if "ninja: build stopped" in output:
+        first = next((number for number, line in enumerate(lines) if "error:" in line), len(lines))
+        lines = lines[:first + SHOWN_LINES // 2]
+    return lines[-SHOWN_LINES:]
+
+
+def read_file(suite: Suite, whole: Test, report: Path, output: str) -> None:
+    """Adds the tests in a report, and the whole as a test if the report is empty or does not explain its result."""
     lines = report.read_text(encoding="utf-8", errors="replace").splitlines() if report.exists() else []
-    tests = [Test(words[0], float(words[1]), f"{name}:{words[3]}") for words in map(str.split, lines)]
-    if not tests or (result != "passed" and all(test.result != result for test in tests)):
-        tests.append(Test(result, seconds, name))
-    return tests
+    # Each failed subtest has a line.
+    cases = {(words[0], words[3]): float(words[1]) for words in map(str.split, lines)}
+    tests = [Test(result, seconds, f"{whole.name}:{case}") for (result, case), seconds in cases.items()]
+    if not tests or (whole.result != "passed" and all(test.result != whole.result for test in tests)):
+        tests.append(whole)
+    for test in tests:
+        if test.result == "failed":
+            test.output = excerpt(output, test.name.partition(":")[2])
+    if all(test.result == "skipped" for test in tests):
+        suite.lacking += re.findall(r"\bskipped: (.+)", output)[-1:] or [""]
+    suite.tests += tests
 
 
-def read_ctest(suite: Suite, build: Path, junit: Path) -> None:
+def read_ctest(suite: Suite, build: Path, status: int) -> None:
+    junit = REPORTS / f"{suite.name}.xml"
     for case in ElementTree.parse(junit).iter("testcase") if junit.exists() else []:
-        name, output = case.attrib["name"], case.findtext("system-out") or ""
-        skipped = case.find("skipped")
+        name, skipped = case.attrib["name"], case.find("skipped")
         # ctest also calls a test skipped if its program or its fixture is missing.
         if skipped is not None and skipped.get("message", "").startswith("SKIP_"):
             result = "skipped"
         else:
             result = "passed" if case.get("status") == "run" else "failed"
-        suite.tests += tests_of(name, result, float(case.attrib["time"]), build / "results" / name)
-        if result == "failed":
-            lines = [line for line in output.splitlines() if line and not re.match(r"(passed|skipped) \d", line)]
-            suite.output += [f"-- {suite.name}: {name}", *lines[-40:]]
+        read_file(suite, Test(result, float(case.attrib["time"]), name), build / "results" / name,
+                  case.findtext("system-out") or "")
+    # --only has neither the other presets nor the seeds of the part `chaos`.
+    for test in suite.with_result("failed") if build.name == "release" and suite.name != "chaos" else []:
+        file, _, name = test.name.partition(":")
+        only = f"^{file}$" + (f":{name}" if re.fullmatch(r"[\w./]+", name) else "")
+        test.command = f"scripts/test.sh --only {shlex.quote(only)}"
+    if status != 0 and not suite.with_result("failed"):
+        suite.fail(f"ctest ended with {status}")
 
 
-def run_again(suite: Suite, build: Path) -> None:
-    """Runs the failed tests that may race once more, one at a time. They have failed whatever the result."""
-    if not suite.names("failed"):
-        return
-    ctest = ["ctest", "--test-dir", str(build)]
-    listed = json.loads(subprocess.check_output([*ctest, "--show-only=json-v1", "-L", MAY_RACE]))
-    may_race = {test["name"] for test in listed["tests"]}
-    failed = [name.partition(":") for name in suite.names("failed") if name.partition(":")[0] in may_race]
-    if not failed:
-        return
-    print(f"\n== {suite.name}: once more, alone", flush=True)
-    shutil.rmtree(build / "results", ignore_errors=True)
-    (build / "results").mkdir()
-    junit = REPORTS / f"{suite.name}.again.xml"
-    files = "|".join(sorted({re.escape(file) for file, _, _ in failed}))
-    only = {"GOSSAMER_TEST_CASES": ":".join(case for _, _, case in failed), "GOSSAMER_TEST_JOBS": "1"}
-    subprocess.run([*ctest, "--output-on-failure", "-R", f"^({files})$", "--output-junit", str(junit)],
-                   env=os.environ | only, check=False)
-    again = Suite(suite.name, 0, 0)
-    read_ctest(again, build, junit)
-    suite.remarks += [f"failed, but passed when run again, alone (a race): {suite.name}: {name}"
-                      for name in suite.names("failed") if name in again.names("passed")]
+def run_alone(build: Path, name: str) -> Suite:
+    file, _, case = name.partition(":")
+    print(f"\n== Again, alone: {name}", flush=True)
+    again, junit = Suite("again"), REPORTS / "again.xml"
+    for stale in junit, build / "results" / file:
+        stale.unlink(missing_ok=True)
+    done = subprocess.run(
+        ["ctest", "--test-dir", build, "--output-on-failure", "-R", f"^{re.escape(file)}$", "--output-junit", junit],
+        env=os.environ | {"GOSSAMER_TEST_JOBS": "1"} | ({"GOSSAMER_TEST_CASES": case} if case else {}), check=False)
+    read_ctest(again, build, done.returncode)
+    return again
+
+
+def retry(suite: Suite, build: Path) -> None:
+    """Counts the failed tests that may race, and then pass twice, as flaky. Stops once the suite's failure is sure."""
+    listed = subprocess.check_output(
+        ["ctest", "--test-dir", build, "--show-only=json-v1", "-L", MAY_RACE, "-E", ORACLES])
+    commands = {test["name"]: test.get("command", []) for test in json.loads(listed)["tests"]}
+    failed: dict[str, list[Test]] = {}
+    for test in suite.with_result("failed"):
+        file = test.name.partition(":")[0]
+        if file not in commands:
+            return
+        # If cases share a process, one's failure may have kept others from running.
+        failed.setdefault(test.name if "--each_apart" in commands[file] else file, []).append(test)
+    for name, tests in failed.items():
+        for _ in range(2):
+            again = run_alone(build, name)
+            skipped = {test.name for test in again.with_result("skipped")}
+            if again.with_result("failed") or not again.with_result("passed") or skipped & {t.name for t in tests}:
+                return
+        for test in tests:
+            test.result, test.flaky = "passed", True
+        known = {test.name for test in suite.tests}
+        suite.tests += [test for test in again.tests if test.name not in known]
+        if sum(test.flaky for test in suite.tests) > MOST_FLAKY:
+            suite.fail(f"more than {MOST_FLAKY} tests are flaky")
+            return
 
 
 def add(arguments: argparse.Namespace) -> int:
-    suite = Suite(arguments.name, arguments.building, arguments.testing, remarks=arguments.remark)
+    suite = Suite(arguments.name, arguments.building, arguments.testing, arguments.command.strip())
     if arguments.ctest:
-        read_ctest(suite, arguments.ctest, REPORTS / f"{suite.name}.xml")
-        if arguments.status != 0 and not suite.names("failed"):
-            suite.tests.append(Test("failed", 0, f"ctest ended with {arguments.status}"))
-        run_again(suite, arguments.ctest)
+        read_ctest(suite, arguments.ctest, arguments.status)
+        if arguments.retry and suite.with_result("failed"):
+            retry(suite, arguments.ctest)
     else:
         result = {0: "passed", 77: "skipped"}.get(arguments.status, "failed")
-        suite.tests = tests_of(arguments.test or suite.name, result, suite.testing_s, REPORTS / f"{suite.name}.txt")
-        log = REPORTS / f"{suite.name}.log"
-        if result == "failed" and log.exists():
-            suite.output = [f"-- {suite.name}", *log.read_text(encoding="utf-8", errors="replace").splitlines()[-40:]]
+        read_file(suite, Test(result, suite.testing_s, arguments.test or suite.name), REPORTS / f"{suite.name}.txt",
+                  (REPORTS / f"{suite.name}.log").read_text(encoding="utf-8", errors="replace"))
+    if suite.tests == suite.with_result("skipped") and not (suite.lacking and all(suite.lacking)):
+        suite.fail("no test has run; if data is missing, see scripts/get_data.sh and GOSSAMER_DATA")
     suite.save()
-    return 0
+    return 1 if suite.with_result("failed") else 0
 
 
 def summarise(_: argparse.Namespace) -> int:
     suites = list(saved_suites())
-    timed = [(test.seconds, suite.name, test.name) for suite in suites for test in suite.tests]
+    tests = [(suite, test) for suite in suites for test in suite.tests]
+    failed = [(suite, test) for suite, test in tests if test.result == "failed"]
     print("\n== The slowest tests")
-    for seconds, suite_name, name in sorted(timed, reverse=True)[:20]:
-        print(f"{seconds:7.1f} s  {suite_name}: {name}")
-    if output := [line[:300] for suite in suites for line in suite.output]:
-        print("\n== The end of the output of failed tests", *output[:400], sep="\n")
+    for suite, test in sorted(tests, key=lambda pair: -pair[1].seconds)[:20]:
+        print(f"{test.seconds:7.1f} s  {suite.name}: {test.name}")
+    for suite, test in tests:
+        if test.flaky:
+            print(f"\nFLAKY {test.name} failed, and then passed twice. Its first output:", *test.output, sep="\n  ")
+    # The cases of a Python file share their output.
+    outputs = {tuple(test.output): f"{suite.name}: {test.name}" for suite, test in failed if test.output}
+    for output, name in list(outputs.items())[:10]:
+        print(f"\n== From the output of {name}", *output, sep="\n")
     print("\n== Summary")
-    total: Counter[str] = Counter()
     for suite in suites:
-        counts = Counter(test.result for test in suite.tests)
-        total += counts
-        print(f"{suite.name:18}", *(f"{counts[result]:5} {result}" for result in RESULTS),
+        print(f"{suite.name:18}", *(f"{len(suite.with_result(result)):5} {result}" for result in RESULTS),
               f"{suite.building_s:5} s building {suite.testing_s:5} s testing")
     for suite in suites:
-        for line in [f"failed: {suite.name}: {name}" for name in suite.names("failed")] + suite.remarks:
-            print(line)
+        for reason in sorted(set(suite.lacking) - {""}):
+            print(f"skipped: {suite.name}: {reason}")
+    for suite, test in tests:
+        if test.flaky or test.result == "failed":
+            print(f"{'flaky' if test.flaky else 'failed'}: {suite.name}: {test.name}")
+            print(f"  repeat: {test.command or suite.command}{' --repeat 20' if test.flaky else ''}")
+    total = Counter(test.result for _, test in tests)
     print(", ".join(f"{total[result]} {result}" for result in RESULTS))
-    return 1 if total["failed"] or not suites else 0
+    return 1 if failed or not suites else 0
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = parser.add_subparsers(required=True)
-    adding = commands.add_parser("add", help="record a suite from its NAME.xml, or its NAME.txt and NAME.log")
+    adding = commands.add_parser("add", help="record NAME.xml, or NAME.txt and NAME.log; ends with 1 if it failed")
     adding.set_defaults(run=add)
     adding.add_argument("name")
     adding.add_argument("status", type=int, help="its exit code; 77 means skipped")
@@ -152,7 +209,8 @@ def main() -> int:
     adding.add_argument("testing", type=int, help="seconds")
     adding.add_argument("--ctest", type=Path, metavar="BUILD_DIR", help="it was a run of ctest in this folder")
     adding.add_argument("--test", help="the name of its only test")
-    adding.add_argument("--remark", action="append", default=[], help="a line for the summary")
+    adding.add_argument("--command", required=True, help="the command that repeats it")
+    adding.add_argument("--retry", action="store_true", help="run failed tests with processes or sockets again")
     commands.add_parser("summary", help="print all suites; ends with 1 if a test failed").set_defaults(run=summarise)
     arguments = parser.parse_args()
     return int(arguments.run(arguments))

@@ -23,6 +23,7 @@ env:
   DEBIAN_FRONTEND: noninteractive
   CCACHE_DIR: /var/cache/ccache
   CCACHE_MAXSIZE: 3G
+  GOSSAMER_DATA: /var/cache/data
 
 jobs:
   tests:
@@ -32,11 +33,11 @@ jobs:
     container:
       image: debian:bookworm
       # Some tests make network and mount namespaces, and kill processes whose children someone has to reap.
-      options: --privileged --init --shm-size 2g
+      options: --privileged --init --tmpfs /dev/shm:exec,size=8g
     steps:
       - name: Install git
         run: |
-          apt-get update && apt-get install --yes --no-install-recommends ca-certificates git zstd
+          apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl git zstd
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v4
         with:
@@ -48,6 +49,12 @@ jobs:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ccache-
+      - uses: actions/cache@v4
+        with:
+          path: ${{ env.GOSSAMER_DATA }}
+          key: data-${{ hashFiles('scripts/get_data.sh') }}
+      - name: Fetch the data
+        run: for name in mnist shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
       - run: .ci/run
       # Also after a failed test, so that its fix need not compile everything again.
       - uses: actions/cache/save@v4
@@ -77,7 +84,6 @@ jobs:
           if-no-files-found: error
 
   list-parts:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     outputs:
@@ -88,7 +94,10 @@ jobs:
           persist-credentials: false
       - id: list
         run: |
-          parts=$(scripts/test.sh --parts | jq --compact-output --raw-input --null-input '[inputs]')
+          case $GITHUB_EVENT_NAME in
+            push | pull_request) parts='["asan", "tsan", "fuzz", "cuda", "current"]' ;;
+            *) parts=$(scripts/test.sh --parts | jq --compact-output --raw-input --null-input '[inputs]') ;;
+          esac
           echo "parts=$parts" >>"$GITHUB_OUTPUT"
 
   part:
@@ -107,7 +116,7 @@ jobs:
     steps:
       - name: Install git
         run: |
-          apt-get update && apt-get install --yes --no-install-recommends ca-certificates git zstd
+          apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl git zstd
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v4
         with:
@@ -128,6 +137,20 @@ jobs:
           echo "DOCKER_HOST=$DOCKER_HOST" >>"$GITHUB_ENV"
           setsid dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/dockerd.log; exit 1; }
+      - name: Install nvcc
+        if: matrix.part == 'cuda'
+        run: |
+          apt-get install --yes --no-install-recommends python3-pip
+          pip install --target /opt/cuda 'cuda-toolkit[cccl,crt,cudart,nvcc,nvvm]==13.0.*'
+          ln -s /opt/cuda/nvidia/cu13 /usr/local/cuda
+          ln -s lib /usr/local/cuda/lib64
+          ln -s libcudart.so.13 /usr/local/cuda/lib/libcudart.so
+      - uses: actions/cache@v4
+        with:
+          path: ${{ env.GOSSAMER_DATA }}
+          key: data-${{ hashFiles('scripts/get_data.sh') }}
+      - name: Fetch the data
+        run: for name in mnist shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
       - run: scripts/test.sh --all "$PART"
       - uses: actions/upload-artifact@v4
         if: failure()

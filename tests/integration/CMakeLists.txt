@@ -17,6 +17,14 @@ add_dependencies(integration_support test_rank gossamer)
 add_executable(preloaded ${support}/preloaded.cpp)
 target_link_libraries(preloaded PRIVATE integration_support)
 
+# All that tests start, for scripts/test.sh --only.
+add_custom_target(test_programs)
+foreach(program gossamer preloaded c_client gossamer-bench-compression gossamer-bench-reference)
+  if(TARGET ${program})
+    add_dependencies(test_programs ${program})
+  endif()
+endforeach()
+
 # gossamer_python_test(NAME FILE [SLOW] [FORKS] [CASES classes...]): FILE_test.py, which is told the program.
 # FORKS: its runs are forks of a process that has loaded the program (tests/support/preloaded.cpp).
 function(gossamer_python_test name file)
@@ -30,9 +38,11 @@ function(gossamer_python_test name file)
     set(launcher preloaded)
   endif()
   set(sessions OMPI_MCA_orte_tmpdir_base=${PROJECT_BINARY_DIR}/mpi/${name})  # as in tests/support/process.cpp
-  add_test(NAME integration.${name} COMMAND ${launcher} ${CMAKE_CURRENT_SOURCE_DIR}/${file}_test.py ${ARG_CASES})
+  set(report GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/integration.${name})
+  add_test(NAME integration.${name}
+    COMMAND ${launcher} /usr/bin/python3 ${support}/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file}_test.py ${ARG_CASES})
   set_tests_properties(integration.${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
-    ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1;${sessions}")
+    ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1;${sessions};${report}")
 endfunction()
 
 if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
@@ -79,7 +89,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   endif()
   add_test(NAME scripts.commands_page
     COMMAND ${PROJECT_SOURCE_DIR}/scripts/manual/write_commands.py $<TARGET_FILE:gossamer> --check)
-  set_tests_properties(scripts.commands_page PROPERTIES LABELS integration TIMEOUT 60)
+  set_tests_properties(scripts.commands_page PROPERTIES LABELS "integration;pages" TIMEOUT 60)
   # Walks over many combinations: some of them always, all the others where slow tests are run too.
   foreach(walk kills matrix)
     foreach(others false true)

@@ -94,6 +94,7 @@ TEST(ResumedJob, EndsWhereTheConfigurationHasChanged) {
 
 // Containers have little of /dev/shm. Without it the ranks of a node send each other messages.
 TEST(SmallSharedMemory, ChangesNoResult) {
+  ASSERT_EQ(setenv("TMPDIR", "/tmp", 1), 0);  // the mount would hide a folder in /dev/shm
   const TemporaryFolder folder;
   const Words in_small{
       "unshare", "--mount", "sh", "-c", "mount -t tmpfs -o size=3m small /dev/shm && exec \"$@\"", "sh"};

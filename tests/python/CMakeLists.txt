@@ -12,7 +12,7 @@ set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/python PYTHONDONTWRITEBYTECODE=
     GOSSAMER=$<TARGET_FILE:gossamer> GOSSAMER_C_CLIENT=$<TARGET_FILE:c_client>
     OMP_NUM_THREADS=1 OPENBLAS_NUM_THREADS=1 FLWR_TELEMETRY_ENABLED=0)
 function(gossamer_package_test name python file)
-  add_test(NAME ${name} COMMAND ${python} ${CMAKE_CURRENT_SOURCE_DIR}/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+  add_test(NAME ${name} COMMAND ${python} ${PROJECT_SOURCE_DIR}/tests/support/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file})
   set(sessions OMPI_MCA_orte_tmpdir_base=${PROJECT_BINARY_DIR}/mpi/${name})  # as in tests/support/process.cpp
   set_tests_properties(${name} PROPERTIES LABELS "integration;zmq" TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "${environment};${sessions};GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/${name}")

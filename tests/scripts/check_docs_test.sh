@@ -152,6 +152,16 @@ counted 55000
 git -C "$work" add CHANGELOG.md
 fails
 expect '55001 written words'
+# Nor does an untracked file satisfy a link or a name.
+touch "$work/core/new.h"
+# shellcheck disable=SC2016  # Markdown
+echo '[new](core/new.h), `core/new.h`, `core/n*.h`' >"$work/README.md"
+fails
+expect 'dead link: core/new.h: git does not track it'
+expect 'no such file: core/new.h'
+expect 'no such file: core/n*.h'
+git -C "$work" add core
+"$check" --root "$work"
 
 # MkDocs empties the site's folder, so scripts/build_docs.sh refuses one that it has not made.
 found=$("$1/scripts/build_docs.sh" "$work/core" 2>&1) && expect 'a refusal'

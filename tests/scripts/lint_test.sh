@@ -25,15 +25,15 @@ printf '[{\n  "command": "c++ -std=c++20 -I%s -c core/new.cpp",\n  "file": "%s"\
 
 scripts/lint.sh >"$work/log" 2>&1 || fail "it complains of old files: $(cat "$work/log")"
 
-# expect FILE TEXT WORDS: with this text in a new file it fails and says so.
+# expect FILE TEXT WORDS [FLAG]: with this text in a new file it fails and says so.
 expect() {
   printf '%b' "$2" >"$1"
-  if scripts/lint.sh >"$work/log" 2>&1; then fail "it finds nothing wrong with $1: $2"; fi
+  if scripts/lint.sh "${@:4}" >"$work/log" 2>&1; then fail "it finds nothing wrong with $1: $2"; fi
   grep -qF -- "$3" "$work/log" || fail "expected '$3' of $1, not: $(cat "$work/log")"
   rm "$1"
 }
 expect core/new.cpp 'int  a = 0;\n' 'clang-format'
-expect core/new.cpp 'int* first() { return 0; }\n' 'modernize-use-nullptr'
+expect core/new.cpp 'int* first() { return 0; }\n' 'modernize-use-nullptr' --tidy
 expect core/new.cpp 'int CamelCase() { return 0; }\n' 'readability-identifier-naming'
 expect core/new.c 'int  a = 0;\n' 'clang-format'
 expect core/new.c 'int CamelCase(void) { return 0; }\n' 'readability-identifier-naming'
@@ -56,7 +56,7 @@ expect core/new.cpp 'int a = 0;\n' 'no target of'
 expect scripts/new.sh '#!/bin/sh\nrm -r $1\n' 'SC2086'
 # shellcheck disable=SC2016
 expect scripts/new '#!/usr/bin/env bash\nrm -r $1\n' 'SC2086'
-expect experiments/new.py 'import os\n' 'F401'
+expect experiments/new.py 'import os\n' 'F401' --quick
 expect experiments/new.py 'x: int = "1"\nprint(x)\n' 'Incompatible types'
 
 # Without that commit, here nor where the clone came from, it says what is missing.

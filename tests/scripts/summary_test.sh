@@ -4,82 +4,150 @@
 set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work/scripts" "$work/bin" "$work/tests/python"
+mkdir -p "$work/scripts" "$work/bin"
 cp "$1"/scripts/{test.sh,test_report.py} "$work/scripts/"
 cd "$work"
-echo numpy >tests/python/requirements.txt
-export XDG_CACHE_HOME=$work/cache
+unset "${!GOSSAMER_TEST_@}"
+export CALLS=$work/calls
 
 program() {
-  printf '#!/bin/sh\n%s\n' "$2" >"$1"
+  # shellcheck disable=SC2016  # expanded by the program
+  printf '#!/bin/bash\necho "${0##*/} $*" >>"$CALLS"\n%s\n' "$2" >"$1"
   chmod +x "$1"
 }
 ln -s /usr/bin/python3 bin/python3
-for script in install_deps configure build_docs; do program scripts/$script.sh true; done
-# shellcheck disable=SC2016  # expanded by these programs
+program scripts/install_deps.sh true
+program scripts/configure.sh true
+# shellcheck disable=SC2016
 {
-  program scripts/lint.sh '[ "$FAILING" != lint ] || { echo "a finding"; exit 1; }'
-  program scripts/fuzz.sh 'printf "passed $1 0 %s\n" one_fuzz other_fuzz >"$GOSSAMER_TEST_REPORT"'
-  program bin/git '[ "$1" = diff ] || echo "$COMMIT"'
-  program bin/cmake '[ "$3" != "$WARNED" ] || echo "a.cpp:1: warning: unused"; [ "$1 $3" != "--build $BROKEN" ]'
-  program bin/case '[ "$1" != "$SKIPPED" ] || exit 77; [ "$1" != "$FAILING" ] || { echo "the last words of $1"; exit 1; }'
-  # Like a GoogleTest binary. It fails as FAILING says: in a case, in a case only beside others, or after its cases.
-  program bin/cases 'result=passed
-    case "$FAILING $GOSSAMER_TEST_JOBS" in "case "* | "race ") result=failed ;; esac
-    printf "passed 1 1 A.b\n$result 1 1 A.c\n" >results/cases
-    [ $result = passed ] && [ "$FAILING" != end ]'
+  # FAILING lists NAME for a failure in each run, and NAME@N for one in the Nth. Likewise SKIPPED.
+  program bin/outcome 'run=$(grep -cx "outcome $1" "$CALLS")
+    [[ ! ,$SKIPPED, =~ ,$1(@$run)?, ]] || { [[ -z $LACKING ]] || echo "skipped: no $LACKING"; exit 77; }
+    [[ ! ,$FAILING, =~ ,$1(@$run)?, ]] || { echo "the last words of $1 in run $run"; exit 1; }'
+  program scripts/lint.sh 'outcome "lint$1"'
+  program scripts/check_docs.py 'outcome pages'
+  program scripts/build_docs.sh 'outcome site'
+  program bin/cmake '[[ $1 != --build ]] || outcome "build_$3"'
+  # Like a GoogleTest binary.
+  program bin/cases 'for name in ${GOSSAMER_TEST_CASES:-A.a A.b A.c A.d}; do
+      echo "[ RUN      ] $name"
+      outcome "$name" && result=passed || result=failed
+      echo "$result 1 1 $name" | tee -a results/link_tests
+    done
+    ! grep -q failed results/link_tests && outcome end'
 }
+cat >file_test.py <<'END'
+import os, random, subprocess, unittest
+class File(unittest.TestCase):
+    def test_a(self):
+        subprocess.run(["outcome", "test_a"], check=True)
+    def test_b(self):
+        if subprocess.run(["outcome", "crash"]).returncode:
+            os._exit(1)
+        self.assertEqual(random.random(), random.Random(0).random())
+unittest.main()
+END
 for preset in release asan tsan; do
   mkdir -p "build/$preset/results"
   cat >"build/$preset/CTestTestfile.cmake" <<END
-add_test(first $work/bin/case first_$preset)
-set_tests_properties(first PROPERTIES LABELS threads SKIP_RETURN_CODE 77)
+function(declare name label)
+  add_test(\${name} $work/bin/outcome \${name})
+  set_tests_properties(\${name} PROPERTIES LABELS \${label} SKIP_RETURN_CODE 77)
+endfunction()
+declare(unit_$preset unit)
 END
 done
 cat >>build/release/CTestTestfile.cmake <<END
-add_test(cases $work/bin/cases)
-set_tests_properties(cases PROPERTIES LABELS zmq)
+add_test(link_tests $work/bin/cases --each_apart)
+add_test(python.file /usr/bin/python3 $1/tests/support/runner.py $work/file_test.py)
+set_tests_properties(link_tests PROPERTIES LABELS zmq)
+set_tests_properties(python.file PROPERTIES LABELS integration ENVIRONMENT GOSSAMER_TEST_REPORT=results/python.file)
+declare(oracles.a integration)
+declare(ranks mpi)
+declare(reference pages)
 foreach(name python.current.a python.installed_from_a oracles.a_long network.hosts experiments.fed
              experiments.dp_a experiments.easgd unforeseen)
-  add_test(\${name} $work/bin/case \${name})
-  set_tests_properties(\${name} PROPERTIES LABELS slow)
+  declare(\${name} slow)
 endforeach()
 END
 
-# expect "SETTINGS" "ARGUMENTS" CODE LINE...: the exit code, and lines from the slowest tests on.
-expect() {
-  local settings arguments code=0 line
-  read -ra settings <<<"$1"
-  read -ra arguments <<<"$2"
-  env PATH="$work/bin:$PATH" BROKEN=- WARNED=- FAILING=- SKIPPED=- COMMIT=1a "${settings[@]}" \
-    scripts/test.sh "${arguments[@]}" >log 2>&1 || code=$?
-  for line in "exit code $3" "${@:4}"; do
-    [[ $(sed -n '/^== The slowest/,$p' log; echo "exit code $code") == *"$line"* ]] && continue
-    echo "summary_test.sh: with $1 and $2, expected '$line' in: $(cat log)" >&2
+# has TEXT PART...: each part is in the text, or with a leading ! is not.
+has() {
+  local part
+  for part in "${@:2}"; do
+    if [[ $part == !* ]]; then [[ $1 != *"${part:1}"* ]]; else [[ $1 == *"$part"* ]]; fi && continue
+    echo "summary_test.sh: with $tried, expected '$part' in: $1" >&2
     exit 1
   done
 }
-expect "" "" 0 "3 passed, 0 failed, 0 skipped"
-expect SKIPPED=first_release "" 0 "2 passed, 0 failed, 1 skipped"
-expect FAILING=first_release "" 1 "failed: quick: first" "the last words of first_release" "2 passed, 1 failed"
-expect FAILING=case "" 1 "failed: quick: cases:A.c"$'\n'"2 passed, 1 failed"
-expect FAILING=race "" 1 "(a race): quick: cases:A.c" "2 passed, 1 failed"
-expect FAILING=end "" 1 "failed: quick: cases" "3 passed, 1 failed"
-expect WARNED=release "" 0
 
-expect "" --ci 0 "not run: tsan" "not run: current" "8 passed, 0 failed, 3 skipped"
-expect COMMIT=1b --ci 0 "not run: asan" "6 passed, 0 failed, 3 skipped"
-expect FAILING=first_asan --ci 1 "failed: asan: first" "the last words of first_asan"
-expect "COMMIT=1b BROKEN=tsan" --ci 1 "failed: tsan: the build" "5 passed, 1 failed"
-expect FAILING=lint --ci 1 "failed: lint" "a finding"
-expect WARNED=release --ci 1 "a.cpp:1: warning: unused"
-mkdir -p cache/gossamer/current_python
-cp tests/python/requirements.txt cache/gossamer/current_python
-expect FAILING=python.current.a --ci 1 "failed: current: python.current.a" "8 passed, 1 failed, 2 skipped"
+# expect "SETTINGS" "ARGUMENTS" CODE PART...: the exit code, and parts of the output from the slowest tests on.
+expect() {
+  local settings arguments code=0
+  read -ra settings <<<"$1"
+  read -ra arguments <<<"$2"
+  tried="$1 $2"
+  : >"$CALLS"
+  env PATH="$work/bin:$PATH" "${settings[@]}" scripts/test.sh "${arguments[@]}" >log 2>&1 || code=$?
+  has "$(sed -nE '/^(== The slowest|usage)/,$p' log; echo "exit code $code.")" "exit code $3." "${@:4}"
+}
+called() { has "$(cat "$CALLS")"$'\n' "$@"; }
+
+expect "" "" 0 "10 passed, 0 failed, 0 skipped" '!FLAKY'
+called '!WARNING_AS_ERROR'
+expect SKIPPED=unit_release "" 0 "9 passed, 0 failed, 1 skipped"
+expect FAILING=end "" 1 "failed: quick: link_tests" "10 passed, 1 failed"
+
+# The gate ends with its first failed step.
+expect GOSSAMER_TEST_CASES=A.a --ci 0 "14 passed, 0 failed, 0 skipped"
+called -DCMAKE_COMPILE_WARNING_AS_ERROR=ON '!asan' '!tsan' '!current.a'
+flags=$(grep ^configure "$CALLS")
+expect FAILING=lint--quick --ci 1 "the last words of lint" "repeat: scripts/lint.sh --quick" "0 passed, 1 failed"
+expect FAILING=pages --ci 1 "repeat: scripts/check_docs.py" "1 passed, 1 failed"
+expect FAILING=site --ci 1 "2 passed, 1 failed"
+called '!cmake'
+expect FAILING=build_release --ci 1 "failed: build: the build" "repeat: scripts/test.sh --ci" "3 passed, 1 failed"
+expect FAILING=reference --ci 1 "3 passed, 1 failed"
+expect FAILING=lint--tidy --ci 1 "4 passed, 1 failed"
+
+# Second tries.
+expect FAILING=A.c@1 --ci 0 $'\nFLAKY link_tests:A.c' "the last words of A.c in run 1" '!] A.d' "14 passed, 0 failed"
+expect FAILING=A.c "" 1 "repeat: scripts/test.sh --only '^link_tests\$:A.c'"$'\n'"9 passed, 1 failed" '!FLAKY'
+expect FAILING=A.c@1,A.c@3 "" 1 "9 passed, 1 failed" '!FLAKY'
+expect FAILING=A.a@1,A.b@1,ranks@1 "" 0 "FLAKY ranks" "10 passed, 0 failed"
+expect FAILING=A.a@1,A.b@1,A.c@1,ranks@1 "" 1 "more than 3 tests are flaky"
+expect "FAILING=ranks@1 SKIPPED=ranks@2" "" 1 '!FLAKY'
+expect FAILING=test_a@1,crash@1 "" 0 "FLAKY python.file:File.test_a" "10 passed, 0 failed"
+expect FAILING=test_a@1,crash "" 1 '!FLAKY'
+expect FAILING=unit_release@1 "" 1 "failed: quick: unit_release" "the last words of unit_release" "9 passed, 1 failed"
+expect FAILING=oracles.a@1 "" 1 '!FLAKY'
+expect FAILING=A.c@1 "--all quick" 1 '!FLAKY'
+
+expect "" "--only link --repeat 3" 0 "12 passed, 0 failed"
+called "$flags" $'--target link_tests\n'
+expect FAILING=A.c@2 "--only link:A.c --repeat 5" 1 "failed: run 2" "1 passed, 1 failed"
+expect "" "--only python.file:*_b" 0 "File.test_b" "1 passed, 0 failed"
+called $'--target test_programs\n'
+expect "" "--only python.file:absent" 1 "no test matches"
+expect "" "--only oracles" 0 "1 passed, 0 failed" '!a_long'
+expect "" "--only a_long" 0 "1 passed, 0 failed"
+expect "" "--only absent" 2 "no test matches absent"
+expect "" "--only link --repeat 0" 2
+expect "" "--only" 2
 
 # Each slow test is in one part.
 expect "" "--all current wheel oracles network experiments-fedavg experiments-methods experiments-privacy slow" 0 \
   "slow: unforeseen" "8 passed, 0 failed, 0 skipped"
+called "$flags"
+expect FAILING=unit_asan "--all asan site" 1 "repeat: scripts/test.sh --all asan" "1 passed, 1 failed"
 expect "" "--all nothing" 2
+
+# Parts in which nothing runs.
+expect "" "--all tsan" 1 "failed: tsan"
+expect SKIPPED=experiments.dp_a "--all experiments-privacy" 1 "no test has run"
+expect SKIPPED=site "--all site" 1 "no test has run"
+expect "SKIPPED=network.hosts LACKING=namespaces" "--all network" 0 "skipped: network: no namespaces"
+expect CUDACXX=absent "--all cuda" 0 "skipped: cuda: nvcc was not found" "0 passed, 0 failed, 1 skipped"
+
 rm bin/cases
-expect "" "" 1 "failed: quick: cases"
+expect "" "" 1 "failed: quick: link_tests"

@@ -38,7 +38,7 @@ test_on() {
   "$environment/bin/python" -c 'import sys, importlib.metadata as m; print(sys.version, "with Flower", m.version("flwr"))'
   for file in "${files[@]}"; do
     GOSSAMER_TEST_REPORT=$work/results PYTHONPYCACHEPREFIX=$environment/bytecode \
-      timeout 1800 "$environment/bin/python" "$source/tests/python/runner.py" "$source/tests/python/$file" || {
+      timeout 1800 "$environment/bin/python" "$source/tests/support/runner.py" "$source/tests/python/$file" || {
       status=1
       grep -q ^failed results || echo "failed 0 0 file" >>results
     }

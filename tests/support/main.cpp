@@ -4,7 +4,7 @@
 //   TESTS --each_apart [--together=N] [--jobs=N] [--limit=SECONDS] [--without=PATTERN]...
 //                      [--slow=PATTERN]... [--only_slow]
 //
-// GOSSAMER_TEST_CASES  only these tests: whole names with colons between them
+// GOSSAMER_TEST_CASES  only these tests: patterns with colons between them
 // GOSSAMER_TEST_JOBS   as many at a time, whatever --jobs says
 // GOSSAMER_TEST_REPORT a file for a line per test: result, seconds, seconds of processors, name
 #include <fnmatch.h>
@@ -56,16 +56,23 @@ struct Settings {
   bool only_slow = false;
 };
 
+bool matches_any(const std::vector<std::string>& patterns, const std::string& name) {
+  return std::ranges::any_of(
+      patterns, [&](const std::string& pattern) { return fnmatch(pattern.c_str(), name.c_str(), 0) == 0; });
+}
+
 std::deque<std::string> chosen_cases() {
   const char* const only = std::getenv("GOSSAMER_TEST_CASES");
-  const std::string wanted = only == nullptr ? "" : ':' + std::string(only) + ':';
+  std::vector<std::string> wanted;
+  std::istringstream patterns(only == nullptr ? "*" : only);
+  for (std::string pattern; std::getline(patterns, pattern, ':');) wanted.push_back(pattern);
   std::deque<std::string> cases;
   const auto& all = *testing::UnitTest::GetInstance();
   for (int s = 0; s < all.total_test_suite_count(); ++s) {
     const auto& suite = *all.GetTestSuite(s);
     for (int t = 0; t < suite.total_test_count(); ++t) {
       const std::string name = std::string(suite.name()) + '.' + suite.GetTestInfo(t)->name();
-      if (only == nullptr || wanted.find(':' + name + ':') != std::string::npos) cases.push_back(name);
+      if (matches_any(wanted, name)) cases.push_back(name);
     }
   }
   return cases;
@@ -199,13 +206,11 @@ int run_each_apart(const Settings& settings) {
   if (const char* const path = std::getenv("GOSSAMER_TEST_REPORT")) report.open(path);
   std::deque<std::string> waiting = chosen_cases();
   std::erase_if(waiting, [&](const std::string& name) {
-    const auto matches = [&](const std::string& pattern) {
-      return fnmatch(pattern.c_str(), name.c_str(), 0) == 0;
-    };
-    return std::ranges::any_of(settings.slow, matches) != settings.only_slow;
+    return matches_any(settings.slow, name) != settings.only_slow;
   });
   std::vector<Group> running;
   bool passed = !waiting.empty();
+  if (!passed) std::puts("no test matches");
   for (const std::string& pattern : settings.without) passed &= leave_out(pattern, waiting, report);
   // Few tests are still spread over all jobs.
   const std::size_t together = std::clamp(waiting.size() / (2 * settings.jobs), 1UL, settings.together);

@@ -2,12 +2,30 @@
 tests/support/main.cpp. ctest alone would count a file of skipped tests as passed.
 
     runner.py FILE [arguments of unittest]
+
+GOSSAMER_TEST_CASES  only these tests: patterns for CLASS.METHOD, with colons between them
 """
 import os
+import random
 import runpy
 import sys
 import time
 import unittest
+
+
+def seed():
+    """Each process seeds these generators anew, and layers draw their initial weights from them."""
+    random.seed(0)
+    if numpy := sys.modules.get("numpy"):
+        numpy.random.seed(0)
+    if torch := sys.modules.get("torch"):
+        torch.manual_seed(0)
+
+
+class SeededSuite(unittest.TestSuite):
+    def run(self, result, debug=False):
+        seed()  # for setUpClass() and setUpModule()
+        return super().run(result, debug)
 
 
 class ReportedResult(unittest.TextTestResult):
@@ -15,10 +33,13 @@ class ReportedResult(unittest.TextTestResult):
 
     def startTest(self, test):
         super().startTest(test)
-        # Layers draw their initial weights from this generator, which PyTorch seeds anew in each process.
-        if torch := sys.modules.get("torch"):
-            torch.manual_seed(0)
+        seed()
         self.began = time.monotonic()
+
+    def stopTestRun(self):
+        super().stopTestRun()
+        if not self.testsRun and not self.skipped and self.wasSuccessful():
+            sys.exit(f"{sys.argv[0]}: no test matches")
 
     def addSuccess(self, test):
         super().addSuccess(test)
@@ -50,6 +71,10 @@ class ReportedResult(unittest.TextTestResult):
 if __name__ == "__main__":
     open(os.environ["GOSSAMER_TEST_REPORT"], "w", encoding="utf-8").close()
     unittest.TextTestRunner.resultclass = ReportedResult
+    unittest.TestLoader.suiteClass = SeededSuite
+    if cases := os.environ.get("GOSSAMER_TEST_CASES"):
+        unittest.TestLoader.testNamePatterns = [f"__main__.{pattern}" for pattern in cases.split(":")]
     del sys.argv[0]
+    sys.path[0] = os.path.dirname(os.path.abspath(sys.argv[0]))
     runpy.run_path(sys.argv[0], run_name="__main__")
     sys.exit(f"{sys.argv[0]} does not end with unittest.main()")

@@ -88,7 +88,7 @@ out=${1:-runs/break_even}
 short=${ROUNDS:-6} passes=${PASSES:-3}
 mkdir -p "$out"
 out=$(realpath "$out")
-"$gossamer" simulate --dry-run --data.dataset mnist >/dev/null || { (($? == 4)) && exit 77; exit 1; }
+experiments/needs_data.sh "$gossamer" simulate --dry-run --data.dataset mnist >/dev/null || exit $(($? == 77 ? 77 : 1))
 tests/network/hosts.sh 1 true || exit $?
 at_rate() { # RATE RUN...
   local rate=$1

@@ -62,9 +62,9 @@ def main() -> int:
     parser.add_argument("--out", type=Path, default=Path("runs/every_method"))
     parser.add_argument("choices", nargs="*", metavar="KEY[=NAME]", default=DEFAULT_KEYS)
     arguments = parser.parse_args()
-    if simulate(arguments.out, ["--dry-run"]).returncode == 4:
-        print("MNIST is missing; set GOSSAMER_DATA")
-        return 77
+    probe = [str(Path(__file__).resolve().with_name("needs_data.sh")), PROGRAM, "simulate", *COMMON, "--dry-run"]
+    if status := subprocess.run(probe, stdout=subprocess.DEVNULL).returncode:
+        return 77 if status == 77 else 1
     names = names_by_key()
     methods = []
     for choice in arguments.choices:

@@ -11,7 +11,7 @@ gossamer=$(realpath "${GOSSAMER:-build/release/gossamer}")
 export GOSSAMER=$gossamer STEPS=${STEPS:-1000} OMP_NUM_THREADS=1
 
 if [[ ${1:-} != --inside ]]; then
-  "$gossamer" simulate --dry-run --data.dataset mnist >/dev/null || { (($? == 4)) && exit 77; exit 1; }
+  experiments/needs_data.sh "$gossamer" simulate --dry-run --data.dataset mnist >/dev/null || exit $(($? == 77 ? 77 : 1))
   mkdir -p "${1:-runs/gradient_compression}"
   exec tests/network/hosts.sh --rate "${RATE:-1000}" 2 experiments/gradient_compression.sh --inside \
     "$(realpath "${1:-runs/gradient_compression}")"

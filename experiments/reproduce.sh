@@ -16,10 +16,7 @@ done
 (($#)) && shift
 keys=("$@")
 
-status=0
-"$gossamer" simulate "$config" --run.out "$out" --run.overwrite "${keys[@]}" || status=$?
-((status != 4)) || exit 77
-((status == 0)) || exit "$status"
+experiments/needs_data.sh "$gossamer" simulate "$config" --run.out "$out" --run.overwrite "${keys[@]}"
 
 python3 - "$out/metrics.jsonl" "${bounds[@]}" <<'PY'
 import json, sys

@@ -21,11 +21,11 @@ while (($#)); do
   shift
 done
 read -r settings <<<"$settings"
-"${GOSSAMER:-build/release/gossamer}" experiment run "experiments/$name.experiment" --runs "$out/runs" --out "$out" \
-  "${flags[@]}" --set "$settings"
+experiments/needs_data.sh "${GOSSAMER:-build/release/gossamer}" experiment run "experiments/$name.experiment" \
+  --runs "$out/runs" --out "$out" "${flags[@]}" --set "$settings"
 case $? in
   0) exit 0 ;;
-  4) exit 77 ;;
+  77) exit 77 ;;
   130) exit 130 ;;
   *) exit 1 ;;
 esac

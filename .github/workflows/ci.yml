@@ -54,7 +54,7 @@ jobs:
           path: ${{ env.GOSSAMER_DATA }}
           key: data-${{ hashFiles('scripts/get_data.sh') }}
       - name: Fetch the data
-        run: for name in mnist shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
+        run: for name in mnist cifar10 shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
       - run: .ci/run
       # Also after a failed test, so that its fix need not compile everything again.
       - uses: actions/cache/save@v4
@@ -150,7 +150,7 @@ jobs:
           path: ${{ env.GOSSAMER_DATA }}
           key: data-${{ hashFiles('scripts/get_data.sh') }}
       - name: Fetch the data
-        run: for name in mnist shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
+        run: for name in mnist cifar10 shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
       - run: scripts/test.sh --all "$PART"
       - uses: actions/upload-artifact@v4
         if: failure()

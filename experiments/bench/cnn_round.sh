@@ -26,9 +26,9 @@ def ours():
                 "cohort.fraction": 0.1, "client.local_epochs": 1, "client.batch_size": 10, "client.lr": 0.1,
                 "run.rounds": 2, "run.threads": 2, "run.eval_every": 1, "run.out": run}
         words = [word for key, value in keys.items() for word in ("--" + key, str(value))]
-        status = subprocess.run([gossamer, "simulate", "-q"] + words).returncode
+        status = subprocess.run(["experiments/needs_data.sh", gossamer, "simulate", "-q"] + words).returncode
         if status != 0:
-            sys.exit(77 if status == 4 else status)
+            sys.exit(status)
         rounds = [json.loads(line) for line in open(os.path.join(run, "metrics.jsonl"))]
         assert rounds[1]["samples"] == 6000
         return rounds[1]["wall_s"] - rounds[0]["wall_s"]

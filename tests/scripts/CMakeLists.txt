@@ -9,6 +9,10 @@ set_tests_properties(scripts.lint PROPERTIES LABELS linters)
 add_test(NAME scripts.docs COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_docs.py)
 set_tests_properties(scripts.docs PROPERTIES LABELS unit TIMEOUT 60)
 
+add_test(NAME scripts.needs_data
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/needs_data_test.sh ${PROJECT_SOURCE_DIR} $<TARGET_FILE:gossamer>)
+set_tests_properties(scripts.needs_data PROPERTIES LABELS integration TIMEOUT 300)
+
 # The example of a project that uses the library. The second builds Gossamer once more.
 foreach(how installed fetched)
   add_test(NAME scripts.own_compressor.${how} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_compressor_test.sh ${how}

@@ -63,7 +63,7 @@ if [[ $way == pythons ]]; then
     test_on newest flwr
   else
     echo "skipped 0 0 newest.without_micromamba" >>"$report"
-    echo "micromamba was not found, so conda-forge's Python is not tested"
+    echo "skipped: micromamba was not found, so conda-forge's Python is not tested"
     ((status)) || status=77
   fi
   exit $status

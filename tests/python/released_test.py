@@ -1,10 +1,8 @@
-"""Scripts, runs and includes that worked with commit 1b86fe9 still work. Its files lie beside the data for tests
-(../shared/released, or where GOSSAMER_DATA points); without them these tests are skipped."""
+"""Scripts, runs and includes that worked with the released commits still work. Their files are in tests/released."""
 import functools
 import importlib.util
 import inspect
 import json
-import os
 import pathlib
 import shutil
 import subprocess
@@ -15,8 +13,7 @@ import unittest
 import gossamer
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-DATA = pathlib.Path(os.environ.get("GOSSAMER_DATA", ROOT.parent / "shared" / "data")).absolute()
-STORED = DATA.parent / "released" / "1b86fe9"
+RELEASED = ROOT / "tests" / "released"
 Parameter = inspect.Parameter
 
 
@@ -24,9 +21,9 @@ def lines_of(path):
     return path.read_text(encoding="utf-8").splitlines()
 
 
-def released_names():
+def released_names(stored):
     """Returns the arguments of each public name, in order."""
-    return {name: arguments for name, *arguments in map(str.split, lines_of(STORED / "python_api.txt"))}
+    return {name: arguments for name, *arguments in map(str.split, lines_of(stored / "python_api.txt"))}
 
 
 def package_of(name):
@@ -34,23 +31,21 @@ def package_of(name):
     return {"torch": "torch", "flower": "flwr"}.get(name.split(".")[1])
 
 
-def writable_copy(folder, to):
-    shutil.copytree(folder, to)
-    for path in (to, *to.rglob("*")):
-        path.chmod(path.stat().st_mode | 0o200)
-    return to
+class Release:
+    def setUp(self):
+        self.stored = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / self.commit
+        shutil.copytree(RELEASED / self.commit, self.stored)
 
-
-@unittest.skipUnless(STORED.exists(), f"no stored runs in {STORED} (GOSSAMER_DATA)")
-class Released(unittest.TestCase):
-    def test_the_script_resumes_its_run(self):
-        run = writable_copy(STORED / "python", pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "run")
-        script = subprocess.run([sys.executable, STORED / "loop.py", run, "8", "resume"],
-                                capture_output=True, text=True, timeout=120)
+    def run_script(self, *words):
+        script = subprocess.run([sys.executable, *words], cwd=self.stored, capture_output=True, text=True, timeout=120)
         self.assertEqual(script.returncode, 0, script.stderr)
-        self.assertEqual(script.stdout.splitlines(), lines_of(STORED / "python" / "after-8.txt"))
+        return script.stdout.splitlines()
+
+    def test_the_script_resumes_its_run(self):
+        run = self.stored / "python"
+        stored = [json.loads(line) for line in lines_of(run / "metrics.jsonl")]
+        self.assertEqual(self.run_script(RELEASED / "loop.py", run, "8", "resume"), lines_of(run / "after-8.txt"))
         # A run that began anew would print the same, but its rounds would have other times.
-        stored = [json.loads(line) for line in lines_of(STORED / "python" / "metrics.jsonl")]
         for old, new in zip(stored, gossamer.Run(run).records):
             self.assertEqual(old, {field: new.get(field) for field in old})
 
@@ -69,10 +64,11 @@ class Released(unittest.TestCase):
         """tests/scripts/headers_test.sh checks that the listed headers are the installed ones."""
         listed = {f"gossamer/{line}" for path in ROOT.glob("cmake/headers/*.txt") for line in lines_of(path)}
         listed |= {path.name for path in ROOT.glob("engine/c/gossamer.h")}
-        self.assertEqual(set(lines_of(STORED / "headers.txt")) - listed, set())
+        self.assertEqual(set(lines_of(self.stored / "headers.txt")) - listed, set())
 
     def check_names(self, package):
-        names = {name: arguments for name, arguments in released_names().items() if package_of(name) == package}
+        names = {name: arguments for name, arguments in released_names(self.stored).items()
+                 if package_of(name) == package}
         self.assertTrue(names)
         for name, arguments in names.items():
             with self.subTest(name):
@@ -89,6 +85,18 @@ class Released(unittest.TestCase):
         for one in parameters:
             if one.name not in released and one.kind not in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
                 self.assertIsNot(one.default, Parameter.empty, f"{one.name} is new and required")
+
+
+class Commit1b86fe9(Release, unittest.TestCase):
+    commit = "1b86fe9"
+
+
+class CommitE41dd70c(Release, unittest.TestCase):
+    commit = "e41dd70c"
+
+    @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
+    def test_data_parallel_training_goes_on_from_its_checkpoint(self):
+        self.assertEqual(self.run_script("ddp.py"), lines_of(self.stored / "ddp.txt"))
 
 
 if __name__ == "__main__":

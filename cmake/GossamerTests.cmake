@@ -55,7 +55,7 @@ endif()
 # runs it under the thread sanitizer (label `threads`, target `thread_tests`). OPTIMISED: the tests' own code
 # computes much. UNSANITIZED: tests that
 # only repeat, with more draws or ranks, code that others of the binary run; under sanitizers they are skipped.
-# SLOW: long statistical tests, which run as NAME.slow with the label `slow`.
+# SLOW: long tests, which run as NAME.slow with the label `slow`.
 function(gossamer_test name)
   cmake_parse_arguments(ARG "TORCH;THREADS;OPTIMISED" "JOBS;TIMEOUT" "LABELS;SOURCES;LINKS;ENVIRONMENT;UNSANITIZED;SLOW" ${ARGN})
   if(NOT ARG_TIMEOUT)

@@ -4,7 +4,8 @@ gossamer_test(compression_tests LABELS unit
   LINKS gossamer_compression
   UNSANITIZED *.IsUnbiasedWhereItSaysSo/* TernGrad.HasTheVarianceOfThePaper
   SLOW Wangni.DrawsProbabilitiesFinerThanItsFirstBits)
-gossamer_test(cuda_jobs_tests OPTIMISED LABELS unit SOURCES cuda_jobs_test.cpp messages.cpp LINKS gossamer_compression)
+gossamer_test(cuda_jobs_tests OPTIMISED LABELS unit SOURCES cuda_jobs_test.cpp messages.cpp LINKS gossamer_compression
+  SLOW */*_density_*)
 gossamer_test(add_compressor_tests LABELS unit SOURCES add_compressor_test.cpp messages.cpp LINKS gossamer_compression)
 
 if(GOSSAMER_HAVE_CUDA)

@@ -49,9 +49,11 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   # These mostly wait for a peer's time limit.
   gossamer_test(failures_tests JOBS 6 LABELS integration mpi zmq TIMEOUT 600
     SOURCES failures_test.cpp LINKS integration_support gossamer_core)
+  set(slow_in_program OverZmq.ABackupWorkerStandsInForAClientThatHangs Resume.AfterSigkill*)
+  set(slow_in_restarts */AtTheRootOfATree */WithAdam */WithoutJournal)
   foreach(test faults keys many_clients three_ways peers private_examples program released restarts shards sites standby surviving_peers tree)
     gossamer_test(${test}_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
-      SOURCES ${test}_test.cpp LINKS integration_support gossamer_core)
+      SOURCES ${test}_test.cpp LINKS integration_support gossamer_core SLOW ${slow_in_${test}})
   endforeach()
   set(as_released false)
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND Torch_VERSION MATCHES "^1\\.13")
@@ -61,8 +63,8 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   foreach(test continued_runs damaged_lines resumed_states tensor_server)
     gossamer_python_test(${test} ${test})
   endforeach()
-  foreach(test energy hospitals init initial_weights measures methods needed_sites private_files report schedules tables
-               tensorboard)
+  foreach(test energy hospitals init initial_weights measures methods needed_sites private_files
+               released_fleets report schedules tables tensorboard)
     gossamer_python_test(${test} ${test} FORKS)
   endforeach()
   gossamer_python_test(experiment experiment CASES Quick)

@@ -5,6 +5,7 @@ foreach(script check_docs configure_errors entrypoint fleet gpu_test headers ins
   set_tests_properties(scripts.${script} PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()
 set_tests_properties(scripts.lint PROPERTIES LABELS linters)
+set_tests_properties(scripts.configure_errors PROPERTIES LABELS "unit;slow")
 
 add_test(NAME scripts.docs COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_docs.py)
 set_tests_properties(scripts.docs PROPERTIES LABELS unit TIMEOUT 60)

@@ -106,7 +106,8 @@ def read_ctest(suite: Suite, build: Path, status: int) -> None:
     # --only has neither the other presets nor the seeds of the part `chaos`.
     for test in suite.with_result("failed") if build.name == "release" and suite.name != "chaos" else []:
         file, _, name = test.name.partition(":")
-        only = f"^{file}$" + (f":{name}" if re.fullmatch(r"[\w./]+", name) else "")
+        cases = name if re.fullmatch(r"[\w./]+", name) else os.environ.get("GOSSAMER_TEST_CASES")
+        only = f"^{file}$:{cases}" if cases else f"^{file}$"
         test.command = f"scripts/test.sh --only {shlex.quote(only)}"
     if status != 0 and not suite.with_result("failed"):
         suite.fail(f"ctest ended with {status}")
@@ -175,6 +176,10 @@ def summarise(_: argparse.Namespace) -> int:
     print("\n== The slowest tests")
     for suite, test in sorted(tests, key=lambda pair: -pair[1].seconds)[:20]:
         print(f"{test.seconds:7.1f} s  {suite.name}: {test.name}")
+    if skipped := Counter(test.name.partition(":")[0] for _, test in tests if test.result == "skipped"):
+        print("\n== Skipped tests; ctest's reasons are in build/*/Testing/Temporary/LastTest.log")
+        for file, count in skipped.most_common():
+            print(f"{count:7} in {file}")
     for suite, test in tests:
         if test.flaky:
             print(f"\nFLAKY {test.name} failed, and then passed twice. Its first output:", *test.output, sep="\n  ")

@@ -95,7 +95,7 @@ called() { has "$(cat "$CALLS")"$'\n' "$@"; }
 
 expect "" "" 0 "10 passed, 0 failed, 0 skipped" '!FLAKY'
 called '!WARNING_AS_ERROR'
-expect SKIPPED=unit_release "" 0 "9 passed, 0 failed, 1 skipped"
+expect SKIPPED=unit_release "" 0 "1 in unit_release" "9 passed, 0 failed, 1 skipped"
 expect FAILING=end "" 1 "failed: quick: link_tests" "10 passed, 1 failed"
 
 # The gate ends with its first failed step.
@@ -128,7 +128,7 @@ called "$flags" $'--target link_tests\n'
 expect FAILING=A.c@2 "--only link:A.c --repeat 5" 1 "failed: run 2" "1 passed, 1 failed"
 expect "" "--only python.file:*_b" 0 "File.test_b" "1 passed, 0 failed"
 called $'--target test_programs\n'
-expect "" "--only python.file:absent" 1 "no test matches"
+expect "" "--only python.file:absent" 1 "no test matches" "--only '^python.file\$:absent'"
 expect "" "--only oracles" 0 "1 passed, 0 failed" '!a_long'
 expect "" "--only a_long" 0 "1 passed, 0 failed"
 expect "" "--only absent" 2 "no test matches absent"

@@ -47,6 +47,7 @@ class ReportedResult(unittest.TextTestResult):
 
     def addSkip(self, test, reason):
         super().addSkip(test, reason)
+        self.stream.writeln(f"\n{test.id()} is skipped ({reason})")
         self.report("skipped", test)
 
     def addFailure(self, test, error):

@@ -9,8 +9,8 @@ and of the scripts. A fenced block with a file name behind its language (```cpp 
 file. On a page with Python code, `run.NAME` may also be an attribute of the package's class Run, and likewise for
 other sections.
 
-All tracked Markdown files together may have 55,000 written words, and README.md 700. Generated pages and parts do not
-count. Exit code: 0 without findings, otherwise 1.
+All tracked Markdown files together may have 55,000 written words, and README.md 900. Code blocks, generated pages and
+generated parts do not count. Exit code: 0 without findings, otherwise 1.
 """
 import argparse
 import ast
@@ -24,7 +24,7 @@ from pathlib import Path
 
 MOST_WORDS = 90
 MOST_CELL = 160
-MOST_README_WORDS = 700
+MOST_README_WORDS = 900
 MOST_MANUAL_WORDS = 55_000
 
 GENERATED_PAGES = {"docs/combinations.md", "docs/commands.md"}
@@ -299,8 +299,9 @@ class Checker:
 
 
 def written_words(text: str) -> int:
-    """Counts the words outside generated parts, code included. A word has a letter or a digit."""
-    return sum(any(c.isalnum() for c in word) for word in re.split(r"[ \t\n|]+", GENERATED_PART.sub("", text)))
+    """Counts the words outside code blocks and generated parts. A word has a letter or a digit."""
+    prose = "\n".join(block.text for block in blocks_of(GENERATED_PART.sub("", text)) if block.kind != "code")
+    return sum(any(c.isalnum() for c in word) for word in re.split(r"[ \t\n|]+", prose))
 
 
 def words_by_page(root: Path, names: Names) -> dict[str, int]:

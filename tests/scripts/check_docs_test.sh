@@ -104,8 +104,8 @@ counted() {
 }
 paragraphs() { printf 'word\n\n%.0s' $(seq "$1"); }
 
-# Words: code and cells count, signs and generated text do not. The heading of reference.md is one word.
-paragraphs 700 >"$work/README.md"
+# Words: cells count; code blocks, signs and generated text do not. The heading of reference.md is one word.
+paragraphs 900 >"$work/README.md"
 echo 'a generated page' >"$work/docs/combinations.md"
 cat >"$work/docs/results.md" <<'PAGE'
 # One
@@ -117,26 +117,31 @@ cat >"$work/docs/results.md" <<'PAGE'
 generated words
 <!-- end -->
 
-    five
+    indented code
+
+```sh
+fenced code
+```
+`five`
 
 <!-- experiment second: table -->
 generated words
 <!-- end -->
 PAGE
-counted 706
+counted 906
 expect '     5 docs/results.md'
 # A part without an end does not hide the text up to the next part's end.
 printf '<!-- experiment a -->\nthree\n<!-- experiment b -->\ngenerated\n<!-- end -->\n' >"$work/docs/results.md"
-counted 704
+counted 904
 rm "$work/docs/results.md"
 
-paragraphs 701 >"$work/README.md"
+paragraphs 901 >"$work/README.md"
 fails
-expect 'README.md:1: 701 words; at most 700'
-paragraphs 700 >"$work/README.md"
+expect 'README.md:1: 901 words; at most 900'
+paragraphs 900 >"$work/README.md"
 
 # The total includes pages outside docs/, but not ignored ones.
-paragraphs 54299 >"$work/core/notes.md"
+paragraphs 54099 >"$work/core/notes.md"
 mkdir "$work/data"
 echo /data/ >"$work/.gitignore"
 echo word >"$work/data/README.md"

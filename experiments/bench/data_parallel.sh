@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# gossamer.torch.DistributedDataParallel beside PyTorch's, its PowerSGD hook and torchft, on two hosts that are network
+# gossamer.torch.DistributedDataParallel beside PyTorch's, its hooks and torchft, on two hosts that are network
 # namespaces. data_parallel_table.py has the parts, the method and the bars. About three minutes per part.
 # PYTHON needs the current PyTorch and the package gossamer; torchft 0.2.0 needs opentelemetry-sdk 1.39.
 # Ends with 77 if namespaces are not permitted, and with 1 if a bar is missed.

@@ -6,7 +6,7 @@ The goal is the held-out loss of the part's first subject after --steps.
 
 loopback  No compression. Bar: 0.97 of the speed of DDP with its best size of buckets.
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
-          than DDP with its PowerSGD hook.
+          than DDP with its PowerSGD hook. DDP with its fp16 hook is timed too, without a bar.
 slow      100 Mbit/s. PowerSGD reaches the goal in a fifth of DDP's time, and no later than DDP with its hook.
 diloco    100 Mbit/s, 20 local steps. Streaming keeps 0.9 of the steps per second of a process without all-reduces, and
           reaches the goal sooner than plain DiLoCo. Their losses are those of copies of the peers' mean model.
@@ -35,11 +35,12 @@ OVERLAP = 9
 DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
 HOOK = "DDP, PowerSGD hook"
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # the size of a bucket
+FP16 = {f"{name}, fp16 hook": size for name, size in DDP.items()}
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
     "DiLoCo": DILOCO,
     "streaming": DILOCO | {"algorithm.diloco.fragments": 2, "algorithm.diloco.overlap_steps": OVERLAP}}
-SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, HOOK, "uncompressed", "powersgd", "int8"],
+SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, HOOK, "uncompressed", "powersgd", "int8"],
             "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
 
 
@@ -47,7 +48,7 @@ class Subject:
     def __init__(self, name: str, address: str, rank: int, world_size: int = 2) -> None:
         import torch
         from data_parallel import Transformer
-        from torch.distributed.algorithms.ddp_comm_hooks import powerSGD_hook
+        from torch.distributed.algorithms.ddp_comm_hooks import default_hooks, powerSGD_hook
 
         import gossamer
         torch.manual_seed(0)
@@ -59,11 +60,14 @@ class Subject:
         self.losses: list[float] = []  # after each turn
         if name.startswith("DDP"):
             # One bucket for the hook: with two, Gloo's ranks may begin their sums in different orders, and abort.
+            size = 100 if name == HOOK else (DDP | FP16)[name]
             self.module = torch.nn.parallel.DistributedDataParallel(self.net, gradient_as_bucket_view=True,
-                                                                    bucket_cap_mb=100 if name == HOOK else DDP[name])
+                                                                    bucket_cap_mb=size)
             if name == HOOK:  # our rank, and its earliest start
                 state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=4, start_powerSGD_iter=2)
                 self.module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
+            elif name in FP16:
+                self.module.register_comm_hook(None, default_hooks.fp16_compress_hook)
         elif name.startswith("torchft"):
             self.optimizer = with_torchft(self.net, self.optimizer, address, rank)
         elif name != "alone":
@@ -236,7 +240,7 @@ def table(args: argparse.Namespace) -> bool:
         steps, times[name] = reached(seconds, losses, goal + 1e-4)
         # With local steps the waits lie in few steps.
         step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[TURN:])
-        print(f"  {name:20} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
+        print(f"  {name:22} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
               *(f"{loss:.3f}" for loss in losses))
     bars = []  # with their least values
     if "uncompressed" in step:

@@ -45,6 +45,7 @@ hooks:
 plugins:
   - search:
       separator: '[\s\-_.,:;=/()\[\]"]+'
+  - offline  # search without a web server
   - mkdocstrings:
       handlers:
         python:
@@ -64,7 +65,7 @@ plugins:
       redirect_maps:
         benchmarks.md: internals/benchmarks.md
         files_and_memory.md: images.md
-        how_to.md: README.md
+        how_to.md: contents.md
         init.md: tables.md
         measures.md: metrics.md
         pictures.md: images.md
@@ -73,6 +74,7 @@ plugins:
 
 extra:
   generator: false
+  polyfills: [iframe-worker.js]
   # For scripts/manual/ranking.py: words that lead to a page first, and weights of pages.
   search_terms:
     cuda.md: [CPU]
@@ -87,13 +89,14 @@ extra:
 
 nav:
   - Get started:
-      - Overview: README.md
+      - Overview: index.md
       - install.md
       - pytorch.md
       - hospitals.md
       - two_machines.md
       - comparison.md
       - Examples: repository/examples/python/README.md
+      - contents.md
   - Python guides:
       - python_simulation.md
       - large_simulations.md

@@ -1,21 +1,17 @@
 """MkDocs hook: writes the references for Python and C in place of comments, which the repository's view hides.
 
-    <!-- python gossamer.torch -->     the names in that package's __all__, by mkdocstrings
+    <!-- python gossamer.torch -->     the names in that package's __all__, by mkdocstrings; they replace the signatures
     <!-- c engine/c/gossamer.h -->     each declaration of that header, below its comment
 """
-import ast
 import re
 from collections.abc import Iterator
-from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.exceptions import PluginError
 from mkdocs.structure.files import Files
 from mkdocs.structure.pages import Page
+from write_signatures import CONSTRUCTED, PART, ROOT, public_names
 
-ROOT = Path(__file__).resolve().parents[2]
-# Users call these classes. The package makes the others, so their constructors are not shown.
-CONSTRUCTED = {"Accelerator", "Compressor", "GossamerStrategy", "Run", "Trainer"}
 WITH_CONSTRUCTOR = "\n    options:\n      merge_init_into_class: true"
 # In a comment: an identifier with an underscore, a setting such as run.seed or client.*, or *pointer.
 C_NAME = re.compile(r"\b[a-z][a-z_]+(?:\.(?:\w+|\*))+|\*?\b\w*_\w+(?:\(\))?|\*\w+")
@@ -23,14 +19,9 @@ WIDEST_PROTOTYPE = 80
 
 
 def python_reference(package: str) -> str:
-    """Returns mkdocstrings' directives: functions first, then classes, then exceptions."""
-    path = ROOT / "python" / package.replace(".", "/")
-    source = (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).read_text(encoding="utf-8")
-    for node in ast.parse(source).body:
-        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__":
-            names = sorted(ast.literal_eval(node.value), key=lambda n: (n[0].isupper(), n.endswith("Error"), n))
-            return "\n\n".join(f"::: {package}.{name}" + WITH_CONSTRUCTOR * (name in CONSTRUCTED) for name in names)
-    raise PluginError(f"the package {package} has no __all__")
+    """Returns mkdocstrings' directives."""
+    return "\n\n".join(f"::: {package}.{name}" + WITH_CONSTRUCTOR * (name in CONSTRUCTED)
+                       for name in public_names(package))
 
 
 def declarations(header: str) -> Iterator[tuple[str, str]]:
@@ -91,6 +82,5 @@ def c_reference(header: str) -> str:
 
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
-    writers = {"python": python_reference, "c": c_reference}
-    return re.sub(r"^<!-- (python|c) (\S+) -->$", lambda match: writers[match[1]](match[2]), markdown,
-                  flags=re.MULTILINE)
+    markdown = PART.sub(lambda match: python_reference(match[1]), markdown)
+    return re.sub(r"^<!-- c (\S+) -->$", lambda match: c_reference(match[1]), markdown, flags=re.MULTILINE)

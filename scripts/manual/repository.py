@@ -2,6 +2,7 @@
 
 A file outside docs/ that a page links to appears under repository/: Markdown as a page, source text as a listing, a
 folder as its README or a list of its sources, and anything else as a copy. The links are rewritten to match.
+The README is the home page.
 """
 import posixpath
 import re
@@ -9,11 +10,13 @@ from collections.abc import Callable
 from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.plugins import event_priority
 from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[2]
 OUTSIDE = "repository/"
+MOVED = {"README.md": "index.md", "docs/README.md": "contents.md"}
 LANGUAGES = {".c": "c", ".cmake": "cmake", ".cpp": "cpp", ".cu": "cuda", ".experiment": "ini", ".h": "cpp",
              ".ini": "ini", ".json": "json", ".py": "python", ".sh": "sh", ".toml": "toml", ".txt": "text",
              ".yml": "yaml", "": "text"}
@@ -43,6 +46,8 @@ def site_path(path: str) -> str | None:
         return None
     if file.is_dir():
         path = posixpath.normpath(f"{path}/README.md")
+    if path in MOVED:
+        return MOVED[path]
     if path.startswith("docs/"):
         return path.removeprefix("docs/")
     # MkDocs skips hidden files.
@@ -63,10 +68,17 @@ def page_text(path: str) -> str | None:
 
 
 def repository_path(file: File) -> str:
+    for path, place in MOVED.items():
+        if place == file.src_uri:
+            return path
     return file.src_uri.removeprefix(OUTSIDE) if file.src_uri.startswith(OUTSIDE) else f"docs/{file.src_uri}"
 
 
+@event_priority(50)  # before the redirects look for their targets
 def on_files(files: Files, config: MkDocsConfig) -> Files:
+    files.remove(files.src_uris["README.md"])
+    for path, moved in MOVED.items():
+        files.append(File.generated(config, moved, abs_src_path=str(ROOT / path)))
     wanted = re.findall(rf"{OUTSIDE}([\w./]+)", str(config.nav))
     for file in files.documentation_pages():
         with_links(file.content_string, repository_path(file), wanted.append)

@@ -96,7 +96,8 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   endif()
   add_test(NAME scripts.commands_page
     COMMAND ${PROJECT_SOURCE_DIR}/scripts/manual/write_commands.py $<TARGET_FILE:gossamer> --check)
-  set_tests_properties(scripts.commands_page PROPERTIES LABELS "integration;pages" TIMEOUT 60)
+  add_test(NAME scripts.signatures_page COMMAND ${PROJECT_SOURCE_DIR}/scripts/manual/write_signatures.py --check)
+  set_tests_properties(scripts.commands_page scripts.signatures_page PROPERTIES LABELS "integration;pages" TIMEOUT 60)
   # Walks over many combinations: some of them always, all the others where slow tests are run too.
   foreach(walk kills matrix)
     foreach(others false true)

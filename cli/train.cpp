@@ -209,7 +209,16 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
   }
 }
 
-int run_rank(const CommandLine& line, MpiSession& session) {
+// Each rank of an all-reduce is one peer, and in gossip it has at least one.
+void fit_peers_to_ranks(Options& options, int ranks) {
+  if (options.given("data.clients") || ranks == 1 || is_pipelined(options)) return;
+  const TopologyKind kind = topologies().make(options)->kind();
+  if (kind == TopologyKind::gossip ? ranks > options.integer("data.clients") : kind != TopologyKind::server)
+    options.set("data.clients", std::to_string(ranks));
+}
+
+int run_rank(CommandLine line, MpiSession& session) {
+  fit_peers_to_ranks(line.options, session.world_size());
   if (line.options.flag("data.own"))
     throw ConfigError(
         "data.own = true: the ranks of mpirun share one data set; clients with files of their own are "

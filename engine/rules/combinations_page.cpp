@@ -47,7 +47,7 @@ std::string words_of(const Feature& feature) {
 // Each row names the fewer: those that go with its feature, or those that do not.
 std::string table_of_features() {
   const std::vector<FeaturePair> pairs = feature_pairs();
-  std::string table = "| feature | example | goes with |\n|---|---|---|\n";
+  std::string table = "| feature | example | goes with the examples of |\n|---|---|---|\n";
   for (const Feature& feature : feature_table()) {
     if (feature.example.empty()) continue;
     MethodNames settings, allowed, refused;
@@ -58,9 +58,7 @@ std::string table_of_features() {
           .push_back(words_of(pair.first == &feature ? *pair.second : *pair.first));
     }
     table += "| " + words_of(feature) + " | " + cell_of(settings) + " | " +
-             (allowed.size() <= refused.size() ? "**only** " + joined(allowed)
-                                               : "**all but** " + joined(refused)) +
-             " |\n";
+             (allowed.size() <= refused.size() ? joined(allowed) : "**all but** " + joined(refused)) + " |\n";
   }
   return table;
 }
@@ -130,14 +128,16 @@ std::string combinations_page() {
   const MethodNames& topologies = schema->find("topology.name")->choices;
   std::string page =
       "# Combinations\n\nThe program refuses whatever does not go together at the start, in one line that "
-      "names "
-      "an alternative.\n\n## Features\n\nThe last column is for the examples, with `data.clients = 8`; other "
-      "values may "
-      "have another verdict. `gossamer list --json` has the reason for each refused pair.\n\n" +
+      "names an alternative.\n\n## Features\n\n"
+      "The table tries one example per feature, with `data.clients = 8`. Other values can differ either way: "
+      "secure aggregation refuses `compression.up = int8`, but takes `random_k`, `random_mask` and "
+      "`low_rank`; gossip takes `sync.mode = async`, but refuses `ssp`. [Requirements](#requirements) has "
+      "the rules, and `gossamer list --json` the reason for each refused pair.\n\n" +
       table_of_features() +
       "\n- An own loop is a training loop in [Python](python.md) or [C](c_interface.md). It goes with "
       "all-reduce and "
-      "gossip only in a simulation.\n"
+      "gossip only in a simulation. Python has personal tensors by `roles`, in place of `model.personal`.\n"
+      "- Gossip compresses by `compression.down`.\n"
       "- [Data parallel](data_parallel.md) is `gossamer.torch.DistributedDataParallel` or `data_parallel`, "
       "or `gossamer_peer_open()` in C.\n"
       "- Several pipelines have `topology.name = parameter_server` by default, which asynchronous modes, "

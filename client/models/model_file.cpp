@@ -10,6 +10,7 @@
 #include <cstring>
 #include <exception>
 #include <filesystem>
+#include <map>
 #include <stdexcept>
 
 #include "client/datasets/zip_file.h"
@@ -17,6 +18,7 @@
 #include "client/models/state_dict.h"
 #include "core/error.h"
 #include "core/files.h"
+#include "core/printable.h"
 
 namespace gossamer {
 namespace {
@@ -106,7 +108,12 @@ void check_records(const std::string& path, std::istream& archive) {
   } catch (const FileError&) {
     // The caller's refusal names the kind of file that it expects.
   }
+  std::map<std::string_view, std::uint32_t> checksums;
   for (const ZipMember& record : records) {
+    // libtorch would take either, depending on the other names.
+    if (checksums.emplace(record.name, record.crc).first->second != record.crc)
+      throw FileError(path + ": has two different records " +
+                      printable(record.name) + "; save the model anew");
     // After torch.serialization.set_crc32_options(False) the checksums are 0.
     if (record.crc != 0) check_zip_member(path, archive, record);
   }

@@ -6,6 +6,7 @@ import json
 import struct
 import subprocess
 import unittest
+import zipfile
 
 import numpy as np
 import torch
@@ -65,6 +66,15 @@ class InitialWeights(Runs):
         for tensor in net.first.weight, net.first.bias, net.norm.running_mean:
             nn.init.normal_(tensor)
         return net
+
+    def test_an_archive_with_two_records_of_one_name_is_refused(self):
+        torch.save(nn.ModuleDict({"fc": nn.Linear(4, 2)}).state_dict(), self.top / "weights.pt")
+        self.module_and_other_weights()
+        for keys, name in ("--model.name logistic --model.initial", "weights"), ("--model.file", "net"):
+            record = f"{name}/data/0"
+            with zipfile.ZipFile(self.top / f"{name}.pt", "a") as archive, self.assertWarns(UserWarning):
+                archive.writestr(record, bytes(archive.getinfo(record).file_size))
+            self.assertIn(f"two different records {record}", self.simulate(f"{keys} {name}.pt", 4))
 
     def test_a_built_in_model_takes_checkpoints(self):
         net = nn.ModuleDict({"fc": nn.Linear(4, 2)}).bfloat16()

@@ -46,8 +46,10 @@ std::optional<ArrayFile> ArrayFiles::find(const std::vector<std::string>& names)
       return ArrayFile{file->second.string(), read_data_file(file->second, kMostNpyBytes)};
     for (const ZipMember& member : members_) {
       if (in_lower_case(member.name) != name + ".npy") continue;
+      // An array is replaced by appending another of its name; numpy.load takes the last.
+      const auto last = std::ranges::find(members_.rbegin(), members_.rend(), member.name, &ZipMember::name);
       return ArrayFile{place_.string() + "/" + member.name,
-                       read_zip_member(place_.string(), in_, member, kMostNpyBytes)};
+                       read_zip_member(place_.string(), in_, *last, kMostNpyBytes)};
     }
   }
   return std::nullopt;

@@ -134,6 +134,10 @@ TEST(Npz, ArraysOfAnArchiveAreADataSet) {
     EXPECT_EQ(data->examples(0), 5);
     EXPECT_EQ(data->shape().classes, 4);
     EXPECT_THAT(gather_all(*data->test()).features, ElementsAre(11, 12));
+    archive.add("x_test.npy", npy_text(std::vector<float>{13, 14}, {1, 2}), pack);
+    EXPECT_THAT(gather_all(*load(folder.write("data.npz", archive.text()))->test()).features,
+                ElementsAre(13, 14))
+        << "an appended array replaces the earlier one";
     Archive other;
     other.add("arr_0.npy", npy_text(labels), pack);
     EXPECT_THAT(refusal<FileError>([&] { load(folder.write("other.npz", other.text())); }),

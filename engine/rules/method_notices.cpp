@@ -144,6 +144,31 @@ bool is_at_chance(double accuracy, std::int64_t classes) {
   return accuracy <= chance + std::min(0.2 * chance, 0.03);
 }
 
+// Guessing has a cross-entropy of ln(classes). A useful but overconfident model may have somewhat more.
+std::optional<std::string> excessive_loss(const Options& options, const Measures& measures,
+                                          std::int64_t classes) {
+  constexpr double kExcessive = 3;
+  const std::string& kind = options.text("model.loss");
+  const bool is_binary = kind == "binary_cross_entropy";
+  if (!is_binary && (classes < 2 || (kind != "cross_entropy" && kind != "nll"))) return std::nullopt;
+  const double loss = measures.loss.value_or(0);
+  const double guessing = std::log(is_binary ? 2 : static_cast<double>(classes));
+  if (loss < kExcessive * guessing) return std::nullopt;
+  const auto rounded = [](double value) { return shortest(std::round(value * 10) / 10); };
+  return "a test loss of " + rounded(loss) + " is far above the " + rounded(guessing) + " of guessing";
+}
+
+std::string advice_on_noise(const Options& options) {
+  if (options.text("privacy.mechanism") == "none") return "";
+  const bool could_amplify =
+      options.text("privacy.placement") == "central" &&
+      options.text("privacy.secure_aggregation") == "none" && options.text("sync.mode") == "bsp" &&
+      options.text("cohort.sampler") == "uniform" && !options.changed("sync.backup_workers") &&
+      cohort_size(options) < options.integer("data.clients");
+  return std::string("; the noise grows with the clip norm") +
+         (could_amplify ? ", and cohort.sampler = poisson needs less of it for the same epsilon" : "");
+}
+
 std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
 
 // The default suits clients that rarely take part. These runs stand in for one process.
@@ -199,13 +224,15 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
       finding += ", against which client.class_weights = balanced helps";
   } else if (measures.r2 && *measures.r2 <= 0) {
     finding = "an R^2 of 0 or less is no better than predicting the mean";
+  } else if (const auto loss = excessive_loss(options, measures, classes)) {
+    finding = *loss;
   } else {
     return;
   }
   constexpr std::size_t kMostKeys = 3;
   keys.resize(std::min(keys.size(), kMostKeys));
   for (std::string& key : keys) key = with_value(options, key);
-  log_warning(finding + "; the likely cause is " + enumerated(keys));
+  log_warning(finding + "; the likely cause is " + enumerated(keys) + advice_on_noise(options));
 }
 
 }  // namespace gossamer

@@ -137,6 +137,16 @@ class Outcome(Runs):
                 said = self.simulate(f"{TEN} --run.rounds 10 {keys}").stderr
                 self.assertIn(f"at chance for 10 classes; the likely cause is {suspect}", said)
 
+    def test_a_model_drowned_in_noise_is_warned_of(self):
+        said = self.simulate("--data.clients 20 --cohort.fraction 0.5 --run.rounds 30 --run.eval_every 30 "
+                             "--client.lr 3 --privacy.mechanism gaussian --privacy.placement central "
+                             "--privacy.clip_norm 10 --privacy.noise_multiplier 0.5 --privacy.insecure_seed 1").stderr
+        self.assertRegex(said, "far above the 2.3 of guessing.*privacy.clip_norm = 10.*cohort.sampler = poisson")
+
+    def test_an_excessive_loss_without_noise_names_the_learning_rate(self):
+        self.assertIn("of guessing; the likely cause is client.lr = 100\n",
+                      self.simulate(f"{TEN} --run.rounds 10 --client.lr 100").stderr)
+
     def test_above_chance_is_not_warned_of(self):
         self.assertEqual(self.simulate(f"{TEN} --run.rounds 20").stderr, "")
 

@@ -88,8 +88,16 @@ bool is_identifier(const ColumnProfile& column, bool first_without_header) {
          (first_without_header && column.most >= kLongNumber);
 }
 
+// As in 1.234.567,89; no date has three digits between its dots.
+bool has_dots_between_thousands(const std::string& text) {
+  const std::size_t dot = text.find('.');
+  return dot != std::string::npos && text.find_first_not_of("0123456789", dot + 1) == dot + 4 &&
+         text[dot + 4] == '.';
+}
+
 bool has_dates(const ColumnProfile& column) {
   const std::string& example = column.with_signs;
+  if (has_dots_between_thousands(example)) return false;
   return has_word(column, {"date", "datetime", "timestamp", "dob"}) ||
          example.find(':') != std::string::npos ||
          std::ranges::count_if(example, [](char c) { return c == '-' || c == '/' || c == '.'; }) >
@@ -110,6 +118,25 @@ std::string why_unusable(const TableProfile& table, std::size_t i) {
   const bool few = column.values.size() <= kFewValues && column.rows_per_value() > kNearlyUnique;
   return few || has_repeated_values(column) ? "" : "names or free text";
 }
+
+bool is_price(const ColumnProfile& column) {
+  return ends_with_word(column, {"price", "saleprice", "msrp", "charges", "sales"});
+}
+
+// Numbers in a form that the reader does not take. Only the name tells "USD 120" from free text.
+bool is_unreadable(const ColumnProfile& column) {
+  return has_unreadable_numbers(column) ||
+         ((is_price(column) || is_called(column, {"y", "outcome"})) && column.is_text() &&
+          !has_dates(column) && column.values.size() > kFewValues && !has_repeated_values(column));
+}
+
+// As has_classes(), had the column been saved with plain numbers.
+bool means_classes(const ColumnProfile& column) {
+  return has_classes(column) &&
+         (!is_unreadable(column) || (column.values.size() <= kFewValues && has_repeated_values(column)));
+}
+
+bool is_called_label(const ColumnProfile& column) { return is_called(column, {"label", "target", "class"}); }
 
 class RoleFinder {
  public:
@@ -207,6 +234,10 @@ class RoleFinder {
   }
 
   std::size_t chosen(std::size_t i, const char* reason) {
+    if (!is_feature(i) && !is_called_label(column(i)) && !means_classes(column(i)))
+      throw FileError(file_ + ": column " + column(i).name + " seems to be the label, but has values like " +
+                      shown(column(i).first_word) +
+                      "; save it with plain numbers and empty fields, or name the label with --data.label");
     found_.label_reason = reason;
     return i;
   }
@@ -228,10 +259,10 @@ class RoleFinder {
                             !last_with([](const auto& c) { return is_called(c, {"x"}); });
     if (const auto i = last_with([&](const auto& c) { return is_called(c, plain); })) return i;
     if (const auto i = last_with([&](const auto& c) { return y_is_label && is_called(c, {"y"}); })) return i;
-    if (const auto i = last_with([&](const auto& c) { return has_word(c, plain) && has_classes(c); }))
+    if (const auto i = last_with([&](const auto& c) { return has_word(c, plain) && means_classes(c); }))
       return i;
     if (is_called(column(candidates.back()), {"class"})) return candidates.back();
-    if (const auto i = last_with([&](const auto& c) { return has_word(c, usual) && has_classes(c); }))
+    if (const auto i = last_with([&](const auto& c) { return has_word(c, usual) && means_classes(c); }))
       return i;
     return last_with([](const auto& c) { return is_called(c, {"class", "species"}); });
   }
@@ -239,25 +270,27 @@ class RoleFinder {
   // Tables of measurements often begin with their class.
   bool begins_with_label(const std::vector<std::size_t>& candidates) const {
     const ColumnProfile &first = column(candidates.front()), &last = column(candidates.back());
-    if (!has_classes(first) || is_called(first, {"sex", "gender"}) || candidates.size() < 3) return false;
+    if (!means_classes(first) || is_called(first, {"sex", "gender"}) || candidates.size() < 3) return false;
     const auto others = [&](const auto& fits) {
       return std::count_if(candidates.begin() + 1, candidates.end(),
                            [&](std::size_t i) { return fits(column(i)); });
     };
     // A count at the end of fractions is rather the target.
     if (last.are_whole && others([](const auto& c) { return c.are_whole; }) == 1) return false;
-    return others(has_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
-                                        others([](const auto& c) { return c.is_text(); }) == 0);
+    return others(means_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
+                                          others([](const auto& c) { return c.is_text(); }) == 0);
   }
 
   std::size_t guess_label() {
     // A column that is called label is the label, even with a single value or very many.
     std::vector<std::size_t> named, varying;
     for (std::size_t i = 0; i < table_.columns.size(); ++i) {
-      const bool is_label = is_called(column(i), {"label", "target", "class"}) && column(i).present() > 0 &&
-                            found_.roles[i] != Role::site && found_.reasons[i] != "data.drop";
-      if (is_feature(i) || is_label) named.push_back(i);
-      if (is_feature(i) && column(i).distinct().size() > 1) varying.push_back(i);
+      if (found_.roles[i] == Role::site || found_.reasons[i] == "data.drop") continue;
+      // The form of its numbers must not hand the label's role to another column.
+      const bool competes =
+          is_feature(i) || (is_unreadable(column(i)) && found_.reasons[i] != "an identifier");
+      if (competes || (is_called_label(column(i)) && column(i).present() > 0)) named.push_back(i);
+      if (competes && column(i).distinct().size() > 1) varying.push_back(i);
     }
     if (varying.empty())
       throw FileError(file_ + ": " + counted(table_.rows, "row") +
@@ -268,9 +301,8 @@ class RoleFinder {
     for (std::size_t at = varying.size(); at-- > 0;) {
       const ColumnProfile& candidate = column(varying[at]);
       // Elsewhere than in the first column, and after other words, mpg is the unit of a feature.
-      const bool fits = ends_with_word(candidate, {"price", "saleprice", "msrp", "charges", "sales"}) ||
-                        (at == 0 && is_called(candidate, {"mpg"}));
-      if (fits && !has_classes(column(last))) return chosen(varying[at], "by its name");
+      const bool fits = is_price(candidate) || (at == 0 && is_called(candidate, {"mpg"}));
+      if (fits && !means_classes(column(last))) return chosen(varying[at], "by its name");
     }
     if (begins_with_label(varying)) return chosen(varying.front(), "the only column that looks like classes");
     return chosen(last, "the last usable column");

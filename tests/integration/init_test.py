@@ -157,6 +157,21 @@ class Tables(Init):
         self.assertIn("--overwrite", self.gossamer("init", "my rows.csv", code=2))
         self.assertEqual(config.read_text(), edited)
 
+    def test_an_unreadable_label_is_not_replaced_by_another_column(self):
+        for name, form in (("price", '"{},884.92"'), ("rent", "${}"), ("yield", "{} kg"), ("worth", "{}.250.000"),
+                           ("price", "USD {}")):
+            with self.subTest(form):
+                rows = [[self.draw.random(), "ns"[i % 2], form.format(3 * i + 1)] for i in range(60)]
+                write_table("t.csv", [["area", "side", name]] + rows)
+                self.assertIn(f"column {name} seems to be the label", self.gossamer("init", "t.csv", code=4))
+        self.assert_has(self.init("t.csv", "--data.drop", "price"), {"data.label": "side"})
+
+    def test_quoted_numbers_can_be_classes(self):
+        rows = [[i % 2 * 3 + self.draw.random(), f"${3 * i}", i % 3, ("'-1'", "'1'")[i % 2]] for i in range(60)]
+        write_table("t.csv", [["size", "price", "kind", "result"]] + rows)
+        self.assert_has(self.init("t.csv"), {"data.label": "result", "data.columns": "size,kind"})
+        self.assertEqual(self.trained()["final_test_accuracy"], 1)
+
     def test_refusals_name_the_remedy_and_write_nothing(self):
         write_table("one.csv", [["label", "a", "b", "c"]] + self.measurements(30, ["ill"]))
         self.assertIn("--data.classes", self.gossamer("init", "one.csv", code=2))

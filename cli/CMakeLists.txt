@@ -63,7 +63,8 @@ set(sources
   experiment/tables.cpp
   experiment/words.cpp
   run/teacher_setup.cpp
-  run/initial_scale.cpp)
+  run/initial_scale.cpp
+  run/blas_watchdog.cpp)
 if(GOSSAMER_HAVE_MPI)
   list(APPEND sources train.cpp train_peers.cpp)
 endif()

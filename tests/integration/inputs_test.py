@@ -51,6 +51,16 @@ class Memory(Inputs):
             file.truncate(900_000_000)
         self.assertIn("rows.csv: needs 900 MB of memory", self.refusal("csv", "rows.csv"))
 
+    def test_a_limit_without_room_for_the_buffer_of_openblas(self):
+        def limit():
+            resource.setrlimit(resource.RLIMIT_DATA, (150 * 10**6,) * 2)
+            resource.setrlimit(resource.RLIMIT_CPU, (20, 20))
+
+        # On some CPUs, training multiplies without OpenBLAS.
+        said = self.gossamer(*"pca --data.clients 1 --dimensions 2 --noise 0 --out pca -qq".split(), code=3,
+                             preexec_fn=limit)
+        self.assertRegex(said.stderr, r"\Agossamer: the memory ran out at OpenBLAS's buffer.*ulimit -d.*\n\Z")
+
     def test_initial_weights(self):
         with open(self.top / "weights.pt", "wb") as file:
             file.truncate(900_000_000)

@@ -1,0 +1,63 @@
+// OpenBLAS takes a large buffer for each thread that multiplies, and retries for ever if ulimit denies it.
+// A check beforehand cannot know how many buffers a run needs, nor what else it allocates first. So the
+// dynamic linker finds this file's function before OpenBLAS's, and it ends a process that spins there.
+#include <dlfcn.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <csignal>
+#include <ctime>
+#include <string_view>
+
+namespace gossamer {
+namespace {
+
+bool is_limited(int resource) {
+  rlimit limit{};
+  return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+}
+
+void end_without_blas_buffer(int /*signal*/) {
+  constexpr std::string_view kLine =
+      "gossamer: the memory ran out at OpenBLAS's buffer of up to 134 MB per thread; "
+      "raise ulimit -v or ulimit -d, or lower run.threads\n";
+  static constinit std::atomic_flag ending;
+  if (ending.test_and_set()) return;
+  [[maybe_unused]] const auto written = write(STDERR_FILENO, kLine.data(), kLine.size());
+  _exit(3);
+}
+
+// Counts the calling thread's CPU time, so a busy machine or a stopped process does not set it off.
+class BlasWatchdog {
+ public:
+  BlasWatchdog() {
+    [[maybe_unused]] static const auto before = std::signal(SIGVTALRM, end_without_blas_buffer);
+    sigevent event{};
+    event.sigev_notify = SIGEV_SIGNAL;
+    event.sigev_signo = SIGVTALRM;
+    armed_ = timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer_) == 0;
+    constexpr itimerspec kHalfSecond{{}, {0, 500'000'000}};
+    if (armed_) timer_settime(timer_, 0, &kHalfSecond, nullptr);
+  }
+  BlasWatchdog(const BlasWatchdog&) = delete;
+  BlasWatchdog& operator=(const BlasWatchdog&) = delete;
+  ~BlasWatchdog() {
+    if (armed_) timer_delete(timer_);
+  }
+
+ private:
+  timer_t timer_{};
+  bool armed_ = false;
+};
+
+}  // namespace
+}  // namespace gossamer
+
+extern "C" [[gnu::visibility("default")]] void* blas_memory_alloc(int position) {
+  static const auto allocate = reinterpret_cast<void* (*)(int)>(dlsym(RTLD_NEXT, "blas_memory_alloc"));
+  static const bool limited = gossamer::is_limited(RLIMIT_AS) || gossamer::is_limited(RLIMIT_DATA);
+  if (!limited) return allocate(position);
+  const gossamer::BlasWatchdog watchdog;
+  return allocate(position);
+}

@@ -47,6 +47,7 @@ file(CREATE_LINK ${PROJECT_SOURCE_DIR}/experiments ${PROJECT_BINARY_DIR}/share/g
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/experiments DESTINATION share/gossamer
         FILES_MATCHING PATTERN "*.experiment" PATTERN "*.csv" REGEX "/experiments/(bench|cluster|results)$" EXCLUDE)
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/scripts/get_data.sh DESTINATION share/gossamer)
+install(FILES ${PROJECT_SOURCE_DIR}/scripts/cifar10_fifth.txt DESTINATION share/gossamer)
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()

@@ -14,7 +14,7 @@
 set -euo pipefail
 
 packages=(
-  g++ cmake ninja-build ccache pkg-config ca-certificates dpkg-dev file
+  g++ cmake ninja-build ccache pkg-config ca-certificates curl dpkg-dev file
   libtorch-dev libopenblas0-pthread libopenmpi-dev openmpi-bin libzmq3-dev cppzmq-dev libcereal-dev
   libboost-program-options-dev libgtest-dev libgmock-dev libbenchmark-dev libspdlog-dev nlohmann-json3-dev
   libxxhash-dev libhwy-dev libsodium-dev libssl-dev libboost-dev zlib1g-dev gnuplot-nox libjs-chart.js
@@ -22,7 +22,7 @@ packages=(
 )
 # Torch for Python loads the models that the program saves; scikit-learn is what first models are compared with.
 test_packages=(
-  lld git curl openssl python3-torch python3-numpy python3-pil python3-sklearn python3-pandas python3-cloudpickle
+  lld git openssl python3-torch python3-numpy python3-pil python3-sklearn python3-pandas python3-cloudpickle
   python3-matplotlib python3-onnx python3-nbclient python3-ipykernel
 )
 # Clang brings libFuzzer; Gloo is what all-reduce is compared with.
@@ -112,7 +112,7 @@ if [[ " ${missing[*]} " == *" libtorch-dev "* && -z $(apt-cache search --names-o
     fail "there is no libtorch for $(uname -m) here; unpack or build one and set Torch_DIR to its share/cmake/Torch"
   fetch_libtorch=true
   kept=()
-  for package in "${missing[@]}" curl; do
+  for package in "${missing[@]}"; do
     [[ $package == libtorch-dev || $package == python3-torch ]] || kept+=("$package")
   done
   missing=("${kept[@]}")

@@ -40,6 +40,7 @@ class Page(PageTest):
     def run_commands(self):
         """Returns the output of the last command."""
         page = self.page("docs/hospitals.md")
+        page.command("scripts/get_data.sh heart heart")  # get_data_test.sh runs it
         self.shell(page.command("gossamer init heart"))
         config = self.top / "heart.ini"
         text, edits = re.subn(r"(?m)^# merge_classes.*\n", page.block("ini"), config.read_text())

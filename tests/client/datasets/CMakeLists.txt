@@ -4,7 +4,8 @@ gossamer_test(dataset_tests LABELS unit
           content_split_test.cpp picture_formats_test.cpp sites_test.cpp table_files_test.cpp
   LINKS gossamer_datasets UNSANITIZED Digits.ALinearModelLearnsThemButNotWell)
 
-foreach(case refusals real)
+foreach(case refusals real heart fifth)
   add_test(NAME get_data_${case} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/get_data_test.sh ${case} ${PROJECT_SOURCE_DIR})
   set_tests_properties(get_data_${case} PROPERTIES LABELS unit TIMEOUT 60 SKIP_RETURN_CODE 77)
 endforeach()
+set_tests_properties(get_data_fifth PROPERTIES LABELS "unit;slow" TIMEOUT 300)

@@ -62,6 +62,7 @@ constexpr double kLeft = 92;
 constexpr double kYLabel = 18;  // its middle
 constexpr double kRight = 26;
 constexpr double kTop = 24;
+constexpr double kTitle = 16;
 constexpr double kBottom = 62;
 constexpr double kLegendTop = 12;
 constexpr double kLegendLine = 27;
@@ -178,7 +179,8 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
   std::string script;
   script += "set lmargin" + across(left + kLeft);
   script += "set rmargin" + across(left + canvas.panel_width - kRight);
-  script += "set tmargin" + down(top + kTop);
+  script += "set tmargin" + down(top + kTop + (panel.title.empty() ? 0 : kTitle));
+  script += "set title " + gnuplot_text(panel.title, canvas.png) + " offset 0,-0.5\n";
   script += "set bmargin" + down(top + canvas.panel_height - kBottom);
   script += "set xlabel " + gnuplot_text(panel.x_label, canvas.png) + "\n";
   // gnuplot's own ylabel moves out of the picture if the ticks are long.
@@ -223,6 +225,7 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
 std::string legend_script(const Picture& picture, const Canvas& canvas) {
   if (picture.legend.empty()) return {};
   std::string script =
+      "unset title\n"
       "set lmargin at screen 0\nset rmargin at screen 1\nset bmargin at screen 0\nset tmargin at screen " +
       shortest(canvas.legend_height / canvas.height) +
       "\nunset border\nunset tics\nunset grid\nunset xlabel\nunset label 2\nunset logscale\nset xrange [0:" +

@@ -36,6 +36,7 @@ struct Panel {
   bool y_log = false;
   std::vector<Curve> curves;
   std::vector<double> x_ticks{};  // ascending; if there are some, the axis spans them
+  std::string title{};
 };
 
 struct Picture {

@@ -21,7 +21,12 @@ while (($#)); do
   shift
 done
 read -r settings <<<"$settings"
-experiments/needs_data.sh "${GOSSAMER:-build/release/gossamer}" experiment run "experiments/$name.experiment" \
+program=${GOSSAMER:-build/release/gossamer}
+if ! command -v "$program" >/dev/null; then
+  echo "run.sh: $program is missing; scripts/quickstart.sh builds it, and GOSSAMER names another program" >&2
+  exit 1
+fi
+experiments/needs_data.sh "$program" experiment run "experiments/$name.experiment" \
   --runs "$out/runs" --out "$out" "${flags[@]}" --set "$settings"
 case $? in
   0) exit 0 ;;

@@ -31,6 +31,37 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
   return source;
 }
 
+// Adds the name if it is new.
+std::size_t place_among(std::vector<std::string>& names, const std::string& name) {
+  if (std::ranges::count(names, name) == 0) names.push_back(name);
+  return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
+}
+
+// Makes a column of panels per title. Series of one name share their style and their entry in the legend.
+Figure side_by_side(const Figure& whole, const std::vector<RunSeries>& series) {
+  Figure figure{whole.title, {}, {}};
+  std::vector<std::string> titles;
+  for (const RunSeries& one : series) place_among(titles, one.panel);
+  figure.picture.columns = titles.size();
+  for (const Panel& all : whole.picture.panels) {
+    for (const std::string& title : titles) {
+      Panel& panel = figure.picture.panels.emplace_back(all);
+      panel.title = title;
+      std::erase_if(panel.curves, [&](const Curve& curve) { return series[curve.style].panel != title; });
+      for (Curve& curve : panel.curves)
+        curve.style = place_among(figure.picture.legend, series[curve.style].name);
+    }
+  }
+  for (const std::string& name : figure.picture.legend) {
+    std::vector<std::filesystem::path> runs;
+    for (const RunSeries& one : series) {
+      if (one.name == name) runs.insert(runs.end(), one.runs.begin(), one.runs.end());
+    }
+    figure.sources.push_back(provenance_of(runs));
+  }
+  return figure;
+}
+
 }  // namespace
 
 void check_axes(const Axes& axes, const std::string& x_key, const std::string& y_key) {
@@ -67,6 +98,7 @@ Figure figure_of_runs(std::string title, const std::vector<RunSeries>& series, c
       figure.picture.panels.back().x_log = axes.log_x;
     }
   }
+  if (!series.front().panel.empty()) return side_by_side(figure, series);
   return figure;
 }
 

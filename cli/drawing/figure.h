@@ -27,6 +27,7 @@ struct Figure {
 struct RunSeries {
   std::string name;
   std::vector<std::filesystem::path> runs;
+  std::string panel{};  // a title; series with different ones are drawn side by side, on equal axes
 };
 
 // A column of panels per x and a row per y; the fields are those of `gossamer plot`.

@@ -100,7 +100,7 @@ function scaleOf(title, log, fixedTicks) {
 }
 
 function chartOf(canvas, allSeries, state) {
-  const { x, y, curves } = canvas.dataset;
+  const { x, y, curves, title } = canvas.dataset;
   const [logX, logY, sweep] = ["logX", "logY", "sweep"].map((name) => name in canvas.dataset);
   const drawable = (rows) => rows.filter((row) => !logX || row[0] > 0);
   const datasets = JSON.parse(curves).flatMap(([style, points, band]) =>
@@ -121,6 +121,7 @@ function chartOf(canvas, allSeries, state) {
       scales: { x: { ...scaleOf(x, logX, swept), bounds: "data", beginAtZero: !logX && !sweep }, y: scaleOf(y, logY) },
       plugins: {
         legend: { display: false },
+        title: { display: Boolean(title), text: title },
         tooltip: { displayColors: false, callbacks: { title: ([item]) => item.dataset.label, label } },
       },
     },

@@ -98,6 +98,7 @@ std::string panel_html(const Panel& panel) {
   std::string attributes = R"( role="img")" +
                            html_attribute("aria-label", panel.y_label + " against " + panel.x_label) +
                            html_attribute("data-x", panel.x_label) + html_attribute("data-y", panel.y_label);
+  if (!panel.title.empty()) attributes += html_attribute("data-title", panel.title);
   if (panel.x_log) attributes += " data-log-x";
   if (panel.y_log) attributes += " data-log-y";
   if (!panel.x_ticks.empty()) attributes += " data-sweep";

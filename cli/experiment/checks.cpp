@@ -1,11 +1,14 @@
 #include "cli/experiment/checks.h"
 
+#include <set>
+
 #include "cli/experiment/claims.h"
 #include "cli/experiment/pictures.h"
 #include "cli/experiment/results.h"
 #include "cli/federation.h"
 #include "client/datasets/data_options.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "engine/configuration.h"
 
 namespace gossamer::experiment {
@@ -56,12 +59,16 @@ class ConfigurationChecker {
   std::map<Keys, Loaded> loaded_;
 };
 
+std::string download_of(const Cell& cell, const Options& options) {
+  return cell.download.empty() ? options.text("data.dataset") : cell.download;
+}
+
 // An experiment may have several data sets, so data.path is no advice for it.
-std::string with_whole_command(const std::string& error, const Options& options) {
+std::string with_whole_command(const std::string& error, const Cell& cell, const Options& options) {
   const std::size_t folder = error.find(" DIR downloads it");
   if (folder == std::string::npos) return error;
-  return error.substr(0, folder + 1) + data_path(options, options.text("data.dataset")).string() +
-         " downloads it";
+  return error.substr(0, error.rfind(' ', folder - 1) + 1) + download_of(cell, options) + ' ' +
+         data_path(options, options.text("data.dataset")).string() + " downloads it";
 }
 
 }  // namespace
@@ -88,7 +95,7 @@ void in_cell(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store
   } catch (const ConfigError& error) {
     throw ConfigError(place + error.what());
   } catch (const FileError& error) {
-    throw FileError(place + with_whole_command(error.what(), store.options_of(cell.keys)));
+    throw FileError(place + with_whole_command(error.what(), cell, store.options_of(cell.keys)));
   }
 }
 
@@ -102,6 +109,26 @@ void check_configurations(const Plan& plan, Store& store, const std::function<bo
         checker.check(cell.keys);
         if (!cell.search) return;
         for (const Keys& trial : cell.search->trials) checker.check(trial);
+      });
+    }
+  }
+}
+
+void warn_of_other_data(const Plan& plan, const Store& store) {
+  std::set<std::string> seen;
+  for (const Sweep& sweep : plan.sweeps) {
+    for (const Cell& cell : sweep.cells) {
+      if (cell.test_examples.empty()) continue;
+      in_cell(plan, sweep, cell, store, [&] {
+        Options options = store.options_of(cell.keys);
+        const std::string folder = data_path(options, options.text("data.dataset")).string();
+        if (!seen.insert(folder).second) return;
+        const auto test = make_dataset(options, DataUser::all_clients)->test();
+        const std::int64_t found = test ? test->size() : 0;
+        if (std::to_string(found) == cell.test_examples) return;
+        log_warning(folder + " has " + std::to_string(found) + " test examples, but " +
+                    plan.experiment.name() + " was written for the " + cell.test_examples +
+                    " of get_data.sh " + download_of(cell, options) + "; its results will differ");
       });
     }
   }

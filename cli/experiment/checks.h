@@ -18,4 +18,7 @@ void in_cell(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store
 // them. Throws ConfigError or FileError with the cell's name. Returns early if `stop_requested`.
 void check_configurations(const Plan& plan, Store& store, const std::function<bool()>& stop_requested);
 
+// Warns once per folder whose data does not have the `test_examples` of a cell. Throws as in_cell() does.
+void warn_of_other_data(const Plan& plan, const Store& store);
+
 }  // namespace gossamer::experiment

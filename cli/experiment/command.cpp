@@ -146,6 +146,7 @@ int run_experiment(const CommandLine& line, bool reports) {
   StopSignal stop;  // before libtorch starts threads
   const Plan plan = checked_plan({find_experiment(line.positional[1]), request_of(line)}, store);
   check_quietly(line, plan, store, stop);
+  if (reports) warn_of_other_data(plan, store);
   if (line.extra.contains("plan") && !stop.requested()) {
     if (reports) print_backlog(backlog_of(plan, store));
     return 0;

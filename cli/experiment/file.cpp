@@ -118,8 +118,10 @@ void check_names(Experiment& experiment, const OptionSchema& schema) {
         experiment.in_braces.push_back(std::move(name));
     }
   }
-  experiment.variables = {"title",     "text",      "label",    "seeds",      "measures",        "columns",
-                          "search_by", "search_at", "held_out", "directions", "directions_noise"};
+  experiment.variables = {
+      "title",        "text",      "label",    "seeds",      "measures",         "columns",
+      "search_by",    "search_at", "held_out", "directions", "directions_noise", "download",
+      "test_examples"};
   experiment.variables.insert(experiment.variables.end(), experiment.in_braces.begin(),
                               experiment.in_braces.end());
   for (const Section& choice : experiment.choices) {
@@ -169,7 +171,7 @@ Experiment parse_experiment(std::string_view text, const std::filesystem::path& 
   for (const IniEntry& entry : parse_ini(text, file.string())) add_entry(experiment, entry, schema);
   check_names(experiment, schema);
   for (const Section& picture : experiment.pictures)
-    check_lines(picture, {"title", "of", "x", "y", "log"}, {"of"});
+    check_lines(picture, {"title", "of", "x", "y", "log", "panels"}, {"of"});
   for (const Section& claim : experiment.claims)
     check_lines(claim, {"text", "paper", "measure", "expect", "tolerance", "known_to_fail"}, {"expect"});
   if (experiment.sweeps.empty())

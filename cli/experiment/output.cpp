@@ -33,7 +33,8 @@ ReportTable points_of(const Picture& picture) {
   ReportTable table{"", {"series", "x_axis", "y_axis", "x", "y"}, {}};
   for (const Panel& panel : picture.panels) {
     for (const Curve& curve : panel.curves) {
-      const std::string name = curve.style < picture.legend.size() ? picture.legend[curve.style] : "";
+      std::string name = curve.style < picture.legend.size() ? picture.legend[curve.style] : "";
+      if (!panel.title.empty()) name += ", " + panel.title;
       for (const Point& point : curve.points)
         table.rows.push_back({name, panel.x_label, panel.y_label, shortest(point.x), shortest(point.y)});
     }
@@ -98,7 +99,7 @@ std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts
   std::vector<std::string> words;
   words.reserve(counts.size());
   for (const auto& [kind, count] : counts) words.push_back(to_text(kind) + ": " + std::to_string(count));
-  if (!verdicts.empty())
+  if (counts[Verdict::Kind::not_run] < std::ssize(verdicts))
     blocks.push_back(for_terminal(verdict_table(verdicts)) + '\n' + joined(words) + '\n');
   return joined(blocks, "\n");
 }

@@ -16,6 +16,7 @@ struct Drawing {
   Selection selection;
   Axes axes{};
   std::optional<Measure> measure{};
+  std::string panels{};  // the axis with a panel per value, or empty
 };
 
 // "file:12: x", for check_axes(), which adds the value.
@@ -36,11 +37,16 @@ Drawing drawing_of(const Plan& plan, const Section& picture) {
   const Sweep* sweep = drawing.selection.sweep;
   if (sweep == nullptr) return drawing;
   if (const auto x = parts_of(picture.text("x")); !x.empty()) drawing.axes.x = x;
+  const Setting* panels = picture.find("panels");
+  if (panels != nullptr && sweep->cells.front().on(panels->value) == nullptr)
+    panels->refuse("expected an axis of the sweep " + sweep->name);
+  drawing.panels = picture.text("panels");
   if (drawing.axes.x.size() > 1 || sweep->cells.front().on(drawing.axes.x.front()) == nullptr) {
     drawing.axes.y = parts_of(picture.text("y"));
     check_axes(drawing.axes, line_of(picture, "x"), line_of(picture, "y"));
     return drawing;
   }
+  if (panels != nullptr) panels->refuse("not possible if x is an axis of the sweep");
   const Setting* y = picture.find("y");
   drawing.measure = y == nullptr ? sweep->measures.front() : measure_in(*y, y->value);
   if (y != nullptr) check_field(*drawing.measure, line_of(picture, "y"));
@@ -60,11 +66,12 @@ std::vector<std::filesystem::path> folders_of(const Cell& cell, Store& store) {
 }
 
 // Axes on which all drawn cells agree, as after --quick, would only lengthen the legend.
-std::string series_name(const Plan& plan, const Selection& selection, std::vector<Coordinate> open) {
+std::string series_name(const Plan& plan, const Selection& selection, std::vector<Coordinate> open,
+                        const std::string& drawn_axis) {
   std::erase_if(open, [&](const Coordinate& coordinate) {
-    return std::ranges::all_of(selection.groups, [&](const Group& group) {
-      return group.cells.front()->on(coordinate.axis)->value == coordinate.value;
-    });
+    return coordinate.axis == drawn_axis || std::ranges::all_of(selection.groups, [&](const Group& group) {
+             return group.cells.front()->on(coordinate.axis)->value == coordinate.value;
+           });
   });
   return open.empty() ? selection.sweep->title : label_of(open, plan.experiment);
 }
@@ -77,8 +84,10 @@ std::optional<Figure> curves(const Plan& plan, const Drawing& drawing, const std
     // A run can diverge before its first round is over.
     std::erase_if(folders,
                   [](const auto& folder) { return read_metrics(RunFolder(folder).metrics()).empty(); });
-    if (!folders.empty())
-      series.push_back({series_name(plan, drawing.selection, group.open), std::move(folders)});
+    if (folders.empty()) continue;
+    const Coordinate* panel = group.cells.front()->on(drawing.panels);
+    series.push_back({series_name(plan, drawing.selection, group.open, drawing.panels), std::move(folders),
+                      panel == nullptr ? "" : label_of({*panel}, plan.experiment)});
   }
   if (series.empty()) return std::nullopt;
   return figure_of_runs(title, series, drawing.axes);
@@ -92,9 +101,7 @@ std::optional<Figure> against_axis(const Plan& plan, const Drawing& drawing, con
     const Cell& cell = *group.cells.front();
     const auto sample = sample_of(cell, measure, store);
     if (!sample) continue;
-    std::vector<Coordinate> others = group.open;
-    std::erase_if(others, [&](const Coordinate& coordinate) { return coordinate.axis == axis; });
-    const std::string name = series_name(plan, drawing.selection, others);
+    const std::string name = series_name(plan, drawing.selection, group.open, axis);
     const auto known = std::ranges::find(series, name, &SweepSeries::name);
     SweepSeries& one = known != series.end() ? *known : series.emplace_back(SweepSeries{name, {}});
     one.points.push_back({number_in(cell.on(axis)->value).value_or(0), sample->values});

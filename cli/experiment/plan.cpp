@@ -269,6 +269,8 @@ class SweepPlanner {
     if (std::stoll(cell.keys.at("run.seed")) > std::numeric_limits<std::int64_t>::max() - kMostSeeds)
       scope.find("run.seed")->refuse("too large to count further seeds from");
     cell.directions = directions_in(scope);
+    if (scope.find("download") != nullptr) cell.download = scope.text("download");
+    if (scope.find("test_examples") != nullptr) cell.test_examples = scope.text("test_examples");
     if (searched == nullptr) return;
 
     const Setting* by = scope.find("search_by");

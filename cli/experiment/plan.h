@@ -52,6 +52,8 @@ struct Cell {
   std::optional<Search> search{};
   std::int64_t seeds = 1;
   std::optional<Directions> directions{};
+  std::string download{};       // the data's name in get_data.sh, if it is not data.dataset
+  std::string test_examples{};  // of the data that the experiment was written for; empty for any
 
   // Null if the sweep has no such axis.
   const Coordinate* on(const std::string& axis) const;

@@ -91,6 +91,18 @@ class Experiments(unittest.TestCase):
 
 
 class Quick(Experiments):
+    def test_the_fifth_of_cifar10_is_told_from_other_data(self):
+        words = "run", "fedavg_vs_easgd", "--only", "curves", "--plan"
+        self.assertIn("get_data.sh cifar10_fifth nowhere/cifar10 downloads", self.call(*words, code=4).stderr)
+        folder = self.top / "nowhere/cifar10"
+        folder.mkdir(parents=True)
+        ten = b"".join(bytes([label]) * 3073 for label in range(10))
+        for name in "test_batch", *(f"data_batch_{i}" for i in range(1, 6)):
+            (folder / f"{name}.bin").write_bytes(ten)
+        self.assertRegex(self.call(*words).stderr, "has 10 test examples.*the 2000 of get_data.sh cifar10_fifth")
+        (folder / "test_batch.bin").write_bytes(ten * 200)
+        self.assertEqual(self.call(*words).stderr, "")
+
     def test_search_verdicts_and_nothing_twice(self):
         claims = {
             "better": ("main(tuned) > main(slow)", "holds"),
@@ -270,6 +282,17 @@ class Slow(Experiments):
         self.assertEqual([row["x"] for row in rows_in(self.top / "out/own/tau.csv")], ["4", "8"])
         self.assertIn("4 runs are missing", self.call("report", "own", "--out", "all").stderr)
 
+    def test_panels_share_their_legend(self):
+        self.write(BASE + "[sweep.main]\nseeds = 1\neach.tau = 4, 8\neach.client.lr = 0.1, 0.2\n"
+                   "[picture.p]\nof = main\npanels = tau\n")
+        self.table("--out", "out")
+        picture = (self.top / "out/p.svg").read_text()
+        for text in "tau = 4", "tau = 8", "client.lr = 0.1", "client.lr = 0.2":
+            self.assertEqual(picture.count(f">{text}<"), 1, text)
+        self.assertEqual([(row["series"], row["x"]) for row in rows_in(self.top / "out/p.csv")],
+                         [(f"client.lr = {rate}, tau = {tau}", str(x + 1))
+                          for tau in (4, 8) for rate in (0.1, 0.2) for x in range(8 // tau)])
+
     def test_more_faults_of_the_file(self):
         text = BASE + METHODS
         for wrong, word in (
@@ -283,6 +306,7 @@ class Slow(Experiments):
                 (text + "algorithm.name = downpour\nsync.mode = bsp\n", "main(method=slow)"),
                 (text + "measures = final test_acuracy\n", "nearest: test_accuracy"),
                 (text + "[picture.p]\nof = main\nx = byts\n", "nearest: bytes"),
+                (text + "[picture.p]\nof = main\npanels = tau\n", "expected an axis of the sweep main"),
                 (text + claim("x", "main(fast) > main(slow)"), "no run of main has fast"),
                 (text + claim("x", "main(slow) > main(slow)"), "compared with itself"),
                 (text + claim("x", "main(slow) > 100%"), "above 100%"),

@@ -38,7 +38,8 @@ SOURCES = {".c", ".cpp", ".h", ".cu", ".sh", ".py", ".md", ".cmake"}
 OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv",
                ".safetensors", ".key", ".pub"}
 # Flags of mpirun that a page names alone.
-MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings"}
+MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings",
+                "--allow-run-as-root"}
 FLOWER_FLAGS = {"--engine", "--join", "--workers"}  # for python -m gossamer.flower
 
 SPAN = re.compile(r"`([^`]+)`")

@@ -52,9 +52,12 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ${{ env.GOSSAMER_DATA }}
-          key: data-${{ hashFiles('scripts/get_data.sh') }}
+          key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
       - name: Fetch the data
-        run: for name in mnist cifar10 shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
+        run: |
+          for name in mnist cifar10_fifth heart shakespeare; do
+            scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
+          done
       - run: .ci/run
       # Also after a failed test, so that its fix need not compile everything again.
       - uses: actions/cache/save@v4
@@ -82,6 +85,31 @@ jobs:
           name: wheel
           path: dist/*.whl
           if-no-files-found: error
+
+  publish-site:
+    needs: tests
+    if: >-
+      github.event_name == 'push' && github.event.repository.has_pages &&
+      github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: scripts/build_docs.sh
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: build/site
+      - uses: actions/deploy-pages@v4
+        id: deploy
 
   list-parts:
     runs-on: ubuntu-24.04
@@ -148,9 +176,12 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ${{ env.GOSSAMER_DATA }}
-          key: data-${{ hashFiles('scripts/get_data.sh') }}
+          key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
       - name: Fetch the data
-        run: for name in mnist cifar10 shakespeare; do scripts/get_data.sh "$name" "$GOSSAMER_DATA/$name"; done
+        run: |
+          for name in mnist cifar10_fifth heart shakespeare; do
+            scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
+          done
       - run: scripts/test.sh --all "$PART"
       - uses: actions/upload-artifact@v4
         if: failure()

@@ -22,16 +22,23 @@ import check_docs  # noqa: E402
 
 LIMIT_S = 240  # a test that waits so long has failed
 ADDRESS = re.compile(r"tcp://[\d.]+:5555")
-MPIRUN_FLAGS = ("--allow-run-as-root --oversubscribe --bind-to none --mca btl_tcp_if_include lo "
-                "--mca oob_tcp_if_include lo").split()
+MPIRUN_ON_LOOPBACK = "--mca btl_tcp_if_include lo --mca oob_tcp_if_include lo".split()
+MPIRUN_FLAGS = "--allow-run-as-root --oversubscribe --bind-to none".split() + MPIRUN_ON_LOOPBACK
 
 ARM64, FRESH, PACKAGE, WHEEL = (f"tests/scripts/{name}_test.sh"
                                 for name in ("arm64", "fresh_machine", "package", "wheel"))
+USES = "tests/integration/readme_uses_test.py"
 CONFIGURE = "cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WITH_BENCHMARKS=OFF"
-# Commands that install, build or download: the file that runs each, and its text there.
+# Commands that install, build, download or take long: the file that runs each, and its text there.
 LONGER_TESTS = {
     "scripts/quickstart.sh": (FRESH, "step scripts/quickstart.sh"),
     "scripts/test.sh": (FRESH, "step scripts/test.sh"),
+    "mpirun -n 4 --oversubscribe build/release/gossamer train experiments/cluster/ring.ini":
+        (USES, 'command("mpirun")'),
+    "scripts/fleet.sh 100": ("tests/scripts/fleet_test.sh", "scripts/fleet.sh"),  # with a stand-in for Docker
+    "scripts/get_data.sh cifar10_fifth data/cifar10":
+        ("tests/client/datasets/get_data_test.sh", '"$script" cifar10_fifth'),
+    "experiments/fedavg_vs_easgd.sh --only curves": (USES, 'command("experiments/fedavg_vs_easgd.sh")'),
     "scripts/build_wheel.sh": (WHEEL, '"$source/scripts/build_wheel.sh"'),
     "scripts/install_deps.sh --python": ("scripts/build_wheel.sh", "scripts/install_deps.sh --python"),
     "python3 -m venv .venv": (WHEEL, "python3 -m venv .venv"),

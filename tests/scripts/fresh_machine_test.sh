@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What a newcomer does: in a fresh container, from a clean clone, scripts/quickstart.sh and then
+# What a newcomer does: in a fresh container, from a clean clone, scripts/quickstart.sh, the README's mpirun and
 # scripts/test.sh; a second quickstart finds everything done. Ends with 77 (skipped) without Docker.
 #
 #   tests/scripts/fresh_machine_test.sh [IMAGE=debian:bookworm-slim]     also ubuntu:24.04
@@ -36,4 +36,6 @@ again=$(step scripts/quickstart.sh | tee -a /dev/stderr)
   echo "fresh_machine_test.sh: the second quickstart.sh compiled what the first one had compiled" >&2
   exit 1
 }
+read -ra cluster < <(sed -n 's/^mpirun //p' "$clone/gossamer/README.md")
+step mpirun --allow-run-as-root --mca btl_tcp_if_include lo --mca oob_tcp_if_include lo "${cluster[@]}"
 step scripts/test.sh

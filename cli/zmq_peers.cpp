@@ -81,7 +81,8 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   const auto plan = topology->gossip_plan(static_cast<int>(options.integer("data.clients")));
   const std::string listen = options.text("client.listen");
   check_reachable("client.listen", listen, "the other peers");
-  const ZmqLimits limits = zmq_limits(federation);
+  ZmqLimits limits = zmq_limits(federation);
+  if (plan) limits.needed = {};  // gossip goes on without a neighbour
   const auto keys = peer_keys(options);
   const auto timeout = patience(options, "client.server_timeout_s");
 
@@ -122,7 +123,9 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
 
   std::map<ClientId, std::string> neighbours;
   place.patience = timeout;
-  place.word_of_a_loss += limits.resume_timeout;  // the server waits for a lost peer first
+  // The server waits for a lost peer first.
+  place.word_of_a_loss +=
+      limits.needed.kind != NeededPeers::Kind::none ? limits.heartbeat_timeout : limits.resume_timeout;
   if (plan) {
     for (const Rank peer : plan->graph().neighbours[static_cast<std::size_t>(introduction->client)])
       neighbours[peer] = introduction->addresses[static_cast<std::size_t>(peer)];

@@ -87,11 +87,14 @@ std::optional<RunDescription> ask_for_description(Transport& server, const Descr
   while (!request.stop_requested()) {
     const Clock::time_point now = Clock::now();
     if (handshake.is_out_of_patience(now, server.last_heard()))
-      throw RunError(handshake.silence(name) + "; gossamer check finds the cause");
+      throw RunError(handshake.silence(name) + "; gossamer check tests each step");
     for (const Handshake::Greeting& due : handshake.due(now))
       static_cast<void>(server.send(due.to, due.frame(kDescriptionQuestion)));
     const Result<Message> message = server.receive(now + kBetweenLooks);
-    if (!message) continue;
+    if (!message) {
+      handshake.hear(message, Clock::now());
+      continue;
+    }
     const Frame& frame = message.value().frame;
     if (frame.header.type == FrameType::refuse) {
       const std::string reason = decode_text(frame).value_or("no reason");

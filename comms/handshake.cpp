@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "comms/link_news.h"
+
 namespace gossamer {
 
 Handshake::Handshake(std::vector<ClientId> clients, std::chrono::duration<double> patience,
@@ -29,6 +31,8 @@ std::vector<Handshake::Greeting> Handshake::due(Clock::time_point now) {
 
 Handshake::News Handshake::hear(const Result<Message>& received, Clock::time_point now) {
   if (!received) {
+    if (shows_progress(received)) last_heard_ = now;
+    if (received.fault().kind == FaultKind::timeout) cause_ = cause_in(received);
     const Rank rank = std::max<Rank>(0, received.fault().peer);
     if (received.fault().kind != FaultKind::disconnected || !is_server(rank)) return News::none;
     welcomed_[static_cast<std::size_t>(rank)].clear();
@@ -52,7 +56,7 @@ bool Handshake::is_out_of_patience(Clock::time_point now, Clock::time_point last
 
 std::string Handshake::silence(std::string_view server) const {
   return "no message from " + std::string(server) + " for " +
-         std::to_string(std::chrono::ceil<std::chrono::seconds>(patience_).count()) + " s";
+         std::to_string(std::chrono::ceil<std::chrono::seconds>(patience_).count()) + " s" + cause_;
 }
 
 void Handshake::reach(std::size_t ranks) {

@@ -55,7 +55,7 @@ class Handshake {
   bool is_out_of_patience(Clock::time_point now, Clock::time_point last_bytes);
   // Patience counts from here, since this process was busy and did not listen.
   void renew_patience(Clock::time_point now) noexcept { last_heard_ = now; }
-  // "no word from `server` for 60 s"
+  // "no message from `server` for 60 s", and the cause if the transport has told one.
   std::string silence(std::string_view server) const;
 
   // The server has this many ranks, and all can be reached.
@@ -80,6 +80,7 @@ class Handshake {
   std::uint64_t attempt_;
   Clock::time_point last_heard_;
   Clock::time_point next_hello_;
+  std::string cause_;
 };
 
 }  // namespace gossamer

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -61,6 +62,14 @@ class DealerWire final : public Wire {
   std::uint64_t bytes_read(Rank) const override { return watch_.bytes_read(fd_); }
   std::string loss_of(Rank) const override { return "connection to " + endpoint_ + " was lost"; }
 
+  std::string obstacle() const override {
+    std::string all = last_failure_;
+    for (const auto& [address, finding] : findings_) {
+      if (!finding.cause.empty()) all += (all.empty() ? "" : "; ") + finding.cause;
+    }
+    return all;
+  }
+
   bool read(const Sink& sink) override {
     zmq::message_t first;
     if (!socket_.recv(first, zmq::recv_flags::dontwait)) return false;
@@ -89,18 +98,21 @@ class DealerWire final : public Wire {
         route_.keep(address_);
         first_failure_.reset();
         last_failure_.clear();
+        findings_.clear();
       } else {
         if (!route_has_failed() && event->kind != ZMQ_EVENT_DISCONNECTED && !connected_)
           handshake_failed(*event);
         broken_ = true;
       }
     }
+    if (is_connecting_ && !is_greeted_ && !route_.has_relay()) diagnose();
   }
 
   void report_losses(const Sink& sink) override {
     if (!std::exchange(broken_, false)) return;
     watch_.remove(std::exchange(fd_, -1));
     socket_.set(zmq::sockopt::linger, 0);
+    if (is_greeted_) down_since_ = Clock::now();
     if (!std::exchange(is_greeted_, false)) back_off();
     make_socket();
     connect_if_due();
@@ -108,6 +120,11 @@ class DealerWire final : public Wire {
   }
 
  private:
+  struct Finding {
+    std::string cause, logged;
+    Clock::time_point next_probe;
+  };
+
   void make_socket() {
     monitor_.reset();
     socket_ = zmq::socket_t(context_, zmq::socket_type::dealer);
@@ -134,6 +151,7 @@ class DealerWire final : public Wire {
     const std::optional<ZmqAddress> address = route_.next();
     if (route_has_failed() && !address) return back_off();
     address_ = address.value_or(address_);
+    if (!route_.has_relay()) last_failure_.clear();  // the name is known now
     is_connecting_ = true;
     next_attempt_ = Clock::now() + settings_.reconnect_min;
     try {
@@ -150,8 +168,33 @@ class DealerWire final : public Wire {
   void back_off() {
     next_attempt_ = Clock::now();
     if (route_.has_untried()) return;
-    next_attempt_ += back_off_;
+    // While the server may still keep the session, a long pause would miss the link's return.
+    const auto kept = settings_.limits.heartbeat_timeout;
+    const bool is_urgent = was_ever_greeted_ && next_attempt_ - down_since_ < kept;
+    next_attempt_ += is_urgent ? std::min(back_off_, kept / 10) : back_off_;
     back_off_ = std::max(settings_.reconnect_min, std::min(2 * back_off_, settings_.reconnect_max));
+  }
+
+  // libzmq does not tell why an attempt has failed or hangs. Clients often start before their server, so the
+  // log has the cause only after a while.
+  void diagnose() {
+    constexpr std::chrono::milliseconds kHiccup{250}, kHanging{1'000}, kBetweenProbes{10'000};
+    const auto now = Clock::now();
+    if (now < (broken_ ? down_since_ + kHiccup : next_attempt_ + kHanging)) return;
+    Finding& finding = findings_[address_.text];
+    if (now >= finding.next_probe) {
+      const std::optional<LinkFailure> failure = find_obstacle(address_);
+      finding.cause = failure ? failure->reason : "";
+      finding.next_probe = now + kBetweenProbes;
+      // libzmq would wait half a minute for that program's greeting, before the name's next address.
+      if (failure && failure->step == LinkStep::server) broken_ = true;
+    }
+    if (finding.cause.empty() || now - down_since_ < settings_.limits.heartbeat_timeout) return;
+    if (std::exchange(finding.logged, finding.cause) != finding.cause) warn_of(finding.cause);
+  }
+
+  void warn_of(const std::string& cause) const {
+    log_warning("cannot reach the server at " + endpoint_ + ", and trying again: " + cause);
   }
 
   // A client that has been connected waits for a certificate's renewal too.
@@ -160,13 +203,13 @@ class DealerWire final : public Wire {
     if (!failure) return false;
     if (failure->is_lasting && !was_ever_greeted_)
       throw ConfigError("server.connect = " + endpoint_ + ": " + failure->reason);
-    if (std::exchange(last_failure_, failure->reason) != failure->reason)
-      log_warning("cannot reach the server at " + endpoint_ + ", and trying again: " + failure->reason);
+    if (std::exchange(last_failure_, failure->reason) != failure->reason) warn_of(failure->reason);
     return true;
   }
 
-  // Whether only one side has keys. One mismatch of mechanisms may be a changed bit, so the server is asked.
-  bool is_mismatched(const ZmqEvent& event) {
+  // Returns whether the server has keys; not set if no server answers, or it was asked lately. One mismatch
+  // of mechanisms may be a changed bit.
+  std::optional<bool> ask_about_keys(const ZmqEvent& event) {
     constexpr std::chrono::seconds kPause{1};
     const auto now = Clock::now();
     if (!first_failure_) {
@@ -175,10 +218,10 @@ class DealerWire final : public Wire {
     }
     const bool is_reported = event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL &&
                              event.fd == ZMQ_PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH;
-    if (!is_reported && now < next_question_) return false;
+    if (!is_reported && now < next_question_) return std::nullopt;
     const std::optional<bool> has_keys = server_has_keys(context_, address_, kPause);
     next_question_ = Clock::now() + kPause;
-    return has_keys && *has_keys != settings_.keys.has_value();
+    return has_keys;
   }
 
   void handshake_failed(const ZmqEvent& event) {
@@ -186,7 +229,9 @@ class DealerWire final : public Wire {
       throw ConfigError("refused by the server at " + endpoint_ + ": this process's public key, " +
                         curve_pair_of(settings_.keys->secret_key).public_key +
                         ", is not in its security.clients");
-    if (is_mismatched(event))
+    const std::optional<bool> has_keys = ask_about_keys(event);
+    if (!has_keys) return;
+    if (*has_keys != settings_.keys.has_value())
       throw ConfigError("server.connect = " + endpoint_ + ": " +
                         mismatch_of_keys(settings_.keys.has_value()));
     constexpr std::chrono::seconds kTelling{3};
@@ -208,6 +253,8 @@ class DealerWire final : public Wire {
   std::uint64_t sockets_ = 0;  // made so far
   Clock::time_point next_attempt_{};
   Clock::time_point next_question_{};
+  Clock::time_point down_since_ = Clock::now();
+  std::map<std::string, Finding> findings_;  // by address, since the last handshake
   std::chrono::milliseconds back_off_ = settings_.reconnect_min;
   int fd_ = -1;
   bool is_connecting_ = false;

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "comms/link_news.h"
+
 namespace gossamer {
 namespace {
 
@@ -48,16 +50,23 @@ class Hub final : public ZmqHub {
     return is_server || !own_ || own_->has_heard(own_rank(peer), since);
   }
 
+  bool is_sending() const override {
+    const auto sends = [](const auto& one) { return one && one->is_sending(); };
+    return sends(own_) || std::ranges::any_of(servers_, sends);
+  }
+
   Result<Message> receive(Clock::time_point deadline) override {
     for (;;) {
       const std::uint64_t known = arrivals_->count();
       const std::size_t places = servers_.size() + (own_ ? 1 : 0);
+      Fault silence{FaultKind::timeout, "nothing arrived"};
       for (std::size_t i = 0; i < places; ++i) {
         turn_ = (turn_ + 1) % places;
         auto message = look_at(turn_);
         if (message || message.fault().kind != FaultKind::timeout) return message;
+        if (!cause_in(message).empty()) silence.reason = message.fault().reason;
       }
-      if (!arrivals_->wait_beyond(known, deadline)) return Fault{FaultKind::timeout, "nothing arrived"};
+      if (!arrivals_->wait_beyond(known, deadline)) return silence;
     }
   }
 

@@ -10,6 +10,13 @@
 
 namespace gossamer {
 
+// Returns the address for a listening socket: of a host's name, the first one that this machine has.
+ZmqAddress bindable(const ZmqAddress& address);
+
+// Connects once, and returns why no ZeroMQ server answers there, with the remedy. Not set if one does, or
+// if the address is not numeric. Takes up to 1.5 s.
+std::optional<LinkFailure> find_obstacle(const ZmqAddress& address);
+
 // The addresses to which a client's socket connects: each one of a name in turn, or that of its relay.
 class ZmqRoute {
  public:
@@ -20,6 +27,8 @@ class ZmqRoute {
   const std::string& server() const noexcept { return server_; }
   // If so, next() may wait for a name server.
   bool has_name() const noexcept { return !name_.empty(); }
+
+  bool has_relay() const noexcept { return relay_ != nullptr; }
 
   // Not set if the name is unknown.
   std::optional<ZmqAddress> next();

@@ -15,6 +15,7 @@
 #include "comms/web/relay.h"
 #include "comms/zap_handler.h"
 #include "comms/zmq_frames.h"
+#include "comms/zmq_route.h"
 #include "comms/zmq_session.h"
 #include "comms/zmq_socket.h"
 #include "comms/zmq_wire.h"
@@ -52,7 +53,7 @@ class RouterWire final : public Wire {
                          ? std::optional(parse_web_address("server.listen", settings.listen))
                          : std::nullopt;
     const ZmqAddress address =
-        parse_zmq_address("server.listen", web ? "tcp://127.0.0.1:*" : settings.listen);
+        bindable(parse_zmq_address("server.listen", web ? "tcp://127.0.0.1:*" : settings.listen));
     if (web && !zap_ && !settings.insecure) {
       throw ConfigError(
           "server.listen = " + settings.listen +

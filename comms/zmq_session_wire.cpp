@@ -11,6 +11,7 @@
 #include "comms/clean_close.h"
 #include "comms/throttled_warning.h"
 #include "comms/zmq_session.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -51,6 +52,7 @@ class SessionWire final : public Wire {
 
   Rank self() const noexcept override { return wire_->self(); }
   std::string endpoint() const override { return wire_->endpoint(); }
+  std::string obstacle() const override { return wire_->obstacle(); }
   TcpWatch& watch() noexcept override { return wire_->watch(); }
   zmq::socket_t& socket() noexcept override { return wire_->socket(); }
   zmq::socket_t& monitor() noexcept override { return wire_->monitor(); }
@@ -72,6 +74,7 @@ class SessionWire final : public Wire {
       return Sent::blocked;
     } else {
       session.add(outgoing);
+      note_name(found->second, outgoing.frame.header);
     }
     if (!session.write(*wire_)) due_.insert(outgoing.to);
     own_bytes_ += session.take_own_bytes();
@@ -97,7 +100,7 @@ class SessionWire final : public Wire {
     const Clock::time_point now = Clock::now();
     if (now >= next_check_) check_progress(now, sink);
     for (const auto& [rank, until] : std::map(broken_)) {
-      if (now >= until) finish(rank);
+      if (now >= until && !waits_longer(rank, now - until)) finish(rank);
     }
     for (Fault& loss : std::exchange(losses_, {})) sink(std::move(loss));
     if (!is_server_ && peers_.empty()) begin_client_session();
@@ -108,11 +111,36 @@ class SessionWire final : public Wire {
  private:
   struct Peer {
     Session session;
-    std::string damage{};  // why its last connection was ended, if this end knows
-    std::string loss{};    // the wire's words for that
+    std::string damage{};     // why its last connection was ended, if this end knows
+    std::string loss{};       // the wire's words for that
+    std::string needed{};     // the client's name, if the run cannot spare it
+    bool is_awaited = false;  // beyond resume_timeout
   };
   // In connections_: nothing counts any more that comes over this one.
   static constexpr Rank kAbandoned = -1;
+
+  void note_name(Peer& peer, const FrameHeader& header) const {
+    const bool has_id = header.type == FrameType::hello || header.type == FrameType::welcome;
+    using Kind = NeededPeers::Kind;
+    const NeededPeers& needed = limits_.needed;
+    if (!has_id || needed.kind == Kind::none || header.client < needed.first) return;
+    peer.needed = needed.kind == Kind::client  ? "client "
+                  : needed.kind == Kind::shard ? "shard "
+                                               : "aggregator ";
+    peer.needed += std::to_string(header.client - needed.first);
+  }
+
+  bool waits_longer(Rank rank, Clock::duration overdue) {
+    Peer& peer = peers_.at(rank);
+    if (peer.needed.empty() || limits_.resume_timeout + overdue >= limits_.heartbeat_timeout) return false;
+    const auto connected = std::ssize(peers_) - std::ssize(broken_);
+    if (!peer.is_awaited && limits_.needed.enough > 0 && connected >= limits_.needed.enough) return false;
+    if (!std::exchange(peer.is_awaited, true))
+      log_warning("a connection is broken; waiting up to server.client_timeout_s = " +
+                  shortest(std::chrono::duration<double>(limits_.heartbeat_timeout).count()) + " s for " +
+                  (is_server_ ? peer.needed : endpoint()));
+    return true;
+  }
 
   void begin_client_session() {
     peers_.emplace(0, Peer{{new_session_id(), has_keys_}});
@@ -218,7 +246,9 @@ class SessionWire final : public Wire {
       repairs_.warn("a connection was re-established, and no message is lost" +
                     (cause.empty() ? cause : " (" + cause + ")"));
       peer.damage.clear();
+      peer.is_awaited = false;
     }
+    note_name(peer, message.frame.header);
     message.from = rank;
     if (is_for_caller.value()) sink(std::move(message));
   }

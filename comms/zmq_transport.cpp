@@ -23,6 +23,7 @@
 
 #include "comms/bell.h"
 #include "comms/codec.h"
+#include "comms/link_news.h"
 #include "comms/long_payloads.h"
 #include "comms/zmq_outbox.h"
 #include "comms/zmq_session.h"
@@ -94,7 +95,8 @@ class ZmqTransport final : public Transport {
     count_control(std::exchange(own_bytes_, 0));
     if (inbox_.empty()) {
       if (failure_) std::rethrow_exception(failure_);
-      return Fault{FaultKind::timeout, "nothing arrived"};
+      if (has_progressed_.exchange(false)) return Fault{FaultKind::timeout, std::string(kInTransit)};
+      return Fault{FaultKind::timeout, obstacle_.empty() ? "nothing arrived" : std::string(kNoLink) + obstacle_};
     }
     const bool was_full = inbox_full();
     Result<Message> next = std::move(inbox_.front());
@@ -205,6 +207,7 @@ class ZmqTransport final : public Transport {
     {
       const std::lock_guard lock(mutex_);
       own_bytes_ += wire_->take_own_bytes();
+      obstacle_ = wire_->obstacle();
       fresh.swap(outbox_);
       unwanted.swap(unwanted_);
       stopping = stopping_;
@@ -299,8 +302,15 @@ class ZmqTransport final : public Transport {
     }
   }
 
+  // A server asks for megabytes at a time. Its heartbeats count meanwhile, since it ends an upload that stalls.
+  bool is_progress(const FrameHeader& header) const {
+    return header.type == FrameType::chunk || header.type == FrameType::want || is_long(header) ||
+           (header.type == FrameType::heartbeat && departures_->has_advanced(Clock::time_point::min()));
+  }
+
   // Parts of long payloads are for this transport alone.
   void sort(Result<Message> item) {
+    if (!is_server() && item && is_progress(item.value().frame.header)) has_progressed_ = true;
     if (!item) {
       const Fault& fault = item.fault();
       if (fault.kind == FaultKind::disconnected) incoming_.lose(fault.peer, Clock::now());
@@ -407,6 +417,7 @@ class ZmqTransport final : public Transport {
   const std::string endpoint_;
 
   std::atomic<Clock::rep> last_heard_{0};
+  std::atomic<bool> has_progressed_{false};
   mutable std::mutex mutex_;  // guards what both threads use: up to failure_
   std::condition_variable arrived_;
   std::deque<Outgoing> outbox_;
@@ -416,6 +427,7 @@ class ZmqTransport final : public Transport {
   std::unordered_map<Rank, Clock::time_point> connected_;  // when each last spoke
   std::unordered_map<Rank, std::size_t> queued_;           // frames in outbox_ and waiting_
   std::uint64_t own_bytes_ = 0;
+  std::string obstacle_;
   bool stopping_ = false;
   std::exception_ptr failure_;
 

@@ -15,6 +15,15 @@
 
 namespace gossamer {
 
+// The peers whose loss would end the run. Both ends of their sessions wait heartbeat_timeout for a new
+// connection, and log that.
+struct NeededPeers {
+  enum class Kind : std::uint8_t { none, client, shard, aggregator };
+  Kind kind = Kind::none;
+  ClientId first = 0;       // the id of number 0; lower ids are not needed
+  std::int64_t enough = 0;  // above 0, nobody is needed while so many others are connected
+};
+
 // What both ends of a ZeroMQ connection are told.
 struct ZmqLimits {
   // A larger payload is never allocated: the connection that announces one is closed. As long as the model
@@ -36,6 +45,7 @@ struct ZmqLimits {
   // a new connection, and the caller notices nothing. The peer is lost if that takes longer than this.
   std::chrono::milliseconds resume_timeout{0};
   std::chrono::milliseconds progress_interval{10'000};  // transfers that take longer are logged this often
+  NeededPeers needed{};
 };
 
 // With keys (comms/curve_keys.h) a connection is encrypted, and each end knows who the other one is. Both

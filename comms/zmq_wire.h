@@ -130,6 +130,8 @@ class Wire {
   virtual std::uint64_t bytes_read(Rank /*peer*/) const { return 0; }
   // The reason that a loss of this peer would have.
   virtual std::string loss_of(Rank /*peer*/) const { return "a connection was lost"; }
+  // Why a client cannot connect, with the remedy; empty if it can, or does not know yet.
+  virtual std::string obstacle() const { return {}; }
   // While a loss is reported: whether watch() has ended the connection for passing a limit.
   virtual bool has_timed_out(Rank /*peer*/) const { return false; }
   // Bytes that the wire has sent and received for itself since the last call.

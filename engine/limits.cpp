@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/memory.h"
@@ -69,6 +70,23 @@ ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
   // All peers wait for a missing one, and it can join again.
   if (membership::min_peers(options) > 0)
     limits.resume_timeout = std::min(limits.resume_timeout, milliseconds(1'000));
+  return limits;
+}
+
+// A server's own clients can register anew, so SiteWait waits for those.
+ZmqLimits zmq_limits(const RunSetup& setup) {
+  const Options& options = setup.options;
+  ZmqLimits limits = zmq_limits(options, max_payload_bytes(setup));
+  if (membership::min_peers(options) > 0 || options.integer("server.replicas") > 0) return limits;
+  const TopologyKind kind = topologies().make(options)->kind();
+  using Kind = NeededPeers::Kind;
+  if (kind != TopologyKind::server) {
+    limits.needed = {Kind::client, 0, kind == TopologyKind::gossip ? options.integer("cohort.min_size") : 0};
+  } else if (options.integer("server.shards") > 1) {
+    limits.needed = {Kind::shard, options.integer("data.clients")};
+  } else {
+    limits.needed = {Kind::aggregator, options.integer("data.clients"), 1};
+  }
   return limits;
 }
 

@@ -24,9 +24,7 @@ std::uint64_t max_payload_bytes(const RunSetup& setup);
 
 // Both ends of a connection agree on how long a frame may be and how long silence may last.
 ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload);
-inline ZmqLimits zmq_limits(const RunSetup& setup) {
-  return zmq_limits(setup.options, max_payload_bytes(setup));
-}
+ZmqLimits zmq_limits(const RunSetup& setup);
 
 // Throws ConfigError if `listen`, an address that `whom` are told, names no single network.
 void check_reachable(const std::string& key, const std::string& listen, const std::string& whom);

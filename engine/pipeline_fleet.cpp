@@ -18,6 +18,7 @@ ZmqServerSettings stage_listener(const Options& options, const ModelOutline& mod
   settings.keys = std::move(keys);
   if (settings.keys) settings.keys->first_server = PipelinePlan(options).leader();
   settings.limits = zmq_limits(options, most_pipeline_bytes(options, model));
+  settings.limits.needed.kind = NeededPeers::Kind::client;
   return settings;
 }
 

@@ -10,6 +10,7 @@
 
 #include "comms/codec.h"
 #include "comms/curve_keys.h"
+#include "comms/link_news.h"
 #include "comms/throttled_warning.h"
 #include "comms/zmq_socket.h"
 #include "core/error.h"
@@ -50,7 +51,8 @@ class RemoteSecond {
  public:
   RemoteSecond(const Options& options, std::function<bool()> stop_requested)
       : options_(options), stop_requested_(std::move(stop_requested)) {
-    settings_.connect = parse_zmq_address("server.second", options.text("server.second")).text;
+    settings_.connect = options.text("server.second");
+    static_cast<void>(parse_zmq_address("server.second", settings_.connect));
     settings_.reconnect_max = std::chrono::seconds(1);
     const secure_sum::PublicKey key = secure_sum::second_server_key(options);
     if (const std::string& own = options.text("security.key_file"); !own.empty())
@@ -102,11 +104,12 @@ class RemoteSecond {
         static_cast<void>(transport_->send(0, question));
       }
       if (is_at_work) progress = std::max(progress, transport_->last_heard());
+      if (shows_progress(message) && attempts < kSecondAttempts) progress = Clock::now();
       const auto waited = Clock::now() - progress;
       if (waited > allowed)
         throw RunError(name + " has not answered for client.server_timeout_s = " +
-                       options_.raw("client.server_timeout_s") +
-                       " s; start it, check security.second_server_key, and go on with run.resume");
+                       options_.raw("client.server_timeout_s") + " s" + cause_in(message) +
+                       "; start it, check security.second_server_key, and go on with run.resume");
       if (waited > allowed / 10 && !std::exchange(has_warned, true)) log_warning("waiting for " + name);
     }
     return Fault{FaultKind::timeout, "stopped before " + name + " answered"};

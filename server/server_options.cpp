@@ -152,8 +152,8 @@ void add_server_options(OptionSchema& schema) {
                  .newer()
                  .local().in(Mode::federated));
   schema.add(real_option("cohort.wait_s", 0,
-                         "seconds that a run over ZeroMQ waits for a client, by cohort.wait_for; 0: not at "
-                         "all; if not set, 600")
+                         "seconds that a run over ZeroMQ waits for a client, by cohort.wait_for; 0: only "
+                         "server.client_timeout_s, if a broken link would end the run; if not set, 600")
                  .at_least(0)
                  .local().in(Mode::federated));
   schema.add(text_option("cohort.wait_for", "needed",

@@ -5,6 +5,7 @@
 #include "cli/stages/cut_prediction.h"
 #include "cli/stop_signal.h"
 #include "client/intervals.h"
+#include "comms/link_news.h"
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -27,15 +28,18 @@ DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& 
   return [transport, timeout = patience(options, "client.server_timeout_s"),
           silence = "no answer from the edge at " + address + " for client.server_timeout_s = " +
                     options.raw("client.server_timeout_s")](const Frame& question) {
-    const auto asked = Transport::Clock::now();
-    for (bool is_sent = false; Transport::Clock::now() - asked < timeout;) {
+    auto progress = Transport::Clock::now();
+    std::string cause;
+    for (bool is_sent = false; Transport::Clock::now() - progress < timeout;) {
       if (!is_sent) is_sent = transport->send(0, question).ok();
       Result<Message> received = transport->receive(Transport::Clock::now() + kPollInterval);
       if (received && is_answer_to(received.value().frame.header, question.header))
         return std::move(received).value().frame;
       if (!received && received.fault().kind == FaultKind::disconnected) is_sent = false;
+      if (shows_progress(received)) progress = Transport::Clock::now();
+      cause = cause_in(received);
     }
-    throw RunError(silence);
+    throw RunError(silence + cause);
   };
 }
 

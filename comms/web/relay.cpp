@@ -37,19 +37,30 @@ std::thread thread_without_signals(Body body) {
   return thread;
 }
 
+// Of a name's addresses, the first one that this machine has.
+Tcp::endpoint own_endpoint(asio::io_context& io, const WebAddress& address) {
+  const std::string host = address.host == "*"           ? "0.0.0.0"
+                           : address.host == "localhost" ? "127.0.0.1"
+                                                         : address.host;
+  const auto all = Tcp::resolver(io).resolve(host, address.port == "*" ? "0" : address.port,
+                                             Tcp::resolver::numeric_service);
+  for (const auto& one : all) {
+    Tcp::socket socket(io);
+    NetError error;
+    socket.open(one.endpoint().protocol(), error);
+    socket.bind({one.endpoint().address(), 0}, error);
+    if (!error) return one;
+  }
+  return *all.begin();
+}
+
 class ListeningRelay final : public Relay {
  public:
   // Takes over a new connection, as a tunnel.
   using Open = std::function<std::shared_ptr<Tunnel>(Tcp::socket, ListeningRelay&)>;
 
   ListeningRelay(WebAddress address, Open open) : open_(std::move(open)) {
-    const auto local = *Tcp::resolver(io_)
-                            .resolve(address.host == "*"           ? "0.0.0.0"
-                                     : address.host == "localhost" ? "127.0.0.1"
-                                                                   : address.host,
-                                     address.port == "*" ? "0" : address.port, Tcp::resolver::numeric_service)
-                            .begin();
-    acceptor_ = Tcp::acceptor(io_, local.endpoint());
+    acceptor_ = Tcp::acceptor(io_, own_endpoint(io_, address));
     listener_ = acceptor_.native_handle();
     close_on_exec(listener_);
     address.port = std::to_string(acceptor_.local_endpoint().port());

@@ -2,20 +2,30 @@
 
 #include <utility>
 
+#include "comms/clean_close.h"
 #include "core/text.h"
 
 namespace gossamer {
+namespace {
+
+std::string setting_of_wait(bool only_for_links) {
+  return only_for_links ? "server.client_timeout_s" : "cohort.wait_s";
+}
+
+}  // namespace
 
 SiteWait::SiteWait(const Options& options, bool can_return)
-    : patience_s_(can_return ? options.real("cohort.wait_s") : 0),
+    : only_for_links_(options.given("cohort.wait_s") && options.real("cohort.wait_s") == 0),
+      patience_s_(can_return ? options.real(setting_of_wait(only_for_links_)) : 0),
       min_size_(options.integer("cohort.min_size")),
-      wait_for_(options.text("cohort.wait_for")) {}
+      wait_for_(only_for_links_ ? "lost" : options.text("cohort.wait_for")) {}
 
 std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, Seconds now, bool is_final) {
   std::vector<Event> events;
+  const auto* left = std::get_if<Left>(&event);
+  if (only_for_links_ && left != nullptr && left->reason.ends_with(kClosedByClient)) is_final = true;
   const bool waits =
       patience_s_ > 0 && !coordinator.children().are_aggregators && (!is_final || wait_for_ == "needed");
-  const auto* left = std::get_if<Left>(&event);
   if (waits && left != nullptr && coordinator.is_present(left->client) &&
       (is_on() || wait_for_ == "each" || here(coordinator) <= min_size_)) {
     if (!is_on()) until_ = now + patience_s_;
@@ -60,7 +70,7 @@ std::int64_t SiteWait::here(const Coordinator& coordinator) const {
 
 std::vector<Event> SiteWait::due(Seconds now) {
   if (!is_on() || now < until_) return {};
-  return release({}, "; not back within cohort.wait_s = " + shortest(patience_s_));
+  return release({}, "; not back within " + setting_of_wait(only_for_links_) + " = " + shortest(patience_s_));
 }
 
 std::string SiteWait::describe(const Children& children) const {

@@ -38,6 +38,7 @@ class SiteWait {
   std::int64_t here(const Coordinator& coordinator) const;
   std::vector<Event> release(std::vector<Event> events, const std::string& remark);
 
+  bool only_for_links_;  // cohort.wait_s is set to 0, as stored configurations have it
   Seconds patience_s_;
   std::int64_t min_size_;
   std::string wait_for_;

@@ -104,10 +104,11 @@ void ShardRole::tell(const Frame& frame) {
 }
 
 Result<std::monostate> send_patiently(Transport& transport, Rank to, const Frame& frame) {
-  const auto deadline = Transport::Clock::now() + kDriverFlush;
+  auto deadline = Transport::Clock::now() + kDriverFlush;
   for (;;) {
     auto sent = transport.send(to, frame);
     const auto now = Transport::Clock::now();
+    if (!sent && transport.is_sending()) deadline = now + kDriverFlush;
     if (sent || sent.fault().kind != FaultKind::timeout || now >= deadline) return sent;
     static_cast<void>(transport.flush(now + kDriverPoll));
   }

@@ -10,7 +10,7 @@ if(GOSSAMER_HAVE_ZMQ)
   gossamer_test(comms_zmq_tests THREADS JOBS 4 LABELS zmq
     SOURCES admitted_keys_test.cpp curve_keys_test.cpp strangers_test.cpp zmq_all_reduce_test.cpp zmq_hub_test.cpp zmq_keys_test.cpp
       zmq_long_payloads_test.cpp
-      zmq_transport_test.cpp ../support/tcp_counters.cpp zmq_session_test.cpp web_test.cpp
+      zmq_transport_test.cpp ../support/tcp_counters.cpp zmq_session_test.cpp web_test.cpp link_news_test.cpp
     LINKS gossamer_comms UNSANITIZED Zmq/ZmqAllReduce.*_8
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
                 "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")

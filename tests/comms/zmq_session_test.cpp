@@ -211,6 +211,18 @@ TEST_P(Sessions, EndIfTheLineStaysDown) {
   EXPECT_EQ(next_fault(*client_).kind, FaultKind::disconnected);
 }
 
+TEST_P(Sessions, OfANeededClientLastForTheWholeTimeout) {
+  limits_.resume_timeout = 1ms;
+  limits_.heartbeat_timeout = 1s;
+  limits_.needed.kind = NeededPeers::Kind::shard;
+  listen();
+  ASSERT_NO_FATAL_FAILURE(join());
+  const auto earliest = in(1s);
+  line_->go_down();
+  EXPECT_EQ(next_fault(GetParam() ? *server_ : *client_).kind, FaultKind::disconnected);
+  EXPECT_GE(Transport::Clock::now(), earliest);
+}
+
 TEST_P(Sessions, EndAtOnceIfOneEndCloses) {
   limits_.heartbeat_interval = 1h;  // a connection that is closed with bytes unread may lose its last ones
   listen();

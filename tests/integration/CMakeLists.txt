@@ -85,6 +85,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   gossamer_python_test(experiment_slow experiment SLOW CASES Slow)
   gossamer_python_test(model_file_fleets model_file SLOW CASES Long)
   gossamer_python_test(arrays arrays SLOW)
+  gossamer_python_test(broken_links broken_links SLOW)
   gossamer_python_test(browser browser SLOW)
   gossamer_python_test(first_model first_model SLOW)
   if(NOT GOSSAMER_SANITIZE)  # Python cannot load a library that needs a sanitizer

@@ -155,7 +155,8 @@ const Words kLong{
 
 TEST(Peers, TooFewPeersEndTheRunAndAreNamed) {
   const TemporaryFolder folder;
-  Fleet fleet(kLong + Words{"--topology.name", "gossip", "--cohort.min_size", "4"}, folder);
+  Fleet fleet(kLong + Words{"--topology.name", "gossip", "--cohort.min_size", "4", "--server.client_timeout_s", "3"},
+              folder);
   ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
   fleet.client(1).signal(SIGKILL);
   fleet.finish(3);

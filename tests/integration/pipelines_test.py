@@ -17,6 +17,7 @@ from fleets import LIMIT_S, Runs, address_of, model_in
 FOUR_BLOCKS = ("--model.mlp.hidden 12,10,8 --data.digits.samples_per_client 23 --client.batch_size 10 "
                "--client.momentum 0.5 --client.optimizer_state keep --run.rounds 2 --data.clients 1")
 ENDLESS = "--pipeline.cuts fc1 --run.rounds 1000000 --server.checkpoint_every 2"
+WAITS = r"(.*(waiting up to server.client_timeout_s|and trying again).*\n)*"
 
 
 def summary_in(folder):
@@ -140,12 +141,12 @@ class Slow(Stages):
     def test_a_stage_that_dies_ends_all_with_one_line(self):
         for way in (signal.SIGKILL, signal.SIGTERM):
             folder = self.new_path()
-            keys = f"{ENDLESS} --server.client_timeout_s 20"
+            keys = f"{ENDLESS} --server.client_timeout_s 5"
             server, first, last = self.fleet(keys, folder, 2)
             self.wait_until(lambda: any((folder / "checkpoint").glob("*.ckpt")), server)
             last.process.send_signal(way)
             for started in (server, first):
-                self.assertRegex(self.finish(started, code=3), r"\Agossamer: .*stage 1 is lost .*\n\Z")
+                self.assertRegex(self.finish(started, code=3), rf"\A{WAITS}gossamer: .*stage 1 is lost .*\n\Z")
             self.assertIn("stage 1 is lost", summary_in(folder)["stopped_by"])
             rounds = f"--run.rounds {summary_in(folder)['rounds'] + 2}"
             self.simulate(f"{keys} {rounds} --run.resume true", folder)
@@ -153,11 +154,11 @@ class Slow(Stages):
 
     def test_stages_end_if_their_server_dies(self):
         folder = self.new_path()
-        server, *stages = self.fleet(f"{ENDLESS} --server.client_timeout_s 20", folder, 2)
+        server, *stages = self.fleet(f"{ENDLESS} --server.client_timeout_s 5", folder, 2)
         self.wait_until(lambda: any((folder / "checkpoint").glob("*.ckpt")), server)
         server.kill()
         for started in stages:
-            self.assertRegex(self.finish(started, code=3), r"\Agossamer: the server is lost .*\n\Z")
+            self.assertRegex(self.finish(started, code=3), rf"\A{WAITS}gossamer: the server is lost .*\n\Z")
 
     def test_a_rank_that_fails_ends_the_job_with_one_line(self):
         for ranks, keys, code, line in ((2, "--client.lr 1e30", 3, "training diverged"), (3, "", 2, "mpirun -n 2")):

@@ -523,7 +523,7 @@ TEST_F(OverZmq, TheEndReachesClientsThatTrain) {
 }
 
 TEST_F(OverZmq, TooFewClientsEndTheRunAndAreNamed) {
-  const Words keys = kLongRun + Words{"--cohort.min_size", "2", "--cohort.wait_s", "0", "--run.rounds", "100000"};
+  const Words keys = kLongRun + Words{"--cohort.min_size", "2", "--cohort.wait_s", "0.1", "--run.rounds", "100000"};
   const Words two{"--data.clients", "2"};
   const auto serving = server(keys + two);
   auto fleet = clients(keys + two, 2);

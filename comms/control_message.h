@@ -36,6 +36,7 @@ class ControlReader final : public cereal::InputArchive<ControlReader, cereal::A
     if (size > 0) std::memcpy(data, bytes_.data(), size);
     bytes_ = bytes_.subspan(size);
   }
+  std::span<const std::byte> rest() const noexcept { return bytes_; }
   std::size_t left() const noexcept { return bytes_.size(); }
 
  private:
@@ -78,6 +79,18 @@ template <class T>
 void CEREAL_LOAD_FUNCTION_NAME(ControlReader& archive, cereal::SizeTag<T>& tag) {
   archive(tag.size);
   if (tag.size > archive.left()) throw cereal::Exception("a list is longer than the message");
+}
+
+// An element must take at least a quarter of its memory on the wire, as an empty string does. cereal calls
+// this before it reads the list.
+template <class T>
+void prologue(ControlReader& archive, const std::vector<T>& /*list*/) {
+  constexpr std::size_t kMostGrowth = 4;
+  cereal::size_type size = 0;
+  if (archive.left() < sizeof size) return;
+  std::memcpy(&size, archive.rest().data(), sizeof size);
+  if (size > kMostGrowth * archive.left() / sizeof(T))
+    throw cereal::Exception("a list is longer than the message");
 }
 
 template <class Archive, class T>

@@ -64,5 +64,21 @@ TEST(ControlMessage, RefusesAnInvalidIndexFlagOrLength) {
   }
 }
 
+TEST(ControlMessage, AllocatesAtMostFourTimesItsSize) {
+  for (const std::uint64_t texts : {1000, 8000}) {
+    ByteBuffer bytes(sizeof texts + 8000, std::byte{0});
+    std::memcpy(bytes.data(), &texts, sizeof texts);
+    ControlReader reader(bytes);
+    std::vector<std::string> list;
+    if (texts == 1000) {
+      reader(list);
+      EXPECT_EQ(list.size(), texts);
+    } else {
+      EXPECT_THROW(reader(list), cereal::Exception);
+    }
+    EXPECT_LE(list.capacity() * sizeof(std::string), 4 * bytes.size());
+  }
+}
+
 }  // namespace
 }  // namespace gossamer

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "compression/pruning/packing.h"
+#include "compression/state_migration.h"
 #include "compression/structured_updates.h"
 #include "compression/summed_form.h"
 #include "core/line_search.h"
@@ -26,6 +27,7 @@ class CompressingEncoder final : public UpdateEncoder {
         plan_(std::move(plan)),
         up_(one_a_shard(up_compressors(), options, plan_)),
         setup_(std::move(setup)) {
+    for (std::size_t s = 0; s < up_.size(); ++s) migration_.add(options, plan_.layout(s), *up_[s]);
     if (pruning_plan(options).method == PruningMethod::structured_updates) {
       random_masks_.emplace(options, *layout_);
       up_.front() = make_update_compressor(options, *layout_);
@@ -44,6 +46,8 @@ class CompressingEncoder final : public UpdateEncoder {
   Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> update) override {
     if (!update) return update.fault();
     use_packing(work.packing);
+    if (migration_.is_needed() && work.state->compression.size() == migration_.old_floats())
+      work.state->compression = migration_.convert(work.state->compression);
     Rng rng = stream(work);
     // A compressor's warm-up follows the model's round, which need not be the one that was asked for.
     update.value().info.round = work.round_of_schedules();
@@ -79,6 +83,7 @@ class CompressingEncoder final : public UpdateEncoder {
 
   ShardPlan plan_;
   std::vector<std::unique_ptr<Compressor>> up_;  // one per shard
+  StateMigration migration_;
   JourneySetup setup_;
   std::optional<RandomMasks> random_masks_;  // with structured updates
 };

@@ -4,6 +4,7 @@
 #include <optional>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "core/device_floats.h"
 #include "core/layout.h"
@@ -38,6 +39,11 @@ struct DevicePart {
   std::size_t begin, size;
 };
 
+// Floats begin .. begin + size - 1 of those that travel, and their part of a compressor's state.
+struct StatePiece {
+  std::size_t begin, size, state_begin, state_size;
+};
+
 // Vectors of one layout to bytes and back. What a sender keeps from one vector to its next (a residual) is
 // the caller's: state_floats() floats, zero before the first, of one stream each. Immutable, so that one
 // instance serves all streams and threads.
@@ -49,6 +55,8 @@ class Compressor {
   // The payload's length; none where it depends on the values.
   virtual std::optional<std::size_t> payload_bytes() const { return std::nullopt; }
   virtual std::size_t state_floats() const { return 0; }
+  // Empty if the state does not depend on which tensors are compressed.
+  virtual std::vector<StatePiece> state_pieces() const { return {}; }
   // How many methods there are for a message of it (MessageContext::method).
   virtual std::size_t choices() const noexcept { return 1; }
 

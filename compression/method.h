@@ -16,6 +16,7 @@ struct EncodeContext {
   std::uint64_t key = 0;   // names its stream of random bits (lanes-inl.h)
   std::int64_t round = 0;  // that it belongs to
   double loss = 0;         // of the training that it comes from (MessageContext)
+  float clip_share = 1;    // of MomentumSettings::clip: the pieces of a tensor keep its bound together
 };
 
 // Momentum that values go through before they are encoded: velocity <- factor * velocity + scale * values,

@@ -135,7 +135,8 @@ class MomentumCorrection final : public Method {
                                     EncodeContext context, std::span<std::byte> payload) const override {
     const std::size_t n = values.size();
     const auto velocity = state.first(n), kept = state.subspan(n);
-    const Momentum momentum{velocity.data(), settings_.factor, scale_of(values)};
+    const Momentum momentum{velocity.data(), settings_.factor,
+                            scale_of(values, settings_.clip * context.clip_share)};
     const auto encoded = settings_.nesterov
                              ? encode_ahead(values, momentum, kept, context, payload)
                              : inner_->encode_velocity(values, momentum, kept, context, payload);
@@ -177,12 +178,12 @@ class MomentumCorrection final : public Method {
   }
 
   // What the values are multiplied by.
-  float scale_of(std::span<const float> values) const {
-    if (settings_.clip == 0) return 1;
+  static float scale_of(std::span<const float> values, float clip) {
+    if (clip == 0) return 1;
     const double squares = sum_of_squares(values);
     const double norm = std::sqrt(squares);
     if (!std::isfinite(norm)) return 1;  // the method refuses them
-    return norm > settings_.clip ? static_cast<float>(settings_.clip / norm) : 1.0F;
+    return norm > clip ? static_cast<float>(clip / norm) : 1.0F;
   }
 
   const std::unique_ptr<Method> inner_;

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cmath>
 #include <cstring>
 #include <string>
 #include <utility>
@@ -23,7 +24,9 @@ struct Piece {
   std::span<const std::int64_t> shape;  // of the tensor that it was made for
   std::size_t state = 0;                // where its part of the state begins
   bool has_method = false;              // the configured one, not that of what travels as it is
+  std::size_t whole_size = 0;           // of its tensors, before they were cut
 
+  float clip_share() const { return std::sqrt(static_cast<float>(size) / static_cast<float>(whole_size)); }
   std::size_t prefix() const { return method->has_fixed_length() ? 0 : sizeof(PieceLength); }
   std::size_t state_floats() const { return method->state_floats(size); }
 };
@@ -51,6 +54,7 @@ class Pieces final : public Compressor {
                            tensor.shape, 0, way == TensorWay::compressed});
       }
       pieces_.back().size += tensor.size;
+      pieces_.back().whole_size += tensor.whole_size();
       last = way;
     }
     for (Piece& piece : pieces_) {
@@ -67,6 +71,11 @@ class Pieces final : public Compressor {
     return fixed ? std::optional(most_bytes_) : std::nullopt;
   }
   std::size_t state_floats() const override { return state_floats_; }
+  std::vector<StatePiece> state_pieces() const override {
+    std::vector<StatePiece> all;
+    for (const Piece& piece : pieces_) all.push_back({piece.begin, piece.size, piece.state, piece.state_floats()});
+    return all;
+  }
 
   Compressed compress(SharedFloats values, std::span<float> state, MessageContext context,
                       Rng& rng) const override {
@@ -122,7 +131,7 @@ class Pieces final : public Compressor {
       const std::size_t prefix = piece.prefix();
       const std::optional<std::size_t> written =
           encode(piece, state.subspan(piece.state, piece.state_floats()),
-                 EncodeContext{rng.bits64(), context.round, context.loss},
+                 EncodeContext{rng.bits64(), context.round, context.loss, piece.clip_share()},
                  std::span(payload).subspan(length + prefix));
       if (!written) refuse(values_of(piece), piece);
       if (prefix > 0) {

@@ -418,7 +418,8 @@ void add_compression_options(OptionSchema& schema) {
   schema.add(text_option("compression.all_reduce", "auto",
                          "compression in an all-reduce. gather: each peer's update is compressed once and "
                          "passed to all; reduce_scatter: partial sums are compressed again at every hop of a "
-                         "ring or tree; auto: whichever of these sends fewer bytes; shared_scaler "
+                         "ring or tree; auto: whichever of these sends fewer bytes, unless the error would "
+                         "grow at every hop; shared_scaler "
                          "(compression.up = terngrad): exact sums of ternary values with a common scale")
                  .one_of({"auto", "gather", "reduce_scatter", "shared_scaler"})
                  .in(Mode::loop | Mode::data_parallel));

@@ -28,7 +28,7 @@ TensorWay TensorWays::of(const TensorSpec& tensor) const {
   if (tensor.role != TensorRole::parameter) return TensorWay::buffer;
   const bool is_skipped =
       std::ranges::any_of(skipped_, [&](const std::string& word) { return names_tensor(word, tensor.name); });
-  return is_skipped || tensor.size < least_ ? TensorWay::dense : TensorWay::compressed;
+  return is_skipped || tensor.whole_size() < least_ ? TensorWay::dense : TensorWay::compressed;
 }
 
 void refuse_not_finite(const std::string& tensor) {

@@ -45,6 +45,7 @@ class TravellingPart final : public Compressor {
   CompressorTraits traits() const noexcept override { return rest_->traits(); }
   std::optional<std::size_t> payload_bytes() const override { return rest_->payload_bytes(); }
   std::size_t state_floats() const override { return rest_->state_floats(); }
+  std::vector<StatePiece> state_pieces() const override { return rest_->state_pieces(); }
   std::size_t choices() const noexcept override { return rest_->choices(); }
 
   Compressed compress(SharedFloats values, std::span<float> state, MessageContext context,

@@ -26,7 +26,9 @@ struct TensorSpec {
   TensorRole role;
   bool personal = false;  // each client has its own, which does not travel
   TensorType type = TensorType::f32;  // at its owner; the flat vector holds float32
+  std::size_t cut_from = 0;           // if this is a piece of a tensor, the floats of that tensor
 
+  std::size_t whole_size() const noexcept { return cut_from > 0 ? cut_from : size; }
   bool travels() const noexcept { return role != TensorRole::frozen && !personal; }
 };
 

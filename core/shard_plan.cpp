@@ -15,7 +15,10 @@ std::shared_ptr<const ParameterLayout> cut(const ParameterLayout& layout, ShardP
     const std::size_t end = std::min(tensor.offset + tensor.size, range.begin + range.size);
     if (begin >= end) continue;
     TensorSpec part = tensor;
-    if (end - begin < tensor.size) part.shape = {static_cast<std::int64_t>(end - begin)};
+    if (end - begin < tensor.size) {
+      part.shape = {static_cast<std::int64_t>(end - begin)};
+      part.cut_from = tensor.whole_size();
+    }
     tensors.push_back(std::move(part));
     if (tensor.role != TensorRole::frozen) continue;
     const auto values = layout.frozen().subspan(begin - layout.parameter_count(), end - begin);

@@ -33,6 +33,23 @@ bool can_take(MeanForm form, const Options& options, const Topology& topology, c
   return false;
 }
 
+// Without a residual, each hop adds its error to that of the hops before. Coarse methods that favour large
+// values withstand that, unless noise makes all values large.
+bool error_grows_by_hop(const Options& options) {
+  if (keeps_state(options)) return false;
+  const std::string& method = options.text("compression.up");
+  const auto bits = [&] { return std::stoi(options.text("compression." + method + ".bits")); };
+  if (method == "random_k" || method == "random_mask" || method == "low_rank") return true;
+  if (method == "sketched") return bits() < 4 || options.real("compression.sketched.density") < 1;
+  bool is_coarse = method == "terngrad" || method == "wangni";
+  if (method == "qsgd") {
+    const bool is_euclidean = options.text("compression.qsgd.norm") == "l2";
+    if (is_euclidean && bits() == 2) return true;
+    is_coarse = bits() <= (is_euclidean ? 4 : 2);
+  }
+  return is_coarse && options.text("privacy.mechanism") != "none";
+}
+
 // None: auto.
 std::optional<MeanForm> form_named(const std::string& name) {
   for (const MeanForm form : {MeanForm::gather, MeanForm::reduce_scatter, MeanForm::shared_scaler}) {
@@ -86,8 +103,10 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
   const auto bytes = [&](MeanForm form) {
     return payload_mean_cost(options, layout, topology, world_size, form).bytes;
   };
-  return bytes(MeanForm::reduce_scatter) < bytes(MeanForm::gather) ? MeanForm::reduce_scatter
-                                                                   : MeanForm::gather;
+  if (bytes(MeanForm::gather) <= bytes(MeanForm::reduce_scatter)) return MeanForm::gather;
+  if (!error_grows_by_hop(options)) return MeanForm::reduce_scatter;
+  return can_take(MeanForm::shared_scaler, options, topology, layout, world_size) ? MeanForm::shared_scaler
+                                                                                  : MeanForm::gather;
 }
 
 MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,

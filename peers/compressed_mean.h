@@ -34,7 +34,7 @@ class CompressedMean : public MessageHandler {
   // What compression has left out so far, which the next mean takes up; and back again: nothing, as a run
   // begins, or as much as another such mean has left out. Otherwise `malformed`.
   std::span<const float> left_out() const noexcept { return leftovers_; }
-  Result<std::monostate> restore(std::span<const float> left_out);
+  virtual Result<std::monostate> restore(std::span<const float> left_out);
 
  protected:
   // So many floats are left over from one mean to the next, zeros before the first.
@@ -45,7 +45,8 @@ class CompressedMean : public MessageHandler {
   FloatBuffer leftovers_;
 };
 
-// gather or reduce_scatter, whichever sends fewer bytes, unless compression.all_reduce says which form.
+// gather or reduce_scatter, whichever sends fewer bytes, unless compression.all_reduce says which form, or
+// the method's error would grow from hop to hop.
 // Throws ConfigError where that is impossible.
 MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                  const Topology& topology, int world_size);

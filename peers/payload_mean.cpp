@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "compression/state_migration.h"
+
 namespace gossamer {
 namespace {
 
@@ -54,6 +56,7 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
       routes_(routes_of_compressed_mean(topology, self, world_size,
                                         reduce_scatter ? MeanForm::reduce_scatter : MeanForm::gather)),
       reducing_stages_(reduce_scatter ? routes_.stages.size() / 2 : 0),
+      migration_(std::make_shared<StateMigration>()),
       messages_(static_cast<std::size_t>(world_size)) {
   const ShardPlan plan(layout, reduce_scatter ? routes_.chunks : 1);
   std::size_t state_floats = 0;
@@ -61,14 +64,30 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
     const ShardPlan::Range range = plan.range(s);
     chunks_.push_back(
         {up_compressors().make(options, plan.layout(s)), range.begin, range.size, state_floats, 0});
+    migration_->add(options, plan.layout(s), *chunks_.back().compressor);
     state_floats += chunks_.back().compressor->state_floats();
     most_bytes_ = std::max(most_bytes_, most_message_bytes(range.size));
   }
-  keep_leftovers(state_floats);
+  // Uncompressed chunks may have made a stored run gather. One more float tells its residual from ours.
+  keep_leftovers(state_floats + (migration_->is_needed() ? 1 : 0));
+}
+
+Result<std::monostate> PayloadMean::restore(std::span<const float> stored) {
+  const bool was_gathered = stored.size() + 1 == leftovers().size();
+  if (!migration_->is_needed() || !(was_gathered || stored.size() == migration_->old_floats()))
+    return CompressedMean::restore(stored);
+  for (Chunk& chunk : chunks_) chunk.was_gathered = was_gathered;
+  if (was_gathered) {
+    std::ranges::copy(stored, leftovers().begin());
+  } else {
+    std::ranges::copy(migration_->convert(stored), leftovers().begin());
+  }
+  return std::monostate{};
 }
 
 void PayloadMean::begin(std::span<float> vector, float weight, MessageContext context) {
   vector_ = vector;
+  own_weight_ = weight;
   context_ = context;
   rng_.emplace(seed_, Purpose::compression, static_cast<std::uint64_t>(self_),
                static_cast<std::uint64_t>(context.round));
@@ -139,6 +158,9 @@ Result<std::monostate> PayloadMean::finish() {
 
 SharedBytes PayloadMean::encode(Chunk& chunk) {
   const std::span<float> state = leftovers().subspan(chunk.state, chunk.compressor->state_floats());
+  if (std::exchange(chunk.was_gathered, false) && chunk.weight > 0) {
+    for (float& x : state) x *= own_weight_ / chunk.weight;
+  }
   const Compressed compressed =
       chunk.compressor->compress({nullptr, values_of(chunk)}, state, context_, *rng_);
   ByteBuffer message(kWeightBytes + compressed.payload.size());

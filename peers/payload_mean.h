@@ -10,6 +10,8 @@
 
 namespace gossamer {
 
+class StateMigration;
+
 // A mean of what compressors make of updates, gathered or, along the routes, compressed again at every hop.
 // What compression leaves out of a chunk stays with the rank that compressed it, for the next mean.
 class PayloadMean final : public CompressedMean {
@@ -23,6 +25,7 @@ class PayloadMean final : public CompressedMean {
   SharedBytes outgoing(std::size_t stage, const Send& send) override;
   Result<std::monostate> take(std::size_t stage, const Receive& receive, SharedBytes message) override;
   Result<std::monostate> finish() override;
+  Result<std::monostate> restore(std::span<const float> stored) override;
 
  private:
   struct Chunk {
@@ -30,6 +33,7 @@ class PayloadMean final : public CompressedMean {
     std::size_t begin = 0, size = 0;  // of the vector
     std::size_t state = 0;            // where its part of what is left over begins
     float weight = 0;                 // of the mean so far
+    bool was_gathered = false;        // its residual is of this rank's update, not of a mean so far
   };
   struct Content {
     float weight = 0;
@@ -47,8 +51,10 @@ class PayloadMean final : public CompressedMean {
   Routes routes_;
   std::size_t reducing_stages_ = 0;  // before them a chunk is a mean so far
   std::size_t most_bytes_ = 0;
+  std::shared_ptr<StateMigration> migration_;
 
   std::span<float> vector_;
+  float own_weight_ = 0;
   MessageContext context_;
   std::optional<Rng> rng_;
   std::vector<SharedBytes> messages_;  // gather: by rank; reduce_scatter: of complete chunks

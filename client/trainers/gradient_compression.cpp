@@ -7,9 +7,13 @@
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/gradient_exchange.h"
 #include "client/trainers/trainer.h"
+#include "compression/state_migration.h"
 
 namespace gossamer {
 namespace {
+
+// Begins a memory whose stored form has changed, since its padded length may not tell.
+constexpr float kMigratedMark = -0x1.5a5a5ap127F;
 
 // A part of a tensor as a tensor of its own: so many rows, or a vector.
 ParameterLayout layout_of(const TensorSpec& tensor, std::size_t count) {
@@ -17,6 +21,7 @@ ParameterLayout layout_of(const TensorSpec& tensor, std::size_t count) {
   part.size = count;
   const std::size_t row = tensor.shape.empty() ? 1 : tensor.size / static_cast<std::size_t>(tensor.shape[0]);
   if (count != tensor.size) {
+    part.cut_from = tensor.size;
     if (count % row == 0) {
       part.shape[0] = static_cast<std::int64_t>(count / row);
     } else {
@@ -32,6 +37,7 @@ GradientCompression::GradientCompression(const Options& options, const Model& mo
                                          const FactorRule& factors, std::size_t longest)
     : seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       trained_(model.layout()->parameter_count()),
+      migration_(std::make_shared<StateMigration>()),
       rng_(seed_, Purpose::compression) {
   const bool has_factors = !model.stack().empty();
   std::size_t memory = 0;
@@ -39,7 +45,9 @@ GradientCompression::GradientCompression(const Options& options, const Model& mo
     if (tensor.role != TensorRole::parameter) break;
     if (has_factors && factors.way_of(tensor) != DenseWay::gradient) continue;
     for_parts(tensor, longest, [&](std::size_t begin, std::size_t count) {
-      Part part{up_compressors().make(options, layout_of(tensor, count)), 0, 0, memory};
+      const ParameterLayout layout = layout_of(tensor, count);
+      Part part{up_compressors().make(options, layout), 0, 0, memory};
+      migration_->add(options, layout, *part.compressor);
       part.bytes = part.compressor->payload_bytes().value();
       part.message = (part.bytes + sizeof(float) - 1) / sizeof(float);
       memory += part.compressor->state_floats();
@@ -48,21 +56,28 @@ GradientCompression::GradientCompression(const Options& options, const Model& mo
       parts_.emplace(tensor.offset + begin, std::move(part));
     });
   }
-  memory_.assign((memory + trained_ - 1) / trained_ * trained_, 0.0F);
+  const std::size_t marks = migration_->is_needed() ? 1 : 0;
+  for (auto& [offset, part] : parts_) part.memory += marks;
+  memory_.assign((marks + memory + trained_ - 1) / trained_ * trained_, 0.0F);
+  std::fill_n(memory_.begin(), marks, kMigratedMark);
 }
 
 void GradientCompression::begin_round(ClientId client, Round round, TrainingState& state) {
   round_ = round;
   rng_ =
       Rng(seed_, Purpose::compression, static_cast<std::uint64_t>(client), static_cast<std::uint64_t>(round));
-  const std::size_t pieces = memory_.size() / trained_;
-  if (pieces == 0 || state.empty()) return;
+  if (memory_.empty() || state.empty()) return;
+  const bool is_old = migration_->is_needed() && (state[0].empty() || state[0][0] != kMigratedMark);
+  const std::size_t pieces = ((is_old ? migration_->old_floats() : memory_.size()) + trained_ - 1) / trained_;
   if (state.size() < pieces ||
       std::any_of(state.begin(), state.begin() + static_cast<std::ptrdiff_t>(pieces),
                   [&](const FloatBuffer& piece) { return piece.size() != trained_; }))
     throw ForeignState(client);
   for (std::size_t i = 0; i < pieces; ++i) std::ranges::copy(state[i], memory_.begin() + i * trained_);
   state.erase(state.begin(), state.begin() + static_cast<std::ptrdiff_t>(pieces));
+  if (!is_old) return;
+  std::ranges::copy(migration_->convert(memory_), memory_.begin() + 1);
+  memory_[0] = kMigratedMark;
 }
 
 void GradientCompression::end_round(TrainingState& state) {

@@ -15,6 +15,8 @@
 
 namespace gossamer {
 
+class StateMigration;
+
 // One peer's gradients as messages of fixed length, one for each part of at most `longest` floats that the
 // backward pass gives away (GradientFlow::cut()). What the method leaves out of a message goes into the
 // part's next one. Not thread-safe.
@@ -51,6 +53,7 @@ class GradientCompression {
   std::map<std::size_t, Part> parts_;
   StepFloats floats_;
   FloatBuffer memory_;  // a multiple of the parameters, as checkpoints of peers want it
+  std::shared_ptr<StateMigration> migration_;
   Rng rng_;
   Round round_ = 0;
 };

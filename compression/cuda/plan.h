@@ -186,6 +186,7 @@ struct ChoiceOperands {
   Ages ages;
   std::size_t n, k;
   std::uint32_t* refused;
+  float clip_share = 1;
 };
 
 // The k largest, or, of `threshold`, all that are at least tau.
@@ -199,8 +200,8 @@ void choose(const Plan& plan, const ChoiceOperands& x, const SparseRoom& room, c
   } else {
     if (x.momentum.scale != nullptr) {
       launch(SquareSums{x.values, x.n, room.square_sums});
-      launch(ClipScale{room.square_sums, parts_of(x.n, SquareSums::kPart), plan.memories.momentum->clip,
-                       room.scale});
+      launch(ClipScale{room.square_sums, parts_of(x.n, SquareSums::kPart),
+                       plan.memories.momentum->clip * x.clip_share, room.scale});
     }
     launch(GuessThreshold{x.values, x.residual, x.momentum, x.n, rank_of_guess(x.n, k), room.choosing});
   }
@@ -251,8 +252,9 @@ void encode_sparse(const Plan& plan, const EncodeOperands& x, const Launch& laun
     const Momentum momentum = moved ? momentum_of(*plan.memories.momentum, x.state, room.scale) : Momentum{};
     float* const last = plan.kind == Plan::Kind::adacomp ? residual + x.n : nullptr;
     if (last != nullptr) messages = last + x.n;
-    choose(plan, {x.values, residual, momentum, {last, messages, plan.divides}, x.n, k, x.refused}, room,
-           launch);
+    choose(plan,
+           {x.values, residual, momentum, {last, messages, plan.divides}, x.n, k, x.refused, x.context.clip_share},
+           room, launch);
   }
   const SparseLayout layout = layout_of(plan);
   launch(MeasureCodes{layout, x.n, k, room.choosing, room.chosen.indices, x.payload, room.code_bits});

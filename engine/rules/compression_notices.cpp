@@ -2,11 +2,14 @@
 #include <string>
 
 #include "client/descriptions.h"
+#include "client/trainers/training_rules.h"
 #include "compression/tensor_ways.h"
 #include "core/logging.h"
 #include "core/pruning_plan.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
+#include "peers/payload_mean.h"
+#include "pipeline/plan.h"
 
 namespace gossamer {
 namespace {
@@ -33,6 +36,26 @@ void announce_companions(const Options& options) {
   }
 }
 
+// A method that must be gathered, or that needs whole matrices, loses its gain among many peers.
+void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout) {
+  const auto topology = topologies().make(options);
+  if (topology->kind() != TopologyKind::all_reduce || compresses_gradients(options) || is_pipelined(options))
+    return;
+  const auto peers = static_cast<int>(options.integer("data.clients"));
+  const MeanForm form = possible_form_of_compressed_mean(options, layout, *topology, peers);
+  if (form == MeanForm::shared_scaler || peers < 2) return;
+  Options plain = options;
+  plain.set("compression.up", "none");
+  plain.set("compression.all_reduce", "auto");
+  const CompressedMeanCost cost = payload_mean_cost(options, layout, *topology, peers, form);
+  const std::size_t percent =
+      100 * cost.bytes / cost_of_compressed_mean(plain, layout, *topology, peers).bytes;
+  if (cost.known && percent >= 90)
+    log_warning(with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send " +
+                std::to_string(percent) + "% of the uncompressed bytes by " + name_of(form) +
+                "; one_bit and int8 suit many peers, with compression.all_reduce = auto");
+}
+
 }  // namespace
 
 bool is_one_step(const Options& options) {
@@ -49,8 +72,9 @@ void announce_compression(const Options& options) {
 void announce_uncompressed(const Options& options, const ParameterLayout& layout) {
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
-  if (options.text("compression.up") == "none" || std::ranges::any_of(layout.tensors(), is_compressed))
-    return;
+  if (options.text("compression.up") == "none") return;
+  if (std::ranges::any_of(layout.tensors(), is_compressed))
+    return announce_costly_all_reduce(options, layout);
   log_warning("compression.up = " + options.text("compression.up") +
               ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
               "compression.min_size = " +

@@ -67,6 +67,26 @@ TEST(UpdateEncoder, ResidualsHaveTheSizeOfThePrunedModel) {
   EXPECT_EQ(state.compression.size(), 2U);
 }
 
+// Of seven floats, the second shard has three: fewer than compression.min_size.
+TEST(UpdateEncoder, SendsAStoredResidualThatLacksAShortPiece) {
+  const Options options = options_of(
+      {{"compression.up", "fp16"}, {"compression.error_feedback", "on"}, {"compression.min_size", "4"}});
+  const auto layout = std::make_shared<const ParameterLayout>(
+      std::vector<TensorSpec>{{"weight", {7}, 0, 0, TensorRole::parameter}});
+  const ShardPlan plan(*layout, 2);
+  auto zeros = update_of();
+  zeros.values.assign(7, 0.0F);
+  ClientState state{{}, {1, 2, 3, 4}};
+  const auto sent = make_update_encoder(options, layout, plan, {})
+                        ->encode({.state = &state},
+                                 make_mechanism(options, *layout)
+                                     ->privatize(make_clipper(options, *layout)->clip(std::move(zeros))));
+  Floats first(4);
+  ASSERT_TRUE(up_compressors().make(options, plan.layout(0))->decompress(sent.value().content, first));
+  EXPECT_EQ(first, (Floats{1, 2, 3, 4}));
+  EXPECT_EQ(state.compression, FloatBuffer(7, 0.0F));
+}
+
 TEST(UpdateEncoder, OnlyASecureSumConcealsTheReasonOfAFailure) {
   const Fault failure{FaultKind::failed, "no examples"};
   EXPECT_EQ(Encoding(Keys{}).encoder->encode({}, failure).fault().reason, failure.reason);

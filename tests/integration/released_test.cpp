@@ -49,10 +49,11 @@ std::vector<StoredRun> stored_runs() {
        {"filters", "lbfgs", "pipeline", "pipeline_reset", "pruned", "split", "table", "tree_of_peers"})
     runs.push_back({"1b86fe9", name});
   for (const char* name : {"secure", "two_servers"}) runs.push_back({"1b86fe9", name, true});
-  for (const char* name :
-       {"backup", "filters", "lbfgs", "pipeline", "pipeline_reset", "pruned", "ring_chunks", "secure",
-        "shards_one_bit", "split", "table", "tree_of_peers", "two_servers"})
+  for (const char* name : {"filters", "lbfgs", "pipeline", "pipeline_reset", "pruned", "secure", "split",
+                           "table", "tree_of_peers", "two_servers"})
     runs.push_back({"e41dd70c", name});
+  for (const char* name : {"backup", "ring_chunks", "shards_one_bit"})
+    runs.push_back({"e41dd70c", name, true});
   return runs;
 }
 

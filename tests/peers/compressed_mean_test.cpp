@@ -220,5 +220,58 @@ TEST(CompressedMean, WhatIsMalformedIsAFault) {
   }
 }
 
+const Keys kOneBit{{"compression.up", "one_bit"}, {"compression.min_size", "256"}};
+
+TEST(CompressedMean, JudgesTensorsAndNotTheirChunks) {
+  Ring ring(kOneBit, weights_of(8)), all(kOneBit + Keys{{"compression.min_size", "0"}}, weights_of(8));
+  EXPECT_EQ(ring.cost().form, MeanForm::reduce_scatter);
+  EXPECT_EQ(ring.mean_of(random_updates(8, 1), 1), all.mean_of(random_updates(8, 1), 1));
+  EXPECT_EQ(ring.bytes(), all.bytes());
+}
+
+// Three chunks cut off the floats 600 to 668.
+TEST(CompressedMean, TakesAStoredResidualWithoutItsShortPieces) {
+  Ring ring(kOneBit, weights_of(3));
+  FloatBuffer stored = random_updates(1, 1)[0];
+  stored.resize(1000 - 69);
+  ASSERT_TRUE(ring.rank(0).restore(stored));
+  FloatBuffer expected = stored;
+  expected.insert(expected.begin() + 600, 69, 0.0F);
+  expected.push_back(0);
+  EXPECT_EQ(ring.leftovers(0), expected);
+  ASSERT_TRUE(ring.rank(1).restore(expected));
+  EXPECT_EQ(ring.leftovers(1), expected);
+  stored.pop_back();
+  EXPECT_FALSE(ring.rank(2).restore(stored));
+}
+
+TEST(CompressedMean, AStoredResidualOfAGatherCountsWithItsRanksWeight) {
+  Ring ring(kOneBit + Keys{{"compression.up", "top_k"}, {"compression.top_k.density", "1"}}, weights_of(8));
+  auto stored = random_updates(8, 1);
+  for (std::size_t rank = 0; rank < 8; ++rank) {
+    std::fill(stored[rank].begin() + 1000, stored[rank].end(), 0.0F);
+    ASSERT_TRUE(ring.rank(rank).restore(std::span(stored[rank]).first(1000)));
+  }
+  EXPECT_THAT(ring.mean_of(std::vector(8, FloatBuffer(kUpdateFloats, 0.0F)), 1),
+              testing::Pointwise(testing::FloatNear(2e-6F), exact_mean(stored, weights_of(8))));
+}
+
+TEST(CompressedMean, DoesNotCompressAgainIfTheErrorWouldGrow) {
+  const auto form = [](const char* method, const Keys& keys) {
+    return Ring(keys + Keys{{"compression.up", method}}, weights_of(8)).cost().form;
+  };
+  const Keys noise{{"privacy.mechanism", "gaussian"}}, feedback{{"compression.error_feedback", "on"}};
+  for (const char* method : {"random_k", "random_mask", "sketched"}) {
+    EXPECT_EQ(form(method, {}), MeanForm::gather) << method;
+    EXPECT_EQ(form(method, feedback), MeanForm::reduce_scatter) << method;
+  }
+  EXPECT_EQ(form("terngrad", {}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("terngrad", noise), MeanForm::shared_scaler);
+  EXPECT_EQ(form("terngrad", noise + Keys{{"topology.name", "reduction_tree"}}), MeanForm::gather);
+  EXPECT_EQ(form("wangni", noise), MeanForm::gather);
+  EXPECT_EQ(form("qsgd", noise), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("qsgd", noise + Keys{{"compression.qsgd.bits", "2"}}), MeanForm::gather);
+}
+
 }  // namespace
 }  // namespace gossamer

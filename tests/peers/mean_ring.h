@@ -25,6 +25,7 @@ inline ParameterLayout layout() {
 inline Options options_of(const Keys& keys) {
   auto schema = std::make_shared<OptionSchema>();
   schema->add(integer_option("run.seed", 1, ""));
+  schema->add(text_option("privacy.mechanism", "none", ""));
   add_methods(*schema, topologies().describe());
   add_compression_options(*schema);
   Options options(schema);

@@ -128,5 +128,25 @@ TEST(SyncSgdCompressed, StaysCloseToPlainStepsAndTheSameEverywhere) {
   }
 }
 
+// Parts of 1,800 floats leave one row of the output layer over, which is the first part in the memory.
+TEST(GradientCompression, CompressesAShortPartAndTakesAStoredMemoryWithoutIt) {
+  Options options = options_for("one_bit");
+  const auto model = make_model(options, testing::patterns(1, 1)->shape());
+  const auto& tensors = model->layout()->tensors();
+  options.set("compression.skip", tensors[0].name + "," + tensors[2].name);
+  GradientCompression compression(options, *model, {}, 1800);
+  EXPECT_LT(compression.message_floats(tensors[4].offset + 1800), 20U);
+
+  const FloatBuffer moment(model->layout()->parameter_count(), 7.0F);
+  TrainingState state{FloatBuffer(moment.size(), 0.0F), moment};
+  std::fill_n(state[0].begin(), 1800, 3.0F);
+  for (const Round round : {2, 3}) {
+    compression.begin_round(0, round, state);
+    EXPECT_EQ(state, TrainingState{moment});
+    compression.end_round(state);
+    for (std::size_t i = 0; i < 2100; ++i) ASSERT_EQ(state[0][1 + i], i >= 200 && i < 2000 ? 3 : 0) << i;
+  }
+}
+
 }  // namespace
 }  // namespace gossamer

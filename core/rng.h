@@ -33,6 +33,7 @@ enum class Purpose : std::uint32_t {
   graph = 24,
   attack = 31,
   update_mask = 46,
+  ties = 47,
   test = 99,
 };
 

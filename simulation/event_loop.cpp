@@ -13,6 +13,7 @@
 #include "core/skip.h"
 #include "core/tau_report.h"
 #include "core/text.h"
+#include "core/tie_break.h"
 #include "core/work_terms.h"
 #include "server/sums/second_server_turn.h"
 #include "simulation/energy_meter.h"
@@ -43,6 +44,9 @@ EventLoop::EventLoop(const Options& options, VirtualClients& clients, Lengths up
       min_size_(options.integer("cohort.min_size")) {
   if (lockstep_ && options.text("sync.late") == "finish") busy_until_.emplace();
   if (options.flag("energy.modelled")) meter_ = std::make_shared<EnergyMeter>(devices_);
+  const bool speed_counts = options.real("cohort.deadline_s") > 0 || options.text("cohort.sampler") == "utility";
+  if (options.integer("sync.backup_workers") > 0 || (speed_counts && lines_.limited()))
+    tie_seed_ = static_cast<std::uint64_t>(options.integer("run.seed"));
 }
 
 std::unique_ptr<Coordinator> EventLoop::with_energy(std::unique_ptr<Coordinator> coordinator) const {
@@ -241,7 +245,8 @@ void EventLoop::call_off(const Abandon& abandon) {
 
 void EventLoop::schedule(Seconds time, EventKind kind, Work work) {
   Slot& slot = slots_[work];
-  const Due event{time, order_++, work};
+  const FrameHeader& model = slot.model.header();
+  const Due event{time, order_++, work, tie_seed_ ? tie_break(*tie_seed_, model.client, model.round) : 0};
   slot.due = event.order;
   slot.kind = kind;
   const bool needs_training =

@@ -57,8 +57,9 @@ class EventLoop {
     Seconds time;
     std::uint64_t order;
     Work work;
+    std::uint32_t tie = 0;
     bool operator>(const Due& other) const {
-      return std::tie(time, order) > std::tie(other.time, other.order);
+      return std::tie(time, tie, order) > std::tie(other.time, other.tie, other.order);
     }
   };
   // One round of work of one client. (A client that is late may be at work on two.)
@@ -121,6 +122,7 @@ class EventLoop {
   const bool divided_;              // the server, in several shards
   SharedLines lines_;
   std::shared_ptr<EnergyMeter> meter_;  // null without energy.modelled
+  std::optional<std::uint64_t> tie_seed_;  // set if the order of simultaneous events decides who counts
   bool lockstep_ = false;
   std::int64_t min_size_ = 1;
   bool has_trained_ = false;  // an update has counted

@@ -1,7 +1,9 @@
 // Cho, Wang, Joshi: "Client selection in federated learning: convergence analysis and power-of-choice
 // selection strategies", 2020. Of the paper's variants, the one that asks clients nothing more (rpow-d): it
 // goes by the loss that each reported when it last took part.
+#include <algorithm>
 #include <cmath>
+#include <tuple>
 
 #include "core/rng.h"
 #include "server/cohort/listening_sampler.h"
@@ -20,12 +22,18 @@ class PowerOfChoice final : public ListeningSampler {
 
   void choose(std::vector<ClientId>& drawn, std::int64_t size, std::uint64_t seed, Round round) override {
     Rng rng(seed, Purpose::cohort, 1, static_cast<std::uint64_t>(round));
-    keep_largest(drawn, size, [&](ClientId client) {
-      const double chance = rng.uniform();
+    std::vector<std::tuple<double, double, ClientId>> ranked;
+    ranked.reserve(drawn.size());
+    for (const ClientId client : drawn) {
       const Participation* const last = last_of(client);
-      // Who never took part comes first, in random order.
-      return last == nullptr ? kUnknown * (1 + chance) : last->loss;
-    });
+      // Clients without a known loss come first. Chance breaks ties.
+      ranked.emplace_back(last == nullptr || std::isnan(last->loss) ? kUnknown : last->loss, rng.uniform(),
+                          client);
+    }
+    std::ranges::sort(ranked, std::greater{});
+    drawn.resize(std::min(drawn.size(), static_cast<std::size_t>(size)));
+    for (std::size_t i = 0; i < drawn.size(); ++i) drawn[i] = std::get<ClientId>(ranked[i]);
+    std::ranges::sort(drawn);
   }
 
  private:

@@ -171,6 +171,17 @@ TEST(CohortSampler, PowerOfChoiceGivesUnknownClientsEqualChances) {
   for (const int count : wins) EXPECT_NEAR(count, 1000, 100);
 }
 
+TEST(CohortSampler, PowerOfChoiceGivesEqualLossesEqualChances) {
+  for (const double loss : {0.0, std::nan("")}) {
+    const auto sampler = cohort_samplers().make(server_options({{"cohort.sampler", "power_of_choice"}}));
+    for (const ClientId client : {0, 1, 2}) sampler->hear({client, 1, loss, 10, 1});
+    std::vector<int> wins(3);
+    for (Round round = 1; round <= 3000; ++round)
+      ++wins.at(static_cast<std::size_t>(chosen(*sampler, {0, 1, 2}, 1, round).at(0)));
+    for (const int count : wins) EXPECT_NEAR(count, 1000, 100);
+  }
+}
+
 TEST(CohortSampler, UtilityExploresAndThenDrawsByExamplesLossAndSpeed) {
   const auto sampler = cohort_samplers().make(server_options({{"cohort.sampler", "utility"}}));
   for (ClientId client = 0; client < 8; ++client) {

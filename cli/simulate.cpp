@@ -10,6 +10,9 @@
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
 #include "client/trainers/personal_layers.h"
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/system/launcher.h"
 #include "engine/coordinators.h"
 #include "engine/simulate.h"
 #include "simulation/pool_evaluator.h"
@@ -36,9 +39,21 @@ void simulate_server(Federation& federation) {
   });
 }
 
+// A script in between may give each copy a run of its own.
+void check_launch() {
+  const auto launch = find_launch();
+  if (!launch || launch->copies == 1) return;
+  const std::string problem = launch->describe() +
+                              ", and each simulates a run of its own; use mpirun with gossamer train for one "
+                              "run on all ranks, or unset that variable for separate runs";
+  if (!launch->is_indirect()) throw ConfigError(problem);
+  if (launch->rank == 0) log_warning(problem);
+}
+
 }  // namespace
 
 int simulate_command(const CommandLine& line) {
+  check_launch();
   for (const Options& options : runs_by_seed(line.options)) {
     CommandLine one = line;
     one.options = options;

@@ -43,10 +43,10 @@ if(GOSSAMER_HAVE_ZMQ)
   set(comms_links gossamer_web)
 endif()
 if(GOSSAMER_HAVE_MPI)
-  list(APPEND comms_sources mpi_broadcast.cpp mpi_transport.cpp collectives/mpi_link.cpp)
+  list(APPEND comms_sources mpi_broadcast.cpp mpi_transport.cpp mpi_watch.cpp collectives/mpi_link.cpp)
   list(APPEND comms_packages MPI::MPI_C)
   # In a group they would bring libmpi to whatever needs another file of it, such as libgossamer.so.
-  set_source_files_properties(mpi_broadcast.cpp mpi_transport.cpp collectives/mpi_link.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set_source_files_properties(mpi_broadcast.cpp mpi_transport.cpp mpi_watch.cpp collectives/mpi_link.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
 gossamer_library(gossamer_comms SOURCES ${comms_sources} LINKS gossamer_core ${comms_links} PACKAGES ${comms_packages})

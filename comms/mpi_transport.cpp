@@ -20,8 +20,10 @@
 #include <vector>
 
 #include "comms/mpi_communicator.h"
+#include "comms/mpi_watch.h"
 #include "core/byte_source.h"
 #include "core/error.h"
+#include "core/system/launcher.h"
 
 namespace gossamer {
 namespace {
@@ -32,6 +34,9 @@ constexpr int kPayloadTag = 2;
 constexpr std::size_t kMaxOpenReceives = 16;
 // No further one begins while these have so many bytes.
 constexpr std::size_t kMaxOpenBytes = std::size_t{64} << 20U;
+// Receives that take longer are stalled, and leave their room to other senders.
+constexpr std::chrono::seconds kStall{1};
+constexpr std::chrono::nanoseconds kStallPerByte{100};
 constexpr std::size_t kMaxQueuedFrames = 1024;
 
 // Waits a little longer each time: first not at all, then a turn of the scheduler, then up to a millisecond,
@@ -66,6 +71,8 @@ struct Outgoing {
   HeaderBytes header;
   SharedBytes payload;
   std::vector<MPI_Request> requests;
+  FrameHeader fields;
+  bool is_cancelled = false;
 };
 
 // A frame on its way in. `bytes` is what MPI writes into.
@@ -73,15 +80,17 @@ struct Incoming {
   FrameHeader header;
   std::shared_ptr<ByteBuffer> bytes;
   std::vector<MPI_Request> requests;
+  bool is_stalled = false;
 };
 
 // What MPI may be reading or writing. A list, since an Outgoing's header must stay where it is.
 struct Open {
   std::list<Outgoing> outgoing;
   std::unordered_map<Rank, std::deque<Incoming>> incoming;
-  std::size_t receives = 0, bytes = 0;  // of `incoming`
+  std::size_t receives = 0, bytes = 0;  // of `incoming`, without the stalled ones
+  std::size_t stalled = 0;
 
-  bool empty() const noexcept { return outgoing.empty() && receives == 0; }
+  bool empty() const noexcept { return outgoing.empty() && receives + stalled == 0; }
 };
 
 bool all_done(std::vector<MPI_Request>& requests) {
@@ -122,6 +131,7 @@ class MpiTransport final : public Transport {
         return next;
       }
       if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "nothing arrived"};
+      session_.watch().beat();
       back_off.pause(deadline, !open_->empty());
     }
   }
@@ -133,6 +143,7 @@ class MpiTransport final : public Transport {
       progress(kMaxQueuedFrames);
       if (open_->outgoing.empty()) return std::monostate{};
       if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "frames are still waiting to leave"};
+      session_.watch().beat();
       back_off.pause(deadline, true);
     }
   }
@@ -146,13 +157,54 @@ class MpiTransport final : public Transport {
     if (to < 0 || to >= world_size_ || refused_.contains(to)) {
       return Fault{FaultKind::disconnected, "rank " + std::to_string(to) + " is not part of this", to};
     }
+    session_.watch().beat();
     progress_sends();
+    if (holds_back(to, frame)) return std::monostate{};
     if (queued_[to] >= kMaxQueuedFrames) {
       return Fault{FaultKind::timeout, "rank " + std::to_string(to) + ": its queue is full", to};
     }
+    post(to, frame);
+    return std::monostate{};
+  }
+
+  // A rank that has not yet taken a cancelled model is a straggler. Its next models wait here, where they can
+  // still be cancelled: MPI would hold one per round.
+  bool holds_back(Rank to, const Frame& frame) {
+    const FrameHeader& next = frame.header;
+    const auto cancels = [&](const FrameHeader& model) {
+      return model.type == FrameType::model && model.client == next.client && model.round == next.round;
+    };
+    const auto held = held_.find(to);
+    if (next.type == FrameType::model) {
+      if (held != held_.end()) held->second.push_back(frame);
+      return held != held_.end();
+    }
+    if (next.type != FrameType::cancel) {
+      release(to);
+      return false;
+    }
+    if (held != held_.end() &&
+        std::erase_if(held->second, [&](const Frame& model) { return cancels(model.header); }) > 0)
+      return true;
+    for (Outgoing& outgoing : open_->outgoing) {
+      if (outgoing.to != to || !cancels(outgoing.fields)) continue;
+      outgoing.is_cancelled = true;
+      held_.try_emplace(to);
+    }
+    return false;
+  }
+
+  void release(Rank to) {
+    const auto held = held_.extract(to);
+    if (!held) return;
+    for (const Frame& frame : held.mapped()) post(to, frame);
+  }
+
+  void post(Rank to, const Frame& frame) {
     ++queued_[to];
     Outgoing& outgoing = open_->outgoing.emplace_back(
-        Outgoing{to, encode_header(frame.header), in_memory(frame.payload), std::vector<MPI_Request>(1)});
+        Outgoing{to, encode_header(frame.header), in_memory(frame.payload), std::vector<MPI_Request>(1),
+                 frame.header});
     check_mpi(MPI_Isend(outgoing.header.data(), static_cast<int>(outgoing.header.size()), MPI_BYTE, to,
                         kHeaderTag, communicator_.get(), &outgoing.requests.front()),
               "MPI_Isend");
@@ -164,7 +216,6 @@ class MpiTransport final : public Transport {
                 "MPI_Isend");
       outgoing.requests.push_back(request);
     }
-    return std::monostate{};
   }
 
   void progress(std::size_t max_open) {
@@ -174,20 +225,42 @@ class MpiTransport final : public Transport {
     for (auto& [rank, queue] : open_->incoming) {
       // In the order of their headers, also where a small frame is complete before a large one ahead of it.
       while (!queue.empty() && all_done(queue.front().requests)) {
-        open_->bytes -= queue.front().bytes->size();
+        if (queue.front().is_stalled) {
+          --open_->stalled;
+        } else {
+          --open_->receives;
+          open_->bytes -= queue.front().bytes->size();
+        }
+        waited_ = {};
         deliver(rank, std::move(queue.front()));
         queue.pop_front();
-        --open_->receives;
       }
     }
+    if (open_->receives >= max_open || open_->bytes >= kMaxOpenBytes) look_for_stall();
+  }
+
+  void look_for_stall() {
+    constexpr std::chrono::milliseconds kLongestGap{100};  // nothing moves between calls
+    const Clock::time_point now = Clock::now();
+    waited_ += std::min<Clock::duration>(now - std::exchange(last_look_, now), kLongestGap);
+    if (waited_ < kStall + static_cast<std::int64_t>(open_->bytes) * kStallPerByte) return;
+    for (auto& [rank, queue] : open_->incoming) {
+      for (Incoming& incoming : queue) incoming.is_stalled = true;
+    }
+    open_->stalled += std::exchange(open_->receives, 0);
+    open_->bytes = 0;
+    waited_ = {};
   }
 
   void progress_sends() {
-    std::erase_if(open_->outgoing, [this](Outgoing& outgoing) {
+    std::vector<Rank> caught_up;
+    std::erase_if(open_->outgoing, [&](Outgoing& outgoing) {
       if (!all_done(outgoing.requests)) return false;
       --queued_[outgoing.to];
+      if (outgoing.is_cancelled) caught_up.push_back(outgoing.to);
       return true;
     });
+    for (const Rank rank : caught_up) release(rank);
   }
 
   // Takes one header, if there is one, and posts the receives of its payload.
@@ -257,7 +330,10 @@ class MpiTransport final : public Transport {
   const std::shared_ptr<Open> open_ = std::make_shared<Open>();
   std::deque<Result<Message>> inbox_;
   std::unordered_map<Rank, std::size_t> queued_;
+  std::unordered_map<Rank, std::vector<Frame>> held_;
   std::unordered_set<Rank> refused_;
+  Clock::duration waited_{};  // without room, since the last complete receive
+  Clock::time_point last_look_{};
 };
 
 // Containers may forbid reading another process's memory. Open MPI 4 tries it for each long message all the
@@ -275,16 +351,29 @@ void use_permitted_copies() {
 
 MpiSession::MpiSession() : exceptions_at_start_(std::uncaught_exceptions()) {
   use_permitted_copies();
+  const auto launch = find_launch();
   int provided = 0;
   check_mpi(MPI_Init_thread(nullptr, nullptr, MPI_THREAD_FUNNELED, &provided), "MPI_Init_thread");
   if (provided < MPI_THREAD_FUNNELED) throw TransportError("MPI: no support for a program with threads");
   check_mpi(MPI_Comm_set_errhandler(MPI_COMM_WORLD, MPI_ERRORS_RETURN), "MPI_Comm_set_errhandler");
   check_mpi(MPI_Comm_rank(MPI_COMM_WORLD, &rank_), "MPI_Comm_rank");
   check_mpi(MPI_Comm_size(MPI_COMM_WORLD, &world_size_), "MPI_Comm_size");
+  if (world_size_ == 1 && launch && launch->copies > 1) {
+    MPI_Finalize();
+    throw ConfigError(launch->describe() +
+                      ", but MPI finds only this one; use the mpirun of the Open MPI that Gossamer was built with");
+  }
+  watch_ = std::make_unique<MpiWatch>(rank_, world_size_);
 }
 
 MpiSession::~MpiSession() {
   if (std::uncaught_exceptions() > exceptions_at_start_) abort(3);
+  try {
+    watch_->close();
+  } catch (const TransportError&) {
+    abort(3);
+  }
+  watch_.reset();
   MPI_Finalize();
 }
 
@@ -298,6 +387,7 @@ void MpiSession::abort(int exit_code) noexcept {
 std::unique_ptr<Transport> make_mpi_transport(MpiSession& session, std::uint64_t max_payload_bytes,
                                               std::size_t chunk_bytes) {
   if (chunk_bytes == 0) throw std::logic_error("make_mpi_transport: chunks of 0 bytes");
+  session.watch().barrier();  // a rank may still be reading its data
   return std::make_unique<MpiTransport>(session, max_payload_bytes, chunk_bytes);
 }
 

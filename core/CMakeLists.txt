@@ -22,6 +22,7 @@ set(sources
   shard_plan.cpp
   text.cpp
   tuning.cpp
+  system/launcher.cpp
   system/folder_lock.cpp
   not_covered.cpp
   metrics/class_scores.cpp

@@ -10,6 +10,7 @@
 #include <ostream>
 
 #include "core/logging.h"
+#include "core/system/launcher.h"
 
 namespace gossamer {
 namespace {
@@ -55,7 +56,8 @@ std::string readable_seconds(double seconds) {
 
 ProgressStyle progress_style(int verbosity) {
   if (verbosity < 0) return ProgressStyle::quiet;
-  return ::isatty(STDOUT_FILENO) != 0 ? ProgressStyle::live : ProgressStyle::lines;
+  // mpirun gives each rank a pseudo-terminal, also if its own output goes to a file.
+  return ::isatty(STDOUT_FILENO) != 0 && !find_launch() ? ProgressStyle::live : ProgressStyle::lines;
 }
 
 ProgressPrinter::ProgressPrinter(std::ostream& out, ProgressStyle style, Round last_round, int width)

@@ -8,6 +8,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/run_ended.h"
+#include "core/tie_break.h"
 #include "server/driver/farewell.h"
 #include "server/driver/update_store.h"
 #include "server/intervals.h"
@@ -26,6 +27,17 @@ std::set<ClientId> absent_children(const Coordinator& coordinator) {
     if (!coordinator.is_present(child)) absent.insert(child);
   }
   return absent;
+}
+
+bool drops_late_clients(const Options& options) {
+  return options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0;
+}
+
+// Clients that share a process or a link get their turns in the order of sending.
+SendModel in_fair_order(SendModel send, const Options& options) {
+  const auto seed = static_cast<std::uint64_t>(options.integer("run.seed"));
+  std::ranges::sort(send.clients, {}, [&](ClientId client) { return tie_break(seed, client, send.round); });
+  return send;
 }
 
 }  // namespace
@@ -251,9 +263,22 @@ void TransportDriver::start(const SendModel& send) {
     finish_ = {true, RunKeeper::kOutOfBudget};
     return;
   }
-  actions_->send(send);
-  // Before this process trains: a transport without a thread of its own sends only while it is called.
-  if (local_.has_models()) static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
+  const bool speed_counts = drops_late_clients(options_) || options_.text("cohort.sampler") == "utility";
+  actions_->send(speed_counts ? in_fair_order(send, options_) : send);
+  if (local_.has_models()) flush_before_training();
+}
+
+// A transport without a thread of its own sends only while it is called. A run that can go on without a
+// straggler waits only as long as its new models need at about 1 Gbit/s.
+void TransportDriver::flush_before_training() {
+  constexpr std::chrono::milliseconds kHandshake{2};
+  constexpr std::chrono::nanoseconds kPerByte{10};
+  const std::uint64_t sent = transport_.traffic().model_bytes;
+  const auto bytes = static_cast<std::int64_t>(sent - std::exchange(flushed_model_bytes_, sent));
+  Clock::duration patience = kDriverFlush;
+  if (drops_late_clients(options_) || options_.text("sync.mode") != "bsp")
+    patience = std::min<Clock::duration>(patience, kHandshake + bytes * kPerByte);
+  static_cast<void>(transport_.flush(Clock::now() + patience));
 }
 
 Actions TransportDriver::record(const Commit& commit) {

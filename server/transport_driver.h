@@ -65,6 +65,7 @@ class TransportDriver {
   void tell(std::vector<Event> events);
   void perform(Actions actions);
   void start(const SendModel& send);
+  void flush_before_training();
   Actions record(const Commit& commit);
   void say_goodbye(const Finish& end, const std::function<bool()>& stop_requested);
 
@@ -76,6 +77,7 @@ class TransportDriver {
   SiteWait wait_;
   std::optional<Finish> finish_;
   Clock::time_point next_look_{};
+  std::uint64_t flushed_model_bytes_ = 0;
 
   // Set by run(). Each uses only those above it.
   ParentLink* parent_ = nullptr;  // null at the root

@@ -3,6 +3,7 @@ gossamer_test(comms_tests THREADS LABELS unit
           segment_header_test.cpp shard_codec_test.cpp shared_memory_test.cpp split_transport_test.cpp tree_test.cpp
           spare_buffer_test.cpp flood_guard_test.cpp
           control_message_test.cpp copy_codec_test.cpp describing_test.cpp handshake_test.cpp reduction_tree_test.cpp
+          silent_ranks_test.cpp
   LINKS gossamer_comms UNSANITIZED InProcess/AllReduceOf.*_8)
 
 if(GOSSAMER_HAVE_ZMQ)

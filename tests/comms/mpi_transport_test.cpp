@@ -97,6 +97,47 @@ TEST(MpiTransport, LargeFramesAreReceivedAFewAtATime) {
   MPI_Barrier(MPI_COMM_WORLD);
 }
 
+// More rounds than a queue has frames.
+TEST(MpiTransport, AStragglerSkipsCancelledModelsAndGetsTheNewest) {
+  constexpr Round kLast = 2000;
+  const auto transport = make_mpi_transport(*mpi_session, 1'000'000);
+  if (mpi_session->rank() == 0) {
+    const SharedBytes model = SharedBytes::of(ByteBuffer(100'000, std::byte{0}));
+    for (Round round = 1; round <= kLast; ++round) {
+      expect_sent(*transport, 1, encode_model(1, round, 1, 0, {25'000, model}));
+      if (round < kLast) expect_sent(*transport, 1, encode_signal(FrameType::cancel, 1, 1, round));
+    }
+  }
+  MPI_Barrier(MPI_COMM_WORLD);
+  for (const auto& [type, round] : {std::pair<FrameType, Round>{FrameType::model, 1}, {FrameType::cancel, 1}, {FrameType::model, kLast}}) {
+    if (mpi_session->rank() != 1) break;
+    const auto message = expect_message(*transport);
+    EXPECT_TRUE(message && message->frame.header.type == type && message->frame.header.round == round);
+  }
+  EXPECT_TRUE(transport->flush(soon()).ok());
+  MPI_Barrier(MPI_COMM_WORLD);
+}
+
+TEST(MpiTransport, AStalledSenderLeavesRoomForOthers) {
+  if (mpi_session->world_size() < 3) GTEST_SKIP() << "needs three ranks";
+  const auto transport = make_mpi_transport(*mpi_session, 1000);
+  const Rank self = mpi_session->rank();
+  Frame frame = update_frame(self, 1, random_bytes(100, 1));
+  if (self == 1) {
+    frame.payload = {};  // only the headers leave
+    for (int i = 0; i < 16; ++i) expect_sent(*transport, 0, frame);
+  }
+  MPI_Barrier(MPI_COMM_WORLD);
+  EXPECT_FALSE(transport->receive(in(10ms)));
+  MPI_Barrier(MPI_COMM_WORLD);
+  if (self == 2) expect_sent(*transport, 0, frame);
+  if (self == 0) {
+    const auto message = expect_message(*transport);
+    EXPECT_TRUE(message && message->from == 2);
+  }
+  MPI_Barrier(MPI_COMM_WORLD);
+}
+
 // A rank that waits leaves its core to others: it uses a small part of the time that it waits.
 TEST(MpiTransport, AnIdleRankSleeps) {
   const auto transport = make_mpi_transport(*mpi_session, 100);

@@ -23,12 +23,17 @@ TrainerPool::TrainerPool(const Options& options, const FederatedData& data, int 
     auto received = clients_.empty() ? nullptr : clients_.front()->received();
     clients_.push_back(std::make_unique<Client>(options, data, std::move(received)));
   }
-  for (int i = 0; i < threads; ++i) {
-    threads_.emplace_back([this, i] { work(*clients_[static_cast<std::size_t>(i)]); });
+  try {
+    for (const auto& client : clients_) threads_.emplace_back([this, &client] { work(*client); });
+  } catch (...) {
+    close();  // or joining the threads that did start would never end
+    throw;
   }
 }
 
-TrainerPool::~TrainerPool() {
+TrainerPool::~TrainerPool() { close(); }
+
+void TrainerPool::close() {
   {
     const std::lock_guard lock(mutex_);
     closing_ = true;

@@ -44,6 +44,7 @@ class TrainerPool {
   }
 
  private:
+  void close();
   void push(std::function<void(Client&)> job);
   void work(Client& client);
 

@@ -61,6 +61,15 @@ class Memory(Inputs):
                              preexec_fn=limit)
         self.assertRegex(said.stderr, r"\Agossamer: the memory ran out at OpenBLAS's buffer.*ulimit -d.*\n\Z")
 
+    def test_a_limit_without_room_for_all_threads(self):
+        def limit():
+            resource.setrlimit(resource.RLIMIT_DATA, (200 * 10**6,) * 2)
+            resource.setrlimit(resource.RLIMIT_STACK, (8 << 20,) * 2)
+
+        said = self.gossamer(*"simulate --model.name logistic --cohort.fraction 1 --run.threads 32".split(), code=3,
+                             preexec_fn=limit)
+        self.assertIn("no further thread can be started", said.stderr)
+
     def test_initial_weights(self):
         with open(self.top / "weights.pt", "wb") as file:
             file.truncate(900_000_000)

@@ -1,6 +1,9 @@
 #pragma once
 
 #include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "core/options.h"
 
@@ -8,5 +11,9 @@ namespace gossamer {
 
 // The folder that RunFolder::create() is going to resume.
 std::filesystem::path resumed_folder(const Options& options);
+
+// A setting's value in that folder's config.ini, or `fallback` if the file lacks it. Not set unless the run
+// resumes from a checkpoint.
+std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback);
 
 }  // namespace gossamer

@@ -7,6 +7,7 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/files.h"
+#include "core/ini.h"
 #include "core/resumed_folder.h"
 #include "core/system/folder_lock.h"
 
@@ -147,6 +148,16 @@ fs::path resumed_folder(const Options& options) {
   for (int next = 2; fs::exists(first + "-" + std::to_string(next), ignored); ++next)
     last = first + "-" + std::to_string(next);
   return last;
+}
+
+std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback) {
+  if (!options.flag("run.resume")) return std::nullopt;
+  const RunFolder folder(resumed_folder(options));
+  if (!fs::exists(folder.config()) || !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
+  for (const IniEntry& entry : read_ini(folder.config().string())) {
+    if (entry.key == key) return entry.value;
+  }
+  return fallback;
 }
 
 fs::path new_run_folder(const std::string& name) { return named_folder(name, false); }

@@ -3,26 +3,18 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/checkpoint.h"
-#include "core/ini.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
-#include "core/run_folder.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
 
 void follow_change_of_sites(Options& options) {
   options.set("data.first_clients", "0");
-  if (!options.flag("run.resume") || !options.flag("data.own")) return;
-  const RunFolder folder(resumed_folder(options));
-  if (!std::filesystem::exists(folder.config()) || !latest_checkpoint(folder.checkpoint_dir())) return;
+  if (!options.flag("data.own")) return;
   const std::string& now = options.raw("data.clients");
-  std::string before = now, first = "0";
-  for (const IniEntry& entry : read_ini(folder.config().string())) {
-    if (entry.key == "data.clients") before = entry.value;
-    if (entry.key == "data.first_clients") first = entry.value;
-  }
+  const std::string before = stored_setting(options, "data.clients", now).value_or(now);
+  std::string first = stored_setting(options, "data.first_clients", "0").value_or("0");
   if (first == "0") first = before;
   if (first != now) options.set("data.first_clients", first);
   if (before == now) return;
@@ -37,7 +29,7 @@ void follow_change_of_sites(Options& options) {
       {"server.shards", {"1"}}};
   for (const auto& [key, values] : independent) {
     refuse_if(std::ranges::count(values, options.raw(key)) == 0, options, "data.clients",
-              "the run in " + folder.path().string() + " has " + before + ", and its " +
+              "the run in " + resumed_folder(options).string() + " has " + before + ", and its " +
                   with_value(options, key) +
                   " rests on that number; begin a new run with its model as model.initial");
   }

@@ -5,6 +5,7 @@
 #include "compression/model_codec.h"
 #include "compression/pruning/prunable.h"
 #include "core/pruning_plan.h"
+#include "core/resumed_folder.h"
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
@@ -62,11 +63,25 @@ void preset_momentum_correction(Options& options) {
   options.set_default("compression.momentum_correction", "off");
 }
 
+// A client stores its state piece by piece. Only one float per value, such as a residual, fits other cuts.
+void check_resumed_shards(const Options& options) {
+  const std::string& now = options.raw("server.shards");
+  const std::string before = stored_setting(options, "server.shards", "1").value_or(now);
+  if (before == now) return;
+  constexpr std::int64_t kSide = 1 << 12;  // large enough for every method
+  const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
+  refuse_if(up_compressors().make(options, layout)->state_floats() > layout.size(), options, "server.shards",
+            "the clients have stored the state of " + with_value(options, "compression.up") +
+                " by shard; resume with server.shards = " + before +
+                ", or begin a new run with this one's model as model.initial");
+}
+
 }  // namespace
 
 // A method for each way, and what each needs.
 void check_compression(Options& options, const Topology& topology) {
   preset_momentum_correction(options);
+  check_resumed_shards(options);
   if (topology.kind() == TopologyKind::all_reduce) check_all_reduce_form(options, topology);
   check_down_form(options);
   const auto tree =

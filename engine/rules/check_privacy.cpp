@@ -1,12 +1,7 @@
-#include <algorithm>
-
 #include "client/client_states.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/trainers/training_rules.h"
 #include "compression/compressor.h"
-#include "core/checkpoint.h"
-#include "core/files.h"
-#include "core/ini.h"
 #include "core/not_covered.h"
 #include "core/resumed_folder.h"
 #include "engine/rules/configuration_checks.h"
@@ -62,12 +57,8 @@ void list_run_limits(Options& options) {
 
 // Runs from before the refusal go on: their checkpoints have the states already.
 bool has_stored_states(const Options& options) {
-  if (!options.flag("run.resume")) return false;
-  const std::filesystem::path folder = resumed_folder(options), file = folder / "config.ini";
-  if (!latest_checkpoint(folder / "checkpoint") || !std::filesystem::exists(file)) return false;
-  return std::ranges::none_of(parse_ini(read_text(file), file.string()), [](const IniEntry& entry) {
-    return entry.key == "client.state_dir" && !entry.value.empty();
-  });
+  const auto folder = stored_setting(options, "client.state_dir", "");
+  return folder && folder->empty();
 }
 
 }  // namespace

@@ -95,6 +95,29 @@ TEST(SimulatedShards, AResumedRunGoesOnWithAnotherNumberOfThem) {
   }
 }
 
+const Keys kSameFolderAgain{{"run.resume", "true"}, {"run.overwrite", "false"}};
+
+TEST(SimulatedShards, AResidualFitsAnotherNumberOfThem) {
+  const Keys keys = kFew + Keys{{"server.checkpoint_every", "1"}, {"compression.up", "bf16"}, {"compression.error_feedback", "on"}};
+  const TemporaryFolder folder;
+  simulate_in(folder, keys + shards(2), 2, Lengths::known, 2);
+  EXPECT_EQ(simulate_in(folder, keys + shards(3) + kSameFolderAgain, 2).model, simulate(keys + shards(2), 2).model);
+}
+
+TEST(SimulatedShards, MoreStateThanAResidualResumesOnlyWithTheSameNumber) {
+  for (const char* method : {"dgc", "adacomp", "esgd", "powersgd"}) {
+    SCOPED_TRACE(method);
+    const Keys keys = kFew + Keys{{"server.checkpoint_every", "1"}, {"compression.up", method}, {"client.local_steps", "1"}};
+    const TemporaryFolder folder;
+    simulate_in(folder, keys + shards(2), 2, Lengths::known, 2);
+    for (const int count : {1, 3}) {
+      EXPECT_THAT([&] { simulate_in(folder, keys + shards(count) + kSameFolderAgain, 2); },
+                  ::testing::ThrowsMessage<ConfigError>(::testing::HasSubstr("resume with server.shards = 2")));
+    }
+    EXPECT_EQ(simulate_in(folder, keys + shards(2) + kSameFolderAgain, 2).model, simulate(keys + shards(2), 2).model);
+  }
+}
+
 TEST(SimulatedShards, WhatCannotWorkIsRefused) {
   const auto said = [](const Keys& keys) {
     try {

@@ -77,6 +77,7 @@ void train_peers(Federation& federation, MpiSession& session) {
                                     : "client " + std::to_string(frame.header.client) + " is lost (" +
                                           decode_text(frame).value_or("no reason given") + ")");
     };
+    peers.recorded_round = [&] { return coordinator.version(); };
     peers.stop_requested = [&] {
       if (federation.stop_requested()) recorder.stop();
       return false;  // this rank goes on until all can stop

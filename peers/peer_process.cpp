@@ -56,17 +56,28 @@ std::string PeerProcess::run(PeerPlace place) {
     pump_all();
     if (is_over()) break;
     if (sums_ && tend_sums()) continue;
-    if (work_.empty() || protocol_->is_done()) {
+    const auto next = std::ranges::find_if(work_, [&](const auto& work) { return may_begin(work.round); });
+    if (next == work_.end() || protocol_->is_done()) {
       pump(Clock::now() + kExchangePoll);
     } else {
-      const PeerProtocol::Train work = work_.front();
-      if (!sums_ || !exchanges_gradients_) work_.pop_front();  // otherwise when it counts
+      const PeerProtocol::Train work = *next;
+      if (!sums_ || !exchanges_gradients_) work_.erase(next);  // otherwise when it counts
+      const auto start = Clock::now();
       train(work);
+      last_training_ = Clock::now() - start;
     }
   }
   static_cast<void>(place_.network->flush(Clock::now() + kFlushTime));
   if (failed_) throw RunEnded(*end_);
   return *end_;
+}
+
+// A recorder in this process rests during training, so a round that is still open would be recorded late.
+// After short training that matters less than the wait for all reports.
+bool PeerProcess::may_begin(Round round) const {
+  constexpr std::chrono::milliseconds kShortTraining{50};
+  return !lockstep_ || !place_.recorded_round || last_training_ < kShortTraining ||
+         round <= place_.recorded_round() + 1;
 }
 
 void PeerProcess::perform(PeerProtocol::Actions actions) {

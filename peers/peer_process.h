@@ -37,6 +37,8 @@ struct PeerPlace {
   std::unique_ptr<LinkSource> links{};
   // With these, after the loss of the server: as register_peer(); false if the peer is to end.
   std::function<bool(ClientId, std::optional<Round> completed)> register_again{};
+  // With `record`: the last round that the recorder has closed.
+  std::function<Round()> recorded_round{};
 };
 
 // Sets all_reduce or messages, over this link.
@@ -74,6 +76,7 @@ class PeerProcess {
   static void perform(const PeerProtocol::Warn& warning);
 
   void begin_exchange(AllReduce& all_reduce);
+  bool may_begin(Round round) const;
   void train(const PeerProtocol::Train& work);
   void begin(const PeerProtocol::Sum& sum);
   Result<bool> advance(const PeerProtocol::Sum& sum);
@@ -126,6 +129,7 @@ class PeerProcess {
   bool training_ = false;
   std::deque<Frame> set_aside_;  // for the recorder, while this process trains
   Clock::time_point last_heard_, last_look_;
+  Clock::duration last_training_ = Clock::duration::max();
 };
 
 }  // namespace gossamer

@@ -40,7 +40,8 @@ struct Started {
 };
 
 // Client 0 of two, whose neighbour's model of round 1 is there before its own first one.
-Started start_after_its_neighbour(const Keys& given, bool busy = false, const char* own_epsilon = nullptr) {
+Started start_after_its_neighbour(const Keys& given, bool busy = false, const char* own_epsilon = nullptr,
+                                  std::function<Round()> recorded_round = {}) {
   const TemporaryFolder folder;
   Options options = configured(Keys{{"data.clients", "2"}, {"topology.name", "gossip"}} + given, folder);
   const auto data = make_dataset(options);
@@ -59,6 +60,7 @@ Started start_after_its_neighbour(const Keys& given, bool busy = false, const ch
   PeerPlace place;
   place.network = &network;
   place.clients = {0};
+  place.recorded_round = std::move(recorded_round);
   place.patience = std::chrono::milliseconds(200);  // of silence: then the peer's process throws
   Started started;
   started.stopped_by = process.run(std::move(place));
@@ -93,6 +95,11 @@ TEST(PeerProcess, ReleasesNothingBeyondItsEpsilonWhateverItIsGranted) {
   EXPECT_EQ(start_after_its_neighbour(noise + Keys{{"privacy.target_epsilon", "3"}}).sent.size(), 1U);
   EXPECT_THROW(start_after_its_neighbour(noise + Keys{{"privacy.target_epsilon", "3"}}, false, "0.1"),
                RunError);
+}
+
+TEST(PeerProcess, TrainsOnlyWhenItsOwnRecorderHasClosedTheRoundBefore) {
+  EXPECT_EQ(start_after_its_neighbour({}, false, nullptr, [] { return Round{0}; }).stopped_by, "rounds");
+  EXPECT_THROW(start_after_its_neighbour({}, false, nullptr, [] { return Round{-1}; }), RunError);
 }
 
 TEST(PeerProcess, GoSgdSendsNoModelWhileTheLastOneIsLeaving) {

@@ -201,7 +201,7 @@ class RouterWire final : public Wire {
     for (const Rank rank : std::exchange(lost_, {})) report_loss(rank, sink);
     if (!std::exchange(mute_, {}).empty())
       zap_->refusals().warn("a connection to " + endpoint_ +
-                            " ended in its handshake: without keys, or with another server's key");
+                            " ended in its handshake: its link broke, or it lacks this server's key");
   }
 
  private:

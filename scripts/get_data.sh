@@ -89,7 +89,7 @@ is_there() {  # NAME KIND CHECKSUM
 
 fetch() {  # NAME
   echo "downloading $url/$1"
-  download "$url/$1" "$work/$1" || fail 3 "$url/$1: cannot be downloaded"
+  download "$url/$1" "$work/$1" || fail 3 "$url/$1: cannot be downloaded; GOSSAMER_DATA_URL can name a mirror"
 }
 
 # Only the results are checked, so a mirror may have the pictures in any order. Perl comes with the packages of
@@ -131,6 +131,7 @@ while read -r name kind sum; do
     echo "$folder/$name: already there"
     continue
   fi
+  [ ! -e "$folder/$name" ] || echo "$folder/$name: has another checksum, so it is fetched again"
   if [ "$dataset" != cifar10_fifth ]; then
     fetch "$name"
   elif [ ! -f "$work/$name" ]; then

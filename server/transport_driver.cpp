@@ -207,6 +207,8 @@ void TransportDriver::admit(const Connections::Applicant& applicant) {
 }
 
 void TransportDriver::join(ClientId client) {
+  if (const auto missing = wait_.missing(); missing.size() <= kMostWaitLines && std::ranges::count(missing, client) > 0)
+    log_info(run_->name_of(client) + " is back");
   clock_.resume();
   actions_->count_models(!connections_->returning().comes(client, Clock::now()));
   hear(events_->join(client));

@@ -53,7 +53,9 @@ void check_step_compression(const Options& options) {
   const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
   if (!up_compressors().make(options, layout)->payload_bytes())
     refuse(options, "compression.up",
-           "with " + name + " messages have a fixed length; use one_bit, int8, fp16, qsgd or powersgd");
+           "with " + name +
+               " messages have a fixed length; use one_bit, int8, fp16, qsgd, terngrad or powersgd, "
+               "or fedavg with one local step");
 }
 
 void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {

@@ -37,7 +37,7 @@ std::thread thread_without_signals(Body body) {
   return thread;
 }
 
-// Of a name's addresses, the first one that this machine has.
+// If a name has several addresses, this takes the first that belongs to this machine.
 Tcp::endpoint own_endpoint(asio::io_context& io, const WebAddress& address) {
   const std::string host = address.host == "*"           ? "0.0.0.0"
                            : address.host == "localhost" ? "127.0.0.1"

@@ -4,6 +4,15 @@
 
 namespace gossamer {
 
+bool needs_each_site(const Options& options) {
+  // A larger cohort that is drawn by chance is one of devices, which come and go.
+  constexpr std::int64_t kMostSampledSites = 30;
+  const std::int64_t clients = options.integer("data.clients");
+  return options.flag("data.own") && options.text("sync.mode") == "bsp" &&
+         (clients <= kMostSampledSites || cohort_size(options) == clients) &&
+         options.real("cohort.deadline_s") == 0 && !options.changed("cohort.min_size");
+}
+
 void check_links(Options& options, const Topology& topology, RunsIn place) {
   if (place == RunsIn::simulation || place == RunsIn::mpi) {
     options.set("data.first_clients", "0");
@@ -20,16 +29,10 @@ void check_links(Options& options, const Topology& topology, RunsIn place) {
   if (!has_only_servers) return;
 
   constexpr const char* kMinutes = "600";
-  // A larger cohort that is drawn by chance is one of devices, which come and go.
-  constexpr std::int64_t kMostSampledSites = 30;
   options.set_default("client.server_timeout_s", kMinutes);
   if (options.given("cohort.wait_s")) return;
-  const std::int64_t clients = options.integer("data.clients");
-  const bool needs_each = options.flag("data.own") && options.text("sync.mode") == "bsp" &&
-                          (clients <= kMostSampledSites || cohort_size(options) == clients) &&
-                          options.real("cohort.deadline_s") == 0 && !options.changed("cohort.min_size");
   options.set_default("cohort.wait_s", kMinutes);
-  options.set_default("cohort.wait_for", needs_each ? "each" : "lost");
+  options.set_default("cohort.wait_for", needs_each_site(options) ? "each" : "lost");
 }
 
 }  // namespace gossamer

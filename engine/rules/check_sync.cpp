@@ -46,8 +46,9 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
   if (policy->lockstep()) {
     if (policy->backups() > 0 && cohort_size(options) + policy->backups() > options.integer("data.clients"))
       refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": a cohort of " +
-             std::to_string(cohort_size(options)) + " and its backups are more than data.clients = " +
-             options.raw("data.clients") + "; give a smaller cohort.size");
+             std::to_string(cohort_size(options)) +
+             " and its backups are more than data.clients = " + options.raw("data.clients") +
+             "; give a smaller " + (options.given("cohort.fraction") ? "cohort.fraction" : "cohort.size"));
     if (algorithm.client_state && policy->backups() > 0)
       refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": " +
              key_of_client_state(options) + " needs every client in every round");

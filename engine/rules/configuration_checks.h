@@ -76,6 +76,8 @@ void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const 
 
 // The settings site.* and WebSocket's addresses, and how long a run over ZeroMQ waits by default.
 void check_links(Options& options, const Topology& topology, RunsIn place);
+// Whether a run over ZeroMQ waits for each lost site by default.
+bool needs_each_site(const Options& options);
 
 void check_energy(const Options& options, RunsIn place);
 

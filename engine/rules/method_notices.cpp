@@ -182,6 +182,14 @@ void announce_reset_optimizers(const Options& options) {
         "in one process; give keep or reset");
 }
 
+void announce_wait(const Options& options) {
+  if (options.given("cohort.wait_s") && options.real("cohort.wait_s") > 0 &&
+      !options.given("cohort.wait_for") && options.integer("data.clients") > 1 && needs_each_site(options))
+    log_warning(with_value(options, "cohort.wait_s") +
+                ": the run goes on without a lost site while another is left; to wait for every site, add "
+                "cohort.wait_for = each");
+}
+
 }  // namespace
 
 void announce_choices(const Options& options) {
@@ -197,6 +205,7 @@ void announce_choices(const Options& options) {
                 " ends before the ranges for 8 bits are measured");
   announce_reset_optimizers(options);
   announce_cohort(options);
+  announce_wait(options);
   announce_aggregator(options);
   announce_cosine(options);
   announce_compression(options);

@@ -64,6 +64,13 @@ class Restarts(Sites):
         self.finish(site(1), stays, server)
         self.assertEqual(model_in(folder), self.uninterrupted(self.BOTH))
 
+    def test_a_wait_that_covers_only_the_last_site_gets_a_warning(self):
+        run, hour = f"--dry-run --data.own --data.clients 2 {self.table(self.new_path(), 40)}", "--cohort.wait_s 3600"
+        for keys, warns in (("", False), (hour, True), (f"{hour} --cohort.min_size 2", False),
+                            (f"{hour} --cohort.wait_for each", False)):
+            said = self.finish(self.start("server", f"{run} {keys}"))
+            self.assertEqual("add cohort.wait_for = each" in said, warns, said)
+
     def test_without_lockstep_the_other_site_does_not_go_on_alone(self):
         server, folder, _, stays = self.lose_a_site(
             f"{self.BOTH} --sync.mode async --cohort.wait_s 1 --run.rounds 100000")

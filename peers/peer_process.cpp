@@ -60,6 +60,7 @@ std::string PeerProcess::run(PeerPlace place) {
     if (next == work_.end() || protocol_->is_done()) {
       pump(Clock::now() + kExchangePoll);
     } else {
+      // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it outlives its place in the queue
       const PeerProtocol::Train work = *next;
       if (!sums_ || !exchanges_gradients_) work_.erase(next);  // otherwise when it counts
       const auto start = Clock::now();

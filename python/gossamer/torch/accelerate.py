@@ -59,7 +59,7 @@ class _Loader(ShardedBatches):
         self.is_training, self.has_trained = True, False
         try:
             for batch in self.of_epoch(self.epoch, self.taken):
-                self.taken = self._peer.position()[1]
+                self.taken = self._divided.position
                 whole.end_of_dataloader = self.taken == len(self)
                 yield batch if whole.device is None else send_to_device(batch, whole.device, accelerator.non_blocking)
         finally:

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "core/error.h"
+#include "core/failure.h"
 #include "core/logging.h"
 #include "core/printable.h"
 #include "core/settings/config_file.h"
@@ -18,8 +19,9 @@ namespace {
 
 // Not a string, so that it can be set without memory.
 thread_local std::array<char, 2048> last_error_line{};
+thread_local Failure last_failure;
 
-gossamer_status remember(gossamer_status status, std::string_view line) noexcept {
+gossamer_status remember(gossamer_status status, std::string_view line, Failure failure = {}) noexcept {
   std::size_t size = std::min(line.size(), last_error_line.size() - 1);
   const auto continues_character = [](char byte) {
     return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
@@ -27,6 +29,7 @@ gossamer_status remember(gossamer_status status, std::string_view line) noexcept
   while (size > 0 && size < line.size() && continues_character(line[size])) --size;
   std::memcpy(last_error_line.data(), line.data(), size);
   last_error_line[size] = '\0';
+  last_failure = std::move(failure);
   return status;
 }
 
@@ -37,13 +40,14 @@ gossamer_status status_of_exception() noexcept {
     try {
       throw;
     } catch (const CallError& error) {
-      return remember(error.status(), printable(error.what()));
+      return remember(error.status(), printable(error.what()), failure_of(error));
     } catch (const LoopError& error) {
       constexpr std::array<gossamer_status, 3> kOfCause{GOSSAMER_ERROR_CALL, GOSSAMER_ERROR_TENSOR,
                                                         GOSSAMER_ERROR_VALUE};
-      return remember(kOfCause.at(static_cast<std::size_t>(error.cause)), printable(error.what()));
+      return remember(kOfCause.at(static_cast<std::size_t>(error.cause)), printable(error.what()),
+                      failure_of(error));
     } catch (const Error& error) {
-      return remember(error.exit_code(), printable(error.what()));
+      return remember(error.exit_code(), printable(error.what()), failure_of(error));
     } catch (const std::bad_alloc&) {
       throw;
     } catch (const std::exception& error) {
@@ -80,3 +84,10 @@ Options options_of(const char* const* settings, std::size_t count) {
 }  // namespace gossamer
 
 const char* gossamer_last_error(void) { return gossamer::last_error_line.data(); }
+const char* gossamer_last_error_subject(void) { return gossamer::last_failure.subject.c_str(); }
+
+const char* gossamer_last_error_code(void) {
+  constexpr std::array kNames{"", "setting", "unset", "tensor", "gradient", "differs"};
+  const auto code = static_cast<std::size_t>(gossamer::last_failure.code);
+  return code < kNames.size() ? kNames[code] : "";
+}

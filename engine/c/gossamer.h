@@ -192,6 +192,10 @@ int32_t gossamer_interface_version(void);
 
 // Returns the message of this thread's last error, valid until its next error; never null.
 const char* gossamer_last_error(void);
+// Since 1.6, likewise: its code ("setting", "unset", "tensor", "gradient" or "differs"), and the name of the
+// setting, the tensor, or the term in which a peer differs. Both are "" for an error without a code.
+const char* gossamer_last_error_code(void);
+const char* gossamer_last_error_subject(void);
 
 // Opens a client of the server at server.connect, which sends it the run's settings. `settings` are
 // "NAME=VALUE" strings, or "config=FILE" for a configuration file; a later one overrides an earlier one.

@@ -84,8 +84,9 @@ Options options_of_peer(Options given, bool has_buckets) {
   settle_data_parallel(given);
   check_feature(given, has_buckets ? "data_parallel_buckets" : "data_parallel_whole");
   const std::int64_t peers = given.integer("data.clients");
-  refuse_if(given.integer("client.id") < 0 || given.integer("client.id") >= peers, given, "client.id",
-            "expected 0 to " + std::to_string(peers - 1));
+  if (const std::int64_t id = given.integer("client.id"); id < 0 || id >= peers)
+    throw Coded(ConfigError(with_value(given, "client.id") + ": expected 0 to " + std::to_string(peers - 1)),
+                {id < 0 ? FailureCode::unset : FailureCode::setting, "client.id"});
   const std::string own_host = settle_address(given, "server.connect");
   check_reachable("server.connect", given.text("server.connect"), "all peers");
   if (own_host.empty() && !given.given("client.listen"))

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "core/checksum.h"
+#include "core/failure.h"
 #include "core/printable.h"
 #include "core/tensors/narrow_form.h"
 
@@ -30,8 +31,9 @@ constexpr std::size_t kCachedFloats = std::size_t{1} << 14U;
 constexpr const char* kInfinityAdvice =
     " (give a constant mask the role frozen, and let an observer see one batch first)";
 
-CallError fault_of(gossamer_status status, std::string_view tensor, const std::string& what) {
-  return {status, "tensor " + std::string(tensor) + ": " + what};
+Coded<CallError> fault_of(gossamer_status status, std::string_view tensor, const std::string& what) {
+  return {{status, "tensor " + std::string(tensor) + ": " + what},
+          {FailureCode::tensor, std::string(tensor)}};
 }
 
 using gossamer::text_of;
@@ -98,7 +100,9 @@ std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool n
                    "not in the run's model" +
                        (missing == nullptr ? "; leave it out, or freeze it" : ", which has " + wanted));
   if (missing != nullptr)
-    throw fault_of(GOSSAMER_ERROR_TENSOR, wanted, "is in the run's model, and missing here");
+    throw Coded(
+        CallError(GOSSAMER_ERROR_TENSOR, "tensor " + wanted + ": is in the run's model, and missing here"),
+        {FailureCode::tensor, missing->name});
   return bytes;
 }
 

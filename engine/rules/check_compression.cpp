@@ -122,8 +122,7 @@ void check_prunable(const Options& options, const ParameterLayout& layout) {
 void check_quantization(Options& options) {
   const std::string method = options.text("quantization.method");
   if (method == "none") return;
-  check_round_phase(options, "quantization.method = " + method,
-                    "let gossamer export --int8 measure the ranges");
+  check_round_phase(options, "quantization.method", "let gossamer export --int8 measure the ranges");
   const char* const warmup = "quantization.warmup_rounds";
   const std::int64_t rounds = options.integer("run.rounds");
   if (method == "aware" && options.integer(warmup) == 0)

@@ -106,7 +106,7 @@ void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const 
                       RunsIn place) {
   const auto settings = secure_sum::settings_of(options);
   if (!settings) return;
-  check_round_phase(options, with_value(options, kSumScheme));
+  check_round_phase(options, kSumScheme);
   check_summed_methods(options, algorithm);
   check_sum_keys(options, *settings, place);
   check_summed_cohorts(options, *settings, tree);

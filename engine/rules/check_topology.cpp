@@ -71,7 +71,9 @@ void settle_data_parallel(Options& options) {
   options.set_default("topology.name", "ring");
   options.set_default("topology.min_peers", "1");
   check_feature(options, "data_parallel");
-  if (!options.given("data.clients")) refuse("data.clients: not set; expected the number of peers");
+  if (!options.given("data.clients"))
+    throw Coded(ConfigError("data.clients: not set; expected the number of peers"),
+                {FailureCode::unset, "data.clients"});
   const std::int64_t peers = options.integer("data.clients");
   if (options.integer("topology.min_peers") == 0) options.set("topology.min_peers", std::to_string(peers));
   for (const char* key : {"topology.min_peers", "server.start_clients"})

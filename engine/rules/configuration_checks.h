@@ -6,6 +6,7 @@
 #include "client/descriptions.h"
 #include "comms/topologies/topology.h"
 #include "core/error.h"
+#include "core/failure.h"
 #include "core/options.h"
 #include "engine/rules/combinations.h"
 #include "server/aggregators/aggregator.h"
@@ -22,7 +23,7 @@ inline std::string with_value(const Options& options, const std::string& key) {
   return key + " = " + options.raw(key);
 }
 inline void refuse_if(bool unfit, const Options& options, const std::string& key, const std::string& why) {
-  if (unfit) refuse(with_value(options, key) + ": " + why);
+  if (unfit) throw Coded(ConfigError(with_value(options, key) + ": " + why), {FailureCode::setting, key});
 }
 
 // The aggregators that state this of themselves.

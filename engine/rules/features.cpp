@@ -49,9 +49,9 @@ void check_requirements(const Options& options, const Feature& feature) {
       if (feature.when == Checked::after_presets && is_fixed_by_algorithm(options, key, accepted))
         refuse(with_value(options, "algorithm.name") + ": goes with " + with_value(options, key) +
                ", which is refused: " + reason_of(requirement, subject) + "; use algorithm.name = fedavg");
-      refuse(with_value(options, key) + ": " + reason_of(requirement, subject) +
-             remedy(options, requirement, key, accepted) +
-             (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));
+      refuse_if(true, options, key,
+                reason_of(requirement, subject) + remedy(options, requirement, key, accepted) +
+                    (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));
     }
   }
 }

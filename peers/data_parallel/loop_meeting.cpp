@@ -30,8 +30,9 @@ const ParameterLayout& layout_of_hellos() {
   return layout;
 }
 
-// "NAME = VALUE here, VALUE at peer K", for the first name that differs.
-std::string first_difference(std::string_view here, std::string_view there, ClientId other) {
+// The first name that differs, and "NAME = VALUE here, VALUE at peer K".
+std::pair<std::string, std::string> first_difference(std::string_view here, std::string_view there,
+                                                     ClientId other) {
   constexpr std::string_view kSign = " = ", kMissing = "missing";
   std::vector<std::string_view> names;
   std::map<std::string_view, std::pair<std::string_view, std::string_view>> values;
@@ -50,9 +51,10 @@ std::string first_difference(std::string_view here, std::string_view there, Clie
   for (const std::string_view name : names) {
     const auto [own, theirs] = values.at(name);
     if (own != theirs)
-      return printable(name) + " = " + printable(own) + " here, " + printable(theirs) + place;
+      return {std::string(name),
+              printable(name) + " = " + printable(own) + " here, " + printable(theirs) + place};
   }
-  return "the same terms in another order than" + place;
+  return {"", "the same terms in another order than" + place};
 }
 
 }  // namespace
@@ -141,7 +143,8 @@ void LoopMeeting::compare(const membership::Vote& vote) {
     return std::pair(entry.second.seniority, holders.at(entry.second.terms));
   });
   for (const auto& [client, one] : votes) {
-    if (one.terms != right.terms) expel(client, first_difference(one.terms, right.terms, witness));
+    if (one.terms != right.terms)
+      send_away(client, first_difference(one.terms, right.terms, witness), FrameType::finish);
   }
 }
 
@@ -149,6 +152,12 @@ void LoopMeeting::send_away(ClientId client, const std::string& reason, FrameTyp
   connections_.send(client, encode_text(as, 0, client, reason));
   if (!peers_.contains(client)) log_warning("peer " + std::to_string(client) + " is refused: " + reason);
   host_.dismiss(client, reason);
+}
+
+void LoopMeeting::send_away(ClientId client, const std::pair<std::string, std::string>& difference,
+                            FrameType as) {
+  tell(client, membership::encode(0, client, membership::Differs{difference.first}));
+  send_away(client, difference.second, as);
 }
 
 void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_loss) {

@@ -41,6 +41,7 @@ class LoopMeeting : private MembershipHost::Owner {
   void introduce(const membership::Introduction& own);
   void compare(const membership::Vote& vote);
   void send_away(ClientId client, const std::string& reason, FrameType as);
+  void send_away(ClientId client, const std::pair<std::string, std::string>& difference, FrameType as);
   void begin_if_complete();
   std::string lack_of_peers(const std::string& after) const;
   void end_long_waits();

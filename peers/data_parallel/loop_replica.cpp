@@ -10,6 +10,7 @@
 #include "compression/compressor.h"
 #include "core/checksum.h"
 #include "core/error.h"
+#include "core/failure.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -69,7 +70,8 @@ LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& mod
     }
     by_change_.push_back(tensor);
     if (const auto refusal = to_floats(spec.type, bytes, anchor_of(tensor)))
-      throw LoopError(LoopError::Cause::value, "tensor " + spec.name + ": " + *refusal);
+      throw Coded(LoopError(LoopError::Cause::value, "tensor " + spec.name + ": " + *refusal),
+                  {FailureCode::tensor, spec.name});
   }
   if (!model.frozen_checksum.empty())
     terms_ += "the checksum of the frozen tensors = " + model.frozen_checksum + '\n';
@@ -109,8 +111,9 @@ void LoopReplica::read(const Tensor& tensor, Data data, std::span<const float> a
   const std::span<const std::byte> bytes = bytes_of(tensor, data);
   const std::size_t width = element_bytes(spec.type);
   const auto invalid = [&](const std::string& why) {
-    return LoopError(LoopError::Cause::value,
-                     (anchor.empty() ? "the gradient of " : "tensor ") + spec.name + why);
+    return Coded(LoopError(LoopError::Cause::value,
+                           (anchor.empty() ? "the gradient of " : "tensor ") + spec.name + why),
+                 {anchor.empty() ? FailureCode::gradient : FailureCode::tensor, spec.name});
   };
   for (std::size_t first = 0; first < spec.size; first += kPieceFloats) {
     const std::span<float> piece = all.subspan(first, std::min(kPieceFloats, spec.size - first));

@@ -171,12 +171,14 @@ void PeerSums::hear(const Frame& frame) {
   const auto reason = [&] {
     return "peer " + std::to_string(self_) + ": " + decode_text(frame).value_or("refused without a reason");
   };
-  if (frame.header.type == FrameType::refuse) throw ConfigError(reason());
-  if (frame.header.type == FrameType::finish) throw RunError(reason());
+  if (frame.header.type == FrameType::refuse) throw Coded(ConfigError(reason()), failure_);
+  if (frame.header.type == FrameType::finish) throw Coded(RunError(reason()), failure_);
   if (frame.header.type != FrameType::membership) return;
   if (const auto heard = sums_.heard(frame); !heard)
     throw RunError("an invalid frame from the rendezvous: " + heard.fault().reason);
   const membership::Order order = membership::decode_order(frame).value();
+  const auto* differs = std::get_if<membership::Differs>(&order);
+  failure_ = differs != nullptr ? Failure{FailureCode::differs, differs->term} : Failure{};
   if (const auto* warning = std::get_if<membership::Warning>(&order))
     log_warning("peer " + std::to_string(self_) + ": " + printable(warning->text));
 }

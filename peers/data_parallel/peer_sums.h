@@ -8,6 +8,7 @@
 #include <string>
 
 #include "comms/handshake.h"
+#include "core/failure.h"
 #include "peers/data_parallel/loop_meeting.h"
 #include "peers/data_parallel/meeting_thread.h"
 #include "peers/elastic/elastic_all_reduce.h"
@@ -83,6 +84,7 @@ class PeerSums {
   std::deque<RepeatableMean> means_;
   ElasticAllReduce sums_;
   std::string step_terms_;
+  Failure failure_;  // for which it is about to be sent away
   std::int64_t seniority_ = 0;
   bool has_given_state_ = false;  // since the last verdict
   std::atomic<Clock::time_point> waits_since_ = Clock::time_point::max();

@@ -120,7 +120,13 @@ struct Warning {
 
   void serialize(auto& archive) { archive(text); }
 };
-using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning>;
+// Before a LoopMeeting sends a peer away for the term of this name.
+struct Differs {
+  std::string term;
+
+  void serialize(auto& archive) { archive(term); }
+};
+using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning, Differs>;
 
 Frame encode(std::uint64_t run_id, const Answer& answer);
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order);

@@ -7,6 +7,8 @@ from typing import NoReturn
 class Error(Exception):
     """The base class of Gossamer's exceptions. Each has a message of one line."""
 
+    _code = _subject = ""  # as gossamer_last_error_code() and gossamer_last_error_subject()
+
 
 class UsageError(Error, RuntimeError):
     """A call has an invalid argument or is out of order, such as `submit()` before `load()`."""

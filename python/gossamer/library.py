@@ -113,6 +113,8 @@ _CHECKED: dict[str, list[Any]] = {
 }
 _OTHERS: dict[str, tuple[Any, list[Any]]] = {
     "last_error": (c_char_p, []),
+    "last_error_code": (c_char_p, []),
+    "last_error_subject": (c_char_p, []),
     "close": (None, [_P]),
     "keep_log": (None, [c_int32]),
     "next_log": (c_char_p, [_P]),
@@ -125,9 +127,16 @@ _ERRORS: dict[int, type[Exception]] = {
     6: errors.NumberError, 7: MemoryError}
 
 
+def _last_error(status: int) -> Exception:
+    c = library()
+    error = _ERRORS.get(status, errors.Error)(decoded(c.gossamer_last_error()))
+    vars(error).update(_code=decoded(c.gossamer_last_error_code()), _subject=decoded(c.gossamer_last_error_subject()))
+    return error
+
+
 def _check(status: Any, function: object, arguments: object) -> Any:
     if status:
-        raise _ERRORS.get(status, errors.Error)(decoded(library().gossamer_last_error()))
+        raise _last_error(status)
 
 
 @functools.cache

@@ -65,7 +65,7 @@ def naming_ranks() -> Iterator[None]:
     try:
         yield
     except ConfigError as error:
-        if not str(error).startswith(("data.clients: not set", "client.id = -1")):
+        if error._code != "unset" or error._subject not in ("data.clients", "client.id"):
             raise
         raise ConfigError("the rank or the number of peers is not set; pass rank and world_size, set RANK and "
                           "WORLD_SIZE, or start with torchrun or mpirun") from None

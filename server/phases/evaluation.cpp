@@ -8,6 +8,7 @@
 
 #include "compression/model_codec.h"
 #include "core/error.h"
+#include "core/failure.h"
 #include "core/metrics/site_report.h"
 #include "core/printable.h"
 #include "core/rng.h"
@@ -151,10 +152,12 @@ void check_evaluation(const Options& options) {
   check_initial_evaluation(options);
   check_evaluated_fraction(options);
   if (options.text("server.evaluate") != "clients") return;
-  const auto refuse = [](const std::string& why) { throw ConfigError("server.evaluate = clients: " + why); };
+  const auto refuse = [](const std::string& why) {
+    throw Coded(ConfigError("server.evaluate = clients: " + why), {FailureCode::setting, "server.evaluate"});
+  };
   if (options.text("privacy.placement") != "none")
     refuse("a private run does not release the clients' metrics; use server.evaluate = server or never");
-  check_round_phase(options, "server.evaluate = clients", "server.evaluate = server or never");
+  check_round_phase(options, "server.evaluate", "server.evaluate = server or never");
   if (sends_differences(options))
     refuse("compression.down = " + options.text("compression.down") +
            " sends differences between models; use fp16, bf16, int8 or none");

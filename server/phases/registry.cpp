@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/failure.h"
 #include "core/feature_sums.h"
 #include "core/line_search.h"
 #include "core/metrics/site_report.h"
@@ -50,9 +51,11 @@ std::uint64_t most_answer_bytes(const Options& options, std::size_t features, st
   return most_bundle_bytes(options.integer("data.clients"), most);
 }
 
-void check_round_phase(const Options& options, const std::string& setting, const std::string& otherwise) {
+void check_round_phase(const Options& options, const std::string& cause, const std::string& otherwise) {
   const auto refuse = [&](const std::string& why) {
-    throw ConfigError(setting + ": " + why + (otherwise.empty() ? "" : ", or " + otherwise));
+    const std::string remedy = otherwise.empty() ? "" : ", or " + otherwise;
+    throw Coded(ConfigError(cause + " = " + options.raw(cause) + ": " + why + remedy),
+                {FailureCode::setting, cause});
   };
   const auto require_lockstep = [&](const std::string& key) {
     const std::string& modes = options.text(key);

@@ -29,7 +29,7 @@ constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::
 constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
 // Throws ConfigError, which begins with `setting`, if the run's rounds cannot have phases.
 // `otherwise`, if not empty, is a further remedy.
-void check_round_phase(const Options& options, const std::string& setting, const std::string& otherwise = {});
+void check_round_phase(const Options& options, const std::string& cause, const std::string& otherwise = {});
 
 // The server's half of lbfgs and conjugate_gradient, a settle phase. The round's updates are negative
 // gradients. It makes a direction of their mean, and asks the same clients for loss and gradient at trial

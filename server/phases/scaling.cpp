@@ -73,7 +73,7 @@ void check_scaling(const Options& options) {
     throw ConfigError(
         "data.standardize = shared: sends sums over each client's features without noise, which a private "
         "run must not; with data.own = true use data.standardize = true, by which they stay at their sites");
-  check_round_phase(options, "data.standardize = shared");
+  check_round_phase(options, "data.standardize");
 }
 
 std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions) {

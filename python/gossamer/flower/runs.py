@@ -179,7 +179,7 @@ def with_evaluation_if_possible(start: Callable[[Config], Run]) -> Run:
         return start(None)
     except ConfigError as error:
         # Only the library knows which runs rule this out. If the user has set the key, it is refused again.
-        if not str(error).startswith("server.evaluate = clients: "):
+        if (error._code, error._subject) != ("setting", "server.evaluate"):
             raise
         logger.warning("the app's evaluation cannot be used; pass evaluate= to test at the server (%s)", error)
     return start({"server.evaluate": "never"})

@@ -1,7 +1,8 @@
-"""Runs the scripts of trainer_scripts.py as ranks in processes."""
+"""Runs the scripts of trainer_scripts.py and trainer_shapes.py as ranks in processes."""
 
 import importlib.util
 import json
+import logging
 import multiprocessing
 import os
 import signal
@@ -16,6 +17,7 @@ FRAMEWORKS = ("lightning", "transformers", "accelerate")
 HAS_FRAMEWORKS = all(map(importlib.util.find_spec, FRAMEWORKS))
 if HAS_FRAMEWORKS:
     import trainer_scripts
+    import trainer_shapes
 
 FORK = multiprocessing.get_context("fork")  # the frameworks are imported once
 WAITING = {"topology.min_peers": 2}  # the survivor waits, so the result is that of an unbroken run
@@ -38,6 +40,7 @@ class Rank:
         with open("log", "w") as log:
             os.dup2(log.fileno(), 1)
             os.dup2(log.fileno(), 2)
+        logging.getLogger("gossamer").handlers = [logging.lastResort]  # warnings go into the log
         os.environ.update(RANK=str(self.rank), LOCAL_RANK=str(self.rank), WORLD_SIZE=str(self.test.world_size))
         if self.address is None:
             os.environ.update(MASTER_ADDR="127.0.0.1", LOCAL_WORLD_SIZE="2", GLOO_SOCKET_IFNAME="lo")
@@ -76,7 +79,7 @@ class Trainers(Groups):
     script, references, world_size = "", {}, 2
 
     def rank(self, *arguments, **named):
-        return Rank(self, getattr(trainer_scripts, self.script), *arguments, **named)
+        return Rank(self, (vars(trainer_scripts) | vars(trainer_shapes))[self.script], *arguments, **named)
 
     def reference(self, **named):
         key = (type(self), str(named))
@@ -99,7 +102,10 @@ class Trainers(Groups):
         ranks = [self.rank(rank, WAITING, {step: die} if rank == lost else {}, **named) for rank in range(2)]
         ranks[lost].ended(-signal.SIGKILL)
         ranks[lost] = self.rank(lost, WAITING, **named)
-        return self.assert_one_result(ranks, expected)
+        result = self.assert_one_result(ranks, expected)
+        for rank in ranks:  # a warning that it could not restart would be false
+            self.assertNotIn("restart", rank.ended().replace(str(self.top), ""))
+        return result
 
     def assert_refused(self, text, config=None, **named):
         for rank in [self.rank(rank, config, **named) for rank in range(2)]:

@@ -102,6 +102,12 @@ class Accelerate(Common, Trainers):
         self.address = free_address()
         self.assert_refused("call model.train()", trains=False)
 
+    def test_a_loop_without_epochs_gets_one_warning(self):
+        for rank in [self.rank(rank, follows_epochs=False) for rank in range(2)]:
+            warnings = [line for line in rank.ended().splitlines() if "restart" in line]
+            self.assertEqual(len(warnings), 1, warnings)
+            self.assertIn("accelerator.epochs(N)", warnings[0])
+
     def test_a_newcomer_must_ask_for_the_epoch(self):
         ranks = [self.rank(rank, WAITING, {4: die} if rank else {}) for rank in range(2)]
         ranks[1].ended(-signal.SIGKILL)

@@ -1,8 +1,18 @@
 """Lightning, Hugging Face's Trainer and accelerate against their runs under DDP."""
 
+import importlib
 import unittest
+from unittest import mock
 
+import gossamer.torch
 from trainer_ranks import Trainers
+
+
+class PrivateNames(unittest.TestCase):
+    def test_one_that_pytorch_lacks_is_named_on_import(self):
+        with mock.patch("torch.autograd.Variable._execution_engine", object()), self.assertRaisesRegex(
+                gossamer.UsageError, r"^torch \S+ has no \S+queue_callback; Gossamer is tested with torch 1.13 and 2"):
+            importlib.reload(gossamer.torch.private_names)
 
 
 class Common:

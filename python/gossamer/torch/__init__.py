@@ -1,5 +1,6 @@
 """Distributed training for PyTorch: DistributedDataParallel, data_parallel() and pipeline()."""
 
+from . import private_names  # noqa: F401 (before the modules that use them)
 from .ddp import DistributedDataParallel
 from .loader import DistributedLoader
 from .optimizer import DataParallelOptimizer, data_parallel

@@ -5,13 +5,15 @@ from typing import Any
 
 import accelerate
 import torch
-from accelerate.data_loader import prepare_data_loader
+from accelerate.data_loader import DataLoaderShard, prepare_data_loader
 from accelerate.scheduler import AcceleratedScheduler
 from accelerate.utils import send_to_device
 
 from ..config import Config
 from ..errors import RunError, UsageError
-from .accelerate_parts import ShardedBatches, as_one_process
+from ..log import logger
+from .accelerate_parts import ShardedBatches, WholeLoader, as_one_process
+from .private_names import require
 from .trainer_peer import TrainerPeer
 
 __all__ = ["Accelerator"]
@@ -33,9 +35,14 @@ class _Loader(ShardedBatches):
     def __init__(self, loader: Any, accelerator: "Accelerator") -> None:
         super().__init__(loader, accelerator._peer, accelerator)
         self._accelerator = accelerator
-        self.epoch = self.taken = 0
+        self.epoch = self.taken = self._epoch_offset = 0
         self.steps = 0  # while there is no group
         self.is_training = self.has_trained = self.must_skip = False
+        self.must_warn = self._peer.world_size > 1
+
+    def set_epoch(self, epoch: int) -> None:
+        self._epoch_offset = epoch - self.epoch
+        self.loader.set_epoch(epoch)
 
     def state_dict(self) -> dict[str, int]:
         steps = self.steps if self._peer.ddp is None else self._peer.ddp.steps
@@ -48,13 +55,11 @@ class _Loader(ShardedBatches):
 
     def __iter__(self) -> Iterator[Any]:
         accelerator, whole = self._accelerator, self.loader
-        if not torch.is_grad_enabled() or not any(model.training for model in accelerator._models):
+        if not torch.is_grad_enabled() or not accelerator._trains():
             yield from whole
             return
         accelerator._join()
-        if self.must_skip:
-            raise RunError(f"training goes on in epoch {self.epoch}, and this peer's loop has not asked for it; write "
-                           "`for epoch in accelerator.epochs(N)`")
+        whole.set_epoch(self.epoch + self._epoch_offset)
         whole.begin()
         self.is_training, self.has_trained = True, False
         try:
@@ -62,6 +67,12 @@ class _Loader(ShardedBatches):
                 self.taken = self._divided.position
                 whole.end_of_dataloader = self.taken == len(self)
                 yield batch if whole.device is None else send_to_device(batch, whole.device, accelerator.non_blocking)
+                if self.must_skip:  # not earlier, since a look at one batch may come before epochs()
+                    raise RunError(f"training goes on in epoch {self.epoch}, and this peer's loop has not asked for "
+                                   "it; write `for epoch in accelerator.epochs(N)`")
+                if self.must_warn:
+                    self.must_warn = False
+                    logger.warning("no rank can restart after epoch 0; write `for epoch in accelerator.epochs(N)`")
         finally:
             whole.end()
             self.is_training = False
@@ -87,6 +98,7 @@ class Accelerator(accelerate.Accelerator):
         self._has_ended = False
         with as_one_process(self._peer.rank):
             super().__init__(**named)
+        require(accelerate, self, "_custom_objects _models _optimizers _schedulers flag_tensor")
         if self._peer.rank:
             self.log_with: list[Any] = []
 
@@ -100,7 +112,7 @@ class Accelerator(accelerate.Accelerator):
     def epochs(self, count: int) -> Iterator[int]:
         """Yields the group's epoch until `count` epochs have ended. Use it in place of `range(count)`."""
         self._join()
-        self._loader.must_skip = False
+        self._loader.must_skip = self._loader.must_warn = False
         yield from range(self._loader.epoch, count)
 
     @property
@@ -108,20 +120,25 @@ class Accelerator(accelerate.Accelerator):
         return self._peer.world_size
 
     def prepare_data_loader(self, data_loader: Any, device_placement: Any = None, **_: Any) -> Any:
-        if getattr(data_loader, "_is_accelerate_prepared", False):
+        if isinstance(data_loader, (_Loader, DataLoaderShard)):
             return data_loader
         loader = prepare_data_loader(
             data_loader, self.device, 1, 0, dispatch_batches=False, use_seedable_sampler=self.use_seedable_sampler,
             put_on_device=self.device_placement if device_placement is None else device_placement,
             data_seed=self.dataloader_config.data_seed, non_blocking=self.non_blocking)
-        loader._is_accelerate_prepared = True
+        loader = WholeLoader(loader, self._peer, self._trains)
         if self._loader is None:
             loader = self._loader = _Loader(loader, self)
             self.register_for_checkpointing(loader)
         return loader
 
+    def prepare_optimizer(self, optimizer: Any, *arguments: Any, **named: Any) -> Any:
+        if self._peer.ddp is not None and optimizer not in self._optimizers:
+            raise UsageError("an optimizer is prepared after training has begun; do it before, or after end_training()")
+        return super().prepare_optimizer(optimizer, *arguments, **named)
+
     def prepare_scheduler(self, scheduler: Any) -> Any:
-        prepared = super().prepare_scheduler(scheduler)
+        require(accelerate, prepared := super().prepare_scheduler(scheduler), "gradient_state step_with_optimizer")
         prepared.__class__, prepared.ranks = _Scheduler, self.num_processes
         return prepared
 
@@ -131,8 +148,8 @@ class Accelerator(accelerate.Accelerator):
 
     def backward(self, loss: Any, **named: Any) -> None:
         if self._loader is None or not self._loader.is_training:
-            raise UsageError("backward() got a batch that is not divided among the ranks; prepare the training loader "
-                             "before the others, and call model.train() before its loop")
+            raise UsageError("backward() got a batch that is not divided among the ranks; use one training loader, "
+                             "prepare it first, and call model.train() before its loop")
         self._loader.has_trained = True
         self._peer.before_backward(loss, self._peer.ddp.require_backward_grad_sync)
         super().backward(loss, **named)
@@ -145,9 +162,12 @@ class Accelerator(accelerate.Accelerator):
         self._refuse_in_training("gather()")
         return super().gather(tensor)
 
-    def reduce(self, tensor: Any, *arguments: Any, **named: Any) -> Any:
+    def reduce(self, tensor: Any, reduction: str = "sum", scale: float = 1.0) -> Any:
         self._refuse_in_training("reduce()")
-        return super().reduce(tensor, *arguments, **named)
+        if reduction == "sum" and self.num_processes > 1 and tensor is not self.flag_tensor:  # of check_trigger()
+            raise UsageError("reduce() has nothing to sum, since each rank evaluates all data; use the rank's own "
+                             "value, and do not divide it by num_processes")
+        return super().reduce(tensor, reduction, scale)
 
     def on_main_process(self, function: Any = None) -> Any:
         return function if self.is_main_process else lambda *_, **__: None
@@ -160,6 +180,9 @@ class Accelerator(accelerate.Accelerator):
             self._loader.steps, self._has_ended = self._peer.ddp.steps, True
         self._peer.leave()
         super().end_training()
+
+    def _trains(self) -> bool:
+        return any(model.training for model in self._models)
 
     def _join(self) -> None:
         peer, loader = self._peer, self._loader

@@ -4,14 +4,16 @@ import contextlib
 import copy
 import functools
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
+import accelerate
 import torch
-from accelerate import PartialState
+from accelerate.data_loader import DataLoaderShard
 from torch.utils import data
 
 from ..errors import UsageError
+from .private_names import require
 from .trainer_peer import Batches, TrainerPeer
 
 _STARTS_PROCESS_GROUP = ("LOCAL_RANK", "WORLD_SIZE", "PMI_SIZE", "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")
@@ -23,15 +25,36 @@ def as_one_process(rank: int) -> Iterator[None]:
     if torch.distributed.is_available() and torch.distributed.is_initialized():
         raise UsageError("a process group exists, which would not survive a rank; use Gossamer's TrainingArguments or "
                          "Accelerator before any other")
-    if torch.cuda.device_count() > 1:
-        raise UsageError("the process sees several GPUs; start one rank per GPU, with CUDA_VISIBLE_DEVICES")
     hidden = {name: os.environ.pop(name) for name in _STARTS_PROCESS_GROUP if name in os.environ}
     try:
         yield
-        state = PartialState()
+        require(accelerate, state := accelerate.PartialState(), "process_index local_process_index")
+        if state.device.type == "cuda" and torch.cuda.device_count() > 1:
+            raise UsageError("the process sees several GPUs; set CUDA_VISIBLE_DEVICES to one, such as LOCAL_RANK, "
+                             "before torch is imported")
         state.process_index, state.local_process_index = rank, int(hidden.get("LOCAL_RANK", rank))
     finally:
         os.environ.update(hidden)
+
+
+class WholeLoader(DataLoaderShard):
+    """A prepared loader with all data at each rank. It refuses to feed the training."""
+
+    def __init__(self, loader: Any, peer: TrainerPeer, trains: Callable[[], bool]) -> None:
+        self.__dict__.update(vars(loader))
+        self._step = lambda: peer.ddp.steps if peer.ddp is not None and peer.world_size > 1 and trains() else None
+        self._last_step: int | None = None  # of the last batch, unless its pass has ended
+
+    def __iter__(self) -> Iterator[Any]:
+        own_step = None
+        for batch in super().__iter__():
+            if torch.is_grad_enabled() and (step := self._step()) is not None:
+                if own_step not in (None, step) or self._last_step == step - 1:  # an evaluation spans no steps
+                    raise UsageError("a second training loader is not divided among the ranks; use one, of a "
+                                     "StackDataset or ConcatDataset, and fetch other batches within torch.no_grad()")
+                own_step = self._last_step = step
+            yield batch
+        self._last_step = None
 
 
 def _seed_of(sampler: Any) -> int:
@@ -73,9 +96,11 @@ class ShardedBatches(Batches):
     def _order_of(self, data_pass: int) -> list[int]:
         sampler = self._sampler
         if hasattr(sampler, "initial_seed"):
-            sampler.initial_seed, sampler.epoch, self._passes = self.seed, data_pass, data_pass
+            sampler.initial_seed, self._passes = self.seed, data_pass
         elif not 0 < self._passes <= data_pass:
             sampler.generator, self._passes = torch.Generator().manual_seed(self.seed), 0
         for self._passes in range(self._passes + 1, data_pass + 2):
+            if hasattr(sampler, "set_epoch"):
+                sampler.set_epoch(self._passes - 1)
             order = list(sampler)
         return order

@@ -3,23 +3,26 @@
 import contextlib
 import os
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from lightning.fabric.utilities.seed import reset_seed
-from lightning.pytorch import callbacks
-from lightning.pytorch.plugins.environments import LightningEnvironment
-from lightning.pytorch.strategies import ParallelStrategy
-from lightning.pytorch.utilities import rank_zero_only
 from torch.utils import data
 
 from ..config import Config
 from ..errors import RunError, UsageError
+from .private_names import require
 from .trainer_peer import Batches, TrainerPeer
+
+if TYPE_CHECKING or __name__.endswith(".lightning"):
+    from lightning import fabric, pytorch
+else:  # pytorch_lightning.py runs this file
+    import lightning_fabric as fabric
+    import pytorch_lightning as pytorch
 
 __all__ = ["GossamerStrategy"]
 
-# They decide by a rank's own clock or loss, or hold a model that newcomers would not get.
-_REFUSED = ("Timer", "LearningRateFinder", "BatchSizeFinder", "StochasticWeightAveraging", "WeightAveraging")
+# They decide by a rank's own clock or loss, hold a model that newcomers would not get, or unfreeze parameters.
+_REFUSED = ("Timer", "LearningRateFinder", "BatchSizeFinder", "StochasticWeightAveraging", "WeightAveraging",
+            "BackboneFinetuning")
 
 
 def _set_count(tracker: Any, count: int) -> None:
@@ -29,6 +32,9 @@ def _set_count(tracker: Any, count: int) -> None:
 class _Loader(Batches):
     def __init__(self, loader: Any, strategy: "GossamerStrategy") -> None:
         peer, sampler = strategy._peer, self.sampler_of(loader)
+        if any(getattr(type(loader), name) is not getattr(data.DataLoader, name) for name in ("__iter__", "__len__")):
+            raise UsageError(f"the training loader, a {type(loader).__name__}, has its own __iter__ or __len__; pass a "
+                             "DataLoader, and change batches in collate_fn or on_before_batch_transfer()")
         if not isinstance(sampler, data.DistributedSampler):
             trainer = strategy._trainer
             if (type(sampler) not in (data.SequentialSampler, data.RandomSampler)
@@ -41,10 +47,12 @@ class _Loader(Batches):
         self._strategy = strategy
 
     def __iter__(self) -> Iterator[Any]:
-        yield from self.of_epoch(*self._strategy._begin_epoch())
+        self._plain.worker_init_fn = self.worker_init_fn  # seed_everything(workers=True) sets it on this object
+        is_hook = self._strategy._trainer.lightning_module._current_fx_name not in (None, "training_step")
+        yield from self._plain if is_hook or self._peer.ddp is None else self.of_epoch(*self._strategy._begin_epoch())
 
 
-class GossamerStrategy(ParallelStrategy):
+class GossamerStrategy(pytorch.strategies.ParallelStrategy):
     """Replaces Lightning's `DDPStrategy`, in a group whose peers may fail and join. It starts no processes.
 
     Each peer validates and tests on all data. Rank 0 writes the checkpoints and logs.
@@ -55,12 +63,12 @@ class GossamerStrategy(ParallelStrategy):
 
     def __init__(self, address: str, config: Config = None, *, rank: int | None = None, world_size: int | None = None,
                  **named: Any) -> None:
-        super().__init__(cluster_environment=LightningEnvironment())
+        super().__init__(cluster_environment=fabric.plugins.environments.LightningEnvironment())
         self._peer, self._named = TrainerPeer(address, config, rank, world_size), named
         self._trainer: Any = None
         self._syncs = True
         self._skipped = 0  # the batches of a newcomer's first epoch that the group has trained
-        rank_zero_only.rank = self._peer.rank
+        pytorch.utilities.rank_zero_only.rank = self._peer.rank
 
     @property
     def global_rank(self) -> int:
@@ -88,10 +96,15 @@ class GossamerStrategy(ParallelStrategy):
 
     def setup_environment(self) -> None:
         super().setup_environment()
-        reset_seed()
+        fabric.utilities.seed.reset_seed()
 
     def setup(self, trainer: Any) -> None:
-        self._trainer = trainer
+        require(pytorch, trainer, "_accelerator_connector.use_distributed_sampler strategy._layer_sync "
+                "lightning_module._current_fx_name fit_loop._data_fetcher fit_loop._last_train_dl_reload_epoch "
+                "fit_loop.on_iteration_done" + " _val_check_time_interval" * (pytorch.__version__[:4] != "2.5."))
+        require(pytorch, trainer.fit_loop.epoch_loop, "_batches_that_stepped _results batch_progress.current.ready "
+                "automatic_optimization.optim_progress.optimizer.step manual_optimization.optim_step_progress")
+        self._trainer, trainer.lightning_module._current_fx_name = trainer, None  # an exception leaves its hook's name
         kinds = [kind.__name__ for one in trainer.callbacks for kind in type(one).__mro__]
         refused = [name for name in _REFUSED if name in kinds]
         refused += ["sync_batchnorm"] * (self._layer_sync is not None)
@@ -105,15 +118,14 @@ class GossamerStrategy(ParallelStrategy):
 
     def on_train_start(self) -> None:
         trainer, peer, theirs = self._trainer, self._peer, dict[str, Any]()
-        if not isinstance(trainer.train_dataloader, _Loader):
-            raise UsageError("there are several training loaders; expected one DataLoader")
         schedulers = [one.scheduler for one in self.lr_scheduler_configs]
         peer.join([self.lightning_module], self.optimizers,
                   [*schedulers, getattr(self.precision_plugin, "scaler", None)], self._progress, theirs.update,
                   **self._named)
         for one in trainer.callbacks:
             state = theirs.get("callbacks", {}).get(one.state_key)
-            if isinstance(one, callbacks.ModelCheckpoint):  # all ranks name the files as rank 0 does
+            if isinstance(one, pytorch.callbacks.ModelCheckpoint):  # all ranks name the files as rank 0 does
+                require(pytorch, one, "_enable_version_counter")
                 one._enable_version_counter &= self.is_global_zero
                 one.dirpath = state["dirpath"] if state else one.dirpath
             if state:
@@ -177,6 +189,7 @@ class GossamerStrategy(ParallelStrategy):
         trainer, loop = self._trainer, self._trainer.fit_loop.epoch_loop
         return {"steps": trainer.global_step, "logged_steps": loop._batches_that_stepped, "stops": trainer.should_stop,
                 "earlier_batches": loop.batch_progress.total.completed - loop.batch_progress.current.completed,
+                "loaded_in": trainer.fit_loop._last_train_dl_reload_epoch,
                 "callbacks": {one.state_key: one.state_dict() for one in trainer.callbacks}}
 
     def _take_progress(self, theirs: dict[str, Any]) -> None:
@@ -185,6 +198,8 @@ class GossamerStrategy(ParallelStrategy):
         epoch, self._skipped = self._peer.position()
         for one in fit, loop, loop.val_loop:
             one.on_iteration_done()
+        _set_count(fit.epoch_progress.current, theirs["loaded_in"])
+        fit.setup_data()  # with reload_dataloaders_every_n_epochs, the loader may depend on the epoch
         _set_count(fit.epoch_progress.total, epoch)
         _set_count(fit.epoch_progress.current, epoch)
         _set_count(loop.batch_progress.total, theirs["earlier_batches"] + self._skipped)
@@ -195,6 +210,8 @@ class GossamerStrategy(ParallelStrategy):
     def _begin_epoch(self) -> tuple[int, int]:
         """Returns the epoch and its batches so far, when Lightning has reset its counters and fetches a batch."""
         fit = self._trainer.fit_loop
+        if not isinstance(self._trainer.train_dataloader, _Loader):
+            raise UsageError("there are several training loaders; pass one, of a StackDataset or ConcatDataset")
         if self._skipped:
             _set_count(fit.epoch_loop.batch_progress.current, self._skipped)
             fit._data_fetcher.fetched, self._skipped = self._skipped, 0

@@ -109,7 +109,7 @@ class Batches:
         """Yields the rest of the trainer's epoch. A new group begins after `taken` batches, as after a checkpoint."""
         peer = self._peer
         if self._ddp is not peer.ddp:
-            is_first = not peer.has_position()
+            is_first = peer.ddp._progress.position.division != [peer.world_size, len(self)]  # or reloaded, and resized
             self._ddp, self._divided = peer.ddp, self._divide()
             if is_first:
                 peer.ddp._progress.position.begin(epoch, taken, peer.world_size, len(self._divided))

@@ -10,7 +10,8 @@ from transformers.trainer_callback import ExportableState
 from ..config import Config
 from ..errors import UsageError
 from ..peer import launcher_keys
-from .accelerate_parts import ShardedBatches, as_one_process
+from .accelerate_parts import ShardedBatches, WholeLoader, as_one_process
+from .private_names import require
 from .trainer_peer import TrainerPeer
 
 __all__ = ["Trainer", "TrainingArguments"]
@@ -28,10 +29,11 @@ class TrainingArguments(transformers.TrainingArguments):
 
 
 class _Loader(ShardedBatches):
-    start = (0, 0)
+    start: tuple[int, int] | None = None  # set for the pass of the training loop; any other gets all data
 
     def __iter__(self) -> Iterator[Any]:
-        return self.of_epoch(*self.start)
+        start, self.start = self.start, None
+        return iter(self.loader) if start is None else self.of_epoch(*start)
 
 
 class Trainer(transformers.Trainer):
@@ -46,8 +48,8 @@ class Trainer(transformers.Trainer):
 
     def __init__(self, *arguments: Any, address: str, config: Config = None, rank: int | None = None,
                  world_size: int | None = None, **named: Any) -> None:
-        if not hasattr(transformers.Trainer, "_run_epoch"):
-            raise UsageError(f"transformers {transformers.__version__} has another training loop; expected 5.27")
+        require(transformers, transformers.Trainer, "_finalize_training _load_best_model _prepare_for_training "
+                "_run_epoch _save_checkpoint _track_num_input_tokens get_resumed_dataloader")
         self._peer = TrainerPeer(address, config, rank, world_size)
         self._best: Any = None  # the best model, since other ranks cannot wait for the files of rank 0
         with as_one_process(self._peer.rank):
@@ -57,6 +59,9 @@ class Trainer(transformers.Trainer):
                 raise UsageError(f"{name} is set; expected its default with Gossamer's Trainer")
         self.accelerator.dataloader_config.dispatch_batches = False
         self._backward, self.accelerator.backward = self.accelerator.backward, self._backward_of_group
+        prepare = self.accelerator.prepare_data_loader
+        self.accelerator.prepare_data_loader = lambda *given, **more: WholeLoader(
+            prepare(*given, **more), self._peer, lambda: self.model.training)
 
     def train(self, *arguments: Any, **named: Any) -> Any:
         try:
@@ -77,10 +82,19 @@ class Trainer(transformers.Trainer):
         return int(super().get_total_train_batch_size(args) * self._peer.world_size)
 
     def get_batch_samples(self, *arguments: Any) -> Any:
+        self._counts = {"num_input_tokens_seen": self.state.num_input_tokens_seen,  # a newcomer repeats the step
+                        "total_flos": self.state.total_flos + self.current_flos}
         batches, tokens = super().get_batch_samples(*arguments)
         if tokens is not None and self.args.average_tokens_across_devices:
             self._peer.ddp.weight, tokens = float(tokens), tokens.clamp(min=1)
         return batches, tokens
+
+    def _track_num_input_tokens(self, inputs: Any) -> None:
+        """Takes this rank's batch for that of each member, also in the count of operations."""
+        before, others = self.state.num_input_tokens_seen, len(self._peer.ddp.members) - 1
+        super()._track_num_input_tokens(inputs)
+        self.state.num_input_tokens_seen += others * (self.state.num_input_tokens_seen - before)
+        self.current_flos += others * self.floating_point_ops(inputs)
 
     def _backward_of_group(self, loss: Any, **named: Any) -> None:
         self._peer.before_backward(loss, self.accelerator.sync_gradients)
@@ -94,14 +108,14 @@ class Trainer(transformers.Trainer):
         callbacks = [one for one in self.callback_handler.callbacks if isinstance(one, ExportableState)]
 
         def save() -> Any:
-            state = {key: value for key, value in vars(self.state).items() if key not in _OWN_STATE}
+            state = {key: value for key, value in vars(self.state).items() if key not in _OWN_STATE} | self._counts
             return loader.seed, state, [one.state()["attributes"] for one in callbacks], self._best
 
         def load(theirs: Any) -> None:
             loader.seed, state, attributes, self._best = theirs
             for one, values in zip([self.state, *callbacks], [state, *attributes], strict=True):
                 vars(one).update(values)
-        self._best = None
+        self._best, self._counts = None, {}
         self._peer.join([self.model], [self.optimizer.optimizer], [self.lr_scheduler, self.accelerator.scaler], save,
                         load, steps=self.state.global_step,
                         broadcast_buffers=self.args.ddp_broadcast_buffers is not False)

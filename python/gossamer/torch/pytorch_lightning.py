@@ -1,0 +1,9 @@
+"""`GossamerStrategy` for `pytorch_lightning`. That is a copy of `lightning`, so this module is one of lightning.py."""
+
+import sys
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from typing import Any
+
+GossamerStrategy: Any
+SourceFileLoader(__name__, str(Path(__file__).with_name("lightning.py"))).exec_module(sys.modules[__name__])

@@ -8,6 +8,7 @@ from torch import nn
 from torch.utils import data
 
 import gossamer
+from ddp_loop_shapes import prefetched
 from forked_peers import FORK, ForkedPeers, die
 from gossamer.peer import ABSENT, COUNTED, WITHOUT_WEIGHT
 from gossamer.torch.position import Position
@@ -53,13 +54,13 @@ class Batches(ForkedPeers):
                     expected += [(epoch, len(loader), indices.tolist()) for indices in loader]
                 self.assertEqual(found, expected)
 
-    def trained(self, rank, dies_at=None, before=lambda ddp: None, **named):
+    def trained(self, rank, dies_at=None, before=lambda ddp: None, ahead=0, **named):
         net = Counts(36)
         with self.ddp(net, rank, count=3) as ddp:
             loader = gossamer.torch.DistributedLoader(data.DataLoader(range(36), 2, shuffle=True), ddp, **named)
             found = []
             for epoch in loader.epochs(3):
-                for indices in loader:
+                for indices in prefetched(loader, ahead):
                     if ddp.steps == dies_at:
                         die()
                     before(ddp)
@@ -95,6 +96,57 @@ class Batches(ForkedPeers):
         self.assertEqual(sum(at == 0 for at, _ in steps), 8)
         self.assertEqual(later, steps[-len(later):])
         self.assertEqual(len(later[1][1]), 6)
+
+    def test_what_a_lost_peer_has_prefetched_goes_to_the_others_who_warn_of_the_longer_epoch(self):
+        def train(rank, ahead, dies_at):
+            with self.assertLogs("gossamer", "WARNING") as logs:
+                steps = self.trained(rank, dies_at if rank == 1 else None, ahead=ahead)
+            self.assertEqual(sum("fixed_length=True" in line for line in logs.output), 1)
+            return steps
+
+        for case in (1, 0), (1, 2), (2, 1):
+            self.address = free_address()
+            steps = [self.fork(train, rank, *case) for rank in range(3)][0].result()
+            for epoch in range(3):
+                self.assertEqual(sorted(index for at, some in steps if at == epoch for index in some), [*range(36)])
+
+    def test_with_local_steps_a_prefetching_newcomer_finds_its_batches_and_the_end_of_the_epoch(self):
+        def train(rank, dies_at=None):
+            net, found = Counts(12), []
+            optimizer = torch.optim.SGD(net.parameters(), 1)
+            schedule = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5)
+            config = {"algorithm.name": "local_sgd", "client.local_steps": 3}
+            with self.ddp(net, rank, optimizer, schedule, config=config) as ddp:
+                loader = gossamer.torch.DistributedLoader(data.DataLoader(range(12)), ddp, fixed_length=True)
+                for epoch in loader.epochs(2):
+                    for indices in prefetched(loader, 1):
+                        if ddp.steps == dies_at:
+                            die()
+                        found.append((ddp.steps, epoch, schedule.get_last_lr(), indices.item()))
+                        ddp(indices).backward()
+                        optimizer.step()
+                    schedule.step()
+            return found
+
+        for dies_at in 1, 4:
+            first, survivor = self.fork(train, 0, dies_at), self.fork(train, 1)
+            self.assertEqual(first.outcome()[0], "killed")
+            own, other = self.fork(train, 0).result(), survivor.result()[dies_at + 1:]
+            self.assertEqual([one[:3] for one in own], [one[:3] for one in other])
+            self.assertEqual([one for one in own[1:] if one in other], [])
+
+    def test_a_new_loader_for_each_epoch_goes_on_with_the_groups_epochs(self):
+        def train():
+            with self.ddp(Counts(8), 0, count=1) as ddp:
+                for epoch, size in enumerate([2, 2, 4]):
+                    plain = data.DataLoader(range(8), size, sampler=data.DistributedSampler(range(8), 1, 0))
+                    loader = gossamer.torch.DistributedLoader(plain, ddp)
+                    loader.batch_sampler.sampler.set_epoch(epoch)
+                    self.assertEqual(loader.epoch, epoch)
+                    for indices, expected in zip(loader, plain, strict=True):
+                        self.assertEqual(indices.tolist(), expected.tolist())
+                        ddp(indices).backward()
+        self.fork(train).result()
 
     def test_with_a_fixed_length_the_data_run_on(self):
         peers = [self.fork(lambda r: self.trained(r, 2 if r == 1 else None, fixed_length=True), r) for r in range(3)]

@@ -90,6 +90,21 @@ class LocalSteps(ForkedPeers):
         self.assertEqual(first.outcome()[0], "killed")
         self.assert_same_bits(self.fork(self.trained, 0, DILOCO, 8).result()[1], survivor.result()[1])
 
+    def test_a_scheduler_that_is_shared_later_has_one_rate_at_all_peers_also_after_one_checkpoint(self):
+        def train(rank, steps, saved=None):
+            net, config = small_net(), {"algorithm.name": "local_sgd", "client.local_steps": 2}
+            optimizer = torch.optim.SGD(net.parameters(), 0.1)
+            with self.ddp(net, rank, optimizer, config=config, checkpoint=saved) as ddp:
+                ddp.share(schedule := torch.optim.lr_scheduler.LinearLR(optimizer, 0.1, total_iters=9))
+                while ddp.steps < steps:
+                    backward(ddp, optimizer, batch(ddp.steps, rank))
+                    optimizer.step()
+                    schedule.step()
+                self.assertAlmostEqual(optimizer.param_groups[0]["lr"], 0.01 * (1 + steps))
+                return ddp.checkpoint()
+        saved = self.together(lambda rank: train(rank, 2))[0]
+        self.together(lambda rank: train(rank, 6, None if rank else saved))
+
     def test_synchronize_at_one_peer_alone_is_refused(self):
         def train(rank):
             net = small_net()

@@ -1,5 +1,6 @@
 """Follows autograd's backward passes over a module's parameters."""
 
+import dataclasses
 import functools
 import threading
 import weakref
@@ -41,6 +42,8 @@ class BackwardHooks:
         for tensor in tree_flatten(outputs)[0]:
             if isinstance(tensor, torch.Tensor) and tensor.grad_fn is not None:
                 tensor.register_hook(lambda _: self._queue())
+            elif dataclasses.is_dataclass(tensor):
+                self.watch([getattr(tensor, field.name, None) for field in dataclasses.fields(tensor)])
 
     def remove(self) -> None:
         while self._handles:

@@ -21,9 +21,12 @@ from .local_steps import LocalSteps
 from .machine import Machine
 from .member import Member
 from .progress import Progress
+from .restart_checks import RestartChecks
 
 _LEAST_BUCKET_BYTES, _MOST_BUCKETS = 1 << 20, 64
 _CHECKPOINT_VERSION = 1
+_WITHIN_STEP = "the checkpoint is from within a step, and cannot be resumed; call checkpoint() after the last " \
+               "optimizer's step"
 
 
 class DistributedDataParallel(torch.nn.Module):
@@ -48,6 +51,7 @@ class DistributedDataParallel(torch.nn.Module):
         steps: The steps made so far, if the script resumes from a checkpoint of its own.
         device_ids: As in DDP: inputs are moved to the first.
         broadcast_buffers: Whether each all-reduce sends the buffers.
+        forward_sync_buffers: PyTorch's newer name for `broadcast_buffers`.
         init_sync: Whether newcomers get the frozen parameters. If not, all peers must begin with equal ones.
         bucket_cap_mb: The size of a bucket; by default a 64th of the gradients, and at least 1.
         output_device: Accepted as in DDP, without an effect. So are the next three.
@@ -75,7 +79,7 @@ class DistributedDataParallel(torch.nn.Module):
                  checkpoint: Mapping[str, Any] | None = None, device_ids: Any = None, broadcast_buffers: bool = True,
                  init_sync: bool = True, bucket_cap_mb: float | None = None, output_device: Any = None,
                  find_unused_parameters: bool = False, gradient_as_bucket_view: bool = False,
-                 static_graph: bool = False, steps: int = 0) -> None:
+                 static_graph: bool = False, steps: int = 0, forward_sync_buffers: bool | None = None) -> None:
         super().__init__()
         if not isinstance(module, torch.nn.Module) or not isinstance(address, str):
             raise UsageError(f"got {type(module).__name__} and {type(address).__name__}; expected a torch.nn.Module "
@@ -87,6 +91,7 @@ class DistributedDataParallel(torch.nn.Module):
                              "pass the machine's number as rank and the number of machines as world_size")
         if not inner and any(isinstance(part, torch.nn.SyncBatchNorm) for part in module.modules()):
             raise UsageError("SyncBatchNorm needs a process group, which does not survive a peer; use BatchNorm")
+        broadcast_buffers = (broadcast_buffers if forward_sync_buffers is None else forward_sync_buffers) != 0
         self.module, self.require_backward_grad_sync = module, True
         self._input_device = device_ids[0] if device_ids else None
         self._syncs_forward: bool | None = None  # the flag at the last forward pass, which decides as in DDP
@@ -111,12 +116,14 @@ class DistributedDataParallel(torch.nn.Module):
             if checkpoint is not None:
                 member.peer.restore(checkpoint["moments"].cpu().numpy())
                 self._exchange.first_state = checkpoint
-            progress.position.regroup(self.world_size)
-            self._exchange.join()
+            self._exchange.start()
         except BaseException:
             self._is_closed = True
             member.peer.close()
             raise
+        self._checks = RestartChecks(progress, member.parameters, member.is_local)
+        self._norms = [one for one in module.modules() if getattr(one, "track_running_stats", False)]
+        self._statistics = [tensor.clone() for one in self._norms for tensor in one.buffers(recurse=False)]
         self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange,
                                     overlaps=bool(bucket_cap_mb) or not _shares_busy_cores(member))
         atexit.register(self._warn_of_local_model)
@@ -124,7 +131,7 @@ class DistributedDataParallel(torch.nn.Module):
     @property
     def steps(self) -> int:
         """The number of steps that the group has made, or its scaler has skipped. A newcomer's loop begins here."""
-        self._progress.has_jumped = False
+        self._progress.ask("steps")
         return self._progress.steps + self._progress.was_skipped()
 
     @property
@@ -134,7 +141,7 @@ class DistributedDataParallel(torch.nn.Module):
 
     @property
     def weight(self) -> float:
-        """This peer's weight in the mean, 1 by default. For unequal batches, set it to the batch's size."""
+        """This peer's weight in the mean, 1 by default. Set it to the batch's size, or to 0 to leave a batch out."""
         return self._exchange.weight
 
     @weight.setter
@@ -149,6 +156,7 @@ class DistributedDataParallel(torch.nn.Module):
         outputs = self.module(*inputs, **named)
         if torch.is_grad_enabled() and not self._is_closed:
             self._syncs_forward = self.require_backward_grad_sync
+            self._progress.loaders.check_thread()
             self._hooks.watch(outputs)
         return outputs
 
@@ -161,6 +169,11 @@ class DistributedDataParallel(torch.nn.Module):
         finally:
             self.require_backward_grad_sync = before
 
+    def register_comm_hook(self, state: object, hook: object) -> None:
+        """Raises `UsageError`, since a hook needs a process group. Use `compression.up`."""
+        raise UsageError("a communication hook needs a process group; pass config={'compression.up': 'fp16'}, or "
+                         "another compressor")
+
     def share(self, *objects: Any) -> None:
         """Adds optimizers or objects of `state` that were made after the wrapper.
 
@@ -169,9 +182,7 @@ class DistributedDataParallel(torch.nn.Module):
         """
         if self._exchange.has_trained:
             raise UsageError("share() comes after a backward pass; call it before the loop")
-        for one in objects:
-            self._progress.add(one)
-        self._exchange.share()
+        self._exchange.share(objects)
 
     def synchronize(self) -> None:
         """With local steps, averages the models now, for an evaluation or a checkpoint. Call it at all peers."""
@@ -182,8 +193,10 @@ class DistributedDataParallel(torch.nn.Module):
         """Returns the module's state and all that a newcomer gets, for `torch.save()`. Call it between two steps."""
         self._progress.notice_skip()
         self._warn_of_local_model()
+        if phase := 0 if self._progress.has_stepped else self._progress.phase:
+            self._progress.warn(_WITHIN_STEP)
         return shards.packed(self._progress.save() | {
-            "version": _CHECKPOINT_VERSION, "module": self.module.state_dict(),
+            "version": _CHECKPOINT_VERSION, "phase": phase, "module": self.module.state_dict(),
             "moments": torch.from_numpy(self._member.peer.save())})
 
     def close(self) -> None:
@@ -212,7 +225,7 @@ class DistributedDataParallel(torch.nn.Module):
         if not isinstance(checkpoint, Mapping) or checkpoint.get("version") != _CHECKPOINT_VERSION:
             raise UsageError(f"checkpoint: expected a result of checkpoint(), of version {_CHECKPOINT_VERSION}")
         if checkpoint["phase"]:
-            raise UsageError("the checkpoint is from within a step; call checkpoint() after the last optimizer's step")
+            raise UsageError(_WITHIN_STEP)
         self.module.load_state_dict(checkpoint["module"])
         self._progress.load(checkpoint)
         self._progress.load_objects(checkpoint)
@@ -223,6 +236,10 @@ class DistributedDataParallel(torch.nn.Module):
                            self.rank)
 
     def _begin_backward(self) -> bool:
+        self._checks.before_pass()
+        statistics = (tensor.data for one in self._norms for tensor in one.buffers(recurse=False))
+        for tensor, kept in zip(statistics, self._statistics):  # a batch that is left out has changed them too
+            kept.copy_(tensor) if self.weight else tensor.copy_(kept)
         syncs, self._syncs_forward = self._syncs_forward, None
         return self._exchange.begin_backward(self.require_backward_grad_sync if syncs is None else syncs)
 
@@ -238,6 +255,7 @@ class DistributedDataParallel(torch.nn.Module):
             if not self._exchange.has_trained:
                 raise UsageError("the optimizer has stepped with gradients that were not averaged; move and convert "
                                  "the module before it is wrapped")
+        self._checks.after_step()
         self._exchange.after_step()
 
 

@@ -1,22 +1,12 @@
 """What the all-reduces of gradients and those of local steps have in common."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..errors import RunError, UsageError
 from ..log import logger
-from .member import Member, Outcome
+from .member import LEFT_OUT, Member, Outcome
 from .progress import Progress
-
-# By the term in which a peer differs from its group.
-_ADVICE = {
-    "the checksum of the parameters =": "pass all optimizers, schedulers and scalers to the wrapper, and change "
-                                        "parameters alike at all peers",
-    ".param_groups[": "pass each scheduler in `state`, and let none depend on a peer's own loss",
-    "the loader's epoch and position =": "begin with the same epoch and train each batch at all peers; "
-                                         "`ddp.weight = 0` leaves one out",
-    "the step of this all-reduce =": "with local steps, call synchronize() and close() at the same step at all peers",
-}
 
 
 def _objects_in(state: Mapping[str, Any]) -> int:
@@ -30,15 +20,41 @@ class Exchange:
         self.member, self.progress = member, progress
         self.weight = 1.0
         self.first_state: Mapping[str, Any] | None = None  # for objects that are shared later, until the first pass
-        self.has_adopted = self.has_trained = False
+        self.has_trained = False
+        self._is_early = False  # whether first_state was given before the others could share their objects
+        self._has_lacked_checkpoint = False
+
+    def start(self) -> None:
+        """Waits for the group."""
+        def summary() -> object:
+            return self.progress.terms(), [len(one.state) for one in self.progress.optimizers]
+        for position in self.progress.loaders.positions.values():
+            position.regroup(self.member.world_size)
+        own = summary()
+        self.join()
+        self._has_lacked_checkpoint = summary() != own
 
     def join(self) -> None:
         raise NotImplementedError
 
-    def share(self) -> None:
-        """After objects were added."""
-        if self.first_state is not None:
-            self.progress.load_objects(self.first_state)
+    def share(self, objects: Sequence[Any], waits: bool = True) -> None:
+        progress, state = self.progress, self.first_state
+        before = {"optimizers": len(progress.optimizers), "objects": len(progress.objects)}
+        for one in objects:
+            progress.add(one)
+        # The optimizers' state from before a scheduler was made would undo that scheduler's first rate.
+        if state is not None and any(count < min(len(state[kind]), len(getattr(progress, kind)))
+                                     for kind, count in before.items()):
+            progress.load_objects(state)
+        if self._has_lacked_checkpoint if self.member.is_local else waits:
+            self.fetch_objects()
+
+    def fetch_objects(self) -> None:
+        """A new group gives its state before any peer has called share(), so this peer asks for it again."""
+        while self._is_early and self.first_state is not None and not self.progress.has_all(self.first_state):
+            self._is_early = False
+            self.member.refresh()
+            self.join()
 
     def begin_backward(self, syncs: bool) -> bool:
         progress = self.progress
@@ -66,13 +82,13 @@ class Exchange:
         """Makes the members' parameters equal."""
 
     def save(self) -> dict[str, Any]:
-        return self.progress.save()
+        return self.progress.save() | {"is_early": not self.has_trained}
 
     def checked_weight(self) -> float:
         """The weight 0 is that of peers without a batch."""
         if not 0 <= self.weight <= 1e9:
             raise UsageError(f"weight = {self.weight}; expected a number from 0 to 1e9")
-        return max(float(self.weight), 1e-9) if self.progress.has_batch else 0
+        return max(float(self.weight), LEFT_OUT) if self.progress.loaders.has_batch else 0
 
     def wait(self, takes_buffers: bool = True) -> Outcome:
         """Counts the all-reduce, or takes the progress of the state that came in its place."""
@@ -80,8 +96,9 @@ class Exchange:
         try:
             outcome = self.member.wait(self.save, takes_buffers)
         except RunError as error:
-            advice = next((advice for term, advice in _ADVICE.items() if term in str(error)), None)
-            raise (RunError(f"{error}; {advice}") if advice else error) from None
+            if error._code == "differs" and (advice := progress.advice.get(error._subject.partition("[")[0])):
+                error.args = (f"{error}; {advice}",)
+            raise
         if (state := outcome.state) is not None:
             if self.has_trained:
                 logger.warning("peer %d has missed an all-reduce; it takes the state of step %d", self.member.rank,
@@ -90,12 +107,12 @@ class Exchange:
             progress.has_jumped |= not is_own_step
             progress.load(state)
             # With local steps each peer has optimizers of its own, which a checkpoint of this step has restored.
-            if not (is_own_step and progress.steps and self.member.is_local):
+            if not (is_own_step and progress.is_resumed() and self.member.is_local):
                 progress.load_objects(state)
                 # A checkpoint of this step may have objects that the others have not shared yet.
                 own = self.first_state if is_own_step else None
                 self.first_state = None if self.has_trained else max(state, own or state, key=_objects_in)
-            self.has_adopted = True
+            self._is_early = state["is_early"]
         elif outcome.ranks and not outcome.is_void:
             before = progress.position.members
             progress.count(outcome.ranks)

@@ -1,12 +1,12 @@
 """All-reduces of the gradients, during each backward pass."""
 
 from ..errors import RunError, UsageError
-from ..log import logger
 from .exchange import Exchange
 from .member import Member
 from .progress import Progress
 
-_MOST_STEPS_TO_FIND = 3
+_MOST_TURNS_TO_FIND = 3
+_PASSES_TO_WATCH = 100
 
 
 class GradientExchange(Exchange):
@@ -14,28 +14,32 @@ class GradientExchange(Exchange):
         super().__init__(member, progress)
         self._share = (1.0, 1.0)  # the weight and the scale of this pass
         self._is_averaged = True
-        self._warns = member.setting("compression.up") != "none"
+        self._is_compressed = member.setting("compression.up") != "none"
+        self._checksum: int | None = None  # at the step's first pass, if that had no all-reduce
 
     def join(self) -> None:
         if self.wait().state is not None:
             self._find_phase(0)
-            self.progress.rewind(self.progress.position.rows)
-
-    def share(self) -> None:
-        if self.has_adopted and self.first_state is not None and not self.progress.has_all(self.first_state):
-            self.member.refresh()  # the state was given before the others had shared these too
-            self.join()
-        super().share()
+            for position in self.progress.loaders.positions.values():
+                position.move(-position.rows)
 
     def begin_backward(self, syncs: bool) -> bool:
         super().begin_backward(syncs)
-        self._share = (self.checked_weight(), self.progress.open_step())
+        progress = self.progress
+        scale = progress.open_step()
+        self._share = (self.checked_weight(), scale)
+        if not syncs and self._is_averaged:
+            self._checksum = self.member.checksum(progress.steps)
         self._is_averaged = False
-        if syncs and self._warns and self.progress.phase:
-            self._warns = False
-            logger.warning("a step has several all-reduces, which share the compressor's residual; accumulate "
-                           "gradients within no_sync()")
+        if syncs and self._is_compressed and progress.phase and not progress.has_stepped:
+            progress.warn("a step has several all-reduces, which share the compressor's residual; accumulate "
+                          "gradients within no_sync()")
         return syncs
+
+    def all_reduce(self, weight: float) -> None:
+        """For gradients that are complete."""
+        self._send_all(weight)
+        self._complete(weight, False)
 
     def send(self, bucket: int) -> None:
         self.member.add(bucket, *self._share)
@@ -43,7 +47,7 @@ class GradientExchange(Exchange):
     def end_backward(self, is_void: bool) -> None:
         progress = self.progress
         self._complete(self._share[0], is_void)
-        self._is_averaged = True
+        self._is_averaged, self._checksum = True, None
         progress.phase += 1
         if not progress.optimizers:
             progress.end_step()
@@ -60,8 +64,8 @@ class GradientExchange(Exchange):
             self._end(is_void)
             outcome = self.wait()
             if outcome.state is not None:  # the gradients are those of an older model
+                self._checksum, weight = None, 0
                 self._find_phase(phase)
-                weight = 0
             elif not outcome.is_void:
                 return
             self._send_all(weight)
@@ -72,14 +76,23 @@ class GradientExchange(Exchange):
             self.member.add(bucket, weight, self.progress.scale())
 
     def _end(self, is_void: bool) -> None:
-        checksum = self.member.checksum(self.progress.all_reduces)
-        self.member.end("\n".join([*self.progress.terms(), f"the checksum of the parameters = {checksum:x}"]), is_void)
+        """Parameters are compared as at a step's first pass, since each peer may perturb them for the later ones."""
+        progress, checksum = self.progress, self._checksum
+        if progress.phase and not progress.has_stepped:
+            checksum = 0
+        elif checksum is None:
+            checksum = self.member.checksum(progress.steps)
+        elif progress.passes < _PASSES_TO_WATCH and checksum != self.member.checksum(progress.steps):
+            progress.warn_of_restart("newcomers would get perturbed parameters; make a step's first backward pass "
+                                     "outside no_sync()")
+        self.member.end("\n".join(progress.terms() + self.member.terms_of(checksum)), is_void)
 
     def _find_phase(self, phase: int) -> None:
-        """If a step has several all-reduces, lets them pass until the group is at the one of this peer's loop."""
-        progress, last_step = self.progress, self.progress.steps + _MOST_STEPS_TO_FIND
+        """If a turn has several all-reduces, lets them pass until the group is at the one of this peer's loop."""
+        progress, turns = self.progress, 0
         while progress.phase != phase:
-            if progress.steps > last_step:
+            turns += not progress.phase
+            if turns > _MOST_TURNS_TO_FIND:
                 raise RunError("the group's steps have fewer backward passes than this peer's")
             self._send_all(0)
             self._end(False)

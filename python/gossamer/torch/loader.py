@@ -1,14 +1,15 @@
 """A DataLoader whose batches follow the group's steps."""
 
-import copy
+import threading
 from collections.abc import Iterator
 from typing import Any
 
 import torch
 from torch.utils import data
 
-from ..errors import RunError, UsageError
+from ..errors import UsageError
 from .ddp import DistributedDataParallel
+from .loaders import MAIN, Iteration
 from .position import Position
 
 _ORDERS = (data.SequentialSampler, data.RandomSampler, data.DistributedSampler)
@@ -51,8 +52,10 @@ class DistributedLoader:
 
     With all ranks present the batches are those of `DistributedSampler`. The batches of a lost peer go to the others,
     and a restarted peer continues where the group is. It replaces the whole loader, since a sampler cannot take back
-    what workers have fetched ahead. Take a batch only when the step needs it. An iteration without a backward pass
-    uses up no batches.
+    what workers have fetched ahead. An iteration without a backward pass uses up no batches.
+
+    Among several loaders, the one whose `epochs()` runs counts the group's epochs, or else the first that is iterated.
+    The others keep their length, and leave out a lost peer's batches.
 
     Args:
         loader: A `DataLoader` of a data set with a length, shuffled or not, or with a `DistributedSampler`.
@@ -78,20 +81,24 @@ class DistributedLoader:
         self._loader = data.DataLoader(loader.dataset, batch_sampler=self._sampler,
                                        **{name: getattr(loader, name) for name in _KEPT})
         self._fixed_length = fixed_length
-        self._epoch_of_loop = self._iterations = 0
-        self._progress.position.divide(self._ranks, len(self))
+        self._loaders = self._progress.loaders
+        self._epoch_of_loop = 0
+        self._ends = 0  # the passes that were trained to their end, in this turn of epochs()
         self._progress.has_loader = True
 
     @property
     def epoch(self) -> int:
         """The group's epoch, from 0."""
-        self._progress.has_jumped = False
-        return self._progress.position.epoch
+        self._progress.ask("epoch")
+        return self._progress.position.epoch + self._progress.position.is_over
 
     @property
     def position(self) -> int:
-        """The number of batches that each peer has taken in this epoch."""
-        return self._progress.position.taken
+        """The number of batches that each peer has taken in this epoch. Begin `enumerate()` here."""
+        self._progress.asked.add("position")
+        own = [one for one in self._loaders.live if one.loader is self and one.has_trained]
+        own = own or [one for one in self._loaders.live if one.loader is self]
+        return self._ahead_of(own[-1] if own else self._begin()).taken
 
     def epochs(self, start: int, stop: int | None = None, /) -> Iterator[int]:
         """Yields the group's epochs, in place of `range(stop)` or `range(start, stop)`.
@@ -99,83 +106,121 @@ class DistributedLoader:
         A script that resumes from a checkpoint of its own gives `start`. A group that is further on stays where it is.
 
         Raises:
-            UsageError: The wrapper has `steps=`, and there is no `start`.
+            UsageError: The wrapper has `steps=`, and there is no `start`; or an earlier loop has trained these epochs.
         """
-        progress, position = self._progress, self._progress.position
+        progress, loaders, position = self._progress, self._loaders, self._progress.position
         if stop is None:
             if progress.steps and not (progress.all_reduces or progress.passes or position.epoch or position.taken):
                 raise UsageError(f"the group resumes at step {progress.steps}, and the loader does not know its epoch; "
                                  f"write `loader.epochs(start, {start})`, or resume from ddp.checkpoint()")
             start, stop = 0, start
+        if start < min(stop, done := loaders.last_stop):
+            text = f"epochs count through the whole run, and {done} are over; for {stop - start} more, write " \
+                   f"`loader.epochs({done}, {done + stop - start})`"
+            if stop <= done:
+                raise UsageError(text)
+            progress.warn(text)
         if position.epoch < start:
             position.begin(start, 0, self._ranks, len(self))
-            progress.trained_rows = progress.rows_before_step = position.rows = 0
-        while (epoch := self.epoch) < stop:
-            self._epoch_of_loop = epoch
-            yield epoch
-            if self._epoch_of_loop == epoch:  # the loop has left the epoch early
-                self._end_epoch()
+        loaders.in_epochs = self
+        for one in loaders.live:
+            one.name, one.is_lost = loaders.name_for(one.loader), False
+        loaders.live = [one for one in loaders.live if one.name != MAIN]
+        try:
+            while (epoch := self.epoch) < stop:
+                self._epoch_of_loop, self._ends, loaders.has_turned = epoch, 0, True
+                yield epoch
+                if self._ends > 1:
+                    raise UsageError("the loop has trained on its loader twice in one epoch, and each pass counts as "
+                                     "one; make one pass per turn of loader.epochs()")
+                if not self._ends:  # the loop has left the epoch early
+                    self._end_epoch()
+                for name, other in loaders.positions.items():  # a resumed zip() may end before it reaches them
+                    is_idle = name != MAIN and all(one.name != name for one in loaders.live)
+                    if is_idle and other.division and other.taken == other.division[1]:
+                        other.end_epoch()
+            loaders.last_stop = stop
+        finally:
+            loaders.in_epochs = None
 
     def __len__(self) -> int:
         """Returns the number of batches per epoch while all ranks are present."""
         return self._sampler.length
 
     def __getattr__(self, name: str) -> Any:
-        if name not in ("dataset", "sampler", "batch_size", "drop_last", *_KEPT):
+        if name not in ("dataset", "sampler", "batch_sampler", "batch_size", "drop_last", *_KEPT):
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
         return getattr(self._given, name)
 
     def __iter__(self) -> Iterator[Any]:
-        progress = self._progress
-        if progress.has_jumped and progress.position.epoch != self._epoch_of_loop:
-            raise RunError(f"the group is in epoch {progress.position.epoch}, and this peer's loop has not asked for "
-                           "it; write `for epoch in loader.epochs(N)`")
-        self._epoch_of_loop = progress.position.epoch
-        progress.position.divide(self._ranks, len(self))  # a state from before the others' loaders has none
-        progress.rewind(max(0, progress.position.rows - progress.trained_rows))  # after a look at a batch
-        self._mark_end()
-        passes, first_row, had_batch = progress.passes, progress.position.rows, progress.has_batch
-        self._iterations += 1
+        loaders = self._loaders
+        self._progress.notice_skip()
+        for one in [one for one in loaders.live if one.loader is self and one.name != MAIN]:
+            self._leave(one)
+        iteration = self._begin()
         try:
-            yield from self._batches()
-        finally:
-            self._iterations -= 1
-            # A pass without training, such as for the training accuracy, uses up no batches.
-            is_look = progress.passes == passes and (progress.position.rows > first_row or self._iterations > 0)
-            if is_look:
-                trained_rows = progress.trained_rows
-                progress.rewind(progress.position.rows - first_row)
-                progress.trained_rows, progress.has_batch = trained_rows, had_batch
-        if not is_look:
-            self._end_epoch()
+            yield from self._batches(iteration)
+        except BaseException:
+            self._leave(iteration)
+            raise
+        loaders.live = [one for one in loaders.live if one is not iteration]
+        is_nested = any(one.name == iteration.name and one.has_trained for one in loaders.live)
+        if iteration.has_trained or not (iteration.rows > 0 or is_nested):
+            self._finish(iteration)
 
-    def _batches(self) -> Iterator[Any]:
-        progress = self._progress
+    def _begin(self) -> Iteration:
+        iteration = Iteration(self, self._loaders.name_for(self))
+        position = self._ahead_of(iteration)
+        iteration.rows = -min(position.ahead, max(0, position.taken))
+        if iteration.name == MAIN:
+            iteration.is_lost = self._progress.has_jumped and position.epoch != self._epoch_of_loop
+        return iteration
+
+    def _ahead_of(self, iteration: Iteration) -> Position:
+        """Returns the position of its next batch."""
+        position = self._loaders.position_of(iteration, is_copy=True)
+        position.move(iteration.rows)
+        return position
+
+    def _batches(self, iteration: Iteration) -> Iterator[Any]:
         planned, plan = None, Position([]).plan(0, 0)
-        while True:
-            progress.notice_skip()
-            position = progress.position
-            if not position.has_row(position.rows, len(self)):
-                return
+        while (position := self._ahead_of(iteration)).has_row(position.rows, len(self)):
+            if position.taken >= len(self):
+                self._progress.warn(f"an epoch outgrows len(loader) = {len(self)}, since a peer was missing; if the "
+                                    "loop or a schedule counts on that length, pass fixed_length=True")
             number = position.batch(position.rows, self._rank)
             if planned is not self._sampler.position or next(plan, -1) != number:
-                planned = self._sampler.position = copy.deepcopy(position)
+                planned = self._sampler.position = position
                 plan, batches = planned.plan(self._rank, len(self)), iter(self._loader)
                 next(plan)
             batch = next(batches)
-            is_first = position.rows <= progress.rows_before_step
-            progress.has_batch = number is not None or (progress.has_batch and not is_first)
-            position.rows, position.taken = position.rows + 1, position.taken + 1
+            iteration.rows, iteration.is_fresh, iteration.thread = iteration.rows + 1, True, threading.get_ident()
+            if iteration not in self._loaders.live:
+                self._loaders.live.append(iteration)
             yield batch
+            self._progress.notice_skip()
 
-    def _mark_end(self) -> None:
-        position = self._progress.position
-        position.end = None if self._fixed_length else (position.epoch + 1) * len(self) * self._ranks
+    def _leave(self, iteration: Iteration) -> None:
+        """The main loader goes on where it was left. Another one begins anew, as a DataLoader does after zip()."""
+        if iteration in self._loaders.live:
+            self._loaders.live.remove(iteration)
+            if iteration.name != MAIN and iteration.has_trained:
+                position = self._loaders.position_of(iteration)
+                position.begin(position.epoch + 1, 0, self._ranks, len(self))
+
+    def _finish(self, iteration: Iteration, may_hold_batches: bool = True) -> None:
+        loaders, position = self._loaders, self._loaders.position_of(iteration)
+        position.move(iteration.rows)
+        position.is_over = may_hold_batches and position.ahead > 0 and not iteration.rows
+        if iteration.name == MAIN:
+            rows = range(position.rows - position.ahead, position.rows) if position.is_over else ()
+            loaders.held = [position.batch(row, self._rank) is not None for row in rows] + [True]
+            loaders.has_batch = loaders.held.pop(0) or position.in_step > 0
+            loaders.has_turned |= position.is_over
+            loaders.live = [one for one in loaders.live if one.name != MAIN]
+            self._epoch_of_loop, self._ends = self._epoch_of_loop + 1, self._ends + 1
+        if not position.is_over:
+            position.end_epoch()
 
     def _end_epoch(self) -> None:
-        progress = self._progress
-        self._mark_end()  # the loop may have skipped the whole epoch
-        progress.position.end_epoch()
-        progress.trained_rows = progress.rows_before_step = progress.position.rows
-        progress.has_batch = True
-        self._epoch_of_loop += 1
+        self._finish(Iteration(self, MAIN), may_hold_batches=False)

@@ -4,7 +4,7 @@ from typing import Any
 
 import torch
 
-from ..errors import UsageError
+from ..errors import NumberError, RunError, UsageError
 from .exchange import Exchange
 from .member import Member
 from .progress import Progress
@@ -32,9 +32,13 @@ class LocalSteps(Exchange):
         if state is not None and state["local"]["waits_in"]:
             self._catch_up(state)
             if self._waits_in == "step":
+                if self.progress.has_stepped:
+                    raise RunError("the group's last local step has taken no new batch, so a loop cannot begin there; "
+                                   "start this peer again")
                 # The others' loops have yet to finish that step, for instance with their schedulers.
                 self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
-                self.progress.rewind(state["local"]["rows"])
+                for position in self.progress.loaders.positions.values():
+                    position.move(-position.in_step)
                 self._adopted = [tensor.detach().clone() for tensor in self._tensors()]
         self._waits_in = ""
 
@@ -43,27 +47,43 @@ class LocalSteps(Exchange):
             raise UsageError("local steps follow the optimizer; pass it in `optimizers`, or to share()")
         super().begin_backward(syncs)
         self.progress.open_step()
-        return False
+        return not self.weight
+
+    def send(self, bucket: int) -> None:
+        pass
+
+    def end_backward(self, is_void: bool) -> None:
+        """After a batch that is left out."""
+        for tensor in self.member.parameters:
+            if tensor.grad is not None:
+                tensor.grad.zero_()
 
     def after_step(self) -> None:
+        self.count_step(self.checked_weight())
+
+    def count_step(self, weight: float) -> None:
         if self._adopted:
             with torch.no_grad():
                 for tensor, adopted in zip(self._tensors(), self._adopted):
                     tensor.copy_(adopted)
             self._adopted = []
-        weight = self.checked_weight()
         self._weights = [one + weight for one in self._weights]
         self._steps += 1
         if self._ends_at is not None and self._steps >= self._ends_at:
             self._finish("step")
         if self._steps >= (self._begun + 1) * self._period // self._fragments:
+            try:
+                self._begin(self._overlap)
+            except NumberError:  # the model is that of the last all-reduce again, and the loop may repeat its step
+                self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
+                raise
             self._begun += 1
-            self._begin(self._overlap)
             if not self._overlap:
                 self._finish("step")
 
     def is_synchronized(self) -> bool:
-        return self._steps == (0 if self._fragments > 1 or self._overlap else self._begun * self._period)
+        is_streamed = self._fragments > 1 or self._overlap
+        return not self._left and self._steps == (0 if is_streamed else self._begun * self._period)
 
     def synchronize(self) -> None:
         if not self.is_synchronized():
@@ -71,14 +91,14 @@ class LocalSteps(Exchange):
         if self._ends_at is not None:
             self._finish("synchronize")
         while self._left:
-            self._left -= 1
             self._begin(0)
+            self._left -= 1
             self._finish("synchronize")
 
     def save(self) -> dict[str, Any]:
         return super().save() | {"local": {
             "steps": self._steps, "begun": self._begun, "left": self._left, "waits_in": self._waits_in,
-            "begun_at": self._begun_at, "rows": self.progress.position.rows - self.progress.rows_before_step}}
+            "begun_at": self._begun_at}}
 
     def _tensors(self) -> list[Any]:
         return [*self.member.parameters, *self._module.buffers()]
@@ -86,9 +106,10 @@ class LocalSteps(Exchange):
     def _begin(self, overlap: int, at: int | None = None) -> None:
         self._begun_at = self.progress.steps if at is None else at
         fragment = self.progress.all_reduces % self._fragments
-        self.member.add(fragment, self._weights[fragment], is_overlapped=overlap > 0)
+        weight, self._weights[fragment] = self._weights[fragment], 0
+        self.member.add(fragment, weight, is_overlapped=overlap > 0)
         self.member.end(f"the step of this all-reduce = {self._begun_at}")
-        self._weights[fragment], self._ends_at = 0, self._steps + overlap
+        self._ends_at = self._steps + overlap
 
     def _finish(self, call: str) -> None:
         self._waits_in = call

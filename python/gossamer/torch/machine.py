@@ -150,10 +150,9 @@ class Machine(Member):
     def add(self, bucket: int, weight: float, scale: float = 1, is_overlapped: bool = False) -> None:
         self._pending = (bucket, weight, scale, is_overlapped)
 
-    def checksum(self, all_reduces: int) -> int:
+    def terms_of(self, checksum: int) -> list[str]:
         with self.peer.together():
-            own = checksum_of([shards.local(tensor) for tensor in self.parameters], all_reduces)
-            return zlib.crc32(str(self.peer.each("checksum", lambda: own)).encode())
+            return super().terms_of(zlib.crc32(str(self.peer.each("checksum", lambda: checksum)).encode()))
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
         """Nothing was read before, so nothing is void."""
@@ -190,7 +189,7 @@ class Machine(Member):
             self._gather(range(len(self._all)))
             found: Any = None if self.local_rank else [b""] * self.local_size
             others = {name: value for name, value in self._module.state_dict(keep_vars=True).items()
-                      if not isinstance(value, torch.nn.Parameter)}
+                      if not isinstance(value, torch.nn.Parameter)} | self._unsaved_buffers()
             is_needed = self._is_sharded or not self.local_rank
             own = states.dumps(shards.packed((others, read_state()))) if is_needed else b""
             ranks.call(distributed.gather_object, own, found, dst=ranks.ranks[0])

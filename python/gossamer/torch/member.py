@@ -11,12 +11,13 @@ from ..adapters.pytorch import to_host, type_of
 from ..config import Config
 from ..errors import TensorError, UsageError
 from ..layout import TYPES, Layout, Spec
-from ..peer import ADOPTED, ASKED, COUNTED, SUMMED, Bucketing, News, Peer
-from . import states
+from ..peer import ADOPTED, ASKED, SUMMED, Bucketing, News, Peer
+from . import shards, states
 from .staging import Staged, assign_bytes, bytes_of
 
 _WINDOW = 64  # values per tensor that each step compares
-_WHOLE_EVERY = 100  # all-reduces between two comparisons of all values
+_WHOLE_EVERY = 100  # steps between two comparisons of all values
+LEFT_OUT = 1e-9  # the weight of a batch that is used up, but not trained
 
 
 class Outcome(NamedTuple):
@@ -25,13 +26,13 @@ class Outcome(NamedTuple):
     is_void: bool = False
 
 
-def checksum_of(tensors: Sequence[Any], all_reduces: int) -> int:
-    """Returns a checksum of a window of each tensor, which moves on with each all-reduce."""
-    if all_reduces % _WHOLE_EVERY == _WHOLE_EVERY - 1:
+def checksum_of(tensors: Sequence[Any], step: int) -> int:
+    """Returns a checksum of a window of each tensor, which moves on with each step."""
+    if step % _WHOLE_EVERY == _WHOLE_EVERY - 1:
         return zlib.crc32(b"".join(zlib.crc32(bytes_of([tensor])).to_bytes(4, "big") for tensor in tensors))
     windows: dict[Any, list[Any]] = {}
     for tensor in tensors:
-        begin = all_reduces * _WINDOW % max(1, tensor.numel())
+        begin = step * _WINDOW % max(1, tensor.numel())
         windows.setdefault(tensor.device, []).append(tensor.data.reshape(-1)[begin:begin + _WINDOW])
     return zlib.crc32(bytes_of([torch.cat(parts) for parts in windows.values()]))
 
@@ -66,6 +67,9 @@ class Member:
             raise UsageError("this process is that peer already; close() its group, or wrap all modules at once, as "
                              "in torch.nn.ModuleList([generator, critic])")
         self.buckets = self.peer.buckets()
+        self._read_settings()
+
+    def _read_settings(self) -> None:
         self.rank, self.world_size = int(self.setting("client.id")), int(self.setting("data.clients"))
         self.is_local = self.setting("algorithm.name") != "sync_sgd"
         self._added: list[int] = []  # the indices of the all-reduce's parameters
@@ -80,7 +84,7 @@ class Member:
         tensors = [self.parameters[index] if self.is_local else self.parameters[index].grad for index in indices]
         for index, tensor in zip(indices, tensors):
             self._check(index, tensor)
-        staged = Staged(tensors)
+        staged = Staged(tensors if self.is_local or weight > LEFT_OUT else [None] * len(tensors))
         self.peer.add(bucket, dict(zip(indices, staged.addresses)), staged, weight, scale, is_overlapped)
         self._added = indices if self.is_local else self._added + indices
         self._is_overlapped = is_overlapped
@@ -92,14 +96,17 @@ class Member:
                                   "it only after that")
         self.peer.end(bytes_of(self._buffers()), is_void, terms)
 
-    def checksum(self, all_reduces: int) -> int:
-        return checksum_of(self.parameters, all_reduces)
+    def checksum(self, step: int) -> int:
+        return checksum_of([shards.local(tensor) for tensor in self.parameters], step)
+
+    def terms_of(self, checksum: int) -> list[str]:
+        return [f"the checksum of the parameters = {checksum:x}"]
 
     def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
         """Waits for the all-reduce or for a membership, and serves newcomers. Writes the result into the module."""
         try:
-            while (news := self.peer.wait()).event == ASKED:
-                model = Staged([] if self.is_local else self.parameters)
+            while (news := self._next_news()).event == ASKED:
+                model = self._staged_model()
                 self.peer.give(model.addresses, states.dumps((self._other_tensors(), read_state())))
             if news.event == ADOPTED:
                 return Outcome(self._adopt(news))
@@ -117,6 +124,12 @@ class Member:
     def leave(self) -> None:
         Peer.leave(self.peer)
 
+    def _next_news(self) -> News:
+        return self.peer.wait()
+
+    def _staged_model(self) -> Any:
+        return Staged([] if self.is_local else self.parameters)
+
     def _check(self, index: int, tensor: Any) -> None:
         spec = self._specs[index]
         if tensor is None:
@@ -131,11 +144,16 @@ class Member:
         return [tensor for one in self._owners for name, tensor in one._buffers.items()
                 if tensor is not None and name not in one._non_persistent_buffers_set]
 
+    def _unsaved_buffers(self) -> dict[str, Any]:
+        """Only newcomers get them, since many are large constants, or caches that grow with a peer's own inputs."""
+        return {f".{index}.{name}": tensor for index, one in enumerate(self._owners)
+                for name, tensor in one._buffers.items() if name in one._non_persistent_buffers_set}
+
     def _other_tensors(self) -> dict[str, Any]:
-        """Returns the entries of state_dict() that the library does not send."""
+        """Returns the module's tensors that the library does not send."""
         known = {id(tensor) for tensor in [*self.parameters, *(() if self._sends_frozen else self._frozen.values())]}
         return {name: value for name, value in self._module.state_dict(keep_vars=True).items()
-                if id(value) not in known}
+                if id(value) not in known} | self._unsaved_buffers()
 
     def _adopt(self, news: News) -> Any:
         others, state = states.loads(news.state)
@@ -156,6 +174,10 @@ class Member:
             else:
                 del own[name]
         self._module.load_state_dict(own, strict=False)
+        for name, tensor in self._unsaved_buffers().items():
+            theirs = states.completed(others.get(name), tensor)
+            if tensor is not None and theirs is not None and theirs.shape == tensor.shape:
+                tensor.data = theirs
 
     def _load(self, news: News, takes_buffers: bool) -> None:
         targets: list[Any] = [None] * len(self.parameters)
@@ -179,7 +201,7 @@ class Member:
         tensor = self.parameters[index]
         if not news.has_gradient[index]:
             # Without any batch the step still needs gradients, since GradScaler refuses to go on without.
-            tensor.grad = torch.zeros_like(tensor) if COUNTED not in news.ranks and tensor.requires_grad else None
+            tensor.grad = torch.zeros_like(tensor) if not any(news.has_gradient) and tensor.requires_grad else None
             return None
         if tensor.grad is None:
             tensor.grad = torch.empty_like(tensor)

@@ -7,15 +7,14 @@ from typing import Any
 
 import torch
 
-from .. import adapters
 from ..config import Config
-from ..errors import NumberError, RunError, UsageError
-from ..log import logger
-from ..peer import ADOPTED, ASKED, WAITS, News, Peer, keys_of_peer, naming_ranks
-from . import states
+from ..errors import NumberError, UsageError
+from ..peer import keys_of_peer, naming_ranks
 from .averaged_gradients import AveragedGradients
-from .progress import terms_of_rates
-from .tensors import Hosts, gradients_of, naming_buffers, tensors_of, terms_of
+from .gradient_exchange import GradientExchange
+from .local_steps import LocalSteps
+from .progress import Progress, check_shareable, terms_of_rates
+from .whole_member import WholeMember
 
 _KEY = "data_parallel"  # in state_dict()
 
@@ -73,6 +72,22 @@ def _number(name: str, value: Any) -> float:
     return float(value.detach() if isinstance(value, torch.Tensor) else value)
 
 
+class _Progress(Progress):
+    """The optimizer counts its own steps, and each peer keeps its own scale."""
+
+    advice: dict[str, str] = {}
+
+    def add(self, one: Any) -> None:
+        check_shareable(one)
+        self.objects.append(one)
+
+    def terms(self) -> list[str]:
+        return [f"optimizer.steps = {self.steps}", *terms_of_rates(self.optimizers[0])]
+
+    def is_resumed(self) -> bool:
+        return bool(self.optimizers[0].state)
+
+
 class DataParallelOptimizer(torch.optim.Optimizer):
     """An optimizer whose steps all peers make together, as returned by `data_parallel()`.
 
@@ -84,10 +99,6 @@ class DataParallelOptimizer(torch.optim.Optimizer):
     """This peer's number, from 0."""
     world_size: int
     """The most peers that the group can have."""
-    steps: int
-    """The number of steps that the group has made, or skipped after an overflow. A newcomer's loop begins here."""
-    peers: int
-    """The number of peers in the last all-reduce; 0 before the first."""
 
     # GradScaler then calls step() after an overflow too, and sets `found_inf` and `grad_scale` for that call.
     _step_supports_amp_scaling = not torch.__version__.startswith("1.")
@@ -96,33 +107,36 @@ class DataParallelOptimizer(torch.optim.Optimizer):
                  state: Mapping[str, Any] | None) -> None:
         # Without Optimizer.__init__(), which would make groups and a state of its own.
         self._net, self._inner = net, inner
-        self._layout = adapters.describe(net, roles)
         self._sizes = [len(group["params"]) for group in inner.param_groups]
-        self._shared: list[Any] = []
-        self._adopted: Any = {}  # a member's state, for share(); None after the first step
-        self._has_scaler: bool | None = None  # in the last step
-        self._has_overflow = False  # at any peer, in the last all-reduce
         self._averaged = AveragedGradients()
-        self._is_between_steps = False  # whether the group sums its local steps in synchronize(), not in step()
-        self._unsummed_steps, self._unsummed_weight = 0, 0.0
-        self.steps = self.peers = 0
-        arrays = adapters.read(net, self._layout, with_frozen=True)
-        with naming_buffers(self._layout):
-            self._peer = Peer(config, self._layout, arrays, terms_of(net, inner))
+        self._has_stepped = False
+        self._member = member = WholeMember(net, inner, config, roles)
+        self._peer, self.rank, self.world_size = member.peer, member.rank, member.world_size
+        self._progress = progress = _Progress(lambda: None, next(net.parameters()).device)
+        progress.optimizers.append(inner)
         try:
-            self.rank, self.world_size = int(self._peer.setting("client.id")), int(self._peer.setting("data.clients"))
-            is_local = self._peer.setting("algorithm.name") != "sync_sgd"
-            self._local_steps = int(self._peer.setting("client.local_steps")) if is_local else 0
+            self._exchange: Any = (LocalSteps(member, progress, net) if member.is_local
+                                   else GradientExchange(member, progress))
             if state is not None:
                 self._resume(state)
-            own = self._terms_of_step(), len(inner.state)
-            self._is_joining = True
-            self._join()
-            self._is_joining = False
-            self._lacked_checkpoint = own != (self._terms_of_step(), len(inner.state))
+            self._exchange.start()
         except BaseException:
             self._peer.close()
             raise
+
+    @property
+    def steps(self) -> int:
+        """The number of steps that the group has made, or skipped after an overflow. A newcomer's loop begins here."""
+        return self._progress.steps
+
+    @steps.setter
+    def steps(self, value: int) -> None:
+        self._progress.steps = value
+
+    @property
+    def peers(self) -> int:
+        """The number of peers in the last all-reduce; 0 before the first."""
+        return self._member.peers
 
     def step(self, closure: Callable[[], Any] | None = None, *, weight: float = 1, loss: Any = None) -> Any:
         """Averages the gradients over all peers with an all-reduce, and steps.
@@ -157,17 +171,17 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         is_averaged = self._averaged.are_current()
         self._averaged.forget()
         has_overflow = self._unscale()
-        if self._local_steps:
+        if self._member.is_local:
             self._step_locally(_number("weight", weight), loss, has_overflow)
         else:
             if not is_averaged:
                 self._sum(_number("weight", weight), loss, has_overflow)
-            if not self._has_overflow:
+            if not self._member.has_overflow:
                 self._inner.step()
-            elif not self._has_scaler:
+            elif not self._member.has_scaler:
                 raise NumberError("the gradient of a peer has NaN or an infinity; expected finite numbers")
-        self.steps += 1
-        self._adopted = None
+            self.steps += 1
+        self._has_stepped = True
         return result
 
     def synchronize(self, *, weight: float = 1, loss: Any = None) -> None:
@@ -183,16 +197,18 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             weight: This gradient's weight in the mean, in place of that of `step()`.
             loss: The training loss, which only `esgd` needs.
         """
-        if not self._local_steps:
+        if not self._member.is_local:
             self._averaged.forget()
             self._sum(_number("weight", weight), loss)
-            if self._has_overflow:  # for a GradScaler that has yet to look
+            if self._member.has_overflow:  # for a GradScaler that has yet to look
                 first = next(tensor for group in self.param_groups for tensor in group["params"]
                              if tensor.requires_grad)
                 first.grad = torch.full_like(first, math.nan)
             self._averaged.remember(self._net.parameters())
-        elif self._unsummed_steps:
-            self._sum_changes(loss, is_between_steps=True)
+        elif not self._exchange.is_synchronized():
+            self._tensors()
+            self._begin(loss)
+            self._exchange.synchronize()
 
     def share(self, *objects: Any) -> None:
         """Adds objects, such as a learning rate scheduler, to the state that a newcomer receives.
@@ -209,20 +225,14 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         Raises:
             UsageError: A step was already made, or an object lacks these methods.
         """
-        if self._adopted is None:
+        if self._has_stepped:
             raise UsageError("share() comes after a step; call it before the loop")
-        for one in objects:
-            if not hasattr(one, "state_dict") or not hasattr(one, "load_state_dict"):
-                raise UsageError(f"share() got {type(one).__name__}; expected state_dict() and load_state_dict()")
-        self._shared += objects
-        if self._adopted and self._adopted["shared"]:
-            self._adopt(self._adopted)  # the optimizer too, since a new scheduler changes its rate
-        elif self._local_steps and self._lacked_checkpoint:  # the first all-reduce would be too late
-            self._take_shared()
+        self._member.tensors()
+        self._exchange.share(objects, waits=False)
 
     def close(self) -> None:
         """Leaves the group. If this process hosts the rendezvous, it waits until the others have left."""
-        Peer.leave(self._peer)
+        self._member.leave()
 
     def __enter__(self) -> "DataParallelOptimizer":
         return self
@@ -270,148 +280,48 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self.steps = state[_KEY]["steps"]
             self._peer.restore(state[_KEY]["moments"].cpu().numpy())
 
-    def _join(self) -> None:
-        # The other group may wait for this process, and this group's members may wait in that one.
-        limit_s = float(self._peer.setting("client.server_timeout_s")) if Peer.groups() > 1 else 0
-        try:
-            if self._wait(self._tensors(), limit_s or math.inf).event == WAITS:
-                raise RunError(f"peer {self.rank} has not joined within client.server_timeout_s = {limit_s:g}, and is "
-                               "in another group too; to restart a loop with several optimizers, use "
-                               "gossamer.torch.DistributedDataParallel")
-        except BaseException:
-            self._peer.close()
-            raise
-        if self._is_between_steps:  # the others wait in a call that this loop has missed
-            self._sum_changes(None, is_between_steps=True)
-
-    def _take_shared(self) -> None:
-        """A new group gives its state before any peer has called share(), so this peer asks for it again."""
-        while self._shared and self._adopted and self._adopted["is_early"]:
-            steps, self._adopted = self.steps, {}
-            buffers = [(tensor, tensor.clone()) for spec, tensor in zip(self._layout.sent, self._tensors())
-                       if spec.role == "buffer" and not self._local_steps]
-            self._peer.refresh()
-            self._join()
-            for tensor, own in buffers if self.steps == steps else []:  # a forward pass may have changed them
-                tensor.data.copy_(own)
-
     def _unscale(self) -> bool:
         """Returns whether a GradScaler has found an overflow. Each peer has its own scale, so sums have none."""
-        self._has_scaler = "found_inf" in vars(self)
-        if self._has_scaler and self.grad_scale is not None:
+        self._member.has_scaler = "found_inf" in vars(self)
+        if self._member.has_scaler and self.grad_scale is not None:
             factor = 1 / float(self.grad_scale)
             for tensor in (tensor for group in self.param_groups for tensor in group["params"]):
                 if tensor.grad is not None:
                     tensor.grad.data.mul_(factor)
-        return self._has_scaler and bool(self.found_inf)
+        return self._member.has_scaler and bool(self.found_inf)
 
-    def _tensors(self) -> list[Any]:
+    def _tensors(self) -> list[tuple[Any, Any]]:
+        """Returns this step's tensors, each after its entry in the layout."""
         if not self._peer.is_usable:
             self._peer.setting("client.id")  # raises the error of a closed peer, or of a fork
         if self._sizes != [len(group["params"]) for group in self._inner.param_groups]:
             self.add_param_group(None)
-        return tensors_of(self._net, self._layout)
+        return list(zip(self._member.layout.sent, self._member.tensors()))
+
+    def _begin(self, loss: Any, has_overflow: bool = False) -> None:
+        self._exchange.has_trained, self._exchange.first_state = True, None
+        self._member.loss = math.nan if loss is None else _number("loss", loss)
+        self._member.has_overflow = has_overflow
 
     def _step_locally(self, weight: float, loss: Any, has_overflow: bool) -> None:
         if not 0 <= weight < math.inf:
             raise UsageError(f"weight = {weight}; expected a finite number from 0 on")
-        for spec, tensor in zip(self._layout.sent, self._tensors()):
+        for spec, tensor in self._tensors():
             # Before the optimizer's state takes it in. A finite sum is the cheaper test.
             if not has_overflow and tensor.grad is not None and not tensor.grad.sum().isfinite():
                 if not tensor.grad.to_dense().isfinite().all():
                     raise NumberError(f"the gradient of {spec.name} has NaN or an infinity; expected finite numbers")
+        self._begin(loss)
         if not has_overflow:
             self._inner.step()
-            self._unsummed_weight += weight
-        self._unsummed_steps += 1
-        if self._unsummed_steps >= self._local_steps:
-            self._sum_changes(loss, is_between_steps=False)
-
-    def _sum_changes(self, loss: Any, is_between_steps: bool) -> None:
-        self._is_between_steps = is_between_steps
-        try:
-            self._sum(self._unsummed_weight, loss)
-        except NumberError:  # the model is that of the last sum again
-            self._unsummed_weight = 0.0
-            raise
-        self._unsummed_steps, self._unsummed_weight = 0, 0.0
-        # A peer that was cut off may find the group in the other call.
-        if self._is_between_steps and not is_between_steps:
-            self._unsummed_steps = 1  # this step is the first of the group's next round
-        elif is_between_steps and not self._is_between_steps:
-            self.steps += 1
+        self.steps += 1
+        self._exchange.count_step(0 if has_overflow else weight)
 
     def _sum(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
-        tensors, steps = self._tensors(), self.steps
-        if not self._local_steps:
-            self._take_shared()
-        weight = weight if self.steps == steps else 0
-        self._start(tensors, weight, math.nan if loss is None else _number("loss", loss), has_overflow)
-        try:
-            while (news := self._wait(tensors)).event == ADOPTED:
-                logger.warning("peer %d missed an all-reduce; it loads the state of step %d", self.rank, self.steps)
-                self._unsummed_steps += 1  # the one under way, as at the others
-                self._start(tensors, 0, math.nan)
-            self._load(tensors, news)
-        except BaseException:  # the sum cannot be called back
-            self._peer.close()
-            raise
-        if news.members < (self.peers or self.world_size):
-            logger.warning("step %d has %d of %d peers", self.steps + 1, news.members, self.world_size)
-        self.peers, self._has_overflow = news.members, news.is_void
-
-    def _start(self, tensors: list[Any], weight: float, loss: float, is_void: bool = False) -> None:
-        model, gradients = Hosts(tensors), Hosts([] if self._local_steps else gradients_of(tensors, self._layout))
-        try:
-            with naming_buffers(self._layout):
-                self._peer.start(model.addresses, gradients.addresses, 0 if is_void else weight, loss,
-                                 self._terms_of_step(), is_void)
-        except NumberError as error:
-            model.write_back()
-            # Before the first step, synchronize() cannot know whether a GradScaler will skip it.
-            if self._has_scaler is False or not str(error).startswith("the gradient"):
-                raise
-            self._start(tensors, 0, loss, is_void=True)
-
-    def _terms_of_step(self) -> str:
-        return "\n".join([f"optimizer.steps = {self.steps}", *terms_of_rates(self._inner)])
-
-    def _wait(self, tensors: list[Any], limit_s: float = math.inf) -> News:
-        """Serves newcomers meanwhile, and takes the group's state if it comes."""
-        while (news := self._peer.wait(limit_s)).event == ASKED:
-            model = Hosts(tensors)
-            # A step under way is not counted yet, so with local steps a newcomer makes the last one of the round.
-            self._peer.give(model.addresses, states.dumps({
-                "steps": self.steps, "unsummed": 0 if self._is_between_steps else max(0, self._unsummed_steps - 1),
-                "is_between_steps": self._is_between_steps, "is_early": self._is_joining,
-                "optimizer": self._inner.state_dict(), "shared": [one.state_dict() for one in self._shared]}))
-        if news.event == ADOPTED:
-            state = states.loads(news.state)
-            self._load(tensors, news)
-            if self._local_steps and self._inner.state and state["steps"] == self.steps:
-                state["optimizer"]["state"] = self._inner.state_dict()["state"]
-            self._adopt(state)
-            if self._adopted is not None:
-                self._adopted = state
-        return news
-
-    def _adopt(self, state: Any) -> None:
-        self.steps, self._unsummed_steps = state["steps"], state["unsummed"]
-        self._is_between_steps = state["is_between_steps"]
-        for one, theirs in zip([self._inner, *self._shared], [state["optimizer"], *state["shared"]]):
-            one.load_state_dict(states.completed(theirs, one.state_dict(), next(self._net.parameters()).device))
-
-    def _load(self, tensors: list[Any], news: News) -> None:
-        means = []
-        if not self._local_steps and not news.is_void:
-            for spec, tensor, is_used in zip(self._layout.sent, tensors, news.has_gradient):
-                if spec.role == "parameter" and (tensor.grad is None) == bool(is_used):
-                    tensor.grad = torch.empty_like(tensor) if is_used else None
-                means.append(tensor.grad if is_used else None)
-        keeps_parameters = news.event != ADOPTED and not self._local_steps
-        written = [None if news.is_void or (keeps_parameters and spec.role == "parameter") else tensor
-                   for spec, tensor in zip(self._layout.sent, tensors)]
-        model, gradients = Hosts(written, reads=False), Hosts(means, reads=False)
-        self._peer.load(model.addresses, gradients.addresses)
-        model.write_back()
-        gradients.write_back()
+        steps, is_first = self.steps, not self._exchange.has_trained
+        buffers = [(tensor, tensor.clone()) for spec, tensor in self._tensors() if is_first and spec.role == "buffer"]
+        self._exchange.fetch_objects()
+        for tensor, own in buffers if self.steps == steps else []:  # a forward pass may have changed them
+            tensor.data.copy_(own)
+        self._begin(loss, has_overflow)
+        self._exchange.all_reduce(weight if self.steps == steps else 0)

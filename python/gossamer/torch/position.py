@@ -6,6 +6,8 @@ from collections.abc import Iterator
 
 from ..peer import ABSENT, COUNTED
 
+_MOST_AHEAD = 16
+
 
 @dataclasses.dataclass
 class Position:
@@ -19,9 +21,16 @@ class Position:
     returned: list[int] = dataclasses.field(default_factory=list)  # by lost peers; they come first
     end: int | None = None  # the first batch of the next epoch, unless epochs have a fixed length
     division: list[int] | None = None
+    in_step: int = 0  # rows since the last step
+    ahead: int = 0  # rows that a prefetcher has taken, and that the loop has yet to train
+    first: int = 0  # rows before the epoch's first backward pass, until the second step shows how many were ahead
+    past: list[dict[int, int | None]] = dataclasses.field(default_factory=list)  # the rows below 0, by rank
+    is_over: bool = False  # a prefetcher has found the epoch's end, which comes after the next step
 
     def batch(self, row: int, rank: int) -> int | None:
-        if row < 0 or rank not in self.members:
+        if row < 0:
+            return self.past[row].get(rank) if -row <= min(self.ahead, len(self.past)) else None
+        if rank not in self.members:
             return None
         slot = row * len(self.members) + self.members.index(rank)
         number = self.returned[slot] if slot < len(self.returned) else self.fresh + slot - len(self.returned)
@@ -38,9 +47,25 @@ class Position:
         for row in itertools.takewhile(lambda row: self.has_row(row, length), itertools.count(self.rows)):
             yield self.batch(row, rank)
 
+    def move(self, rows: int) -> None:
+        self.rows, self.taken, self.in_step = self.rows + rows, self.taken + rows, self.in_step + rows
+        self.is_over = False
+
+    def take(self, rows: int, length: int, begins_step: bool) -> None:
+        """At a backward pass. A prefetcher shows by taking more rows for the first step than for the second."""
+        self.move(rows)
+        if self.taken == rows > 0:
+            self.first, self.ahead = rows, min(self.ahead, rows - 1)
+        elif self.first and begins_step and self.has_row(self.rows, length):
+            self.first, self.ahead = 0, self.first - rows if 0 < self.first - rows <= _MOST_AHEAD else 0
+
     def settle(self, ranks: bytes) -> None:
         """After an all-reduce of these ranks."""
-        lost = [self.batch(row, rank) for rank in self.members if ranks[rank] != COUNTED for row in range(self.rows)]
+        dealt = [{rank: self.batch(row, rank) for rank in self.members} for row in range(self.rows)]
+        rows = [row.copy() for row in self.past] + dealt
+        lost = [rows[-age].pop(rank, None) for age in range(1, min(len(rows), len(dealt) + self.ahead) + 1)
+                for rank in self.members if ranks[rank] == ABSENT or (ranks[rank] != COUNTED and age > self.ahead)]
+        self.past = rows[-max(self.ahead, min(self.first, _MOST_AHEAD), 1):]
         used = max(0, self.rows) * len(self.members)
         self.fresh += max(0, used - len(self.returned))
         self.returned = sorted([*self.returned[used:], *(number for number in lost if number is not None)])
@@ -49,6 +74,8 @@ class Position:
 
     def regroup(self, ranks: int) -> None:
         """For a new group, which may go on from a checkpoint."""
+        if self.is_over:
+            self.end_epoch()
         if self.rows:  # local steps have trained them
             self.settle(bytes(COUNTED if rank in self.members else ABSENT for rank in range(max(self.members) + 1)))
         self.members = list(range(ranks))
@@ -61,9 +88,10 @@ class Position:
     def begin(self, epoch: int, taken: int, ranks: int, length: int) -> None:
         """Goes to where a group that never lost a peer is after `taken` rows of that epoch."""
         self.epoch, self.taken, self.division = epoch, taken, [ranks, length]
-        self.fresh, self.returned = (epoch * length + taken) * ranks, []
+        self.fresh, self.returned, self.past = (epoch * length + taken) * ranks, [], []
+        self.rows, self.in_step, self.is_over = 0, 0, False
 
     def end_epoch(self) -> None:
         if self.end is not None:
             self.fresh, self.returned, self.rows = self.end, [], 0
-        self.epoch, self.taken = self.epoch + 1, 0
+        self.epoch, self.taken, self.in_step, self.past, self.is_over = self.epoch + 1, 0, 0, [], False

@@ -10,8 +10,14 @@ from typing import Any
 import torch
 
 from ..errors import RunError, UsageError
+from ..log import logger
+from ..peer import COUNTED
 from . import states
+from .loaders import MAIN, Loaders
 from .position import Position
+
+_EXTRA_PASS = "make the same backward passes at all peers; put one that is a peer's own within no_sync()"
+_BY_POSITION = "count batches with `enumerate(loader, loader.position)`"
 
 
 def terms_of_rates(optimizer: Any, prefix: str = "") -> list[str]:
@@ -25,6 +31,11 @@ def terms_of_rates(optimizer: Any, prefix: str = "") -> list[str]:
             if all(isinstance(one, numbers.Real) for one in values):
                 lines.append(f"{prefix}param_groups[{index}][{key!r}] = {', '.join(str(float(one)) for one in values)}")
     return lines
+
+
+def check_shareable(one: Any) -> None:
+    if not hasattr(one, "state_dict") or not hasattr(one, "load_state_dict"):
+        raise UsageError(f"got {type(one).__name__}; expected an object with state_dict() and load_state_dict()")
 
 
 def _after_step(optimizer: Any, hook: Callable[[], None]) -> None:
@@ -42,33 +53,66 @@ def _after_step(optimizer: Any, hook: Callable[[], None]) -> None:
 
 
 class Progress:
-    """A step ends with the step() of the last optimizer, or when the scaler skips that."""
+    """A step ends with the step() of the last optimizer, or when the scaler skips that.
+
+    A *turn* of the loop begins with the first new batch after a step. Newcomers enter at its first all-reduce.
+    """
+
+    # By the term in which a peer differs from its group, without indices.
+    advice = {
+        "steps": _EXTRA_PASS,
+        "the all-reduces within this step": _EXTRA_PASS,
+        "the checksum of the parameters": "pass all optimizers, schedulers and scalers to the wrapper, and change "
+                                          "parameters alike at all peers",
+        "optimizers": f"pass each scheduler in `state`, let none depend on a peer's own loss, and {_BY_POSITION}",
+        "the loader's epoch and position": f"{_BY_POSITION}, train each at all peers (`ddp.weight = 0` leaves one "
+                                           "out), and put other backward passes within no_sync()",
+        "the step of this all-reduce": "with local steps, call synchronize() and close() at the same step at all peers",
+    }
 
     def __init__(self, after_step: Callable[[], None], device: Any) -> None:
         self.optimizers: list[Any] = []
         self.objects: list[Any] = []
         self.steps = self.all_reduces = 0
         self.passes = 0  # backward passes of this process
-        self.phase = 0  # the all-reduces of this step so far
-        self.position = Position([])
+        self.phase = 0  # the all-reduces of this turn so far
+        self.has_stepped = False  # in this turn
+        self.loaders = Loaders(self.warn_of_restart)
+        self.asked: set[str] = set()  # what the loop has read: "steps", "epoch" or "position"
+        self.order: list[Any] = []  # the first optimizers that have stepped at this scale
+        self._warnings: set[str] = set()
         self.has_jumped = False  # to another step, which the loop has not asked for yet
         self.has_loader = False
-        self.has_batch = True  # False while this peer only keeps step with the others
-        self.trained_rows = self.rows_before_step = 0  # position.rows at the last backward pass, and the last step
         self._after_step, self._device = after_step, device
         self._scaler: Any = None
+        self._last_scale = 0.0
         self._open_scale: float | None = None  # set from a backward pass until its step ends
 
+    @property
+    def position(self) -> Position:
+        return self.loaders.positions[MAIN]
+
+    def ask(self, what: str) -> None:
+        self.asked.add(what)
+        self.has_jumped = False
+
+    def warn(self, text: str) -> None:
+        if text not in self._warnings:
+            self._warnings.add(text)
+            logger.warning("%s", text)
+
+    def warn_of_restart(self, reason: str) -> None:
+        self.warn(f"this loop cannot be restarted: {reason}")
+
     def add(self, one: Any) -> None:
-        if not hasattr(one, "state_dict") or not hasattr(one, "load_state_dict"):
-            raise UsageError(f"got {type(one).__name__}; expected an object with state_dict() and load_state_dict()")
+        check_shareable(one)
         if any(one is known for known in (*self.optimizers, *self.objects)):
             return
         if isinstance(one, torch.optim.LBFGS):
             raise UsageError("LBFGS decides by each peer's own loss; expected another optimizer")
         if isinstance(one, torch.optim.Optimizer):
             self.optimizers.append(one)
-            _after_step(one, lambda: self.end_step() if one is self.optimizers[-1] else None)
+            _after_step(one, lambda: self._stepped(one))
         else:
             self.objects.append(one)
         if hasattr(one, "get_scale"):
@@ -86,20 +130,27 @@ class Progress:
 
     def open_step(self) -> float:
         """At a backward pass. Returns the scale."""
-        self.passes, self._open_scale = self.passes + 1, self.scale()
-        self.trained_rows = self.position.rows
-        return self._open_scale
+        self.passes, scale = self.passes + 1, self.scale()
+        if self.loaders.take(self.has_stepped) and self.has_stepped:
+            self.phase, self.has_stepped = 0, False
+        if scale < self._last_scale:
+            self.order.clear()
+        # A pass for another optimizer after the last one's step belongs to that step, also if the scaler skips it.
+        self._open_scale = None if self.has_stepped and len(self.optimizers) > 1 else scale
+        self._last_scale = scale
+        return scale
 
     def end_step(self) -> None:
-        self.steps, self.phase, self._open_scale = self.steps + 1, 0, None
+        self.steps, self._open_scale = self.steps + 1, None
         self._after_step()
-        self.rows_before_step = self.position.rows
+        self.has_stepped = True
+        self.loaders.end_step()
 
     def count(self, ranks: bytes) -> None:
         """After an all-reduce."""
         self.all_reduces += 1
-        self.position.settle(ranks)
-        self.trained_rows = self.rows_before_step = 0
+        for name, position in self.loaders.positions.items():
+            position.settle(ranks if name == MAIN else bytes([COUNTED]) * len(ranks))
 
     def terms(self) -> list[str]:
         position = self.position
@@ -110,15 +161,20 @@ class Progress:
         return lines
 
     def save(self) -> dict[str, Any]:
+        positions = {name: dataclasses.asdict(one) for name, one in self.loaders.positions.items()}
         return {"steps": self.steps, "all_reduces": self.all_reduces, "phase": self.phase,
-                "position": dataclasses.asdict(self.position),
+                "has_stepped": self.has_stepped, "position": positions.pop(MAIN), "other_positions": positions,
                 "optimizers": [(type(one).__name__, one.state_dict()) for one in self.optimizers],
                 "objects": [(type(one).__name__, one.state_dict()) for one in self.objects]}
 
     def load(self, state: Mapping[str, Any]) -> None:
         self.steps, self.all_reduces, self.phase = state["steps"], state["all_reduces"], state["phase"]
-        self.position = Position(**state["position"])
-        self.trained_rows = self.position.rows
+        self.has_stepped = state.get("has_stepped", False)
+        positions = {MAIN: state["position"], **state.get("other_positions", {})}
+        self.loaders.positions = {name: Position(**fields) for name, fields in positions.items()}
+
+    def is_resumed(self) -> bool:
+        return self.steps > 0
 
     def has_all(self, state: Mapping[str, Any]) -> bool:
         return len(state["optimizers"]) >= len(self.optimizers) and len(state["objects"]) >= len(self.objects)
@@ -129,12 +185,14 @@ class Progress:
             if kind != type(one).__name__:
                 raise RunError(f"this peer shares a {type(one).__name__}, and the group or the checkpoint a {kind}; "
                                "give the same optimizers and state in the same order")
+            if isinstance(one, torch.optim.Optimizer) and len(one.param_groups) < len(theirs.get("param_groups", ())):
+                raise RunError(f"the group's or the checkpoint's {kind} has more param_groups than this peer's; call "
+                               "add_param_group() before the loop, with lr=0 until they are to train")
             one.load_state_dict(states.completed(theirs, one.state_dict(), self._device))
         if self._open_scale is not None:
             self._open_scale = self.scale()
 
-    def rewind(self, rows: int) -> None:
-        """Takes back rows that this peer has not trained."""
-        self.position.rows -= rows
-        self.position.taken -= rows
-        self.trained_rows = self.position.rows
+    def _stepped(self, optimizer: Any) -> None:
+        self.order += [optimizer][:len(self.optimizers) - len(self.order)]
+        if optimizer is self.optimizers[-1]:
+            self.end_step()

@@ -1,0 +1,93 @@
+"""The positions of a loop's loaders, and the iterations over them that are under way."""
+
+import copy
+import dataclasses
+import itertools
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from ..errors import RunError, UsageError
+from .position import Position
+
+MAIN = ""  # the name of the position that counts the group's epochs; those of other loaders do not follow the members
+
+
+@dataclasses.dataclass(eq=False)
+class Iteration:
+    """Its rows count at the next backward pass, so a look at the data leaves no trace."""
+
+    loader: Any
+    name: str
+    rows: int = 0  # since the last pass; below 0 while a new prefetcher fetches what the last one held
+    is_fresh: bool = False  # whether it has given a batch since then
+    has_trained: bool = False
+    is_lost: bool = False  # whether its loop is in another epoch than the group
+    thread: int = 0
+
+
+class Loaders:
+    def __init__(self, warn: Callable[[str], None]) -> None:
+        self.positions = {MAIN: Position([])}
+        self.live: list[Iteration] = []
+        self.in_epochs: Any = None  # the loader whose epochs() runs
+        self.last_stop = 0  # of the last epochs() that has ended
+        self.has_turned = False  # whether the loop has begun an epoch or found its end since the last pass
+        self.has_batch = True  # False while this peer only keeps step with the others
+        self.held: list[bool] = []  # has_batch of the next steps, once a prefetcher has found the epoch's end
+        self._warn = warn
+
+    def name_for(self, loader: Any) -> str:
+        """Names do not follow the order of creation, since a loader may be made at one rank only, or in each epoch."""
+        taken = {one.name for one in self.live if one.loader is not loader}
+        if self.in_epochs is loader or (self.in_epochs is None and MAIN not in taken):
+            return MAIN
+        names = (f"{len(loader.dataset)} examples in {len(loader)} batches, {number}" for number in itertools.count())
+        return next(name for name in names if name not in taken)
+
+    def position_of(self, iteration: Iteration, is_copy: bool = False) -> Position:
+        loader, ranks = iteration.loader, iteration.loader._ranks
+        position = self.positions.setdefault(iteration.name, Position(list(range(ranks))))
+        position = copy.copy(position) if is_copy else position
+        if position.is_over:
+            position.end_epoch()
+        position.divide(ranks, len(loader))
+        is_fixed = loader._fixed_length or iteration.name != MAIN
+        position.end = None if is_fixed else (position.epoch + 1) * len(loader) * ranks
+        return position
+
+    def check_thread(self) -> None:
+        if any(one.is_fresh and one.thread != threading.get_ident() for one in self.live):
+            raise UsageError("another thread takes the batches of a DistributedLoader, so each peer is at another one; "
+                             "prefetch in the loop's thread, or with num_workers")
+
+    def take(self, has_stepped: bool) -> bool:
+        """At a backward pass. Returns False if the loop goes by batches, and is still at that of the last pass."""
+        fresh, main = [one for one in self.live if one.is_fresh], self.positions[MAIN]
+        for one in {one.name: one for one in sorted(fresh, key=lambda one: one.rows)}.values():
+            if one.is_lost:
+                raise RunError(f"the group is in epoch {main.epoch}, and this peer's loop has not asked for it; write "
+                               "`for epoch in loader.epochs(N)`")
+            position = self.position_of(one)
+            ahead, had_batch = position.ahead, self.has_batch and min(position.rows, position.in_step) > 0
+            position.take(one.rows, len(one.loader), has_stepped)
+            if position is main:
+                rows = range(main.rows - main.ahead - max(1, one.rows), main.rows - main.ahead)
+                self.has_batch = had_batch or any(main.batch(row, one.loader._rank) is not None for row in rows)
+                self.held = []
+                if main.ahead < ahead:
+                    self._warn("it skips batches, or prefetches across epochs; give each epoch its own prefetcher")
+            elif not main.ahead and all(other.name != MAIN for other in self.live):
+                self._warn("it trains on one loader after another; zip() them, or use a ConcatDataset")
+        for one in fresh:
+            one.rows, one.is_fresh, one.has_trained = 0, False, True
+        has_turned, self.has_turned = self.has_turned, False
+        return bool(fresh) or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
+
+    def end_step(self) -> None:
+        if self.held:
+            self.has_batch = self.held.pop(0)
+        for position in self.positions.values():
+            position.in_step = 0
+            if position.is_over:
+                position.end_epoch()

@@ -8,7 +8,7 @@ import torch
 from torch.utils import data
 
 import gossamer
-from ddp_loop_shapes import prefetched
+from ddp_loop_shapes import Scaler, prefetched
 from forked_peers import ForkedPeers
 from groups import batch, free_address, small_net
 
@@ -97,6 +97,20 @@ class Loops(ForkedPeers):
             script.ddp(batch(script.ddp.steps, 0)[0]).sum().backward()
             script.ddp.checkpoint()
         self.assert_warns("cannot be resumed", save)
+
+    def test_a_step_that_a_wrapped_scaler_skips_is_over(self):
+        def skip(script):
+            holder = torch.nn.Module()
+            holder.inner = type("GradScaler", (Scaler,), {})("cpu", 4.0)
+            script.ddp.share(holder)
+            script.ddp(batch(script.ddp.steps, 0)[0]).sum().backward()
+            holder.inner.factor = 2.0
+            self.assertEqual(script.ddp.checkpoint()["steps"], 1)
+        self.assertEqual(self.warnings_of(skip), [])
+
+    def test_a_loader_with_an_iteration_of_its_own(self):
+        own = type("Own", (data.DataLoader,), {"__iter__": lambda _: iter(())})([1])
+        self.assert_warns("Own.__iter__()", lambda script: gossamer.torch.DistributedLoader(own, script.ddp))
 
     def test_loaders(self):
         def chained(*loaders):

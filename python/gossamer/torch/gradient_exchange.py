@@ -7,6 +7,7 @@ from .progress import Progress
 
 _MOST_TURNS_TO_FIND = 3
 _PASSES_TO_WATCH = 100
+_MOST_PERTURBED = 16  # all-reduces of one step; the ends of a loop's steps may be unknown
 
 
 class GradientExchange(Exchange):
@@ -78,7 +79,7 @@ class GradientExchange(Exchange):
     def _end(self, is_void: bool) -> None:
         """Parameters are compared as at a step's first pass, since each peer may perturb them for the later ones."""
         progress, checksum = self.progress, self._checksum
-        if progress.phase and not progress.has_stepped:
+        if 0 < progress.phase < _MOST_PERTURBED and not progress.has_stepped:
             checksum = 0
         elif checksum is None:
             checksum = self.member.checksum(progress.steps)

@@ -74,6 +74,9 @@ class DistributedLoader:
                 or getattr(sampler, "_num_samples", None) is not None):
             raise UsageError(f"the loader has a {type(loader.batch_sampler if loader.batch_size is None else sampler)}"
                              "; expected batch_size, a data set with a length, and shuffle or a DistributedSampler")
+        if type(loader).__iter__ is not data.DataLoader.__iter__:
+            ddp._progress.warn(f"DistributedLoader does not call {type(loader).__name__}.__iter__(); if that changes "
+                               "the batches, do so in collate_fn or in the loop")
         self._given, self._progress, self._rank, self._ranks = loader, ddp._progress, ddp.rank, ddp.world_size
         self._sampler = _Sampler(loader, ddp.rank, ddp.world_size, seed, ddp._member.local_rank, ddp._member.local_size)
         if not self._sampler.length:

@@ -38,6 +38,12 @@ def check_shareable(one: Any) -> None:
         raise UsageError(f"got {type(one).__name__}; expected an object with state_dict() and load_state_dict()")
 
 
+def scaler_in(one: Any) -> Any:
+    """Scripts often wrap their GradScaler in a class of their own."""
+    held = [part for part in getattr(one, "__dict__", {}).values() if type(part).__name__.endswith("GradScaler")]
+    return one if hasattr(one, "get_scale") else next(iter(held), None)
+
+
 def _after_step(optimizer: Any, hook: Callable[[], None]) -> None:
     if hasattr(optimizer, "register_step_post_hook"):
         optimizer.register_step_post_hook(lambda *_: hook())
@@ -115,8 +121,7 @@ class Progress:
             _after_step(one, lambda: self._stepped(one))
         else:
             self.objects.append(one)
-        if hasattr(one, "get_scale"):
-            self._scaler = one
+        self._scaler = scaler_in(one) or self._scaler
 
     def scale(self) -> float:
         return 1.0 if self._scaler is None else float(self._scaler.get_scale())

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
-from .progress import Progress
+from .progress import Progress, scaler_in
 
 _STEPS = 20  # enough for a scaler to find its scale
 _MOST_ALL_REDUCES = 200  # in one turn
@@ -26,8 +26,8 @@ class RestartChecks:
             known = {id(tensor) for group in self._groups() for tensor in group["params"]}
             self._others = [(tensor, tensor._version) for tensor in self._parameters if id(tensor) not in known]
             self._rates, self._epoch = self._current_rates(), progress.position.epoch
-        if progress.phase == _MOST_ALL_REDUCES and not progress.has_stepped and len(progress.optimizers) > 1:
-            self._warn("the last of its optimizers does not step; list one last that does")
+        if progress.phase == _MOST_ALL_REDUCES and not progress.has_stepped:
+            self._warn("the last of its optimizers does not step; list one last whose step() is called")
 
     def after_step(self) -> None:
         progress, position, groups = self._progress, self._progress.position, self._groups()
@@ -39,7 +39,7 @@ class RestartChecks:
         if any(tensor.grad is not None and tensor._version != version for tensor, version in self._others):
             self._warn("newcomers would not get the state of an optimizer; pass all in `optimizers`")
         has_scheduler = any("initial_lr" in group for group in groups)
-        if has_scheduler and all(hasattr(one, "get_scale") for one in progress.objects):
+        if has_scheduler and all(map(scaler_in, progress.objects)):
             self._warn("newcomers would not get the state of its scheduler; pass that in `state`")
         if progress.asked == {"epoch"} and position.epoch == self._epoch and position.division and self._steps > 1:
             sets_rates = not has_scheduler and self._current_rates()[:len(self._rates)] != self._rates

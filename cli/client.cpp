@@ -168,8 +168,7 @@ int take_part(const CommandLine& line, Site& rules, const std::optional<RunDescr
   try {
     return run_with(line, rules, run, true);
   } catch (const RefusedByServer& refusal) {
-    const bool is_taken = std::string_view(refusal.what()).ends_with("is taken by another client");
-    if (!is_taken || line.options.integer("client.id") >= 0) throw;
+    if (failure_of(refusal).code != FailureCode::id_taken || line.options.integer("client.id") >= 0) throw;
   }
   log_warning("client.state_dir = " + line.options.text("client.state_dir") +
               ": another client has the number of its state, so this one begins without it; give each site "

@@ -21,7 +21,7 @@ std::string memory_remedy(const CommandLine& line) {
 
 }  // namespace
 
-Failure failure_of(const std::exception& error) {
+FailedExit failed_exit_of(const std::exception& error) {
   if (const auto* const ours = dynamic_cast<const Error*>(&error))
     return {printable(ours->what()), ours->exit_code()};
   return {printable(out_of_memory_line(error).value_or("internal error: " + torch_reason(error))),
@@ -29,7 +29,7 @@ Failure failure_of(const std::exception& error) {
 }
 
 int report_failure(const std::exception& error) {
-  const Failure failure = failure_of(error);
+  const FailedExit failure = failed_exit_of(error);
   std::fprintf(stderr, "gossamer: %s\n", failure.line.c_str());
   return failure.exit_code;
 }

@@ -9,11 +9,11 @@
 namespace gossamer {
 
 // The last line of a program that fails, without control characters or a stack trace, and its exit code.
-struct Failure {
+struct FailedExit {
   std::string line;
   int exit_code = 0;
 };
-Failure failure_of(const std::exception& error);
+FailedExit failed_exit_of(const std::exception& error);
 
 // Prints that line and returns the exit code.
 int report_failure(const std::exception& error);

@@ -270,9 +270,9 @@ int train_command(const CommandLine& line) {
   try {
     return run_within_memory([&](const CommandLine& own) { return run_rank(own, session); }, line);
   } catch (const RunEnded& error) {
-    fail(failure_of(error).line, error.exit_code(), kLastWords);
+    fail(failed_exit_of(error).line, error.exit_code(), kLastWords);
   } catch (const std::exception& error) {
-    const Failure failure = failure_of(error);
+    const FailedExit failure = failed_exit_of(error);
     fail(failure.line, failure.exit_code, kHeadStart);
   }
   return 3;

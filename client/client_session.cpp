@@ -171,7 +171,7 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
   if (!opened) {
     // After a delta that makes no model here the client comes back, and is given a whole one.
     const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
-    give_up(client, opened.fault(), lacks_base || opened.fault().reason == kMissingMask);
+    give_up(client, opened.fault(), lacks_base || opened.fault().code == FailureCode::missing_mask);
   } else if (auto* const work = std::get_if<Assignment>(&opened.value())) {
     if (opened_) opened_(*work);
     return std::move(*work);
@@ -213,7 +213,7 @@ void ClientSession::take_notice(const Message& message) {
       if (copies_) copies_->drop(client, round);
       return models_.drop(client, round);
     case FrameType::refuse:
-      throw RefusedByServer(reason(), {});
+      throw Coded(RefusedByServer(reason(), {}), {code_in(frame)});
     case FrameType::finish:
       end_ = reason();
       if (is_failure(frame)) throw RunEnded(*end_);

@@ -21,7 +21,8 @@ Result<ReceivedMasks::Entry> ReceivedMasks::receive(const MaskedModel& model, Ro
   for (const Entry& held : held_) {
     if (held->packing->id() == model.id) return held;
   }
-  if (model.mask.empty()) return malformed(std::string(kMissingMask));
+  if (model.mask.empty())
+    return malformed("a pruned model whose mask is not held here", FailureCode::missing_mask);
   auto flags = decode_mask(*layout_, model.mask);
   if (!flags) return flags.fault();
   const auto packing =

@@ -12,9 +12,6 @@
 
 namespace gossamer {
 
-// The reason of the fault for a model whose mask is not held. A client that registers anew is sent it again.
-inline constexpr std::string_view kMissingMask = "a pruned model whose mask is not held here";
-
 // A mask with the means to read the models under it.
 struct ReceivedMask {
   Round since;

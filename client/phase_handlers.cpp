@@ -49,7 +49,7 @@ Result<CompressedUpdate> answer_trial(Replica& replica, Assignment trial) {
   trial.terms.steps = 0;  // the number of the poll
   auto update = replica.train(trial);
   if (!update) {
-    if (update.fault().reason.find("training diverged") == std::string::npos) return update.fault();
+    if (update.fault().code != FailureCode::diverged) return update.fault();
     return CompressedUpdate{};
   }
   return CompressedUpdate{update.value().info,

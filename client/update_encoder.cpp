@@ -162,7 +162,7 @@ class SecureSumEncoder final : public UpdateEncoder {
 
   Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) override {
     if (!answer && is_skip(answer.fault()))
-      return bare_answer(question, question.sum ? decline(kSkipped) : SharedBytes());
+      return bare_answer(question, question.sum ? decline(skipped().reason) : SharedBytes());
     if (!answer) return question.sum ? concealed(answer.fault(), question) : answer.fault();
     if (question.sum) return mask_totals(question, answer.value());
     sums_->note_scale(question.content);  // the only question beside the sums
@@ -201,7 +201,7 @@ class SecureSumEncoder final : public UpdateEncoder {
   }
 
   CompressedUpdate answer_or_decline(const Assignment& work, Result<secure_sum::Bytes> answer) const {
-    if (!answer) return bare_answer(work, decline(answer.fault().reason));
+    if (!answer) return bare_answer(work, decline(answer.fault().reason, answer.fault().code));
     const auto held = std::make_shared<const secure_sum::Bytes>(std::move(answer).value());
     return bare_answer(work, {held, *held});
   }

@@ -167,15 +167,14 @@ Result<CompressedUpdate> decode_update(Frame frame) {
   return CompressedUpdate{std::move(info), Compressed{header.elements, std::move(frame.payload)}};
 }
 
-Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::string_view text) {
+Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::string_view text,
+                  FailureCode code) {
   if (!carries_text(type)) throw std::logic_error("encode_text: this frame type carries no text");
   text = text.substr(0, kMaxTextBytes);
   ByteBuffer bytes(text.size());
   if (!text.empty()) std::memcpy(bytes.data(), text.data(), text.size());
-  FrameHeader header;
-  header.type = type;
-  header.run_id = run_id;
-  header.client = client;
+  FrameHeader header{.type = type, .run_id = run_id, .client = client};
+  header.samples = static_cast<std::int64_t>(code);
   return make_frame(header, SharedBytes::of(std::move(bytes)));
 }
 

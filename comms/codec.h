@@ -18,7 +18,7 @@ namespace gossamer {
 
 // What is said over frames, in which order: the next number where an older program would not understand. The
 // layout of frames (kWireVersion) stays, so that such a one can be told.
-inline constexpr std::uint32_t kProtocolVersion = 10;
+inline constexpr std::uint32_t kProtocolVersion = 11;
 
 // What a client says first. Two sides that differ in the first two would train different models.
 struct Hello {
@@ -64,8 +64,10 @@ Result<CompressedUpdate> decode_update(Frame frame);
 // a printable UTF-8 character is decoded as
 // '?', so that a text can be shown on a terminal.
 inline constexpr std::size_t kMaxTextBytes = 4096;
-Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::string_view text);
+Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::string_view text,
+                  FailureCode code = {});
 Result<std::string> decode_text(const Frame& frame);
+inline FailureCode code_in(const Frame& text) { return static_cast<FailureCode>(text.header.samples); }
 // A refuse that has no reason yet, but KEY=VALUE. Only servers before protocol 7 send one.
 Frame encode_setting(std::uint64_t run_id, std::string_view setting);
 inline bool is_setting(const Frame& refusal) noexcept { return refusal.header.sequence == 1; }

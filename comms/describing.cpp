@@ -97,9 +97,8 @@ std::optional<RunDescription> ask_for_description(Transport& server, const Descr
     }
     const Frame& frame = message.value().frame;
     if (frame.header.type == FrameType::refuse) {
-      const std::string reason = decode_text(frame).value_or("no reason");
-      if (reason == kNoDescription) break;
-      throw ConfigError("refused by the server: " + reason);
+      if (code_in(frame) == FailureCode::no_description) break;
+      throw ConfigError("refused by the server: " + decode_text(frame).value_or("no reason"));
     }
     if (frame.header.type != FrameType::description) continue;
     handshake.renew_patience(Clock::now());

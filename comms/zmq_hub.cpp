@@ -64,7 +64,7 @@ class Hub final : public ZmqHub {
         turn_ = (turn_ + 1) % places;
         auto message = look_at(turn_);
         if (message || message.fault().kind != FaultKind::timeout) return message;
-        if (!cause_in(message).empty()) silence.reason = message.fault().reason;
+        if (!cause_in(message).empty()) silence = message.fault();
       }
       if (!arrivals_->wait_beyond(known, deadline)) return silence;
     }

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "comms/clean_close.h"
 #include "comms/throttled_warning.h"
 #include "comms/zmq_session.h"
 #include "core/text.h"
@@ -187,7 +186,8 @@ class SessionWire final : public Wire {
     if (!item) return repair(rank, item.fault().reason, sink);
     if (session_word(item.value().frame.header) == SessionWord::close) {
       finish(rank);
-      if (is_server_) losses_.back().reason += kClosedByClient;
+      if (is_server_) losses_.back().reason += ", since the client has closed it";
+      if (is_server_) losses_.back().code = FailureCode::closed;
       return;
     }
     hear(rank, std::move(item).value(), sink);

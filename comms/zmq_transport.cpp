@@ -23,7 +23,6 @@
 
 #include "comms/bell.h"
 #include "comms/codec.h"
-#include "comms/link_news.h"
 #include "comms/long_payloads.h"
 #include "comms/zmq_outbox.h"
 #include "comms/zmq_session.h"
@@ -95,8 +94,10 @@ class ZmqTransport final : public Transport {
     count_control(std::exchange(own_bytes_, 0));
     if (inbox_.empty()) {
       if (failure_) std::rethrow_exception(failure_);
-      if (has_progressed_.exchange(false)) return Fault{FaultKind::timeout, std::string(kInTransit)};
-      return Fault{FaultKind::timeout, obstacle_.empty() ? "nothing arrived" : std::string(kNoLink) + obstacle_};
+      if (has_progressed_.exchange(false))
+        return Fault{FaultKind::timeout, "a payload is in transit", -1, FailureCode::in_transit};
+      if (obstacle_.empty()) return Fault{FaultKind::timeout, "nothing arrived"};
+      return Fault{FaultKind::timeout, obstacle_, -1, FailureCode::no_link};
     }
     const bool was_full = inbox_full();
     Result<Message> next = std::move(inbox_.front());

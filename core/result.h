@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "core/types.h"
+#include "core/failure.h"
 
 namespace gossamer {
 
@@ -20,9 +21,12 @@ struct Fault {
   FaultKind kind;
   std::string reason;
   Rank peer = -1;  // whose fault, where the transport knows
+  FailureCode code = FailureCode::none;
 };
 
-inline Fault malformed(std::string reason) { return {FaultKind::malformed, std::move(reason)}; }
+inline Fault malformed(std::string reason, FailureCode code = FailureCode::none) {
+  return {FaultKind::malformed, std::move(reason), -1, code};
+}
 
 // A value, or the fault of a peer that kept us from having one.
 template <class T>

@@ -97,7 +97,8 @@ class RemoteSecond {
         if (frame.header.type == FrameType::model)
           return secure_sum::Bytes(frame.payload.bytes.begin(), frame.payload.bytes.end());
         if (frame.header.type == FrameType::rejected)
-          return malformed(name + " refuses " + decode_text(frame).value_or("without a reason"));
+          return malformed(name + " refuses " + decode_text(frame).value_or("without a reason"),
+                           code_in(frame));
       }
       if (!message && message.fault().kind != FaultKind::timeout) {
         is_at_work = false;
@@ -189,9 +190,10 @@ void serve_as_second(const Options& options, const std::filesystem::path& folder
     static_cast<void>(transport->send(message.value().from, encode_signal(FrameType::ready, 0, 0, number)));
     const Result<secure_sum::Bytes> answer = service.answer(question.payload.bytes);
     if (!answer) refusals.warn("refused " + answer.fault().reason);
-    static_cast<void>(transport->send(message.value().from,
-                                      answer ? numbered_frame(FrameType::model, number, answer.value())
-                                             : encode_rejection(0, 0, number, answer.fault().reason, false)));
+    Frame reply = answer ? numbered_frame(FrameType::model, number, answer.value())
+                         : encode_text(FrameType::rejected, 0, 0, answer.fault().reason, answer.fault().code);
+    reply.header.round = number;
+    static_cast<void>(transport->send(message.value().from, reply));
   }
 }
 

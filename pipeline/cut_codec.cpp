@@ -34,7 +34,7 @@ const Compressor& CutCodec::compressor_for(std::size_t floats) {
 
 Compressed CutCodec::encode(std::span<const float> values, Rng& rng) {
   if (!all_finite(std::as_bytes(values)))
-    throw RunError("training diverged: a value at a cut is not finite; a lower client.lr may help");
+    throw RunError(divergence(": a value at a cut is not finite; a lower client.lr may help"));
   return compressor_for(values.size())
       .compress(SharedFloats::of(FloatBuffer(values.begin(), values.end())), {}, {}, rng);
 }

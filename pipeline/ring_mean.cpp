@@ -10,7 +10,7 @@ RingMean::RingMean(StageInbox& inbox, Round round, std::span<float> values, doub
     : inbox_(inbox), round_(round), values_(values), weight_(weight) {
   for (float& value : values_) value *= static_cast<float>(weight);
   if (!all_finite(std::as_bytes(values_)))
-    throw RunError("training diverged: the update is not finite; a lower client.lr may help");
+    throw RunError(divergence(": the update is not finite; a lower client.lr may help"));
   send(weight);
 }
 

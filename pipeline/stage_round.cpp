@@ -18,8 +18,7 @@ constexpr std::uint64_t kCutStreams = std::uint64_t{1} << 40U;
 constexpr std::int64_t kLargestBatch = 1 << 25;
 
 [[noreturn]] void stop_diverged(const std::string& what) {
-  throw RunError("training diverged: " + what +
-                 " is not finite; a lower client.lr or scaled features may help");
+  throw RunError(divergence(": " + what) + " is not finite; a lower client.lr or scaled features may help");
 }
 
 }  // namespace

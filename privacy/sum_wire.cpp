@@ -46,18 +46,26 @@ secure_sum::Digest request_digest(std::uint64_t run, const WorkTerms& terms, sec
 }
 
 // Every message of a sum begins with its version, which is not 0.
-SharedBytes decline(std::string_view reason) {
+SharedBytes decline(std::string_view reason, FailureCode code) {
   const secure_sum::ByteSpan text = std::as_bytes(std::span(reason.substr(0, kMostDeclineBytes)));
-  ByteBuffer answer(1 + text.size());
+  ByteBuffer answer(2 + text.size());
   answer.front() = std::byte{0};
-  std::copy(text.begin(), text.end(), answer.begin() + 1);
+  answer[1] = static_cast<std::byte>(code);
+  std::copy(text.begin(), text.end(), answer.begin() + 2);
   return SharedBytes::of(std::move(answer));
+}
+
+// In the journal of an earlier release, the text follows the zero.
+FailureCode code_of_decline(secure_sum::ByteSpan answer) {
+  const bool has_code = answer.size() > 1 && answer[0] == std::byte{0} && answer[1] < std::byte{' '};
+  return has_code ? static_cast<FailureCode>(answer[1]) : FailureCode::none;
 }
 
 std::optional<std::string> reason_of_decline(secure_sum::ByteSpan answer) {
   if (answer.empty() || answer.front() != std::byte{0}) return std::nullopt;
   const std::string_view text(reinterpret_cast<const char*>(answer.data()) + 1, answer.size() - 1);
-  return printable(text.substr(0, kMostDeclineBytes));
+  return printable(
+      text.substr(text.starts_with(static_cast<char>(code_of_decline(answer))) ? 1 : 0, kMostDeclineBytes));
 }
 
 }  // namespace gossamer

@@ -45,7 +45,8 @@ secure_sum::Digest request_digest(std::uint64_t run, const WorkTerms& terms, sec
 
 // The answer of a client that stays out of one sum, and in the run. The reason must depend on no data.
 inline constexpr std::size_t kMostDeclineBytes = 300;
-SharedBytes decline(std::string_view reason);
+SharedBytes decline(std::string_view reason, FailureCode code = {});
+FailureCode code_of_decline(secure_sum::ByteSpan answer);
 // The printable reason; not set for any other answer.
 std::optional<std::string> reason_of_decline(secure_sum::ByteSpan answer);
 

@@ -181,7 +181,7 @@ void TransportDriver::take(Result<Message> received) {
                    hear(events_->take(frame), true);
                  },
                  [&](const Connections::Lost& lost) {
-                   for (const ClientId client : lost.clients) hear(events_->lose(client, lost.reason), lost.reason == FloodGuard::kReason);
+                   for (const ClientId client : lost.clients) hear(events_->lose(client, lost.reason), wait_.is_final_loss(lost.code));
                  },
                  [&](const Connections::Garbled& bad) {
                    for (const ClientId client : bad.clients) hear(events_->expel(client, 0, bad.reason), true);

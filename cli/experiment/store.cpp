@@ -10,6 +10,7 @@
 #include "comms/topologies/topology.h"
 #include "core/checksum.h"
 #include "core/error.h"
+#include "core/failure.h"
 #include "core/files.h"
 #include "core/ini.h"
 #include "core/key_scope.h"
@@ -126,7 +127,7 @@ std::optional<Outcome> Store::outcome_of(const Keys& keys) {
   constexpr auto kEnds = std::to_array<std::string_view>(
       {"rounds", "target_accuracy", "target_metric", "patience", "target_epsilon", "budget", "energy_budget",
        "converged", "converged_on_fewer_clients", "stalled"});
-  const bool diverged = summary.stopped_by.find("training diverged") != std::string::npos;
+  const bool diverged = summary.stopped_by.find(divergence()) != std::string::npos;
   if (!diverged && std::ranges::count(kEnds, summary.stopped_by) == 0) return std::nullopt;
   return outcomes_[folder.path()] = Outcome{summary.wall_s, diverged};
 }

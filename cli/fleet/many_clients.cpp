@@ -156,7 +156,7 @@ int run_clients(const CommandLine& line, std::int64_t count,
     try {
       end_process(run_one(own));
     } catch (const std::exception& error) {
-      const Failure failure = failure_of(error);
+      const FailedExit failure = failed_exit_of(error);
       if (!reasons.tell(failure.line)) throw;
       end_process(failure.exit_code);
     }

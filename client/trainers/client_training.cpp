@@ -16,9 +16,11 @@ namespace {
 
 [[noreturn]] void diverged(const TrainTask& task, const std::string& what) {
   const bool has_target = task.examples && task.examples->shape().has_numbers();
-  throw TrainingError(task.client, task.round,
-                      "training diverged: " + what + " is not finite; a lower client.lr" +
-                          (has_target ? ", data.standardize_target" : "") + " or scaled features may help");
+  throw Coded(
+      TrainingError(task.client, task.round,
+                    divergence(": " + what) + " is not finite; a lower client.lr" +
+                        (has_target ? ", data.standardize_target" : "") + " or scaled features may help"),
+      {FailureCode::diverged});
 }
 
 // Values that are still on another device are judged by who reads them; the loss is known here.
@@ -78,7 +80,7 @@ std::optional<Fault> ClientTraining::run(const TrainTask& task, const std::funct
     work();
     return std::nullopt;
   } catch (const TrainingError& error) {
-    return Fault{FaultKind::failed, error.what()};
+    return Fault{FaultKind::failed, error.what(), -1, failure_of(error).code};
   } catch (const Error&) {
     throw;
   } catch (const std::exception& error) {

@@ -30,7 +30,8 @@ class PersonalTrainer final : public LocalTrainer {
     update.bring_to_host();
     FloatBuffer personal = layers_.take(model_, update.values);
     if (!all_finite(std::as_bytes(std::span<const float>(personal))))
-      throw TrainingError(task.client, task.round, "training diverged: a personal layer is not finite");
+      throw Coded(TrainingError(task.client, task.round, divergence(": a personal layer is not finite")),
+                  {FailureCode::diverged});
     rest.push_back(std::move(personal));
     state = std::move(rest);
     return update;

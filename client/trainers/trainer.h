@@ -48,7 +48,7 @@ class WorkCalledOff final : public Error {
 
 // One client cannot train, for what its data or the model is: no reason for others to stop. One line that
 // names client, round and cause.
-class TrainingError final : public Error {
+class TrainingError : public Error {
  public:
   TrainingError(ClientId client, Round round, const std::string& cause)
       : Error("client " + std::to_string(client) + ", round " + std::to_string(round) + ": " + cause, 3) {}

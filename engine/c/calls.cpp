@@ -18,10 +18,11 @@ namespace gossamer {
 namespace {
 
 // Not a string, so that it can be set without memory.
-thread_local std::array<char, 2048> last_error_line{};
-thread_local Failure last_failure;
+thread_local std::array<char, 2048> last_error_line{}, last_subject{};
+thread_local FailureCode last_code{};
 
-gossamer_status remember(gossamer_status status, std::string_view line, Failure failure = {}) noexcept {
+gossamer_status remember(gossamer_status status, std::string_view line,
+                         const Failure& failure = {}) noexcept {
   std::size_t size = std::min(line.size(), last_error_line.size() - 1);
   const auto continues_character = [](char byte) {
     return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
@@ -29,7 +30,8 @@ gossamer_status remember(gossamer_status status, std::string_view line, Failure 
   while (size > 0 && size < line.size() && continues_character(line[size])) --size;
   std::memcpy(last_error_line.data(), line.data(), size);
   last_error_line[size] = '\0';
-  last_failure = std::move(failure);
+  last_subject[failure.subject.copy(last_subject.data(), last_subject.size() - 1)] = '\0';
+  last_code = failure.code;
   return status;
 }
 
@@ -84,10 +86,10 @@ Options options_of(const char* const* settings, std::size_t count) {
 }  // namespace gossamer
 
 const char* gossamer_last_error(void) { return gossamer::last_error_line.data(); }
-const char* gossamer_last_error_subject(void) { return gossamer::last_failure.subject.c_str(); }
+const char* gossamer_last_error_subject(void) { return gossamer::last_subject.data(); }
 
 const char* gossamer_last_error_code(void) {
   constexpr std::array kNames{"", "setting", "unset", "tensor", "gradient", "differs"};
-  const auto code = static_cast<std::size_t>(gossamer::last_failure.code);
+  const auto code = static_cast<std::size_t>(gossamer::last_code);
   return code < kNames.size() ? kNames[code] : "";
 }

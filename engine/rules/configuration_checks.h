@@ -6,7 +6,6 @@
 #include "client/descriptions.h"
 #include "comms/topologies/topology.h"
 #include "core/error.h"
-#include "core/failure.h"
 #include "core/options.h"
 #include "engine/rules/combinations.h"
 #include "server/aggregators/aggregator.h"

@@ -30,9 +30,8 @@ const ParameterLayout& layout_of_hellos() {
   return layout;
 }
 
-// The first name that differs, and "NAME = VALUE here, VALUE at peer K".
-std::pair<std::string, std::string> first_difference(std::string_view here, std::string_view there,
-                                                     ClientId other) {
+// "NAME = VALUE here, VALUE at peer K", for the first name that differs. The protocol fixes "NAME = ".
+std::string first_difference(std::string_view here, std::string_view there, ClientId other) {
   constexpr std::string_view kSign = " = ", kMissing = "missing";
   std::vector<std::string_view> names;
   std::map<std::string_view, std::pair<std::string_view, std::string_view>> values;
@@ -51,10 +50,9 @@ std::pair<std::string, std::string> first_difference(std::string_view here, std:
   for (const std::string_view name : names) {
     const auto [own, theirs] = values.at(name);
     if (own != theirs)
-      return {std::string(name),
-              printable(name) + " = " + printable(own) + " here, " + printable(theirs) + place};
+      return printable(name) + " = " + printable(own) + " here, " + printable(theirs) + place;
   }
-  return {"", "the same terms in another order than" + place};
+  return "the same terms in another order than" + place;
 }
 
 }  // namespace
@@ -110,6 +108,11 @@ void LoopMeeting::check(const membership::Answer& answer) {
                      peers_.at(loop.from).waits_since = loop.waits ? std::optional(now_) : std::nullopt;
                  },
                  [&](const membership::Vote& vote) { compare(vote); },
+                 [&](const membership::Copied& one) {
+                   if (one.number != group_.number || copying_.erase(one.from) == 0 || !copying_.empty())
+                     return;
+                   for (const ClientId to : group_.members) tell(to, membership::encode(0, to, one));
+                 },
              },
              answer);
 }
@@ -121,8 +124,9 @@ void LoopMeeting::introduce(const membership::Introduction& own) {
     const auto& [other, peer] = *peers_.begin();
     const std::string& theirs = peer.introduction.terms;
     if (is_needed() || !own.is_running)
-      return send_away(client, first_difference(own.terms, theirs, other), FrameType::refuse);
-    send_away(other, first_difference(theirs, own.terms, client), FrameType::refuse);
+      return send_away(client, first_difference(own.terms, theirs, other), FrameType::refuse,
+                       FailureCode::differs);
+    send_away(other, first_difference(theirs, own.terms, client), FrameType::refuse, FailureCode::differs);
   }
   peers_.emplace(client, Peer{own, now_});
   host_.add(client);
@@ -144,20 +148,15 @@ void LoopMeeting::compare(const membership::Vote& vote) {
   });
   for (const auto& [client, one] : votes) {
     if (one.terms != right.terms)
-      send_away(client, first_difference(one.terms, right.terms, witness), FrameType::finish);
+      send_away(client, first_difference(one.terms, right.terms, witness), FrameType::finish,
+                FailureCode::differs);
   }
 }
 
-void LoopMeeting::send_away(ClientId client, const std::string& reason, FrameType as) {
-  connections_.send(client, encode_text(as, 0, client, reason));
+void LoopMeeting::send_away(ClientId client, const std::string& reason, FrameType as, FailureCode code) {
+  connections_.send(client, encode_text(as, 0, client, reason, code));
   if (!peers_.contains(client)) log_warning("peer " + std::to_string(client) + " is refused: " + reason);
   host_.dismiss(client, reason);
-}
-
-void LoopMeeting::send_away(ClientId client, const std::pair<std::string, std::string>& difference,
-                            FrameType as) {
-  tell(client, membership::encode(0, client, membership::Differs{difference.first}));
-  send_away(client, difference.second, as);
 }
 
 void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_loss) {
@@ -260,6 +259,7 @@ void LoopMeeting::warn(ClientId client, const std::string& text) {
 void LoopMeeting::enter(const membership::Membership& formed) {
   group_ = formed.group;
   votes_.clear();
+  copying_ = {group_.members.begin(), group_.members.end()};
   for (const ClientId member : group_.members) {
     if (const auto peer = peers_.find(member); peer != peers_.end())
       peer->second.introduction.is_running = true;

@@ -40,8 +40,7 @@ class LoopMeeting : private MembershipHost::Owner {
 
   void introduce(const membership::Introduction& own);
   void compare(const membership::Vote& vote);
-  void send_away(ClientId client, const std::string& reason, FrameType as);
-  void send_away(ClientId client, const std::pair<std::string, std::string>& difference, FrameType as);
+  void send_away(ClientId client, const std::string& reason, FrameType as, FailureCode code);
   void begin_if_complete();
   std::string lack_of_peers(const std::string& after) const;
   void end_long_waits();
@@ -51,7 +50,7 @@ class LoopMeeting : private MembershipHost::Owner {
   void tell(ClientId client, const Frame& frame) override { connections_.send(client, frame); }
   void check(const membership::Answer& answer) override;
   void expel(ClientId client, const std::string& reason) override {
-    send_away(client, reason, FrameType::finish);
+    send_away(client, reason, FrameType::finish, FailureCode::none);
   }
   void forget(ClientId client, const std::string& reason, bool is_loss) override;
   void enter(const membership::Membership& formed) override;
@@ -65,6 +64,7 @@ class LoopMeeting : private MembershipHost::Owner {
   std::map<ClientId, Peer> peers_;
   LinkGroup group_;
   std::map<ClientId, membership::Vote> votes_;
+  std::set<ClientId> copying_;  // members that have not sent Copied
 };
 
 }  // namespace gossamer

@@ -1,6 +1,5 @@
 #include "peers/data_parallel/peer_sums.h"
 
-#include <thread>
 #include <utility>
 
 #include "comms/collectives/zmq_link_source.h"
@@ -16,7 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto kBetweenTries = 100ms;  // to connect, and to host
-constexpr auto kLastSegments = 1s;
+constexpr auto kTurn = 2ms;
 
 std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums::Settings& peer) {
   const ZmqLimits& limits = peer.meeting.server.limits;
@@ -60,19 +59,18 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
       sums_(*topology_, *links_,
             {.self = self_,
              .most_state_floats = usable_memory() / sizeof(float),
-             .read_state =
-                 [this] {
-                   FloatBuffer state = caller_.read_state();
-                   has_given_state_ = sums_.group().members.size() > 1;
-                   return state;
-                 },
+             .read_state = caller_.read_state,
              .tell = [this](membership::Answer answer) { tell(std::move(answer)); },
              .keeps_waiting =
                  [this] {
                    listen();
                    return caller_.keeps_waiting();
                  },
-             .means = make_means(layouts)}) {
+             .means = make_means(layouts),
+             .copied =
+                 [this] {
+                   tell(membership::Copied{self_, sums_.group().number});
+                 }}) {
   sums_.hold(own_state(settings_.first_step));
 }
 
@@ -92,13 +90,9 @@ std::vector<RepeatableMean*> PeerSums::make_means(const Layouts& layouts) {
 }
 
 ElasticAllReduce::Outcome PeerSums::advance() {
-  constexpr auto kTurn = 2ms;
   listen(Clock::now() + (sums_.waits_for_leader() ? kTurn : 0ms));
   ElasticAllReduce::Outcome outcome = sums_.progress(Clock::now() + kTurn);
-  if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) {
-    ++seniority_;
-    has_given_state_ = false;
-  }
+  if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) ++seniority_;
   if (sums_.is_at_rest()) introduction_.is_running = true;
   return outcome;
 }
@@ -123,9 +117,9 @@ void PeerSums::report_waiting() {
 }
 
 void PeerSums::leave(const std::string& reason) {
+  const auto end = Clock::now() + settings_.meeting.server.limits.heartbeat_timeout;
+  while (others_copy_ && Clock::now() < end) listen(Clock::now() + kTurn);
   if (!handshake_.is_welcome(self_)) return;
-  // Only a verdict shows that the state which this peer has sent has arrived. Leaving would end its copying.
-  if (has_given_state_) std::this_thread::sleep_for(kLastSegments);
   static_cast<void>(transport_->send(0, encode_text(FrameType::leave, 0, self_, reason)));
   static_cast<void>(transport_->flush(Clock::now() + 1s));
 }
@@ -138,7 +132,7 @@ void PeerSums::listen(Clock::time_point deadline) {
     if (news == Handshake::News::lost) {
       log_info("the rendezvous is lost: " + received.fault().reason);
       sums_.reconnected();
-      is_known_to_wait_ = false;
+      is_known_to_wait_ = others_copy_ = false;
     }
     if (news == Handshake::News::welcome) tell(introduction_);
     if (received) hear(received.value().frame);
@@ -168,22 +162,26 @@ void PeerSums::try_to_host() {
 }
 
 void PeerSums::hear(const Frame& frame) {
-  const auto reason = [&] {
-    return "peer " + std::to_string(self_) + ": " + decode_text(frame).value_or("refused without a reason");
-  };
-  if (frame.header.type == FrameType::refuse) throw Coded(ConfigError(reason()), failure_);
-  if (frame.header.type == FrameType::finish) throw Coded(RunError(reason()), failure_);
+  const std::string name = "peer " + std::to_string(self_) + ": ";
+  if (frame.header.type == FrameType::refuse || frame.header.type == FrameType::finish) {
+    others_copy_ = false;
+    const std::string text = decode_text(frame).value_or("refused without a reason");
+    Failure failure{code_in(frame)};
+    if (failure.code == FailureCode::differs) failure.subject = text.substr(0, text.find(" = "));
+    if (frame.header.type == FrameType::refuse) throw Coded(ConfigError(name + text), failure);
+    throw Coded(RunError(name + text), failure);
+  }
   if (frame.header.type != FrameType::membership) return;
   if (const auto heard = sums_.heard(frame); !heard)
     throw RunError("an invalid frame from the rendezvous: " + heard.fault().reason);
   const membership::Order order = membership::decode_order(frame).value();
-  const auto* differs = std::get_if<membership::Differs>(&order);
-  failure_ = differs != nullptr ? Failure{FailureCode::differs, differs->term} : Failure{};
   if (const auto* warning = std::get_if<membership::Warning>(&order))
-    log_warning("peer " + std::to_string(self_) + ": " + printable(warning->text));
+    return log_warning(name + printable(warning->text));
+  others_copy_ &= std::holds_alternative<membership::Shrunk>(order);  // any other order follows the copying
 }
 
 void PeerSums::tell(membership::Answer answer) {
+  others_copy_ |= std::holds_alternative<membership::Copied>(answer);
   if (auto* vote = std::get_if<membership::Vote>(&answer)) {
     vote->seniority = seniority_;
     vote->terms = step_terms_;

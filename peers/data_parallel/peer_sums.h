@@ -8,7 +8,6 @@
 #include <string>
 
 #include "comms/handshake.h"
-#include "core/failure.h"
 #include "peers/data_parallel/loop_meeting.h"
 #include "peers/data_parallel/meeting_thread.h"
 #include "peers/elastic/elastic_all_reduce.h"
@@ -55,6 +54,7 @@ class PeerSums {
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
   // Whether the loop is blocked until an outcome. Any thread.
   void set_waiting(bool waits) noexcept;
+  // Leaving ends the copying of a state, so it waits for that first, up to the timeout of heartbeats.
   void leave(const std::string& reason);
   // Whether others train with the meeting point that this peer hosts.
   bool hosts_others() const noexcept { return host_ && host_->is_needed(); }
@@ -84,9 +84,8 @@ class PeerSums {
   std::deque<RepeatableMean> means_;
   ElasticAllReduce sums_;
   std::string step_terms_;
-  Failure failure_;  // for which it is about to be sent away
   std::int64_t seniority_ = 0;
-  bool has_given_state_ = false;  // since the last verdict
+  bool others_copy_ = false;  // the state, which this peer has
   std::atomic<Clock::time_point> waits_since_ = Clock::time_point::max();
   bool is_known_to_wait_ = false;  // on this connection
 };

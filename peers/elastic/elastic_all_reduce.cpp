@@ -187,6 +187,7 @@ ElasticAllReduce::Outcome ElasticAllReduce::copy() {
   Adopted adopted{member_.membership().state.step, std::exchange(state_, {})};
   const bool adopts = member_.lacks_state();
   member_.copied();
+  callbacks_.copied();
   if (!adopts) return {};
   drop_inputs();
   for (RepeatableMean* mean : callbacks_.means) static_cast<void>(mean->restore({}));

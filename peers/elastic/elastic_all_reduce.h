@@ -28,6 +28,7 @@ class ElasticAllReduce {
     // Called while a link is being made. It passes the leader's frames to heard(); false ends the wait.
     std::function<bool()> keeps_waiting;
     std::vector<RepeatableMean*> means{};  // for inputs with a weight; they outlive the sums
+    std::function<void()> copied = [] {};  // this peer has the state, and has passed it on
   };
 
   // One vector of a step.

@@ -64,8 +64,7 @@ class Leader {
  private:
   void take(const Ready& ready);
   void take(const Vote& vote);
-  void take(const Introduction& /*for_the_driver*/) {}
-  void take(const Waiting& /*for_the_driver*/) {}
+  void take(const auto& /*for_the_driver*/) {}
   void forget(ClientId client);
   void blame(ClientId witness, std::optional<ClientId> suspect);
   void dissolve();

@@ -41,6 +41,7 @@ bool is_valid(const Introduction& own, ClientId peer) {
 }
 
 bool is_valid(const Waiting& /*waiting*/, ClientId /*peer*/) { return true; }
+bool is_valid(const Copied& /*copied*/, ClientId /*peer*/) { return true; }
 
 bool is_valid(const Call& /*call*/, ClientId /*peer*/) { return true; }
 
@@ -59,7 +60,6 @@ bool is_valid(const Verdict& verdict, ClientId /*peer*/) {
 bool is_valid(const Shrunk& shrunk, ClientId /*peer*/) { return are_ids(shrunk.quorum); }
 
 bool is_valid(const Warning& /*warning*/, ClientId /*peer*/) { return true; }
-bool is_valid(const Differs& /*differs*/, ClientId /*peer*/) { return true; }
 
 template <class Kinds>
 Result<Kinds> decode(const Frame& frame) {

@@ -82,7 +82,14 @@ struct Waiting {
 
   void serialize(auto& archive) { archive(waits); }
 };
-using Answer = std::variant<Ready, Vote, Introduction, Waiting>;
+// To a LoopMeeting: the member's part in copying the state is over. From it: that of all members is.
+struct Copied {
+  ClientId from = 0;
+  std::uint64_t number = 0;
+
+  void serialize(auto& archive) { archive(number); }
+};
+using Answer = std::variant<Ready, Vote, Introduction, Waiting, Copied>;
 
 // Ends a membership, and asks for Ready. A sum without a verdict does not count.
 struct Call {
@@ -120,13 +127,7 @@ struct Warning {
 
   void serialize(auto& archive) { archive(text); }
 };
-// Before a LoopMeeting sends a peer away for the term of this name.
-struct Differs {
-  std::string term;
-
-  void serialize(auto& archive) { archive(term); }
-};
-using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning, Differs>;
+using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning, Copied>;
 
 Frame encode(std::uint64_t run_id, const Answer& answer);
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order);

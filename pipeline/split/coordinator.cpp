@@ -76,7 +76,7 @@ class SplitCoordinator final : public WrappingCoordinator {
     if (const auto read = from_device_->decompress(update.content, part); !read) return read.fault();
     map_.to_whole(part, values);
     if (!all_finite(std::as_bytes(std::span(values))))
-      return Fault{FaultKind::failed, "training diverged at the edge; a lower client.lr may help"};
+      return Fault{FaultKind::failed, divergence(" at the edge; a lower client.lr may help")};
     Rng unused(0, Purpose::compression);
     return to_whole_->compress(SharedFloats::of(std::move(values)), {}, {}, unused);
   }

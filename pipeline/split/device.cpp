@@ -127,7 +127,7 @@ Update SplitDevice::train_batches(const Assignment& work, Conversation& edge) {
   }
   for (SplitLearner* learner : trained) learner->write_update(work.model.values, update.values);
   if (!std::isfinite(loss_sum) || !all_finite(std::as_bytes(std::span(update.values))))
-    throw RunError("training diverged; a lower client.lr or scaled features may help");
+    throw RunError(divergence("; a lower client.lr or scaled features may help"));
   update.info.weight = static_cast<double>(source->examples());
   if (update.info.samples > 0) update.info.train_loss = loss_sum / static_cast<double>(update.info.samples);
   return update;

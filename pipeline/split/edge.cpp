@@ -112,7 +112,7 @@ Result<Frame> SplitEdge::forward(Session& session, const Frame& question, FrameH
       upper.loss(0, content.value().labels, static_cast<float>(examples) / static_cast<float>(session.batch));
   if (!std::isfinite(header.train_loss))
     return Fault{FaultKind::failed,
-                 "training diverged: the loss is not finite; a lower client.lr or scaled features may help"};
+                 divergence(": the loss is not finite; a lower client.lr or scaled features may help")};
   return backward(session, std::move(header), {});
 }
 

@@ -30,7 +30,7 @@ struct Contribution {
   void put_masked(Bytes& out, std::span<const Mask> masks) const;
 };
 
-// Ends the refusal of a sum that is not after a party's latest. The server knows a repeated run by it.
+// Ends the refusal of a sum that is not after a party's latest.
 inline constexpr const char* kAnsweredBefore = "; a run that begins anew needs another run.seed";
 
 // The latest models whose sums a party has helped to unmask. A second sum over one of them, with one client

@@ -91,8 +91,9 @@ Result<Bytes> SumClient::advertise(ByteSpan question) {
   const SumId id = admitted.value().context.terms().id;
   if (id <= latest_)
     return malformed("sum " + std::to_string(id.number) + " of round " + std::to_string(id.round) +
-                     ": expected one after sum " + std::to_string(latest_.number) + " of round " +
-                     std::to_string(latest_.round) + kAnsweredBefore);
+                         ": expected one after sum " + std::to_string(latest_.number) + " of round " +
+                         std::to_string(latest_.round) + kAnsweredBefore,
+                     FailureCode::answered_before);
   latest_ = id;
   sum_ = std::move(admitted).value();
 

@@ -179,7 +179,8 @@ Result<Bytes> SecondServer::answer(ByteSpan question) {
   const Digest digest = question_digest(question);
   const bool is_repeated = digest == latest_question_;
   if (terms.id <= latest_ && !is_repeated)
-    return malformed("a second question for round " + std::to_string(terms.id.round) + kAnsweredBefore);
+    return malformed("a second question for round " + std::to_string(terms.id.round) + kAnsweredBefore,
+                     FailureCode::answered_before);
   const auto masks = open_envelopes(context, model, survivors, in, is_repeated);
   if (!masks) return masks.fault();
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "comms/run_description.h"
 #include "core/logging.h"
 #include "server/admission.h"
 
@@ -22,7 +23,7 @@ Connections::News Connections::take(Result<Message> received) {
     const Fault& fault = received.fault();
     if (fault.kind == FaultKind::disconnected) {
       flood_.forget(fault.peer);
-      return Lost{clients_of(fault.peer), fault.reason};
+      return Lost{clients_of(fault.peer), fault.reason, fault.code};
     }
     if (fault.kind != FaultKind::malformed) return {};
     drop("dropped a frame: " + fault.reason);
@@ -34,7 +35,7 @@ Connections::News Connections::take(Result<Message> received) {
   if (is_flood(message, is_admitted)) {
     drop(std::string("ended a connection: ") + FloodGuard::kReason);
     transport_.disconnect(message.from);
-    return Lost{clients_of(message.from), FloodGuard::kReason};
+    return Lost{clients_of(message.from), FloodGuard::kReason, FailureCode::flood};
   }
   if (header.type == FrameType::hello) return check_hello(std::move(message));
   if (is_admitted) return std::move(message.frame);
@@ -55,12 +56,13 @@ bool Connections::is_flood(const Message& message, bool is_admitted) {
 }
 
 Connections::News Connections::check_hello(Message message) {
-  const auto refused = [&](const std::string& reason) {
-    refuse(message.from, reason);
+  const auto refused = [&](const std::string& reason, FailureCode code = {}) {
+    refuse(message.from, reason, code);
     return News{};
   };
   const auto hello = decode_hello(message.frame);
   if (!hello) return refused(hello.fault().reason);
+  if (hello.value() == kDescriptionQuestion) return refused(kNoDescription, FailureCode::no_description);
   if (const auto reason = refusal_of(hello.value(), options_, layout_)) return refused(*reason);
   ClientId client = message.frame.header.client;
   if (client == kUnassignedClient && rules_.assigns_ids) {
@@ -92,18 +94,18 @@ Connections::Seat Connections::seat(const Applicant& applicant, bool contested) 
   if (holder.rank != newcomer.rank && contested) {
     const Claims::Answer answer = claims_.judge(holder, applicant.message);
     if (answer == Claims::Answer::is_refused)
-      refuse(newcomer.rank,
-             "client.id = " + std::to_string(applicant.client) + " is taken by another client");
+      refuse(newcomer.rank, "client.id = " + std::to_string(applicant.client) + " is taken by another client",
+             FailureCode::id_taken);
     if (answer != Claims::Answer::takes_over) return Seat::none;
   }
   holder = newcomer;
   return Seat::fresh;
 }
 
-void Connections::refuse(Rank rank, const std::string& reason) {
+void Connections::refuse(Rank rank, const std::string& reason, FailureCode code) {
   refused_.warn("refused a client: " + reason);
   if (rules_.board != nullptr) rules_.board->dropped_frame();
-  static_cast<void>(transport_.send(rank, encode_text(FrameType::refuse, run_id_, 0, reason)));
+  static_cast<void>(transport_.send(rank, encode_text(FrameType::refuse, run_id_, 0, reason, code)));
 }
 
 void Connections::drop(const std::string& warning) {

@@ -44,6 +44,7 @@ class Connections {
   struct Lost {
     std::vector<ClientId> clients;
     std::string reason;
+    FailureCode code{};
   };
   struct Garbled {
     std::vector<ClientId> clients;
@@ -65,7 +66,7 @@ class Connections {
   News take(Result<Message> received);
   // `contested`: a client that has this id on another connection may keep it (claims.h).
   Seat seat(const Applicant& applicant, bool contested = true);
-  void refuse(Rank rank, const std::string& reason);
+  void refuse(Rank rank, const std::string& reason, FailureCode code = {});
   void remove(ClientId client) { seats_.erase(client); }
   void remove_all() { seats_.clear(); }
   // Logs and counts a frame that is not used.

@@ -4,7 +4,6 @@
 #include <map>
 #include <set>
 
-#include "comms/clean_close.h"
 #include "comms/codec.h"
 #include "core/logging.h"
 #include "core/settings/agreed_digest.h"
@@ -48,7 +47,7 @@ std::uint64_t send_off(const Farewell& farewell, const Options& options, Transpo
   };
   const auto note_loss = [&](const Fault& loss) {
     const auto gone = here.extract(loss.peer);
-    if (!gone || farewell.for_lost.count() == 0 || loss.reason.ends_with(kClosedByClient)) return;
+    if (!gone || farewell.for_lost.count() == 0 || loss.code == FailureCode::closed) return;
     for (const ClientId client : gone.mapped()) {
       const auto has_it = [&](const auto& other) { return other.second.contains(client); };
       if (std::ranges::none_of(here, has_it) && lost.insert(client).second)

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "comms/clean_close.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -23,7 +22,6 @@ SiteWait::SiteWait(const Options& options, bool can_return)
 std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, Seconds now, bool is_final) {
   std::vector<Event> events;
   const auto* left = std::get_if<Left>(&event);
-  if (only_for_links_ && left != nullptr && left->reason.ends_with(kClosedByClient)) is_final = true;
   const bool waits =
       patience_s_ > 0 && !coordinator.children().are_aggregators && (!is_final || wait_for_ == "needed");
   if (waits && left != nullptr && coordinator.is_present(left->client) &&

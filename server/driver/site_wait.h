@@ -29,6 +29,9 @@ class SiteWait {
 
   std::vector<ClientId> missing() const;
   bool is_on() const noexcept { return !missing_.empty(); }
+  bool is_final_loss(FailureCode code) const noexcept {
+    return code == FailureCode::flood || (only_for_links_ && code == FailureCode::closed);
+  }
   // A missing client is not going to return.
   std::vector<Event> give_up(ClientId client);
   // For people, while is_on().

@@ -8,7 +8,6 @@
 
 #include "compression/model_codec.h"
 #include "core/error.h"
-#include "core/failure.h"
 #include "core/metrics/site_report.h"
 #include "core/printable.h"
 #include "core/rng.h"

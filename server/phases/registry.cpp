@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/failure.h"
 #include "core/feature_sums.h"
 #include "core/line_search.h"
 #include "core/metrics/site_report.h"

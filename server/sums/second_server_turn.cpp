@@ -12,7 +12,7 @@ Arrived ask_second_server(const SendModel& question, const SecondServerCall& cal
                           {}};
   update.info.notes.set(AnswerNote{WorkTerms::kUnmask});
   update.content.payload = answer ? SharedBytes::of(ByteBuffer(answer.value().begin(), answer.value().end()))
-                                  : decline(answer.fault().reason);
+                                  : decline(answer.fault().reason, answer.fault().code);
   return {std::move(update)};
 }
 
@@ -20,7 +20,8 @@ Result<std::span<const std::byte>> answer_of_second_server(const Answers& answer
   const auto found = answers.find(kSecondServer);
   if (found == answers.end()) return Fault{FaultKind::failed, "no answer"};
   const std::span<const std::byte> answer = found->second.content.payload.bytes;
-  if (auto reason = reason_of_decline(answer)) return Fault{FaultKind::failed, std::move(*reason)};
+  if (auto reason = reason_of_decline(answer))
+    return Fault{FaultKind::failed, *reason, -1, code_of_decline(answer)};
   return answer;
 }
 

@@ -31,7 +31,7 @@ class PairwiseExchange final : public SumExchange {
     std::vector<ClientId> answered;
     for (const auto& [client, answer] : answers) {
       if (auto reason = step == Step::mask ? read_acknowledgement(answer) : read(answer)) {
-        note_refusal(*reason);
+        note_refusal(code_of_decline(answer.content.payload.bytes));
         actions.emplace_back(Refuse{client, answer.info.round, std::move(*reason)});
       } else {
         answered.push_back(client);
@@ -96,7 +96,7 @@ class TwoServerExchange final : public SumExchange {
     const Result<secure_sum::ByteSpan> answer = answer_of_second_server(answers);
     Result<secure_sum::Residues> sum = answer ? server_->finish(answer.value()) : answer.fault();
     if (!sum) {
-      note_refusal(sum.fault().reason);
+      note_refusal(sum.fault().code);
       return give_up("the second server: " + sum.fault().reason);
     }
     sum_ = std::move(sum).value();
@@ -158,10 +158,6 @@ void SumExchange::close_vectors(std::size_t least) {
   if (!require_clients("mask", least)) return;
   stage_ = Stage::unmasking;
   end_vectors();
-}
-
-void SumExchange::note_refusal(std::string_view reason) {
-  is_repeated_ = is_repeated_ || reason.find(secure_sum::kAnsweredBefore) != std::string_view::npos;
 }
 
 void SumExchange::give_up(std::string reason) {

@@ -61,7 +61,7 @@ class SumExchange {
   // add() for an answer that may decline. Both return why it does not count.
   std::optional<std::string> read(const CompressedUpdate& answer);
   static std::optional<std::string> declined(const CompressedUpdate& answer);
-  void note_refusal(std::string_view reason);
+  void note_refusal(FailureCode code) noexcept { is_repeated_ |= code == FailureCode::answered_before; }
   void give_up(std::string reason);
   // Gives the sum up unless clients() are enough. Returns whether they are.
   bool require_clients(const char* step, std::size_t least = 0);

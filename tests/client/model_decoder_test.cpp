@@ -71,10 +71,10 @@ TEST(ModelDecoder, HoldsTheLastTwoMasksUntilItsServerGoesBack) {
   const Compressed kept = content_of({5, 6});
   Round round = 0;
   for (const auto& mask : masks) ASSERT_TRUE(site.decode(mask->with_mask(kept), ++round));
-  EXPECT_EQ(site.refusal(masks[0]->with_id(kept)), kMissingMask);
+  EXPECT_EQ(site.refusal(masks[0]->with_id(kept)), "a pruned model whose mask is not held here");
   EXPECT_TRUE(site.decode(masks[2]->with_id(kept), 3));
   site.decoder.rewind(0, 2);
-  EXPECT_EQ(site.refusal(masks[2]->with_id(kept), 3), kMissingMask);
+  EXPECT_EQ(site.refusal(masks[2]->with_id(kept), 3), "a pruned model whose mask is not held here");
   EXPECT_TRUE(site.decode(masks[1]->with_id(kept), 2));
 }
 

@@ -94,6 +94,7 @@ TEST(UpdateEncoder, OnlyASecureSumConcealsTheReasonOfAFailure) {
   EXPECT_THAT(site.encoder->encode({}, failure).fault().reason,
               ::testing::Not(::testing::HasSubstr(failure.reason)));
   EXPECT_TRUE(is_skip(site.encoder->encode({}, skipped()).fault()));
+  EXPECT_FALSE(is_skip({skipped().kind, skipped().reason}));
 }
 
 TEST(UpdateEncoder, NoUpdateLeavesWithoutItsSecureSum) {

@@ -112,7 +112,8 @@ TEST(Describing, AClientWaitsForTheNextRunAndHearsRefusals) {
   };
   EXPECT_EQ(ask({{0, ended}, {0, encode_description(next)}}, false), 11U);
   EXPECT_EQ(ask({{0, ended}, {0, encode_description(next)}}, true), 12U);
-  EXPECT_EQ(ask({{0, encode_text(FrameType::refuse, 0, 0, kNoDescription)}}, false), 0U);
+  EXPECT_EQ(ask({{0, encode_text(FrameType::refuse, 0, 0, "any words", FailureCode::no_description)}}, false),
+            0U);
   EXPECT_THROW(ask({{0, encode_text(FrameType::refuse, 0, 0, "another version")}}, false), ConfigError);
   EXPECT_THROW(ask({{0, description_frame("short")}}, false), RunError);
 }

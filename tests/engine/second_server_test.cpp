@@ -103,6 +103,7 @@ TEST_F(SecondServing, AnswersOneQuestionPerRoundAndRunAlsoAfterARestart) {
   second.reset();
   second = start();
   EXPECT_THAT(outcome(link, collect(1, 3)), HasSubstr("refuses a second question for round 1"));
+  EXPECT_EQ(link(collect(1, 3).close().value()).fault().code, FailureCode::answered_before);
   EXPECT_EQ(outcome(second_link(options_), all), "10");
   EXPECT_EQ(outcome(link, collect(2, 3, 7, 1'000'000)), "6");
 }

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "comms/run_description.h"
 #include "server/driver/farewell.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/server/coordinator_support.h"
@@ -61,8 +62,14 @@ TEST_F(Connected, AnotherProcessGetsAnIdOnlyIfItIsNotContested) {
   transport_.hears = true;
   EXPECT_EQ(apply(hello(6, 0, kOtherProcess)), Seat::none);
   EXPECT_EQ(last_text(), "client.id = 0 is taken by another client");
+  EXPECT_EQ(code_in(transport_.sent.back().frame), FailureCode::id_taken);
   EXPECT_EQ(connections_->rank_of(0), 5);
   EXPECT_EQ(apply(hello(6, 0, kOtherProcess), false), Seat::fresh);
+}
+
+TEST_F(Connected, TheQuestionForADescriptionIsRefusedWithItsCode) {
+  connections_->take(Message{5, encode_hello(0, 0, kDescriptionQuestion)});
+  EXPECT_EQ(code_in(transport_.sent.at(0).frame), FailureCode::no_description);
 }
 
 TEST_F(Connected, GivesOutIdsThatNobodyHasOrReturnsTo) {

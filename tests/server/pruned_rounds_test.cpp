@@ -219,7 +219,7 @@ TEST(PrunedRounds, AClientWithoutTheMaskSaysSo) {
   run.on_request = [&](Frame& request) { last = request; };
   run.run(7);
   Journey fresh(run.options, run.initial->layout);
-  EXPECT_EQ(fresh.open({last, {}}, nullptr).fault().reason, kMissingMask);
+  EXPECT_EQ(fresh.open({last, {}}, nullptr).fault().code, FailureCode::missing_mask);
 }
 
 TEST(PrunedRounds, AClientThatIsGivenAnotherMaskIsNotInTheSecureSum) {

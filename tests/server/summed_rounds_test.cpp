@@ -350,5 +350,15 @@ TEST(SumRequests, ComeBackAsTheyWereSentAndAreCheckedForLength) {
     EXPECT_FALSE(SumRequest::decode({payload.owner, payload.bytes.subspan(cut)}));
 }
 
+TEST(Declines, HaveACodeUnlessAnEarlierReleaseHasStoredThem) {
+  const SharedBytes coded = decline("why", FailureCode::answered_before);
+  EXPECT_EQ(code_of_decline(coded.bytes), FailureCode::answered_before);
+  EXPECT_EQ(reason_of_decline(coded.bytes), "why");
+  const auto stored = std::as_bytes(std::span("\0why")).first(4);
+  EXPECT_EQ(code_of_decline(stored), FailureCode::none);
+  EXPECT_EQ(reason_of_decline(stored), "why");
+  EXPECT_EQ(reason_of_decline(stored.first(1)), "");
+}
+
 }  // namespace
 }  // namespace gossamer

@@ -128,6 +128,16 @@ TEST_F(LoopMeetings, APeerOfAnOlderProtocolIsRefused) {
   EXPECT_NE(last_text(0).find("version " + std::to_string(old.version)), std::string::npos) << last_text(0);
 }
 
+TEST_F(LoopMeetings, AllHearOnceThatTheLastMemberHasTheState) {
+  using membership::Copied;
+  begin();
+  for (const Copied& one : {Copied{0, 1}, Copied{1, 1}, Copied{1, 1}, Copied{2, 7}})
+    say(one.from, membership::encode(0, one));
+  EXPECT_EQ(orders<Copied>(0), 0);
+  for (int time = 0; time < 2; ++time) say(2, membership::encode(0, Copied{2, 1}));
+  for (const ClientId peer : {0, 1, 2}) EXPECT_EQ(orders<Copied>(peer), 1);
+}
+
 TEST_F(LoopMeetings, APeerWithoutAModelIsSentAway) {
   come(0);
   say(0, membership::encode(0, membership::Ready{0, "there"}));

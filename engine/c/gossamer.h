@@ -485,7 +485,7 @@ void gossamer_peer_close(gossamer_peer* peer);
 // Since 1.4: a peer whose all-reduces run while it computes. In place of gossamer_peer_start(), call
 // gossamer_peer_add() for each bucket in the order of their indices, and then gossamer_peer_end(). With local
 // steps a bucket is a fragment (algorithm.diloco.fragments), and an all-reduce has one; they take turns.
-// Gradients that are not finite reach all peers; with compression the whole mean is then NaN.
+// Gradients that are not finite reach all peers; with compression that tensor's mean is then NaN.
 typedef struct gossamer_bucket {
   size_t size;  // sizeof(gossamer_bucket)
   int64_t index;

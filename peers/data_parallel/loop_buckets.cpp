@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <limits>
 #include <numeric>
 
 #include "core/error.h"
@@ -13,7 +12,7 @@ namespace {
 
 // A fragment that has trained on during its sum keeps this share of its own values.
 constexpr float kOwnShare = 0.5F;
-// The last input of a step has a float per rank, and these two.
+// The last input of a step has a float per rank, one per declared tensor for overflows, and these two.
 constexpr std::size_t kVoidFromEnd = 2, kVetoFromEnd = 1;
 
 // A backward pass reaches the last tensors first. Tiny ones, such as those of norms, are often declared out
@@ -61,7 +60,9 @@ LoopBuckets::LoopBuckets(const Options& options, bool is_local, const LoopReplic
       is_whole_(!bucket_bytes),
       self_(static_cast<std::size_t>(options.integer("client.id"))),
       population_(static_cast<std::size_t>(options.integer("data.clients"))),
-      bucket_of_(model.data.size()) {
+      bucket_of_(model.data.size()),
+      overflows_(model.data.size()),
+      known_overflows_(overflows_) {
   std::vector<std::size_t> floats(model.data.size());
   for (const TensorSpec& spec : model.tensors) {
     if (!is_whole_ && spec.role != TensorRole::parameter)
@@ -119,13 +120,13 @@ LoopBuckets::Input LoopBuckets::add(std::size_t bucket, Data model, Data gradien
   } else {
     input.read = [this, &replica, share,
                   pointers = std::vector(gradients, gradients + bucket_of_.size())](std::span<float> vector) {
-      has_overflow_ |= !replica.read_gradients(pointers.data(), share.weight, share.scale, vector);
+      has_finite_ |= replica.read_gradients(pointers.data(), share.weight, share.scale, vector, overflows_);
     };
   }
   if (!replica.is_plain()) input.weight = share.weight;
   input.context.loss = share.loss;
   input.mean = bucket;
-  if (added_.empty()) has_overflow_ = false;
+  if (added_.empty()) has_finite_ = false;
   added_.push_back(bucket);
   share_ = share;
   return input;
@@ -144,11 +145,19 @@ std::vector<LoopBuckets::Input> LoopBuckets::end(std::span<const std::byte> byte
   const auto read = [this, is_void](std::span<float> flags) {
     std::ranges::fill(flags, 0.0F);
     flags[self_] = share_.weight > 0 ? 2 : 1;
+    std::ranges::copy(overflows_, flags.subspan(population_).begin());
     flags[flags.size() - kVoidFromEnd] = is_void ? 1 : 0;
-    flags[flags.size() - kVetoFromEnd] = is_void || has_overflow_ ? 1 : 0;
+    flags[flags.size() - kVetoFromEnd] = is_void || is_likely_skipped() ? 1 : 0;
   };
-  inputs.emplace_back(Input{population_ + kVoidFromEnd, read}).has_veto = true;
+  inputs.emplace_back(Input{population_ + overflows_.size() + kVoidFromEnd, read}).has_veto = true;
   return inputs;
+}
+
+// A skipped step must leave no trace in the residuals. But a tensor that keeps overflowing may be one that no
+// optimizer clears or looks at, and must not freeze the residuals of the others.
+bool LoopBuckets::is_likely_skipped() const {
+  if (!has_finite_) return std::ranges::any_of(overflows_, std::identity{});
+  return !std::ranges::equal(overflows_, known_overflows_, std::less_equal{});
 }
 
 LoopBuckets::Summary LoopBuckets::summary(Sums sums) const {
@@ -167,12 +176,13 @@ LoopBuckets::Summary LoopBuckets::summary(Sums sums) const {
 void LoopBuckets::apply(Sums sums, Data model, Data gradients) {
   const std::span<const float> flags = sums.back();
   const bool is_void = flags[flags.size() - kVoidFromEnd] != 0;
-  // Compressors cannot carry an overflow, so it is put back here.
-  const float scale =
-      flags[flags.size() - kVetoFromEnd] != 0 ? std::numeric_limits<float>::quiet_NaN() : share_.scale;
+  const std::span<const float> overflows = flags.subspan(population_, overflows_.size());
   for (std::size_t i = 0; i < added_.size() && !is_void; ++i)
-    replicas_[added_[i]].apply(sums[i], model, gradients, is_local_ ? 1 : scale,
-                               share_.is_overlapped ? kOwnShare : 0);
+    replicas_[added_[i]].apply(sums[i], model, gradients, is_local_ ? 1 : share_.scale,
+                               share_.is_overlapped ? kOwnShare : 0, overflows);
+  const bool has_any = std::ranges::any_of(overflows, std::identity{});
+  for (std::size_t i = 0; i < overflows.size() && !is_void; ++i)
+    known_overflows_[i] = has_any && known_overflows_[i] + overflows[i] > 0 ? 1 : 0;
   added_.clear();
 }
 

@@ -60,6 +60,7 @@ class LoopBuckets {
   void restore(std::span<const float> moments);
 
  private:
+  bool is_likely_skipped() const;
   std::vector<std::span<const float>> parts_of(std::span<const float> state) const;
 
   const bool is_local_, is_whole_;
@@ -68,7 +69,10 @@ class LoopBuckets {
   std::deque<LoopReplica> replicas_;
   std::vector<std::size_t> added_;  // in this step
   Share share_;
-  bool has_overflow_ = false;  // within a step only the inputs use it
+  // Within a step only the inputs use these three.
+  bool has_finite_ = false;
+  // 0 or 1 per declared tensor: here and now; at any peer since the last step without an overflow.
+  std::vector<float> overflows_, known_overflows_;
   FloatBuffer bytes_;
   std::size_t byte_count_ = 0;
 };

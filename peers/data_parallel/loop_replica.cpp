@@ -10,7 +10,6 @@
 #include "compression/compressor.h"
 #include "core/checksum.h"
 #include "core/error.h"
-#include "core/failure.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -129,7 +128,9 @@ void LoopReplica::read(const Tensor& tensor, Data data, std::span<const float> a
   }
 }
 
-bool LoopReplica::read_gradients(Data gradients, float weight, float scale, std::span<float> vector) const {
+bool LoopReplica::read_gradients(Data gradients, float weight, float scale, std::span<float> vector,
+                                 std::span<float> overflows) const {
+  bool has_finite = false;
   const float share = is_plain_ ? weight : 1, factor = is_plain_ ? weight : 1 / scale;
   float* has_gradient = vector.data() + layout_.parameter_count();
   for (const Tensor& tensor : by_gradient_) {
@@ -143,12 +144,13 @@ bool LoopReplica::read_gradients(Data gradients, float weight, float scale, std:
     } else if (factor != 1) {
       std::ranges::for_each(values, [factor](float& value) { value *= factor; });
     }
+    const bool overflowed = !is_plain_ && !all_finite(std::as_bytes(values));
+    if (overflowed) std::ranges::fill(values, 0.0F);
+    overflows[tensor.index] = overflowed ? 1 : 0;
+    has_finite |= counts && !overflowed;
   }
   if (is_plain_) vector.back() = weight;
-  const std::span<float> values = vector.first(layout_.parameter_count());
-  if (is_plain_ || all_finite(std::as_bytes(values))) return true;
-  std::ranges::fill(values, 0.0F);
-  return false;
+  return has_finite;
 }
 
 std::uint64_t LoopReplica::checksum_of_parameters(Data model) const {
@@ -165,15 +167,17 @@ std::vector<std::uint8_t> LoopReplica::gradients_in(std::span<const float> sum) 
   return flags;
 }
 
-void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, float scale,
-                        float own_share) {
+void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share,
+                        std::span<const float> overflows) {
   const std::vector<std::uint8_t> has_gradient = gradients_in(sum);
   for (const Tensor& tensor : by_change_) bytes_of(tensor, model);  // before anything is changed
   const float factor = !is_plain_ ? scale : sum.back() > 0 ? 1 / sum.back() : 0;
-  const auto scaled = [factor](float value) { return value * factor; };
+  const auto times = [](float by) { return [by](float value) { return value * by; }; };
   std::array<float, kPieceFloats> piece;
   for (const Tensor& tensor : by_gradient_) {
     if (has_gradient[tensor.index] == 0) continue;
+    // Compressors cannot carry an overflow, so it is put back here.
+    const auto scaled = times(overflows[tensor.index] > 0 ? std::numeric_limits<float>::quiet_NaN() : factor);
     const TensorSpec& spec = tensor.spec;
     const std::span<std::byte> bytes = bytes_of(tensor, gradients);
     if (spec.type == TensorType::f32) {
@@ -189,7 +193,7 @@ void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, 
     }
   }
   const std::span<float> change = std::span(input_).subspan(first_anchored_, anchor_.size());
-  std::ranges::transform(sum.subspan(first_anchored_, anchor_.size()), change.begin(), scaled);
+  std::ranges::transform(sum.subspan(first_anchored_, anchor_.size()), change.begin(), times(factor));
   const std::size_t parameters = is_local_ ? layout_.parameter_count() : 0;
   if (is_local_) optimizer_->step(std::span(anchor_).first(parameters), change.first(parameters));
   for (std::size_t i = parameters; i < anchor_.size(); ++i) anchor_[i] += change[i];

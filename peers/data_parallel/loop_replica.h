@@ -45,15 +45,17 @@ class LoopReplica {
   // The vector stays until the next call. If a value is not finite, the model returns to the anchor.
   std::span<const float> input(Data model, Data gradients, float weight);
   // The same vector without a copy, for a replica of parameters alone. It accepts any value, and may run on
-  // another thread. Unless sums are plain, gradients are divided by `scale`, and are replaced by zeros and
-  // reported by the result `false` if one is not finite.
-  bool read_gradients(Data gradients, float weight, float scale, std::span<float> vector) const;
+  // another thread. Unless sums are plain, gradients are divided by `scale`, and one that is not finite
+  // becomes zeros, with a 1 in `overflows` (per declared tensor). Returns whether any other gradient counts.
+  bool read_gradients(Data gradients, float weight, float scale, std::span<float> vector,
+                      std::span<float> overflows) const;
   std::size_t input_floats() const noexcept { return input_.size(); }
   std::uint64_t checksum_of_parameters(Data model) const;
   // Per declared tensor.
   std::vector<std::uint8_t> gradients_in(std::span<const float> sum) const;
   // Unless sums are plain, gradients are multiplied by `scale`. The model keeps `own_share` of its values.
-  void apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share);
+  void apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share,
+             std::span<const float> overflows);
 
   // The state for a newcomer, with the loop's own bytes at its end.
   FloatBuffer pack(Data model, std::span<const std::byte> of_loop) const;

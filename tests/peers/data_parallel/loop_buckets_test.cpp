@@ -156,11 +156,30 @@ TEST(LoopBuckets, AnOverflowBypassesTheCompressorAndReachesAllPeers) {
   const auto sums = sum_of_steps(first.step({.scale = 2}), second.step({.scale = 2}));
   EXPECT_THAT(sums[0], ElementsAre(1, 1, 1, 2));
   first.apply(sums);
-  EXPECT_THAT(first.tensors.values, Each(Each(testing::IsNan())));
+  EXPECT_THAT(first.tensors.values, ElementsAre(Each(10.0F), Each(testing::IsNan())));
   second.apply(sums);
   std::ranges::fill(second.tensors.values[0], 1.0F);
   std::ranges::fill(second.tensors.values[1], 1.0F);
   EXPECT_EQ(second.step({}).back().back(), 0) << "the veto outlasts its step";
+}
+
+TEST(LoopBuckets, ResidualsPauseForANewOrCompleteOverflowButNotForALastingOne) {
+  BucketedPeer peer(0, {{"compression.up", "int8"}});
+  const auto is_vetoed = [&](float first, float second) {
+    std::ranges::fill(peer.tensors.values[0], first);
+    std::ranges::fill(peer.tensors.values[1], second);
+    const auto sums = peer.step({});
+    peer.apply(sums);
+    return sums.back().back() != 0;
+  };
+  constexpr float kOver = std::numeric_limits<float>::infinity();
+  EXPECT_TRUE(is_vetoed(kOver, 1));
+  EXPECT_FALSE(is_vetoed(kOver, 1));
+  EXPECT_TRUE(is_vetoed(1, kOver));
+  EXPECT_FALSE(is_vetoed(kOver, 1));
+  EXPECT_TRUE(is_vetoed(kOver, kOver));
+  EXPECT_FALSE(is_vetoed(1, 1));
+  EXPECT_TRUE(is_vetoed(kOver, 1));
 }
 
 TEST(LoopBuckets, ANewcomerGetsAllTensorsAndTheLoopsBytes) {

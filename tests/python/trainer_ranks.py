@@ -97,11 +97,15 @@ class Trainers(Groups):
             torch.testing.assert_close(first, expected, rtol=0, atol=1e-6)
         return first
 
-    def assert_survives(self, lost, step, **named):
-        expected = self.reference(**named)[0][0]
+    def restarted(self, lost, step, **named):
         ranks = [self.rank(rank, WAITING, {step: die} if rank == lost else {}, **named) for rank in range(2)]
         ranks[lost].ended(-signal.SIGKILL)
         ranks[lost] = self.rank(lost, WAITING, **named)
+        return ranks
+
+    def assert_survives(self, lost, step, **named):
+        expected = self.reference(**named)[0][0]
+        ranks = self.restarted(lost, step, **named)
         result = self.assert_one_result(ranks, expected)
         for rank in ranks:  # a warning that it could not restart would be false
             self.assertNotIn("restart", rank.ended().replace(str(self.top), ""))

@@ -66,7 +66,7 @@ def loss_of(net, rows):
 def train_in_turn(shape, index, optimizers, backward):
     """The optimizer that is listed last steps first."""
     for optimizer in reversed(optimizers):
-        if "rare" in shape and optimizer is optimizers[0] and index % 2:
+        if ("rare" if optimizer is optimizers[0] else "rare_last") in shape and index % 2:
             continue
         if "accumulates" not in shape:
             optimizer.zero_grad()
@@ -171,8 +171,8 @@ def shaped_accelerate(run, shape=()):
             if "ends" in shape and run.address:
                 accelerator.end_training()
             optimizers = [accelerator.prepare(momentum(net))]
-        for rows in itertools.chain(training, second if "chain" in shape else ()):
-            index = int(rows["number"][0]) // 8
+        for index, rows in enumerate(itertools.chain(training, second if "chain" in shape else ())):
+            index = training.taken - 1 if run.address else index
             run.before_batch(4 * epoch + index, rows["number"])
             with torch.no_grad() if "no_grad" in shape else contextlib.nullcontext():
                 if "zip" in shape and index % 2:

@@ -134,7 +134,7 @@ class Accelerator(accelerate.Accelerator):
 
     def prepare_optimizer(self, optimizer: Any, *arguments: Any, **named: Any) -> Any:
         if self._peer.ddp is not None and optimizer not in self._optimizers:
-            raise UsageError("an optimizer is prepared after training has begun; do it before, or after end_training()")
+            raise UsageError("an optimizer is prepared after training has begun; prepare all before the loop")
         return super().prepare_optimizer(optimizer, *arguments, **named)
 
     def prepare_scheduler(self, scheduler: Any) -> Any:

@@ -66,7 +66,6 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
         super().__init__(cluster_environment=fabric.plugins.environments.LightningEnvironment())
         self._peer, self._named = TrainerPeer(address, config, rank, world_size), named
         self._trainer: Any = None
-        self._syncs = True
         self._skipped = 0  # the batches of a newcomer's first epoch that the group has trained
         pytorch.utilities.rank_zero_only.rank = self._peer.rank
 
@@ -74,13 +73,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
     def global_rank(self) -> int:
         return self._peer.rank
 
-    @property
-    def node_rank(self) -> int:
-        return self._peer.rank  # there is no barrier, so each rank calls prepare_data()
-
-    @property
-    def local_rank(self) -> int:
-        return 0
+    node_rank, local_rank = global_rank, 0  # there is no barrier, so each rank calls prepare_data()
 
     @property
     def world_size(self) -> int:
@@ -136,13 +129,8 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
             raise RunError(f"the group begins at step {theirs['steps']}, and rank {peer.rank} at step "
                            f"{trainer.global_step}; pass the same ckpt_path at all ranks")
 
-    @contextlib.contextmanager
-    def block_backward_sync(self) -> Iterator[None]:
-        before, self._syncs = self._syncs, False
-        try:
-            yield
-        finally:
-            self._syncs = before
+    def block_backward_sync(self) -> Any:
+        return contextlib.nullcontext() if self._peer.ddp is None else self._peer.ddp.no_sync()
 
     def pre_backward(self, closure_loss: Any) -> None:
         monitors = [one.monitor for one in self._trainer.early_stopping_callbacks]
@@ -151,7 +139,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
             if {name, f"{name}_step", f"{name}_epoch"}.intersection(monitors):
                 raise UsageError(f"the monitored metric {name} is logged in training, where each rank has its own; "
                                  "monitor one of the validation")
-        self._peer.before_backward(closure_loss, self._syncs)
+        self._peer.before_backward(closure_loss, self._peer.ddp.require_backward_grad_sync)
 
     def reduce(self, tensor: Any, *_: Any, **__: Any) -> Any:
         return tensor

@@ -79,6 +79,7 @@ TEST(ClientTraining, SaysThatItDiverged) {
       fault_of(far, patterns(30, 1)),
       "client 3, round 7: training diverged: the loss is not finite; a lower client.lr or scaled features "
       "may help");
+  EXPECT_EQ(update_of(far, patterns(30, 1)).fault().code, FailureCode::diverged);
   // One step, whose loss was finite before it.
   const Examples huge =
       std::make_shared<MemorySet>(ExampleShape{FeatureKind::reals, {2}, 1, 2},

@@ -1,8 +1,9 @@
 """One part of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
 examples/python/data_parallel.py, with 5.1 M parameters and fused AdamW, from the same weights and on the same batches.
 
-Two processes hold all subjects of a part, which take turns of 20 steps. Times leave out the start and the evaluations.
-The goal is the held-out loss of the part's first subject after --steps.
+Two processes hold all subjects of a part, which alternate every 20 steps. Times leave out the start and the evaluations.
+The goal is the held-out loss of the part's first subject after --steps. A part runs --turns times, in new processes.
+Ratios are taken within each turn, and their medians must meet the bars.
 
 loopback  No compression. Bar: 0.97 of the speed of DDP with its best size of buckets.
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
@@ -30,9 +31,9 @@ from pathlib import Path
 from typing import Any
 
 BATCH = 5  # for steps of about 0.15 s
-TURN, KILLED_AT, AFTER_KILL = 20, 8, 8
+BLOCK, KILLED_AT, AFTER_KILL = 20, 8, 8
 OVERLAP = 9
-DILOCO = {"algorithm.name": "diloco", "client.local_steps": TURN}
+DILOCO = {"algorithm.name": "diloco", "client.local_steps": BLOCK}
 HOOK = "DDP, PowerSGD hook"
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # the size of a bucket
 FP16 = {f"{name}, fp16 hook": size for name, size in DDP.items()}
@@ -55,9 +56,8 @@ class Subject:
         self.net = self.module = Transformer(264, 6)
         self.optimizer = torch.optim.AdamW(self.net.parameters(), lr=1e-3, fused=True)
         self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: min(1, (step + 1) / 10))
-        self.batches = itertools.count(rank, world_size)
         self.seconds: list[float] = []
-        self.losses: list[float] = []  # after each turn
+        self.losses: list[float] = []  # after each block of steps
         if name.startswith("DDP"):
             # One bucket for the hook: with two, Gloo's ranks may begin their sums in different orders, and abort.
             size = 100 if name == HOOK else (DDP | FP16)[name]
@@ -74,6 +74,7 @@ class Subject:
             self.module = gossamer.torch.DistributedDataParallel(
                 self.net, address, [self.optimizer], [self.schedule], CONFIGS[name] | {"security.insecure": True},
                 rank=rank, world_size=world_size)
+        self.batches = itertools.count(getattr(self.module, "steps", 0) * world_size + rank, world_size)
 
     def step(self, text: Any, dies: bool = False) -> None:
         from data_parallel import batch_of
@@ -122,7 +123,7 @@ def race(args: argparse.Namespace) -> None:
     part, rank = args.part, args.rank
     host = "127.0.0.1" if part == "loopback" else "host0"
     os.environ["GLOO_SOCKET_IFNAME"] = "lo" if part == "loopback" else "eth0"
-    torch.distributed.init_process_group("gloo", f"file:///run/{part}.store", rank=rank, world_size=2)
+    torch.distributed.init_process_group("gloo", f"file:///run/{part}{args.turn}.store", rank=rank, world_size=2)
     text = read(args.folder)
     text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 32).chunk(2)[rank]
     subjects = {name: Subject(name, f"tcp://{host}:{5001 + k}", rank) for k, name in enumerate(SUBJECTS[part])}
@@ -133,7 +134,7 @@ def race(args: argparse.Namespace) -> None:
             return steps < args.steps
         return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
 
-    # So no all-reduce is under way between two turns, where its time would not count.
+    # So no all-reduce is under way between two blocks, where its time would not count.
     for subject in subjects.values() if part == "diloco" else ():
         for _ in range(OVERLAP):
             subject.step(text)
@@ -141,7 +142,7 @@ def race(args: argparse.Namespace) -> None:
     while due := [subject for name, subject in subjects.items() if goes_on(name, subject)]:
         for subject in due:
             torch.distributed.barrier()
-            for _ in range(TURN):
+            for _ in range(BLOCK):
                 subject.step(text)
             with torch.no_grad():
                 net = copy.deepcopy(subject.net)
@@ -209,7 +210,7 @@ def kills(args: argparse.Namespace) -> None:
 
 
 def run(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
-    words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", part]
+    words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", f"--turn={args.turn}", part]
     processes = [subprocess.Popen([os.environ["GOSSAMER_ON_HOST"], host, shlex.join([*words, f"--rank={rank}"])],
                                   stdout=subprocess.PIPE) for rank, host in enumerate(hosts)]
     outputs = [process.communicate()[0] for process in processes]
@@ -220,29 +221,30 @@ def run(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
 
 def reached(seconds: list[float], losses: list[float], goal: float) -> tuple[float, float]:
     """Returns the steps and the time to the goal, linear between two evaluations."""
-    turn = next((k for k, loss in enumerate(losses) if loss <= goal), None)
-    if turn is None:
+    block = next((k for k, loss in enumerate(losses) if loss <= goal), None)
+    if block is None:
         return float("inf"), float("inf")
-    share = (losses[turn - 1] - goal) / (losses[turn - 1] - losses[turn]) if turn else 1
-    return (turn + share) * TURN, sum(seconds[:turn * TURN]) + share * sum(seconds[turn * TURN:][:TURN])
+    share = (losses[block - 1] - goal) / (losses[block - 1] - losses[block]) if block else 1
+    return (block + share) * BLOCK, sum(seconds[:block * BLOCK]) + share * sum(seconds[block * BLOCK:][:BLOCK])
 
 
-def table(args: argparse.Namespace) -> bool:
+def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
+    """Prints its table. Returns the ratios, with their names and bars."""
     part = args.part
     if part == "kill":
         lost = run(args, "kill", ["host0"])
         print("lost by a kill:", "; ".join(f"{name} {seconds:.2f} s" for name, seconds in lost.items()))
-        return True
+        return []
     results = run(args, part, ["host0", "host0" if part == "loopback" else "host1"])
     goal, step, times = results[SUBJECTS[part][0]][1][-1], {}, {}
     print(f"{part}, to a loss of {goal:.3f}:")
     for name, (seconds, losses) in results.items():
         steps, times[name] = reached(seconds, losses, goal + 1e-4)
         # With local steps the waits lie in few steps.
-        step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[TURN:])
+        step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[BLOCK:])
         print(f"  {name:22} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
               *(f"{loss:.3f}" for loss in losses))
-    bars = []  # with their least values
+    bars = []
     if "uncompressed" in step:
         bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.97))
     if HOOK in step:
@@ -250,12 +252,22 @@ def table(args: argparse.Namespace) -> bool:
         plain = min(times.get(name, float("inf")) for name in DDP)
         bars += [("speed to the goal, of the best DDP's", plain / best, 1.25 if part == "gigabit" else 5),
                  ("speed to the goal, of the hook's", times[HOOK] / best, 1)]
+        if part == "gigabit":
+            bars.append(("speed to the goal, of the fp16 hook's", min(times[name] for name in FP16) / best, 0))
     if part == "diloco":
         bars += [("steps per second, of a lone process's", step["alone"] / step["streaming"], 0.9),
                  ("speed to the goal, of plain DiLoCo's", times["DiLoCo"] / times["streaming"], 1)]
-    for name, ratio, least in bars:
-        print(f"  {name}: {ratio:.3f} (at least {least:.2f}) {'ok' if ratio >= least else 'MISSED'}")
-    return all(ratio >= least for _, ratio, least in bars)
+    return bars
+
+
+def table(args: argparse.Namespace) -> bool:
+    turns, meets_all = [one_turn(argparse.Namespace(**vars(args) | {"turn": k})) for k in range(args.turns)], True
+    for bars in zip(*turns):
+        (name, _, least), ratios = bars[0], sorted(ratio for _, ratio, _ in bars)
+        meets_all &= (meets := statistics.median(ratios) >= least)
+        print(f"{name}: {statistics.median(ratios):.3f} ({ratios[0]:.3f} to {ratios[-1]:.3f})",
+              f"at least {least:.2f}: {'ok' if meets else 'MISSED'}" if least else "")
+    return meets_all
 
 
 if __name__ == "__main__":
@@ -263,6 +275,8 @@ if __name__ == "__main__":
     parser.add_argument("folder", type=Path)
     parser.add_argument("part", choices=[*SUBJECTS, "kill"])
     parser.add_argument("--steps", type=int, default=100)
+    parser.add_argument("--turns", type=int, default=3)
+    parser.add_argument("--turn", type=int, help=argparse.SUPPRESS)
     parser.add_argument("--rank", type=int, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.rank is None:

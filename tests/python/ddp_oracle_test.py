@@ -1,15 +1,18 @@
 """DistributedDataParallel with drawn settings. They are refused in one line, or all peers end with one model.
 
-Without compression it is the model of the method's rule, also after resuming from checkpoints. SEEDS=1-300 draws more.
+Without compression it is the model of the method's rule, also after resuming from checkpoints.
+A loop of a drawn shape gives the model of PyTorch's DDP, also after a checkpoint or a restart. SEEDS=1-300 draws more.
 """
 
 import os
 import random
 import unittest
+from unittest import mock
 
 import torch
 
 import gossamer
+from ddp_loop_shapes import EPOCHS, Loop, drawn_shape
 from forked_peers import ForkedPeers, die
 from groups import backward, batch, free_address, small_net, state_of
 
@@ -146,6 +149,50 @@ class DrawnSettings(ForkedPeers):
                 second = self.fork(self.train_with_optimizer, 1, config, steps)
                 self.assertEqual(first.outcome()[0], "killed")
                 self.assert_same_bits(self.fork(self.train_with_optimizer, 0, config, steps).result(), second.result())
+
+
+class DrawnLoops(ForkedPeers):
+    def ours(self, rank, shape, checkpoint=None, saves_after=None, dies_at=None):
+        config = {} if shape.compressor == "none" else {"compression.up": shape.compressor, "compression.min_size": 16}
+        with mock.patch.object(gossamer.log.logger, "warning") as warning:
+            loop = Loop(shape, rank, lambda net, *objects: self.ddp(net, rank, *objects, config=config,
+                                                                    checkpoint=checkpoint))
+            return *loop.run(saves_after, dies_at), [one for one in map(str, warning.mock_calls) if "restarted" in one]
+
+    def theirs(self, rank, shape, seed):
+        torch.distributed.init_process_group("gloo", f"file://{self.top}/{seed}", rank=rank, world_size=2)
+        return Loop(shape, rank).run()[0]
+
+    def check(self, seed, rng, shape):
+        def assert_right(results, tolerance=2e-6 if shape.compressor == "none" else 3e-3):
+            self.assert_same_bits(*(model for model, *_ in results))
+            torch.testing.assert_close(results[0][0], expected, rtol=0, atol=tolerance)
+            self.address = free_address()
+
+        self.address = free_address()
+        expected = self.together(lambda rank: self.theirs(rank, shape, seed))[0]
+        # A prefetcher is known from the second step on.
+        steps = range(min(1, shape.ahead), EPOCHS * shape.steps - 1)
+        saves_after = rng.choice([step for step in steps if not shape.is_in_tail(step + 1)])
+        results = self.together(lambda rank: self.ours(rank, shape, saves_after=saves_after))
+        assert_right(results)
+        _, saved, warnings = results[rng.randrange(2)]
+        assert_right(self.together(lambda rank: self.ours(rank, shape, saved if rank else None)))
+        self.assertEqual(len(warnings), shape.passes == "sharp", warnings)
+        if not warnings:
+            dies_at = rng.randrange(1, EPOCHS * shape.steps - 1)
+            first, second = self.fork(self.ours, 0, shape, None, None, dies_at), self.fork(self.ours, 1, shape)
+            self.assertEqual(first.outcome()[0], "killed")
+            results = [self.fork(self.ours, 0, shape).result(), second.result()]
+            if shape.is_in_tail(dies_at):  # the newcomer lets that step pass, so its batch is missing
+                expected |= {name: value for name, value in results[1][0].items() if name != "steps"}
+            assert_right(results)
+
+    def test_they_give_the_model_of_ddp(self):
+        for seed in range(FIRST, LAST + 1):
+            shape = drawn_shape(rng := random.Random(seed))
+            with self.subTest(SEEDS=f"{seed}-{seed}", shape=shape):
+                self.check(seed, rng, shape)
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ def require(package: Any, owner: Any, names: str) -> None:
 
 
 require(torch, torch, "autograd.Variable._execution_engine.queue_callback utils._pytree.tree_flatten "
-        "utils._pytree.tree_map" + " distributed.distributed_c10d._pg_group_ranks" * torch.distributed.is_available())
+        "utils._pytree.tree_map Tensor._version"
+        + " distributed.distributed_c10d._pg_group_ranks" * torch.distributed.is_available())
 require(torch, torch.nn.Module(), "_buffers _non_persistent_buffers_set _parameters")
 require(torch, torch.utils.data.RandomSampler([0]), "_num_samples")

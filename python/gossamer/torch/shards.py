@@ -10,6 +10,7 @@ from torch import distributed
 
 from ..errors import UsageError
 from . import states
+from .private_names import require
 
 _MARK = "shard of a DTensor"
 
@@ -49,6 +50,8 @@ def inner_ranks(module: Any) -> list[int]:
             groups |= {id(tensor): tensor.device_mesh.get_group() for tensor in part.parameters()
                        if is_sharded(tensor) and tensor.device_mesh.ndim == 1}
     for name, tensor in [*module.named_parameters(), *module.named_buffers()]:
+        if is_sharded(tensor):
+            require(torch, tensor, "_local_tensor")
         if id(tensor) not in groups and (is_sharded(tensor) or (groups and tensor.requires_grad)):
             raise UsageError(f"tensor {name}: expected all parameters within PyTorch's DistributedDataParallel, or "
                              "within fully_shard() over a mesh of one dimension, and no other DTensor")

@@ -181,7 +181,7 @@ void write_named(Json& object, const char* key, const NamedMetrics& named) {
 }
 
 void write_site_metrics(Json& object, const char* key, const SiteMetrics& sites) {
-  if (sites.empty()) return;
+  if (std::ranges::all_of(sites, [](const auto& site) { return site.second.empty(); })) return;
   Json::object_t by_id;
   by_id.reserve(sites.size());
   for (const auto& [client, values] : sites) by_id.emplace_back(std::to_string(client), values);

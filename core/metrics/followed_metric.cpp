@@ -61,11 +61,16 @@ std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) cons
   }
   if (is_of_training && without_prefix(name, kOfTraining) == "loss" && !std::isnan(metrics.train_loss))
     return metrics.train_loss;
+  const auto* const named = named_in(metrics);
+  return named != nullptr ? std::optional(named->second.mean()) : std::nullopt;
+}
+
+const NamedMetrics::value_type* FollowedMetric::named_in(const RoundMetrics& metrics) const {
   const NamedMetrics& named = is_of_training ? metrics.named : metrics.test_named;
   for (const std::string& own : {name, without_prefix(name, is_of_training ? kOfTraining : kOfTest)}) {
-    if (const auto found = named.find(own); found != named.end()) return found->second.mean();
+    if (const auto found = named.find(own); found != named.end()) return &*found;
   }
-  return std::nullopt;
+  return nullptr;
 }
 
 FollowedMetric followed_metric(const Options& options, bool is_of_loop) {

@@ -19,6 +19,8 @@ struct FollowedMetric {
   // Null unless it is a measure of an evaluation.
   const Metric* measure() const;
   std::optional<double> value_in(const RoundMetrics& metrics) const;
+  // The round's named metric of this name, or null.
+  const NamedMetrics::value_type* named_in(const RoundMetrics& metrics) const;
   bool is_better(double value, double than) const noexcept {
     return lower_is_better ? value < than : value > than;
   }

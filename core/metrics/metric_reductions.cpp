@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "core/error.h"
+#include "core/metrics/reported_loss.h"
 #include "core/metrics/site_value.h"
 #include "core/notes.h"
 #include "core/text.h"
@@ -49,6 +50,8 @@ bool has_word_of(std::string_view name, std::string_view list) {
 }
 
 MetricReductions::MetricReductions(const Options& options) {
+  if (options.schema().find("server.tensors_only")) is_of_loop_ = options.flag("server.tensors_only");
+  keeps_losses_ = is_of_loop_ && options.integer("data.clients") <= 100;
   if (options.schema().find("run.reduce") == nullptr || options.text("run.reduce").empty()) return;
   const std::string setting = "run.reduce = " + options.text("run.reduce") + ": ";
   for (const std::string& entry : split(options.text("run.reduce"))) {
@@ -99,6 +102,9 @@ void MetricReductions::count(const UpdateInfo& info, bool is_of_aggregator, Roun
     read_site_values(info.notes.find(NoteKind::named_metrics), own, round);
   } else {
     keep_site_metrics(round.site_named, info.client, own, round.named);
+    if (!is_of_loop_ || info.samples == 0) return;
+    auto& site = round.site_named[info.client];
+    if (keeps_losses_ && !std::isnan(loss_of(info))) site["loss"] = info.train_loss;
   }
 }
 

@@ -34,10 +34,12 @@ class MetricReductions {
   // Like add_named_metrics().
   void add(NamedMetrics& total, const NamedMetrics& more) const;
   // Adds an update's metrics to `named` and `site_named`. An aggregator's has the values of its sites.
+  // A loop's site gets an entry even without metrics, with its loss if the run has at most 100 sites.
   void count(const UpdateInfo& info, bool is_of_aggregator, RoundMetrics& round) const;
 
  private:
   std::map<std::string, Reduction> given_;
+  bool is_of_loop_ = false, keeps_losses_ = false;  // the losses of many sites would swell the records
 };
 
 // Replaces the site's earlier values of the same names. Keeps only the names of `total`.

@@ -51,11 +51,15 @@ bool BestRound::add(const RoundMetrics& metrics) {
     log_warning(std::exchange(needs_accuracy_, {}) + ": not used, since the evaluation of round " +
                 std::to_string(metrics.round) + " reports no accuracy");
   if (!looks_at(metrics) || (!metrics.test_accuracy && metric_.name == "accuracy")) return false;
-  const bool is_partial = metrics.absent_clients > 0 && !metric_.is_of_training;
+  std::int64_t absent = metric_.is_of_training ? 0 : metrics.absent_clients;
+  if (const auto* const named = metric_.named_in(metrics))
+    absent += std::ranges::count_if(metric_.is_of_training ? metrics.site_named : metrics.site_test_named,
+                                    [&](const auto& site) { return !site.second.contains(named->first); });
+  const bool is_partial = absent > 0;
   if (is_partial && !std::exchange(warned_of_absence_, true))
-    log_warning("round " + std::to_string(metrics.round) + ": " + std::to_string(metrics.absent_clients) +
-                " of the clients did not evaluate the model; the best model is from such a round only if no "
-                "round is evaluated by all");
+    log_warning("round " + std::to_string(metrics.round) + ": " + std::to_string(absent) +
+                " of the clients did not evaluate the model, or reported no finite " + metric_.name +
+                "; the best model is from such a round only if no round is evaluated by all");
   const std::optional<double> value = metric_.value_in(metrics);
   if (!value && !std::exchange(warned_of_value_, true))
     log_warning("run.metric = " + metric_.name + ": has no value in round " + std::to_string(metrics.round) +

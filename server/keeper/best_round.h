@@ -11,7 +11,7 @@
 namespace gossamer {
 
 // Follows run.metric over the rounds, for the best model, run.patience and run.target_metric. A round that
-// some clients did not evaluate has other test examples, so it competes only with such rounds, and is the
+// lacks some clients' values has other test examples, so it competes only with such rounds, and is the
 // best only as long as no round was evaluated by all.
 class BestRound {
  public:

@@ -8,6 +8,7 @@
 
 #include "compression/model_codec.h"
 #include "core/error.h"
+#include "core/metrics/followed_metric.h"
 #include "core/metrics/site_report.h"
 #include "core/printable.h"
 #include "core/rng.h"
@@ -81,6 +82,7 @@ class EvaluationPhase final : public RoundPhase {
         clients_(evaluating_clients(options)),
         asks_all_(clients_ == options.integer("data.clients")),
         reductions_(options),
+        followed_(followed_metric(options, /*is_of_loop=*/false)),
         every_(options.integer("run.eval_every")),
         patience_s_(options.real("cohort.deadline_s")) {}
 
@@ -103,6 +105,13 @@ class EvaluationPhase final : public RoundPhase {
     record_evaluations({{sum.clients.front(), sum.pooled}}, clients_, metrics, view.actions, reductions_);
     metrics.bytes_control -= sum.pooled.content.payload.size();  // it has not travelled
     metrics.absent_clients = clients_ - std::ssize(sum.clients);
+    // Only its weight shows that at least one client had no value of run.metric.
+    if (const auto* const own = followed_.named_in(metrics)) {
+      const Notes& notes = sum.pooled.info.notes;
+      auto whole = static_cast<double>(sum.clients.size());
+      if (reductions_.of(own->first) == Reduction::mean) whole = notes.get_or_default<AccuracyReport>().count;
+      if (named_metrics_of(notes).at(own->first).weight < whole) ++metrics.absent_clients;
+    }
     metrics.client_accuracy.clear();
     metrics.sites.clear();
     metrics.site_test_named.clear();
@@ -130,6 +139,7 @@ class EvaluationPhase final : public RoundPhase {
   const std::int64_t clients_;  // that are to evaluate
   const bool asks_all_;
   const MetricReductions reductions_;
+  const FollowedMetric followed_;
   const Round every_;
   const Seconds patience_s_;
 };
@@ -186,6 +196,8 @@ void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetri
     metrics.sites.push_back(
         {name.empty() ? std::to_string(client) : printable(name), client, measures_of(evaluation)});
   }
+  if (!all.metrics.empty())
+    for (const SiteMeasures& site : metrics.sites) metrics.site_test_named.try_emplace(site.client);
   make_names_unique(metrics.sites);
   if (all.count > 0) set_measures(metrics, all);
   // Each client's R^2 is relative to its own variance, so their mean is not that of all rows.

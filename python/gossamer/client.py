@@ -122,7 +122,8 @@ class Client:
         for spec, _ in self._layout.personal:
             if spec.name in shown.names:
                 raise TensorError(f"tensor {spec.name}: personal here, and not in the run; give the server these roles")
-        self._handle.declare(request.id, self._own, Layout([*shown.specs, *hidden], self._layout.personal), examples)
+        layout = Layout([*shown.specs, *hidden], self._layout.personal, self._layout.ties)
+        self._handle.declare(request.id, self._own, layout, examples)
 
     def _give_up(self, work: Work, reason: str) -> None:
         if work.is_answered or not self._handle.is_usable:

@@ -64,6 +64,10 @@ def fault() -> str:
     return ""
 
 
+def storage_of(tensor: Any) -> Any:
+    return tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage().untyped()
+
+
 def torch_storage(data: bytes) -> Any:
     """Unpickles a storage onto its device, or onto the CPU if this machine lacks that device."""
     import torch

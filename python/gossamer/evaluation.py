@@ -7,7 +7,7 @@ from .errors import UsageError
 from .handle import Handle
 from .interruption import Interruption
 from .requests import Request, Result
-from .work import Source, Work, reason_of
+from .work import Work, reason_of
 
 # Both return "loss", "accuracy", "examples" and any other numbers; a client must return "examples".
 Evaluate: TypeAlias = Callable[[Any], Mapping[str, Any]]
@@ -21,17 +21,12 @@ def of_model(evaluate: Evaluate, model: Any) -> EvaluateClient:
     return lambda work: evaluate(work.arrays() if model is None else work.load(model))
 
 
-def answer(request: Request, source: Source, evaluate: EvaluateClient) -> None:
-    """Answers EVALUATE, or raises and leaves it open."""
-    Work(request, source)._evaluate(evaluate)
-
-
 def answer_server(request: Request, handle: Handle, evaluate: EvaluateClient, interruption: Interruption) -> None:
     """Answers the server's own EVALUATE. An exception ends the run, and is raised."""
     if handle.called_off(request.id):
         return
     try:
-        answer(request, handle, evaluate)
+        Work(request, handle)._evaluate(evaluate)
     except Exception as error:
         if not interruption.is_requested:
             error.add_note("gossamer: in the server's evaluation")

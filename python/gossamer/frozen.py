@@ -19,15 +19,14 @@ _MOST_VALUES = 4096
 _first: weakref.WeakKeyDictionary[Layout, dict[str, int]] = weakref.WeakKeyDictionary()
 
 
-def _sample(tensor: Any) -> Any:
+def checksum_of(tensor: Any) -> int:
     if (step := math.prod(tensor.shape) // _MOST_VALUES | 1) > 1:  # odd, so that it meets all columns
         tensor = (tensor.reshape(-1) if hasattr(tensor, "reshape") else sys.modules["keras"].ops.ravel(tensor))[::step]
-    return adapters.host_of(tensor) if hasattr(tensor, "is_cpu") else np.asarray(tensor)
+    return zlib.crc32((adapters.host_of(tensor) if hasattr(tensor, "is_cpu") else np.asarray(tensor)).tobytes())
 
 
 def _checksums(model: object, layout: Layout) -> dict[str, int]:
-    return {name: zlib.crc32(_sample(tensor).tobytes())
-            for name, tensor in adapters.named(model).items() if name in layout.frozen}
+    return {name: checksum_of(tensor) for name, tensor in adapters.named(model).items() if name in layout.frozen}
 
 
 def remember(model: object, layout: Layout) -> None:

@@ -3,6 +3,7 @@
 import ctypes
 import functools
 import json
+import math
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -114,6 +115,10 @@ class Handle:
                                   "instead") from None
             raise
         self.__dict__.pop("config", None)  # a server resolves its keys only now
+        if (any(spec.name == "t_" for spec in layout.sent) and self.config["privacy.mechanism"] != "none"
+                and getattr(model, "learning_rate", None) in ("optimal", "invscaling")):
+            log.logger.warning("private clients do not send the estimator's step count t_, so its learning rate "
+                               "restarts in each round; use learning_rate='constant' with eta0=work.lr")
 
     def load(self, request: int, arrays: Sequence[Array]) -> None:
         """Copies the request's model into host arrays."""
@@ -127,6 +132,9 @@ class Handle:
             self._resource.call(self._c.gossamer_skip, request, None, result.state, len(result.state or b""))
         else:
             self._answer(request, self._table, result)
+            for name, value in result.metrics.items():
+                if not math.isfinite(value) and (not result.arrays or self.config["privacy.mechanism"] == "none"):
+                    log.warn_once(f"metric {name} = {value} is left out; report a finite number, or None if undefined")
 
     def _answer(self, request: int, table: TensorTable, result: Result) -> None:
         arrays, examples, samples, loss, accuracy, metrics, state, *_ = result

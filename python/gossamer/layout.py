@@ -1,6 +1,6 @@
 """The names, shapes, types and roles of a run's tensors, and the host arrays that hold them."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -28,9 +28,11 @@ class Spec(NamedTuple):
 class Layout:
     """A model's tensors. "Host arrays" are a list of dense arrays of the STORAGE types, one per entry of `sent`."""
 
-    def __init__(self, specs: Iterable[Spec], personal: Iterable[tuple[Spec, Array]] = ()) -> None:
+    def __init__(self, specs: Iterable[Spec], personal: Iterable[tuple[Spec, Array]] = (),
+                 ties: Mapping[str, str] = {}) -> None:
         self.specs = tuple(specs)
         self.personal = tuple(personal)  # with their first values; the library does not know them
+        self.ties = ties  # the run's name of a tied tensor by each of its other names
         self.sent = tuple(spec for spec in self.specs if spec.role != "frozen")
         self.frozen = frozenset(spec.name for spec in self.specs if spec.role == "frozen")
         self.names = frozenset(spec.name for spec in self.specs) | {spec.name for spec, _ in self.personal}
@@ -38,7 +40,7 @@ class Layout:
     @property
     def whole(self) -> "Layout":
         """The tensors that a client loads and submits: its `sent` ends with the personal ones."""
-        return Layout([*self.specs, *(spec for spec, _ in self.personal)]) if self.personal else self
+        return Layout([*self.specs, *(spec for spec, _ in self.personal)], (), self.ties) if self.personal else self
 
     def empty(self) -> list[Array]:
         return [spec.empty() for spec in self.sent]

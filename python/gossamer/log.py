@@ -1,6 +1,7 @@
 """Moves the library's log into `logging`, under the name "gossamer"."""
 
 import ctypes
+import functools
 import logging
 
 from .library import decoded, library
@@ -8,6 +9,11 @@ from .library import decoded, library
 logger = logging.getLogger("gossamer")
 
 _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
+
+
+@functools.cache
+def warn_once(line: str) -> None:
+    logger.warning("%s", line)
 
 
 def keep() -> None:

@@ -47,7 +47,7 @@ def read(model: object, layout: Layout, mask: Any) -> tuple[list[Array], dict[st
             return arrays, {}
     if not isinstance(mask, Mapping | None):
         raise UsageError(f"mask has type {type(mask).__name__}; expected a dict of bool arrays by tensor name")
-    ties = adapters.ties_of(model) if mask else {}
+    ties = {**layout.ties, **adapters.ties_of(model)} if mask else {}
     given = {ties.get(name, name): flags for name, flags in (mask or {}).items()}
     for name in given.keys() - layout.names:
         raise TensorError(f"mask {name}: the run has no tensor of this name")

@@ -53,9 +53,11 @@ class Result(NamedTuple):
 
 
 def count_of(name: str, value: Any, least: int = 1) -> int:
-    """Checks a count, since ctypes would wrap it around."""
+    """Checks a count, since ctypes would wrap it around. It may be a whole float, such as the sum of a mask."""
+    number = value.item() if getattr(value, "shape", None) == () and hasattr(value, "item") else value
     try:
-        if least <= (count := operator.index(value)) <= _MOST_EXAMPLES:
+        count = int(number) if isinstance(number, float) and number.is_integer() else operator.index(number)
+        if least <= count <= _MOST_EXAMPLES:
             return count
     except TypeError:
         pass

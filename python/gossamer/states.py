@@ -20,6 +20,11 @@ class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if (torch := sys.modules.get("torch")) and isinstance(value, torch.optim.Optimizer):
             self.optimized.update(id(tensor) for group in value.param_groups for tensor in group["params"])
+        elif torch and type(value) is torch.Tensor and value.layout is torch.strided and not value.is_nested:
+            if devices.storage_of(value).nbytes() > value.numel() * value.element_size():  # all would be pickled
+                own = value.detach().clone().requires_grad_(value.requires_grad)
+                vars(own).update(vars(value))
+                return own.__reduce_ex__(5)
         return devices.reduced_for_jax(value)
 
 

@@ -297,8 +297,7 @@ class Work:
             named = numbers_of(metrics)
             if self.client >= 0 and "examples" not in named:
                 raise UsageError("a client's evaluation has returned no 'examples'; the server weights by them")
-            examples = named.pop("examples", 0.0)
-            self._answer(Result((), count_of("examples", int(examples) if examples.is_integer() else examples, 0), 0,
+            self._answer(Result((), count_of("examples", named.pop("examples", 0), 0), 0,
                                 named.pop("loss", None), named.pop("accuracy", None), named, self._pickled_state()))
         except Error as error:
             raise self._located(error) from None

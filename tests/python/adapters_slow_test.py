@@ -1,18 +1,20 @@
 """The adapters of Keras, Flax NNX, scikit-learn, Opacus and PEFT."""
 
 import copy
+import functools
 import importlib.util
 import os
 import pathlib
 import subprocess
 import sys
+import types
 import unittest
 import warnings
 
 import numpy as np
 
 import gossamer
-from federations import Federations
+from federations import PRIVATE, Federations
 from gossamer import adapters
 
 X = np.random.default_rng(1).normal(size=(3, 12, 4))
@@ -28,10 +30,14 @@ def filled(model, value, layout):
 
 
 class Simulations(Federations):
-    def simulate(self, train, model, workers=0, rounds=2):
+    def setUp(self):
+        super().setUp()
+        gossamer.log.warn_once.cache_clear()
+
+    def simulate(self, train, model, workers=0, rounds=2, config={}):
         folder = self.top / str(len(list(self.top.iterdir())))
         return gossamer.simulate(train, model, examples=[1, 1, 1], workers=workers, progress=False,
-                                 config={"run.rounds": rounds, "cohort.fraction": 1, "run.out": str(folder)})
+                                 config={"run.rounds": rounds, "cohort.fraction": 1, "run.out": str(folder), **config})
 
 
 @needs("keras")
@@ -82,6 +88,34 @@ class Nnx(Simulations):
         nnx.update(net, nnx.restore_int_paths(traverse_util.unflatten_dict(saved, sep=".")))
         self.assertTrue(net.layers[2].mean[...].all())
         np.testing.assert_equal(adapters.read(net, layout), adapters.read(runs[1].model, layout))
+        self.assertNotIn("to the next", self.logged())
+
+    def test_a_copy_computes_with_its_own_weights(self):
+        from flax import nnx
+        net = nnx.Linear(1, 1, rngs=nnx.Rngs(0))
+        net.twice, layout = lambda x: 2 * net(x), adapters.describe(net)
+        self.assertEqual(filled(adapters.copied(net, layout), 3, layout).twice(np.ones(1)).item(), 12)
+
+    def test_a_module_in_a_partial_or_an_object_is_seeded_and_its_cache_named(self):
+        from flax import nnx
+
+        def built():
+            net = nnx.Linear(1, 1, rngs=nnx.Rngs(0))
+            net.noise, net.last = nnx.Rngs(0), nnx.Cache(net.bias[...])
+            return net
+
+        def train(net, work):
+            net.bias[...] = net.last[...] = work.load(net).noise.normal((1,))
+            work.submit(net)
+
+        class Site:
+            def __call__(self, work):
+                train(self.net, work)
+        site, net = Site(), built()
+        site.net = built()
+        functions = (lambda work: train(net, work), functools.partial(train, built()), site)
+        self.assertEqual(len({self.simulate(function, built()).model_sha256 for function in functions}), 1)
+        self.assertIn("Linear passes last from one client", self.logged())
 
 
 @needs("sklearn")
@@ -144,6 +178,50 @@ class Estimators(Simulations):
         with self.assertRaisesRegex(gossamer.ClientError, "tensor classes_"):
             self.simulate(lambda work: work.submit(work.load(other)), own)
 
+    def test_no_setting_reaches_the_next_client(self):
+        from sklearn.linear_model import SGDClassifier
+        model, found = SGDClassifier(random_state=np.random.RandomState(0)).fit(X[0], LABELS), set()
+
+        def train(work):
+            found.add((model.alpha, model.random_state.rand()))
+            work.submit(work.load(model).set_params(alpha=0.5).partial_fit(X[work.client], LABELS))
+        self.simulate(train, model)
+        self.assertEqual(len(found), 1)
+
+    @needs("pandas")
+    def test_columns_in_another_order_are_refused(self):
+        import pandas
+        from sklearn.linear_model import LogisticRegression
+        frames = [pandas.DataFrame(x, columns=list(names)) for x, names in zip(X, ("abcd", "bacd", "abcd"))]
+
+        def failures(first):
+            model = LogisticRegression().fit(first, LABELS)
+            return self.simulate(lambda work: work.submit(work.load(model).fit(frames[work.client], LABELS)), model,
+                                 rounds=1).failures
+        (failure,) = failures(frames[0])
+        self.assertIn("the columns are ['b', 'a', 'c', 'd'] after fit(), ['a', 'b', 'c', 'd'] in", failure.reason)
+        self.assertEqual(failures(X[0]), [])
+        self.assertIn("WARNING the order of the clients' columns is not checked", self.logged())
+
+    def test_rows_of_another_type_get_advice(self):
+        from sklearn.linear_model import SGDClassifier
+
+        def train(work):
+            work.submit(work.load(model).partial_fit(np.float32(X[work.client]), LABELS))
+        model = SGDClassifier().fit(np.float32(X[0]), LABELS)
+        self.assertEqual(self.simulate(train, model).failures, [])
+        if model.coef_.dtype == np.float32:  # older versions convert all rows to float64
+            model = SGDClassifier().fit(X[0], LABELS)
+            self.refused(gossamer.ClientError, "made-up rows of the data's type", self.simulate, train, model)
+
+    def test_a_rate_that_restarts_in_a_private_run_is_warned_of(self):
+        from sklearn.linear_model import SGDClassifier
+        for rate, config in ("optimal", {}), ("constant", PRIVATE), ("optimal", PRIVATE):
+            self.assertNotIn("step count", self.logged())
+            model = SGDClassifier(learning_rate=rate, eta0=0.1).fit(X[0], LABELS)
+            self.simulate(lambda work: work.submit(work.load(model)), model, config=config)
+        self.assertIn("WARNING private clients do not send the estimator's step count", self.logged())
+
     def test_what_cannot_be_federated(self):
         from sklearn import linear_model, tree
         for line, model in (("first call model.fit(x, y)", linear_model.SGDClassifier()),
@@ -169,6 +247,16 @@ class Wrappers(Federations):
         other(torch.ones(3, 1, 2))[0].sum().backward()
         self.assertIsNone(net[0].weight.grad_sample)
         self.assertNotIn("state_dict()", self.logged())
+
+    @needs("accelerate")
+    def test_a_copy_under_mixed_precision(self):
+        import accelerate
+        import torch
+        net = torch.nn.Linear(1, 1)
+        inner, layout = net.forward, adapters.describe(net)
+        net.forward = types.MethodType(lambda _, x: inner(x), net)
+        accelerate.Accelerator(mixed_precision="bf16", cpu=True).prepare(net)
+        self.assertEqual(filled(adapters.copied(net, layout), 3, layout)(torch.ones(1)).item(), 6)
 
     @needs("peft")
     def test_the_state_dict_of_peft(self):

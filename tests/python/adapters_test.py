@@ -1,14 +1,17 @@
 """Names, roles and copies of PyTorch's modules, and lists of arrays."""
 
+import functools
 import subprocess
 import sys
+import types
 import unittest
 
 import numpy as np
 
 import gossamer
 from federations import LIMIT_S, Federations
-from gossamer import adapters
+from gossamer import adapters, states
+from simulations import simulate
 
 try:
     import torch
@@ -51,6 +54,81 @@ class Modules(Federations):
             self.assertTrue(torch.equal(other[0].weight, before))
             other[0].weight += 1
             self.assertTrue(torch.equal(net[0].weight, before))
+
+    def test_a_copy_computes_with_its_own_weights(self):
+        net, x, calls = torch.nn.Linear(1, 1), torch.ones(1), []
+        inner, layers = net.forward, [net]
+        net.register_forward_hook(lambda _, __, out: calls.append(1) or out + layers[0].bias)
+        net.activation = torch.nn.functional.relu
+        for net.forward in (types.MethodType(lambda _, x: inner(x), net), torch.no_grad()(inner),
+                            functools.partial(lambda _, x: inner(x), 0), lambda x, own=inner: own(x),
+                            eval("lambda x: inner(x)", {"inner": inner})):
+            other = filled(adapters.copied(filled(net, 1), adapters.describe(net)), 2)
+            self.assertEqual((net(x).item(), other(x).item()), (3, 6))
+            self.assertIs(other.activation, net.activation)
+        self.assertEqual(len(calls), 10)
+
+    def test_a_copied_state_dict_with_ties(self):
+        net = torch.nn.Sequential(torch.nn.Linear(1, 1), torch.nn.Linear(1, 1))
+        net[1].weight = net[0].weight
+
+        def train(work):
+            state = work.load({name: torch.zeros_like(one) for name, one in net.state_dict().items()})
+            work.submit({name: one + 1 for name, one in state.items()}, examples=1)
+        server = self.serve(filled(net, 1))
+        self.site(train, net).result(LIMIT_S)
+        self.assertEqual(server.result(LIMIT_S).model[1].weight.item(), 3)
+        self.refused(gossamer.TensorError, "1.weight: tied to 0.weight in the run, and different", adapters.read,
+                     net.state_dict() | {"1.weight": torch.zeros(1, 1)}, adapters.describe(net))
+
+    def test_adapters_that_a_trainer_has_added_get_advice(self):
+        net = torch.nn.Linear(1, 1)
+        layout, net.lora_A = adapters.describe(net), torch.nn.Linear(1, 1)
+        self.refused(gossamer.TensorError, "get_peft_model() before the run", adapters.read, net, layout)
+
+    def test_a_state_has_only_the_values_of_a_view(self):
+        stack = torch.rand(200, 200)
+        views = {"row": stack[3], "column": stack[:, 5], "parameter": torch.nn.Parameter(stack[7])}
+        self.assertLess(len(data := states.dumps(views)), 5000)
+        for name, found in states.loads(data).items():
+            self.assertEqual((found.tolist(), found.requires_grad), (views[name].tolist(), name == "parameter"))
+
+    def test_attributes_that_reach_the_next_client_are_named(self):
+        def built():
+            net = torch.nn.Sequential(torch.nn.utils.weight_norm(torch.nn.Linear(2, 2)), torch.nn.BatchNorm1d(2),
+                                      torch.nn.GRU(2, 2))
+            net.register_buffer("seen", torch.zeros(1), persistent=False)
+            net.graph, net.steps, net.links = None, 0, torch.eye(2).to_sparse()
+            return net
+
+        def train(model_of, work):
+            net = work.load(model_of(work.client))
+            net(torch.randn(3, 2))
+            net.graph, net.steps = net.graph or (torch.rand(2), None), net.steps + 1
+            net.seen += 1
+            work.submit(filled(net, work.round))
+
+        gossamer.log.warn_once.cache_clear()
+        nets = [built() for _ in range(4)]
+        for number, model_of in enumerate((lambda _: built(), nets.__getitem__, lambda _, one=built(): one)):
+            self.assertNotIn("to the next", self.logged())
+            simulate(self.top / str(number), functools.partial(train, model_of), {"run.rounds": 2},
+                     model=built().state_dict())
+        self.assertEqual(self.logged().count("to the next"), 1)
+        self.assertIn("WARNING Sequential passes graph, seen, steps from one client to the next", self.log.text)
+
+    def test_no_gradient_or_mode_reaches_the_next_client(self):
+        nets, found = [torch.nn.Linear(1, 1)], set()
+
+        def train(work):
+            net = work.load(nets[0])
+            found.add((net.training, net.bias.grad))
+            net.bias.sum().backward()
+            work.submit(net)
+
+        simulate(self.folder, train, model=torch.nn.Linear(1, 1),
+                 evaluate_client=lambda work: {"examples": 1, "loss": work.load(nets[0]).eval().bias})
+        self.assertEqual(found, {(True, None)})
 
     def test_names_that_state_dict_rewrites(self):
         def by_hook():

@@ -60,7 +60,7 @@ class Dicts(Federations):
         layout, model = Layout([Spec("w", "bfloat16", "parameter", ())]), {"w": np.zeros((), np.float32)}
         adapters.write(model, layout, lambda hosts: hosts[0].fill(0x4040))
         self.assertEqual((model["w"], adapters.read(model, layout)), (3, [0x4040]))
-        adapters._warn_of_rounding.cache_clear()
+        gossamer.log.warn_once.cache_clear()
         with self.assertNoLogs("gossamer"):
             adapters.read(model, layout)
         with self.assertLogs("gossamer") as log:

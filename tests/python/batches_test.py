@@ -70,7 +70,8 @@ class Batches(Federations):
         def mixed(batch):
             batch[0].submit({"w": batch[0].arrays()["w"] + 100}, 1)
             batch[1].skip()
-            batch.submit({"w": batch.arrays()["w"] + np.array([[7], [7], [7], [np.nan], [20]])}, [1, 1, 0, 1, 3])
+            batch.submit({"w": batch.arrays()["w"] + np.array([[7], [7], [7], [np.nan], [20]])},
+                         np.float32([1, 1, 0, 1, 3]))
 
         run = simulate(self.folder, mixed, {"run.rounds": 1}, 5, {"w": np.zeros(1)}, batch=5)
         self.assertEqual((run.model["w"].tolist(), [failure.client for failure in run.failures]), ([40], [3]))

@@ -96,11 +96,37 @@ class Executors(Federations):
         self.assert_equals_local(run, function=draw)
 
     def test_an_executor_that_stays_silent_gets_a_warning(self):
-        self.enterContext(mock.patch("gossamer.simulation.executor._SILENCE_S", 0))
+        self.enterContext(mock.patch.multiple("gossamer.simulation.executor", _SILENCE_S=0, _SILENT_TASKS=1000))
         with concurrent.futures.ThreadPoolExecutor(1) as executor:
             executor.submit(wait_until, lambda: "has completed no task" in self.log.text)
             simulate(self.folder, executor=executor, workers=1)
         self.assertEqual(self.log.text.count("has completed no task"), 1)
+
+    def test_an_executor_that_falls_silent_gets_a_warning(self):
+        def evaluate(_):
+            if not waits:
+                count = self.log.text.count("has completed no task")
+                waits.append(executor.submit(wait_until, lambda: self.log.text.count("has completed no task") > count))
+            return {"loss": 1}
+
+        waits = []
+        self.enterContext(mock.patch.multiple("gossamer.simulation.executor", _SILENCE_S=0, _SILENT_TASKS=0))
+        with concurrent.futures.ThreadPoolExecutor(1) as executor:
+            simulate(self.folder, executor=executor, workers=1, evaluate=evaluate)
+        waits[0].result()
+
+    def test_a_worker_is_no_rank_of_the_launcher(self):
+        ranks = dict.fromkeys(("OMPI_COMM_WORLD_SIZE", "PMIX_RANK", "PMI_SIZE", "SLURM_NTASKS", "SLURM_PROCID"), "3")
+        own = dict.fromkeys(("SLURM_JOB_ID", "SLURM_LOCALID", "OMPI_COMM_WORLD_LOCAL_RANK"), "2")
+        group = dict.fromkeys(("WORLD_SIZE", "RANK", "LOCAL_RANK", "MASTER_PORT"), "3")
+        for dropped, kept in (ranks | group, own), (ranks, {"RANK": "8"}):
+            def check(work):
+                assert not dropped.keys() & os.environ.keys() and kept.items() <= os.environ.items()
+                assert os.environ["PYTHONHASHSEED"] == "0"
+                train(work)
+
+            with mock.patch.dict(os.environ, dropped | kept, PYTHONHASHSEED="6640"):
+                self.assertEqual(simulate(self.top / str(len(kept)), check, workers=1).failures, [])
 
     def test_idle_workers_are_released_and_start_again(self):
         def evaluate(_):

@@ -56,6 +56,16 @@ class Models(Federations):
         for one, other in zip(found, expected, strict=True):
             np.testing.assert_allclose(one, other, atol=1e-5)
 
+    def test_only_the_state_of_a_layer_is_named_as_a_leak(self):
+        def train(work):
+            work.load(model).fit(X[work.client, :, None], Y[work.client], batch_size=16, verbose=0)
+            model(X[work.client, :, None])
+            work.submit(model)
+        model = compiled(keras.Sequential([keras.Input((1, 4), 16), keras.layers.Dropout(0.5),
+                                           keras.layers.SimpleRNN(1, stateful=True)]))
+        self.simulate(train, model, 0)
+        self.assertIn("Sequential passes states from one client", self.logged())
+
     def test_names_and_roles(self):
         specs = adapters.describe(sequence(0.5)).specs
         self.assertEqual(specs, adapters.describe(sequence(0.5)).specs)
@@ -85,6 +95,7 @@ class Models(Federations):
         self.assert_close(model.get_weights(), expected)
 
     def test_dropout_and_adam_do_not_depend_on_the_workers(self):
+        keras.utils.set_random_seed(0)
         model = sequence(0.5)
 
         def train(work):

@@ -124,6 +124,42 @@ class FollowedMetric(Simulations):
                          evaluate_client=evaluate_client)
 
 
+class MissingValues(Simulations):
+    def test_a_round_without_a_sites_value_is_not_the_best(self):
+        def values(work):
+            return {"error": first if (work.client, work.round) == (1, 1) else [9, 90, 9, 9][work.client] - work.round}
+
+        def test(work):
+            work.arrays()
+            return {"examples": 3, "other": np.nan if (work.client, work.round) == (0, 3) else 1, **values(work)}
+
+        def step(work):
+            work.submit({"w": work.arrays()["w"] + 1}, metrics=values(work))
+
+        gossamer.log.warn_once.cache_clear()
+        for first, keys, function in ((np.inf, {}, test), (np.nan, {"run.reduce": "error:max"}, test),
+                                      (None, {"topology.name": "tree", "topology.tree.fanout": 2}, test),
+                                      (np.inf, SECURE, test), (np.nan, {"run.reduce": "error:sum", **SECURE}, test),
+                                      (np.inf, {}, None), (np.nan, {"topology.name": "ring"}, None)):
+            with self.subTest(first=first, keys=keys, evaluates=bool(function)):
+                run = self.simulate({"run.metric": "error", "run.patience": 1, "run.rounds": 3}, keys, function=step,
+                                    evaluate_client=function)
+                self.assertEqual(run.summary["best_round"], 3)
+        self.assertEqual(self.logged().count("round 1: 1 of the clients did not evaluate the model, or reported no"), 7)
+        self.assertEqual(self.log.text.count("WARNING metric error = inf is left out"), 1)
+
+    def test_a_sites_loss_is_recorded_unless_it_is_secret(self):
+        def step(work):
+            work.submit({"w": work.arrays()["w"] + 1}, metrics={"loss": work.client, "secret": np.nan})
+
+        for keys in PRIVATE, SECURE:
+            self.assertNotIn("metric secret", self.logged())
+            self.assertNotIn("site_metrics", self.simulate({"run.rounds": 1}, keys, function=step).records[0])
+        self.assertEqual(self.simulate({"run.rounds": 1}, function=step).records[0]["site_metrics"],
+                         {str(client): {"loss": client} for client in range(4)})
+        self.assertNotIn("site_metrics", self.simulate({"run.rounds": 1}, function=step, examples=[1] * 101).records[0])
+
+
 class BestModel(Simulations):
     def test_is_not_that_of_a_later_run_in_the_folder(self):
         first = self.simulate({"run.metric": "dice"}, evaluate=evaluate)

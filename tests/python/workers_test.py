@@ -69,7 +69,7 @@ class Scripts(Federations):
     def test_the_name_of_loaded_data_does_not_come_without_the_data(self):
         (self.top / "task.py").write_text(
             "import numpy as np\ncurrent, table = None, np.zeros(3)\n"
-            "def load(name):\n    global current, table\n"
+            "def load(name):\n    global current, \\\n        table\n"
             "    if current != name:\n        current, table = name, np.ones(3)\n    return table\n")
         out, _ = self.end_of(self.script(ONE_ROUND + """
     import task

@@ -14,14 +14,16 @@ import functools
 import importlib
 import re
 import sys
+from collections import OrderedDict
 from collections.abc import Callable, Mapping, Sequence
+from types import CellType, FunctionType, MethodType
 from typing import Any, TypeAlias, TypeVar
 
 import numpy as np
 
 from ..errors import TensorError, UsageError
 from ..layout import ROLES, TYPES, Array, Layout, Spec, narrowed, widened
-from ..log import logger
+from ..log import logger, warn_once
 from . import arrays
 
 Model = TypeVar("Model")
@@ -44,25 +46,24 @@ def _adapter(name: str) -> Any:
     return importlib.import_module(f".{name}", __name__)
 
 
-def _is_a(value: object, module: str, name: str) -> bool:
+def is_a(value: object, module: str, name: str) -> bool:
     """Imports nothing: if the script has not imported a framework, it has none of its objects."""
     return isinstance(value, getattr(sys.modules.get(module), name, ()))
 
 
 def _adapter_of(tensor: object) -> Any:
-    if _is_a(tensor, "torch", "Tensor"):
+    if is_a(tensor, "torch", "Tensor"):
         return _adapter("pytorch")
-    return _adapter("keras_models") if _is_a(tensor, "keras", "Variable") else arrays
+    return _adapter("keras_models") if is_a(tensor, "keras", "Variable") else arrays
 
 
 def _framework_of(model: object) -> str | None:
-    return next((adapter for module, name, adapter in _FRAMEWORKS if _is_a(model, module, name)), None)
+    return next((adapter for module, name, adapter in _FRAMEWORKS if is_a(model, module, name)), None)
 
 
 def _optional(function: str, model: object, *arguments: object) -> Any:
     """Calls a function of the model's adapter, or returns None if it has none."""
-    kind = _framework_of(model)
-    found = getattr(_adapter(kind), function, None) if kind else None
+    found = getattr(_adapter(kind), function, None) if (kind := _framework_of(model)) else None
     return found(model, *arguments) if found else None
 
 
@@ -75,24 +76,19 @@ def _entries_of(model: Any) -> tuple[str, Entries]:
         has_torch = False
         for name, value in model.items():
             is_numpy = isinstance(value, (np.ndarray, np.generic))
-            if not isinstance(name, str) or not (is_numpy or _is_a(value, "torch", "Tensor")):
+            if not isinstance(name, str) or not (is_numpy or is_a(value, "torch", "Tensor")):
                 problem = f"the model's entry {name!r} has type {type(value).__name__}"
                 break
             has_torch = has_torch or not is_numpy
         else:
-            tensors = _adapter("pytorch").without_ties(model) if has_torch else model
-            return "dicts", {name: (tensor, None) for name, tensor in tensors.items()}
+            ties = _adapter("pytorch").ties_of(model) if has_torch else ()
+            return "dicts", {name: (tensor, None) for name, tensor in model.items() if name not in ties}
     if type(model) in (list, tuple) and model and all(isinstance(one, (np.ndarray, np.generic)) for one in model):
         return "lists", {str(index): (array, None) for index, array in enumerate(model)}
     if "jax" in sys.modules and (entries := _adapter("jax_trees").entries_of(model)):
         return "jax_trees", entries
     raise TensorError(f"{problem}; expected a model of PyTorch, Keras, Flax NNX or scikit-learn, a dict or list of "
                       "arrays, or a JAX tree")
-
-
-def _flattened(model: Any) -> tuple[str, dict[str, Any]]:
-    kind, entries = _entries_of(model)
-    return kind, {name: tensor for name, (tensor, _) in entries.items()}
 
 
 def host_of(tensor: Any) -> Array:
@@ -103,7 +99,7 @@ def host_of(tensor: Any) -> Array:
 
 def numpy_of(values: Any, name: str = "the array") -> Array:
     """Returns a tensor of any framework, or nested lists, as numbers that NumPy knows. They may share its memory."""
-    if _is_a(values, "numpy.ma", "MaskedArray"):
+    if is_a(values, "numpy.ma", "MaskedArray"):
         raise TensorError(f"{name}: a masked array, which would lose its mask; use filled()")
     try:
         tensor = values if hasattr(values, "dtype") and hasattr(values, "shape") else np.asarray(values)
@@ -143,7 +139,7 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
     if warning := _optional("warning_of", model):
         logger.warning("%s", warning)
     known = (*ROLES, "personal") if has_clients else ROLES
-    own_names = {name: name for name in tensors} | (ties_of(model) if roles else {})
+    own_names = {name: name for name in tensors} | (ties := ties_of(model))
     for pattern, role in (roles or {}).items():
         if role not in known:
             raise UsageError(f"roles[{pattern!r}] = {role!r}; expected one of {', '.join(known)}")
@@ -162,7 +158,7 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
             own = "frozen"
         specs.append(Spec(name, type_name, given.get(name, own), tuple(tensor.shape)))
     return Layout((spec for spec in specs if spec.role != "personal"),
-                  ((spec, host_of(tensors[spec.name][0]).copy()) for spec in specs if spec.role == "personal"))
+                  ((spec, host_of(tensors[spec.name][0]).copy()) for spec in specs if spec.role == "personal"), ties)
 
 
 def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
@@ -171,16 +167,18 @@ def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
         return {name: name for name in tensors}
     # A trained tensor comes last, so it wins.
     known = {_PEFT_PARTS.sub("", spec.name): spec.name for spec in (*layout.specs, *layout.sent)}
-    known.update({_WRAPPERS.sub("", name): name for name in layout.names})
+    known.update({_WRAPPERS.sub("", name): name for name in (*layout.ties, *layout.names)})
     names = {name: name if name in layout.names else known.get(_WRAPPERS.sub("", name), name) for name in tensors}
     return names if len(set(names.values())) == len(names) else {name: name for name in tensors}
 
 
-def _renamed(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str]]:
-    """Returns the name of the model's adapter, and its tensors and its own names, both by the run's names."""
-    kind, tensors = _flattened(model)
-    own = {name: key for key, name in _run_names(tensors, layout).items()}
-    return kind, {name: tensors[key] for name, key in own.items()}, own
+def _renamed(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str], dict[str, Any]]:
+    """Returns the adapter's name; and by the run's names the tensors, their own names, and copies of tied ones."""
+    kind, entries = _entries_of(model)
+    own = {name: key for key, name in _run_names(entries, layout).items()}
+    tensors = {name: entries[key][0] for name, key in own.items()}
+    copies = [name for name, first in layout.ties.items() if kind == "dicts" and name in own and first in own]
+    return kind, tensors, own, {name: tensors.pop(name) for name in copies}
 
 
 def _matched(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) -> list[tuple[Any, Any, bool]]:
@@ -189,6 +187,8 @@ def _matched(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) 
         unknown = next(name for name in tensors if name not in layout.names)
         missing = next((spec.name for spec in specs if spec.name not in tensors), None)
         advice = f", which has {missing}" if missing else "; leave it out"
+        if any("lora_" in name for name in tensors) and not any("lora_" in name for name in layout.names):
+            advice += "; call get_peft_model() before the run, and give the trainer no peft_config"
         raise TensorError(f"tensor {unknown}: not in the run's model{advice}")
     for name in layout.frozen:
         tensor = tensors.get(name)
@@ -218,13 +218,13 @@ def smaller_layout(model: object, layout: Layout) -> Layout | None:
         shape = tuple(getattr(tensors.get(spec.name), "shape", spec.shape))
         fits = len(shape) == len(spec.shape) and all(own <= full for own, full in zip(shape, spec.shape))
         specs.append(spec._replace(shape=shape) if fits else spec)
-    return None if tuple(specs) == layout.specs else Layout(specs)
+    return None if tuple(specs) == layout.specs else Layout(specs, ties=layout.ties)
 
 
 def named(model: object) -> Mapping[str, Any]:
     """Returns the model's own tensors by name; for a variable of Keras, that of its back end."""
-    return {name: tensor.value if _is_a(tensor, "keras", "Variable") else tensor
-            for name, tensor in _flattened(model)[1].items()}
+    return {name: tensor.value if is_a(tensor, "keras", "Variable") else tensor
+            for name, (tensor, _) in _entries_of(model)[1].items()}
 
 
 def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
@@ -242,28 +242,53 @@ def copied(model: Model, layout: Layout) -> Model:
     return copy.deepcopy(model) if other is None else other
 
 
+def rebound(old: Any, copies: dict[int, Any]) -> Any:
+    """Points functions, which deepcopy() shares, to the `copies` of their variables, given by the originals' ids."""
+    def changed(*parts: Any) -> list[Any]:
+        found = [copies[id(part)] if id(part) in copies else rebound(part, copies) for part in parts]
+        return found if any(one is not part for one, part in zip(found, parts)) else []
+
+    kind, copies[id(old)] = type(old), old  # ends cycles
+    if kind in (list, tuple) and (new := changed(*old)):
+        copies[id(old)] = kind(new)
+    elif kind in (dict, OrderedDict) and (new := changed(*old.values())):
+        copies[id(old)] = kind(zip(old, new))
+    elif kind is CellType and old != CellType() and (new := changed(old.cell_contents)):
+        copies[id(old)] = kind(*new)
+    elif kind is MethodType and (new := changed(old.__func__, old.__self__)):
+        copies[id(old)] = kind(*new)
+    elif kind is functools.partial and (new := changed(old.func, old.args, old.keywords)):
+        copies[id(old)] = kind(new[0], *new[1], **new[2])
+    elif kind is FunctionType:
+        used = {name: new[0] for name in old.__code__.co_names
+                if callable(one := old.__globals__.get(name)) and type(one) is not kind and (new := changed(one))}
+        if (new := changed(*(parts := (old.__defaults__, old.__closure__, old.__kwdefaults__, vars(old))))) or used:
+            other = copies[id(old)] = kind(old.__code__, old.__globals__ | used, None, *(new or parts)[:2])
+            other.__kwdefaults__, other.__dict__ = (new or parts)[2:]
+    elif kind.__name__ == "ConvertOutputsToFp32" and (new := changed(old.__wrapped__)):  # Accelerate's mixed precision
+        copies[id(old)] = kind(*new)
+    return copies[id(old)]
+
+
 def _is_dense(array: Array) -> bool:
-    flags = array.flags
-    return flags.c_contiguous and flags.aligned
-
-
-@functools.cache
-def _warn_of_rounding() -> None:
-    logger.warning("float32 values are rounded to the run's bfloat16, so a client's change of under 0.2% of a value is "
-                   "lost; to keep it, start the run with a float32 model")
+    return array.flags.c_contiguous and array.flags.aligned
 
 
 def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array]:
     """Returns the model's host arrays, which may share its memory; with frozen ones, one per layout.specs."""
     _optional("before_read", model, layout)
+    _, tensors, _, copies = _renamed(model, layout)
+    for name, tensor in copies.items():
+        if not np.array_equal(host_of(tensor), host_of(tensors[layout.ties[name]]), equal_nan=True):
+            raise TensorError(f"tensor {name}: tied to {layout.ties[name]} in the run, and different here; tie them")
     hosts = []
-    for tensor, adapter, is_wide in _matched(_renamed(model, layout)[1], layout,
-                                             layout.specs if with_frozen else layout.sent):
+    for tensor, adapter, is_wide in _matched(tensors, layout, layout.specs if with_frozen else layout.sent):
         host = adapter.to_host(tensor)[0]
         if not _is_dense(host):
             host = host.copy()
         if is_wide and (host.view(np.uint32) & 0xFFFF).any():
-            _warn_of_rounding()
+            warn_once("float32 values are rounded to the run's bfloat16, so a client's change of under 0.2% of a value "
+                      "is lost; to keep it, start the run with a float32 model")
         hosts.append(narrowed(host) if is_wide else host)
     return hosts
 
@@ -271,7 +296,7 @@ def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array
 def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -> Model:
     """Lets `fill` write host arrays, and returns the model with their values: itself, or a new tree or list."""
     _optional("before_write", model, layout)
-    kind, tensors, own = _renamed(model, layout)
+    kind, tensors, own, copies = _renamed(model, layout)
     matches = _matched(tensors, layout, layout.sent)
     # get_extra_state() may return a copy.
     is_stored = [kind in _IMMUTABLE or (kind == "pytorch" and spec.name.endswith(EXTRA_STATE)) for spec in layout.sent]
@@ -298,6 +323,9 @@ def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -
             replaced[own[spec.name]] = values
         elif (assigned := adapter.assign(tensor, values)) is not tensor:
             replaced[own[spec.name]] = assigned
+    for name, tensor in copies.items():
+        first = replaced.get(own[layout.ties[name]], tensors[layout.ties[name]])
+        replaced[own[name]] = _adapter_of(tensor).assign(tensor, host_of(first).copy())
     return _stored(kind, model, replaced)
 
 

@@ -10,6 +10,7 @@ import numpy as np
 
 from ..errors import TensorError
 from ..layout import Array, Layout
+from ..log import warn_once
 from . import Entries
 
 _MODULES = ("sklearn.linear_model.", "sklearn.neural_network._multilayer_perceptron")
@@ -75,6 +76,11 @@ def before_read(estimator: Any, layout: Layout) -> None:
     if _classes_of(attributes) != _classes_of(vars(estimator)):
         raise TensorError(f"classes_ = {estimator.classes_.tolist()} after fit(), {attributes['classes_'].tolist()} in "
                           "the run; use partial_fit(), or add a row of each class with sample_weight 0")
+    columns, expected = (list(own.get("feature_names_in_", ())) for own in (vars(estimator), attributes))
+    if columns and not expected:
+        warn_once("the order of the clients' columns is not checked; fit the initial estimator on a data frame")
+    elif columns and columns != expected:
+        raise TensorError(f"the columns are {columns} after fit(), {expected} in the run; select them in that order")
 
 
 def stored(estimator: Any, values: Mapping[str, Array]) -> Any:

@@ -1,12 +1,13 @@
 """Flax NNX modules. This file is imported only if the user has imported them."""
 
+import copy
 from collections.abc import Mapping
 from typing import Any
 
 from flax import nnx
 
 from ..layout import Array
-from . import Entries, jax_trees
+from . import Entries, jax_trees, rebound
 
 _SHARED = nnx.Not((nnx.RngState, nnx.Intermediate, nnx.Cache))
 
@@ -20,6 +21,14 @@ def entries_of(module: Any) -> Entries:
     trained = jax_trees.entries_of(_tree(module, nnx.Param))
     return {name: (tensor, "parameter" if name in trained else "buffer")
             for name, (tensor, _) in jax_trees.entries_of(_tree(module, _SHARED)).items()}
+
+
+def copied(module: Any) -> Any:
+    nodes = dict(nnx.iter_graph(other := copy.deepcopy(module)))
+    copies = {id(one): nodes[path] for path, one in nnx.iter_graph(module) if isinstance(one, nnx.Module)}
+    for one in list(copies.values()):
+        vars(one).update(rebound(vars(one), copies))
+    return other
 
 
 def stored(module: Any, values: Mapping[str, Array]) -> Any:

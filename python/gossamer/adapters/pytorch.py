@@ -12,7 +12,7 @@ import numpy as np
 import torch
 
 from ..layout import TYPES, Array
-from . import EXTRA_STATE, Entries
+from . import EXTRA_STATE, Entries, rebound
 
 _NAMES = {getattr(torch, name): name for name in TYPES if hasattr(torch, name)}
 _PARALLEL = (torch.nn.DataParallel, torch.nn.parallel.DistributedDataParallel)
@@ -142,10 +142,13 @@ def stored(module: Any, values: Mapping[str, Array]) -> Any:
 
 
 def copied(module: Any) -> Any:
+    copies: dict[int, Any] = {}
     try:
-        other = copy.deepcopy(module)
+        other = copy.deepcopy(module, copies)
     except RuntimeError:  # a module that keeps a computed tensor, as weight_norm does
         return pickle.loads(cloudpickle.dumps(module))
+    for one in other.modules():
+        vars(one).update(rebound(vars(one), copies))
     for source, target in zip(module.parameters(), other.parameters()):
         for name, value in vars(source).items():  # deepcopy() drops them, and the hooks of Opacus need them
             if isinstance(value, int | None):
@@ -159,14 +162,6 @@ def ties_of(model: Any) -> dict[str, str]:
         prefix + name: tensor for one, prefix, _ in _walk(model)
         for name, tensor in (*one._parameters.items(), *one._buffers.items()) if tensor is not None}
     first: dict[object, str] = {}
-    names = {name: first.setdefault(_identity(tensor), name) for name, tensor in tensors.items()}
+    names = {name: first.setdefault(_identity(tensor), name) for name, tensor in tensors.items()
+             if tensors is not model or isinstance(_identity(tensor), tuple)}
     return {name: own for name, own in names.items() if name != own}
-
-
-def without_ties(tensors: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns a state_dict without the later names of tied tensors, as tensors_of() does for its module."""
-    first: dict[object, tuple[str, Any]] = {}
-    for name, tensor in tensors.items():
-        key = _identity(tensor)
-        first.setdefault(key if isinstance(key, tuple) else name, (name, tensor))
-    return dict(first.values())

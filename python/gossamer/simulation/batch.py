@@ -111,7 +111,8 @@ class Batch:
         return values
 
     def _read(self, models: object) -> list[Array]:
-        stacked = Layout(spec._replace(shape=(len(self), *spec.shape)) for spec in self._layout.specs)
+        stacked = Layout((spec._replace(shape=(len(self), *spec.shape)) for spec in self._layout.specs),
+                         ties=self._layout.ties)
         try:
             stacks = adapters.read(models, stacked)
         except TensorError as error:

@@ -1,5 +1,6 @@
 """Calls the user's functions for one request or batch at a time, in a worker or in the simulation's own process."""
 
+import functools
 import math
 import mmap
 import traceback
@@ -9,7 +10,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .. import adapters, evaluation
+from .. import adapters
 from ..adapters import Model
 from ..config import Value
 from ..errors import TensorError, UsageError
@@ -107,6 +108,7 @@ class Caller:
         self.layout, self.config, self._unchecked = terms
         self._functions, self._model = functions, model
         self._results: dict[int, Result] = {}
+        self._check = functools.partial(isolation.warn_of_leaks, [])
 
     def call(self, requests: list[Request], slots: list[Slot]) -> list[Outcome]:
         """Works on the first request, or on all if they are a batch."""
@@ -119,7 +121,7 @@ class Caller:
         function = self._functions.train if request.task == TRAIN else self._functions.evaluate
         models = isolation.used_by(function, self._model)
         try:
-            self.snapshot = isolation.Snapshot(models)
+            self.snapshot = isolation.Snapshot(models, lambda one: self._check(request.client, one))
             with self.snapshot:
                 isolation.seed_generators(request.seed, models)
                 if request.batch:
@@ -127,12 +129,14 @@ class Caller:
                 elif request.task == TRAIN:
                     function(SimulatedWork(request, self))
                 else:
-                    evaluation.answer(request, self, function)
+                    SimulatedWork(request, self)._evaluate(function)
         except (Exception, SystemExit) as error:
             summary = traceback.TracebackException.from_exception(error)
             del summary.stack[0]
             message = str(summary).removeprefix(f"client {request.client}, round {request.round}: ")
             reason = ": ".join([type(error).__name__, *message.splitlines()[:1]])
+            if "SequentialDataset" in reason:  # scikit-learn does not name the cause
+                reason += "; fit the initial estimator on made-up rows of the data's type, float32 or float64"
             trace = "".join(summary.format()).rstrip()
             return [Failure(one.client, one.round, reason, trace) for one in requests]
         reason = (f"train_client has returned without {'batch' if request.batch else 'work'}.submit(); a returned "

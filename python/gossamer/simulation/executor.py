@@ -31,7 +31,7 @@ from .process import EXIT_S, Launch
 
 _TASK_S = 0.5  # short calls share a task, which costs an executor some milliseconds
 _ATTEMPTS = 3
-_SILENCE_S = 60
+_SILENCE_S, _SILENT_TASKS = 60, 3  # a warning comes after this time, and so many times the longest task
 
 
 def _own_folders(path: list[str]) -> list[str]:
@@ -63,7 +63,7 @@ class ExecutorPool:
         self._functions = b""
         self._models: tuple[set[int], bytes] = set(), b""
         self._call_s = _TASK_S
-        self._warning_time = time.monotonic() + _SILENCE_S
+        self._patience_s, self._warning_time = float(_SILENCE_S), math.inf
         self._owner = os.getpid()
         self._ended, self._announcer = socket.socketpair()
         self._announcer.setblocking(False)
@@ -90,7 +90,7 @@ class ExecutorPool:
         needed = {request.model_checksum: request for request in sender.requests}
         if functions or not sender.models.issuperset(needed):
             sender.models, models = self._pickled_models(needed)
-        sender.began = time.perf_counter()
+        sender.began, self._warning_time = time.perf_counter(), time.monotonic() + self._patience_s
         task = self._submit(remote.work, pickle.dumps((sender.requests, setup), protocol=5), functions, models)
         self._tasks[task] = sender
         task.add_done_callback(self._announce)
@@ -130,15 +130,17 @@ class ExecutorPool:
             sender = self._tasks.pop(task)
             if answers := self._answers(task, sender):
                 self._call_s = (time.perf_counter() - sender.began) / len(answers)
+                self._patience_s = max(self._patience_s, _SILENT_TASKS * self._call_s * len(answers))
+                self._warning_time = time.monotonic() + self._patience_s
                 done += [(request, *answer) for request, answer in zip(sender.requests, answers)]
                 self._idle.append(sender)
             else:
                 sender.models = set()
                 self._send(sender)
-        if self._tasks and not self._hosts and time.monotonic() > self._warning_time:
+        if self._tasks and time.monotonic() > self._warning_time:
             self._warning_time = math.inf
             logger.warning("the executor has completed no task in %d s; unless a client trains that long, check that "
-                           "it has workers", _SILENCE_S)
+                           "it has workers", self._patience_s)
         return done
 
     def _answers(self, task: Future[bytes], sender: _Sender) -> remote.Answers:

@@ -1,25 +1,27 @@
 """Keeps one call of a user's function from changing the next, so that results do not depend on the workers."""
 
 import contextlib
+import copy
 import pickle
 import random
 import sys
-from collections.abc import Iterable, Iterator
+import weakref
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import numpy as np
 
-from .. import devices
-from ..layout import Array
-from . import variables
+from .. import devices, frozen, log
+from ..adapters import is_a
+from .variables import reached_by
 
 _MODES = ("training", "deterministic", "use_running_average")  # what train() and eval() set in PyTorch and NNX
+_MOST_CHECKS = 100  # per process, since one takes as long as a small client
 
 
 def used_by(function: Any, model: object) -> list[Any]:
     """Returns the values that may be the function's models."""
-    has_modules = "torch" in sys.modules or "keras" in sys.modules or "flax.nnx" in sys.modules
-    return [*variables.reached_by(function), model] if has_modules else []
+    return [*reached_by(function), model] if sys.modules.keys() & {"torch", "keras", "flax", "sklearn"} else []
 
 
 def seed_generators(seed: int, models: Iterable[object]) -> None:
@@ -49,13 +51,12 @@ def generator_states() -> list[object]:
 
 def _seed_layers(model: Any, seed: int) -> None:
     """In Keras and NNX each layer such as dropout has a generator of its own."""
-    keras, nnx = sys.modules.get("keras"), sys.modules.get("flax.nnx")
-    if keras and isinstance(model, keras.layers.Layer):
+    if is_a(model, "keras", "Layer"):
         seeds = np.random.default_rng(seed)
         for variable in model.variables:
             if variable.name == "seed_generator_state":
                 variable.assign([int(seeds.integers(2 ** 31)), 0])
-    elif nnx and isinstance(model, nnx.Module):
+    elif (nnx := sys.modules.get("flax.nnx")) and isinstance(model, nnx.Module):
         jax = sys.modules["jax"]
         for index, (_, node) in enumerate(nnx.iter_graph(model)):
             if isinstance(node, nnx.RngStream):
@@ -86,42 +87,66 @@ def kept_generators() -> Iterator[None]:
         yield
 
 
-def _modules_of(model: Any) -> Iterable[Any]:
-    torch, nnx = sys.modules.get("torch"), sys.modules.get("flax.nnx")
-    if torch and isinstance(model, torch.nn.Module):
-        return model.modules()
-    if nnx and isinstance(model, nnx.Module):
+def _modules_of(model: Any) -> list[Any]:
+    if (nnx := sys.modules.get("flax.nnx")) and isinstance(model, nnx.Module):
         return [node for _, node in nnx.iter_graph(model) if isinstance(node, nnx.Module)]
-    return ()
+    layers = model._flatten_layers() if is_a(model, "keras", "Layer") else []
+    return [*layers, *model.modules()] if is_a(model, "torch.nn", "Module") else layers
 
 
-class Snapshot:
-    """Restores the modes of modules, training or evaluation, and the optimizers of compiled Keras models."""
+def _marks(value: Any, depth: int = 3) -> list[object]:
+    """Returns checksums of the arrays in an attribute, except for those that are loaded or seeded."""
+    if isinstance(value, (list, tuple, dict)) and depth:
+        parts = list(value.values() if isinstance(value, dict) else value)[:8]  # a longer one is sampled
+        return [mark for part in parts for mark in _marks(part, depth - 1)]
+    if is_a(value, "torch.nn", "Parameter") or (is_a(value, "keras", "Variable") and value.name != "rnn_state"):
+        return []
+    try:
+        return [frozen.checksum_of(value)] if hasattr(type(value), "dtype") or is_a(value, "flax.nnx", "Cache") else []
+    except Exception:  # such as a sparse tensor
+        return [type(value)]
 
-    def __init__(self, values: Iterable[object]) -> None:
-        self._modes: dict[int, tuple[object, dict[str, bool]]] = {}
-        self._variables: dict[int, tuple[Any, Array]] = {}
+
+def warn_of_leaks(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, model: Any) -> None:
+    """Names the attributes that another client has changed. Restoring them could undo a set-up that runs once."""
+    if len(seen) >= _MOST_CHECKS or not (modules := _modules_of(model)):
+        return
+    now: dict[tuple[int, str], object] = {}
+    for own in map(vars, modules):
+        unsaved = {name: own["_buffers"].get(name) for name in own.get("_non_persistent_buffers_set", ())}
+        for name, value in (own | unsaved | {"_buffers": None, "_self_unconditional_dependency_names": None}).items():
+            if not any(name + end in own.get("_parameters", ()) for end in ("_v", "_orig")):  # weight_norm, pruning
+                now[id(own), name] = repr(value) if type(value) in (int, float) else _marks(value)
+    seen.append((weakref.ref(model), client, {key: marks for key, marks in now.items() if marks}))
+    _, first_client, first = next(one for one in seen if one[0]() is model)
+    if first_client != client and (names := {key[1] for key in now if now[key] != first.get(key, [])}):
+        log.warn_once(f"{type(model).__name__} passes {', '.join(sorted(names))} from one client to the next; unless "
+                      "each call sets that anew, turn the cache off, or build the model in the function")
+
+
+class Snapshot(contextlib.ExitStack):
+    """Restores the modes of modules, unset gradients, estimators, and the optimizers of compiled Keras models."""
+
+    def __init__(self, values: Iterable[object], check: Callable[[object], object] = id) -> None:
+        super().__init__()
+        self._check, self._models = check, dict[int, object]()
+        self.callback(self._models.clear)
         for value in values:
             self.add(value)
 
     def add(self, model: Any) -> None:
-        for module in _modules_of(model):
-            own = vars(module)
-            self._modes.setdefault(id(module), (module, {name: own[name] for name in _MODES if name in own}))
-        keras = sys.modules.get("keras")
-        if keras and isinstance(model, keras.Model) and model.built and getattr(model, "optimizer", None):
+        if id(model) in self._models:
+            return
+        self._check(self._models.setdefault(id(model), model))
+        for own in (module.__dict__ for module in _modules_of(model)):
+            self.callback(own.update, {name: own[name] for name in _MODES if name in own})
+            for parameter in own.get("_parameters", {}).values():
+                if is_a(parameter, "torch.nn", "Parameter") and parameter.grad is None:
+                    self.callback(setattr, parameter, "grad", None)
+        if is_a(model, "sklearn.base", "BaseEstimator") and vars(model).keys() & {"coef_", "coefs_"}:
+            self.callback(setattr, model, "__dict__", copy.deepcopy(vars(model)))
+        if is_a(model, "keras", "Model") and model.built and getattr(model, "optimizer", None):
             if not model.optimizer.built:
                 model.optimizer.build(model.trainable_variables)
             for variable in model.optimizer.variables:
-                if id(variable) not in self._variables:
-                    self._variables[id(variable)] = variable, np.array(variable.numpy())
-
-    def __enter__(self) -> "Snapshot":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        for module, modes in self._modes.values():
-            vars(module).update(modes)
-        for variable, values in self._variables.values():
-            variable.assign(values)
-        self._modes, self._variables = {}, {}
+                self.callback(variable.assign, np.array(variable.numpy()))

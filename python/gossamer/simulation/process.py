@@ -5,6 +5,7 @@ import fcntl
 import mmap
 import os
 import pickle
+import re
 import signal
 import subprocess
 import sys
@@ -24,6 +25,11 @@ _THREADS = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "BLIS_
 _DEFAULTS = {"PYTHONHASHSEED": "0", "MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
 # JAX and TensorFlow would each take most of a GPU's memory at their start.
 _DEFAULTS |= {"XLA_PYTHON_CLIENT_PREALLOCATE": "false", "TF_FORCE_GPU_ALLOW_GROWTH": "true"}
+# With these a trainer takes a worker for a rank. The local ranks of MPI and Slurm stay, since they may choose a GPU.
+_OF_RANK = ("(?!OMPI_COMM_WORLD_LOCAL_RANK|MV2_COMM_WORLD_LOCAL_RANK|OMPI_ALLOW)"
+            "(OMPI|PMIX?|MV2_COMM_WORLD|TORCHELASTIC)_.*|MPI_LOCALNRANKS|SLURM_(NTASKS.*|NPROCS|PROCID|NODEID)")
+_OF_GROUP = "|(LOCAL_|GROUP_|ROLE_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)"  # a lone script may set these itself
+_OF_DASK = (("PYTHONHASHSEED", "6640"), ("MALLOC_TRIM_THRESHOLD_", "65536"))  # they would replace the defaults
 EXIT_S = 5  # for the user's atexit functions
 
 
@@ -46,7 +52,10 @@ class Process:
         `variables` are added to the environment.
         """
         self.variables = variables
-        environment = {**_DEFAULTS, **os.environ, **dict.fromkeys(_THREADS, str(threads)), **variables}
+        has_group = os.environ.get("WORLD_SIZE", "1") != "1" or "TORCHELASTIC_RUN_ID" in os.environ
+        inherited = {name: value for name, value in os.environ.items()
+                     if not re.fullmatch(_OF_RANK + _OF_GROUP * has_group, name) and (name, value) not in _OF_DASK}
+        environment = {**_DEFAULTS, **inherited, **dict.fromkeys(_THREADS, str(threads)), **variables}
         with contextlib.ExitStack() as passed:
             self.connection, other_end = Pipe()
             passed.callback(other_end.close)

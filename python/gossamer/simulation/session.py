@@ -21,7 +21,7 @@ from ..run import Run
 from ..strategy import Strategy
 from ..strategy.runner import Runner
 from . import isolation, shipment
-from .caller import Functions, Terms, frozen_checksums
+from .caller import Functions, Terms, copy_arrays, frozen_checksums
 from .dispatcher import Dispatcher
 from .failures import Failures
 from .placement import Placement
@@ -41,8 +41,7 @@ def _sizes_of(examples: Any) -> list[int]:
 def _restore(model: Any, original: Any, layout: Layout) -> None:
     """Undoes what evaluate(), or train_client() with workers=0, has done to the user's model."""
     def fill(arrays: list[Array]) -> None:
-        for target, source in zip(arrays, adapters.read(original, layout)):
-            target[...] = source
+        copy_arrays(adapters.read(original, layout), arrays)
 
     if devices.fault():
         return

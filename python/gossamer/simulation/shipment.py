@@ -31,15 +31,11 @@ def memory_file(name: str) -> int:
     return descriptor
 
 
-def _storage_of(tensor: Any) -> Any:
-    return tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage().untyped()
-
-
 def _tensor(memory: Any, dtype: Any, view: tuple[Any, ...], requires_grad: bool, attributes: dict[str, Any]) -> Any:
     """`memory` is a buffer, or a tensor with a device's whole storage. `view` is shape, strides and offset."""
     import torch
     if isinstance(memory, torch.Tensor):
-        whole = torch.empty(0, dtype=dtype, device=memory.device).set_(_storage_of(memory), view[2], *view[:2])
+        whole = torch.empty(0, dtype=dtype, device=memory.device).set_(devices.storage_of(memory), view[2], *view[:2])
     else:
         whole = torch.frombuffer(memory, dtype=dtype)
     tensor = whole.as_strided(*view).detach().requires_grad_(requires_grad)
@@ -122,7 +118,7 @@ class _Pickler(cloudpickle.CloudPickler):
             return None
         if not tensor.numel():
             return tensor.detach().clone().requires_grad_(tensor.requires_grad).__reduce_ex__(5)
-        storage = _storage_of(tensor)
+        storage = devices.storage_of(tensor)
         self._storages.append(storage)
         if tensor.is_cpu:
             size = storage.nbytes() - storage.nbytes() % tensor.element_size()

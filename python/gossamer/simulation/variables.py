@@ -1,6 +1,7 @@
 """The variables that the user's functions depend on: their own, and those of the modules that workers import anew."""
 
 import argparse
+import ast
 import contextlib
 import dataclasses
 import enum
@@ -45,8 +46,11 @@ def of_function(function: Any) -> dict[str, Any]:
 
 def reached_by(function: Any) -> list[Any]:
     """Returns the values of the function's variables, and of those of the functions that it uses from its own file."""
-    found = {id(function): function}
-    waiting = [function]
+    if isinstance(function, functools.partial):
+        return [*reached_by(function.func), *function.args, *function.keywords.values()]
+    if not isinstance(function, types.FunctionType):  # a method, or an object that can be called
+        return list(getattr(getattr(function, "__self__", function), "__dict__", {}).values())
+    found, waiting = {id(function): function}, [function]
     while waiting:
         for value in of_function(waiting.pop()).values():
             if id(value) not in found and isinstance(value, types.FunctionType):
@@ -117,7 +121,7 @@ class Importer:
             if _shown(other, name) != shown:  # the script's value has this import's change already
                 setattr(other, name, pickle.loads(pickled))
         settings = self._settings[module.__name__][1]
-        statements = [set(re.findall(r"\w+", names)) for names in re.findall(r"\bglobal +([\w, ]+)", source)]
+        statements = [set(node.names) for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Global)]
         for name, pickled in settings.items():
             self._given.append((module, name, pickled))
             if (shown := _shown(module, name)) == repr(value := pickle.loads(pickled)):

@@ -110,7 +110,7 @@ class Handle:
         try:
             self._answer(request, TensorTable(layout.specs), result)
         except TensorError as error:
-            if any(str(error).startswith(f"tensor {spec.name} ") for spec, _ in layout.personal):
+            if error._code == "tensor" and any(error._subject == spec.name for spec, _ in layout.personal):
                 raise TensorError(f"{error}, since it is personal; load the weights of model.initial into the model "
                                   "instead") from None
             raise

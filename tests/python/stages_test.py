@@ -68,6 +68,12 @@ class Stages(Federations):
         self.assertAlmostEqual(run.records[-1]["test_loss"], nn.functional.mse_loss(whole(x), y).item(), 5)
         self.assertIsNone(run.records[-1].get("test_accuracy"))
 
+    def test_a_stage_whose_forward_is_wrapped_trains_its_own_weights(self):
+        stages, (x, y) = [nn.Linear(5, 4), nn.Linear(4, 3)], examples()
+        expected, forward = self.run_of("plain", copy.deepcopy(stages), (x, y)).model(x), stages[1].forward
+        stages[1].forward = lambda inputs: forward(inputs)
+        torch.testing.assert_close(self.run_of("wrapped", stages, (x, y)).model(x), expected)
+
     def assert_equals_pytorch(self, stages, make_optimizer, keys, pipelines=1):
         x, y = examples(12)
         whole = copy.deepcopy(nn.Sequential(*stages))

@@ -75,10 +75,6 @@ def _only(records: Mapping[str, Any], kind: str) -> Any:
     return next(iter(records.values()))
 
 
-def _count_of(name: str, value: Any) -> int:
-    return count_of(name, int(value) if isinstance(value, float) and value.is_integer() else value, 0)
-
-
 def read(message: Any, trains: bool, weight_key: str) -> Reply:
     """Reads a reply of the Message API."""
     content = _content_of(message)
@@ -86,7 +82,7 @@ def read(message: Any, trains: bool, weight_key: str) -> Reply:
     if weight_key not in values:
         raise AppError(f"the app's metrics are {', '.join(values) or 'empty'}; expected {weight_key!r}, "
                        "or another name as weighted_by_key")
-    examples = _count_of(weight_key, values.pop(weight_key))
+    examples = count_of(weight_key, values.pop(weight_key), 0)
     record = _only(content.array_records, "ArrayRecord") if trains and examples else None
     return Reply(record, examples, _metrics_of(values, trains))
 
@@ -100,7 +96,7 @@ def read_legacy(message: Any, trains: bool) -> Reply:
         return Reply(None, 0, {})
     if code != Code.OK:
         raise AppError(f"the client has replied with {code.name}: {status['message']}")
-    examples = _count_of("num_examples", content[f"{name}.num_examples"]["num_examples"])
+    examples = count_of("num_examples", content[f"{name}.num_examples"]["num_examples"], 0)
     values = dict(content[f"{name}.metrics"])
     if trains:
         return Reply(content["fitres.parameters"], examples, _metrics_of(values, trains))

@@ -1,7 +1,6 @@
 """The modules of a pipeline's stages: their outlines, and their passes on the library's floats."""
 
 import contextlib
-import copy
 import functools
 import weakref
 from collections.abc import Callable, Iterator, Sequence
@@ -9,7 +8,7 @@ from typing import Any, NamedTuple
 
 import torch
 
-from ..adapters.pytorch import roles_of, tensors_of, type_of
+from ..adapters.pytorch import copied, roles_of, tensors_of, type_of
 from ..errors import TensorError, UsageError
 from ..layout import ROLES, Spec
 
@@ -108,7 +107,7 @@ class Stage:
         torch.default_generator.manual_seed(seed)
         self._module = _made(maker, index)
         if copies or self._module is maker:
-            self._module = copy.deepcopy(self._module)
+            self._module = copied(self._module)
         self._index = index
         self._tensors = _values_of(self._module, index)
         if [spec for spec, _ in self._tensors] != outline.specs:

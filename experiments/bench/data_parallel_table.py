@@ -1,7 +1,7 @@
 """One part of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
 examples/python/data_parallel.py, with 5.1 M parameters and fused AdamW, from the same weights and on the same batches.
 
-Two processes hold all subjects of a part, which alternate every 20 steps. Times leave out the start and the evaluations.
+Two processes hold all subjects of a part, which alternate every 20 steps. Times leave out the start and evaluations.
 The goal is the held-out loss of the part's first subject after --steps. A part runs --turns times, in new processes.
 Ratios are taken within each turn, and their medians must meet the bars.
 

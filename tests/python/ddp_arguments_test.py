@@ -89,6 +89,15 @@ class Arguments(ForkedPeers):
             self.assert_same_bits(*(model for factor in (1, torch.nan)
                                     for model in self.together(lambda rank: train(rank, config, factor))))
 
+    def test_a_batch_is_left_out_within_no_sync(self):
+        def train():
+            with self.ddp(net := nn.Linear(1, 1), 0, count=1) as ddp:
+                for ddp.weight, value in (0, torch.nan), (1, 3.0):
+                    ddp.require_backward_grad_sync = ddp.weight > 0
+                    ddp(torch.tensor([value])).backward()
+                return ddp.steps, net.weight.grad.item()
+        self.assertEqual(self.fork(train).result(), (1, 3))
+
     def test_reentrant_checkpoints_behind_a_dataclass_make_one_all_reduce(self):
         output = dataclasses.make_dataclass("Output", ["losses"])
 

@@ -1,5 +1,6 @@
 """DistributedLoader: the batches of DistributedSampler, and each of them once whoever is lost."""
 
+import copy
 import random
 import unittest
 
@@ -134,6 +135,48 @@ class Batches(ForkedPeers):
             own, other = self.fork(train, 0).result(), survivor.result()[dies_at + 1:]
             self.assertEqual([one[:3] for one in own], [one[:3] for one in other])
             self.assertEqual([one for one in own[1:] if one in other], [])
+
+    def test_checkpoints_at_the_end_of_an_epoch_with_a_shorter_or_longer_second_loader(self):
+        def train(other, period, checkpoint=None):
+            net, found, saved = Counts(6), [], []
+            with self.ddp(net, 0, optimizer := torch.optim.SGD(net.parameters(), 1), count=1,
+                          checkpoint=checkpoint) as ddp:
+                first, second = (gossamer.torch.DistributedLoader(data.DataLoader(range(size), shuffle=True), ddp)
+                                 for size in (4, other))
+                for epoch in first.epochs(2):
+                    for index, pair in enumerate(zip(first, second), first.position):
+                        ddp(torch.cat(pair)).backward()
+                        if index % period == 0:
+                            optimizer.step()
+                        found.append(torch.cat(pair).tolist())
+                        if period == 1 and index == min(4, other) - 1:
+                            saved.append((len(found), copy.deepcopy(ddp.checkpoint())))
+                    found.append(epoch)
+                    saved.append((len(found), copy.deepcopy(ddp.checkpoint())))
+            return found, saved
+
+        def check():
+            for case in (3, 1), (6, 1), (4, 2):
+                found, saved = train(*case)
+                for done, checkpoint in saved[:2]:
+                    self.address = free_address()
+                    self.assertEqual(train(*case, checkpoint)[0], found[done:], (case, done))
+        self.fork(check).result()
+
+    def test_a_newcomer_counts_from_its_epoch_though_gradients_were_carried_into_it(self):
+        def train(rank, dies_in=None):
+            with self.ddp(Counts(6), rank) as ddp:
+                loader = gossamer.torch.DistributedLoader(data.DataLoader(range(6)), ddp, fixed_length=True)
+                for epoch in loader.epochs(3):
+                    if epoch == dies_in:
+                        die()
+                    for index, indices in enumerate(loader, loader.position):
+                        ddp.require_backward_grad_sync = index % 2 == 1
+                        ddp(indices).backward()
+                return ddp.steps, ddp.members
+        first, survivor = self.fork(train, 0, 1), self.fork(train, 1)
+        self.assertEqual(first.outcome()[0], "killed")
+        self.assertEqual([self.fork(train, 0).result(), survivor.result()], [(3, [0, 1])] * 2)
 
     def test_a_new_loader_for_each_epoch_goes_on_with_the_groups_epochs(self):
         def train():

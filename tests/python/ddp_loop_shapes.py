@@ -106,7 +106,7 @@ class Loop:
         shape, saved = self.shape, None
         per_step = 2 if shape.passes == "accumulated" else 1
         main = self.loader(1, shape.steps * per_step)
-        second = shape.second and self.loader(2, len(main) if shape.second == "zip" else 4)
+        second = shape.second and self.loader(2, len(main) + shape.steps % 2 if shape.second == "zip" else 4)
         endless = (one for epoch in itertools.count() for one in second.sampler.set_epoch(epoch) or second)
         if shape.looks and self.rank == 0:
             self.look = iter(main)

@@ -1,6 +1,7 @@
 """A loop that could not be restarted is told so in its first epoch, and one that could is told nothing."""
 
 import concurrent.futures
+import itertools
 import unittest
 from unittest import mock
 
@@ -70,6 +71,7 @@ class Loops(ForkedPeers):
         self.assert_warns("loader.epochs(N)", lambda script: script.train(script.loader()))
         self.assert_warns("loader.position", lambda script: script.by_epochs(before=script.set_rate))
         self.assert_warns("loader.position", accumulate)
+        self.assert_warns("loader.position", lambda script: script.by_epochs(lambda one: itertools.islice(one, 3)))
 
     def test_optimizers_and_schedulers(self):
         def schedule(script):
@@ -97,6 +99,17 @@ class Loops(ForkedPeers):
             script.ddp(batch(script.ddp.steps, 0)[0]).sum().backward()
             script.ddp.checkpoint()
         self.assert_warns("cannot be resumed", save)
+
+    def test_a_checkpoint_after_a_break_ends_the_epoch_if_a_scheduler_has_stepped_or_the_last_ended_there(self):
+        def loop(script, has_scheduler):
+            script.ddp.share(schedule := torch.optim.lr_scheduler.StepLR(script.optimizers[0], 10))
+            for epoch in (loader := script.loader()).epochs(2):
+                script.train(itertools.islice(loader, 3 - loader.position))
+                if has_scheduler:
+                    schedule.step()
+                self.assertEqual(script.ddp.checkpoint()["position"]["is_over"], has_scheduler or epoch == 1)
+        self.assertEqual(self.warnings_of(lambda script: loop(script, True)), [])
+        self.assert_warns("goes on within the epoch", lambda script: loop(script, False))
 
     def test_a_step_that_a_wrapped_scaler_skips_is_over(self):
         def skip(script):

@@ -23,7 +23,7 @@ class BackwardHooks:
 
     def __init__(self, parameters: Sequence[Any], buckets: Sequence[Sequence[int]], begin: Callable[[], bool],
                  listener: Listener, overlaps: bool) -> None:
-        """`begin` is called once per pass, and returns whether the pass ends with an all-reduce."""
+        """`begin` is called once per pass, and returns whether the listener hears of it."""
         self._begin, self._listener, self._buckets = begin, listener, buckets
         self._overlaps = overlaps
         self._bucket_of = {index: number for number, bucket in enumerate(buckets) for index in bucket}

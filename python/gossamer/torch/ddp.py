@@ -193,10 +193,10 @@ class DistributedDataParallel(torch.nn.Module):
         """Returns the module's state and all that a newcomer gets, for `torch.save()`. Call it between two steps."""
         self._progress.notice_skip()
         self._warn_of_local_model()
-        if phase := 0 if self._progress.has_stepped else self._progress.phase:
+        if (state := self._progress.checkpoint())["phase"]:
             self._progress.warn(_WITHIN_STEP)
-        return shards.packed(self._progress.save() | {
-            "version": _CHECKPOINT_VERSION, "phase": phase, "module": self.module.state_dict(),
+        return shards.packed(state | {
+            "version": _CHECKPOINT_VERSION, "module": self.module.state_dict(),
             "moments": torch.from_numpy(self._member.peer.save())})
 
     def close(self) -> None:

@@ -64,13 +64,16 @@ class Exchange:
                            "asked for it; write `while ddp.steps < N`, or use DistributedLoader")
         self.has_trained, self.first_state = True, None
         progress.notice_skip()
-        return False
+        return not self.weight
 
     def send(self, bucket: int) -> None:
-        raise NotImplementedError
+        pass
 
     def end_backward(self, is_void: bool) -> None:
-        raise NotImplementedError
+        """After a batch that is left out, and has no all-reduce."""
+        for tensor in self.member.parameters:
+            if tensor.grad is not None:
+                tensor.grad.zero_()
 
     def after_step(self) -> None:
         raise NotImplementedError
@@ -82,7 +85,7 @@ class Exchange:
         """Makes the members' parameters equal."""
 
     def save(self) -> dict[str, Any]:
-        return self.progress.save() | {"is_early": not self.has_trained}
+        return self.progress.save() | {"is_early": not self.has_trained, "asked": self.progress.asked}
 
     def checked_weight(self) -> float:
         """The weight 0 is that of peers without a batch."""

@@ -14,15 +14,17 @@ class GradientExchange(Exchange):
     def __init__(self, member: Member, progress: Progress) -> None:
         super().__init__(member, progress)
         self._share = (1.0, 1.0)  # the weight and the scale of this pass
-        self._is_averaged = True
+        self._is_averaged = self._syncs = True
         self._is_compressed = member.setting("compression.up") != "none"
         self._checksum: int | None = None  # at the step's first pass, if that had no all-reduce
 
     def join(self) -> None:
-        if self.wait().state is not None:
+        if (state := self.wait().state) is not None:
             self._find_phase(0)
             for position in self.progress.loaders.positions.values():
-                position.move(-position.rows)
+                # Gradients may accumulate across epochs, but a count of batches begins with its epoch.
+                is_counted = position is self.progress.position and "position" in state["asked"]
+                position.move(-min(position.rows, position.taken) if is_counted else -position.rows)
 
     def begin_backward(self, syncs: bool) -> bool:
         super().begin_backward(syncs)
@@ -31,11 +33,11 @@ class GradientExchange(Exchange):
         self._share = (self.checked_weight(), scale)
         if not syncs and self._is_averaged:
             self._checksum = self.member.checksum(progress.steps)
-        self._is_averaged = False
+        self._is_averaged, self._syncs = False, syncs
         if syncs and self._is_compressed and progress.phase and not progress.has_stepped:
             progress.warn("a step has several all-reduces, which share the compressor's residual; accumulate "
                           "gradients within no_sync()")
-        return syncs
+        return syncs or not self.weight
 
     def all_reduce(self, weight: float) -> None:
         """For gradients that are complete."""
@@ -43,9 +45,12 @@ class GradientExchange(Exchange):
         self._complete(weight, False)
 
     def send(self, bucket: int) -> None:
-        self.member.add(bucket, *self._share)
+        if self._syncs:
+            self.member.add(bucket, *self._share)
 
     def end_backward(self, is_void: bool) -> None:
+        if not self._syncs:
+            return super().end_backward(is_void)
         progress = self.progress
         self._complete(self._share[0], is_void)
         self._is_averaged, self._checksum = True, None

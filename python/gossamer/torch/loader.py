@@ -131,17 +131,19 @@ class DistributedLoader:
         loaders.live = [one for one in loaders.live if one.name != MAIN]
         try:
             while (epoch := self.epoch) < stop:
-                self._epoch_of_loop, self._ends, loaders.has_turned = epoch, 0, True
+                self._epoch_of_loop, self._ends, loaders.has_turned, loaders.left_with = epoch, 0, True, None
                 yield epoch
                 if self._ends > 1:
                     raise UsageError("the loop has trained on its loader twice in one epoch, and each pass counts as "
                                      "one; make one pass per turn of loader.epochs()")
                 if not self._ends:  # the loop has left the epoch early
+                    if progress.position.taken and progress.asked == {"epoch"} and len(loaders.positions) == 1:
+                        progress.warn_of_restart("it ends an epoch by its own count; begin that at `loader.position`")
                     self._end_epoch()
                 for name, other in loaders.positions.items():  # a resumed zip() may end before it reaches them
                     is_idle = name != MAIN and all(one.name != name for one in loaders.live)
-                    if is_idle and other.division and other.taken == other.division[1]:
-                        other.end_epoch()
+                    if is_idle and other.division and other.taken >= min(other.division[1], len(self)):
+                        other.begin(other.epoch + 1, 0, *other.division)
             loaders.last_stop = stop
         finally:
             loaders.in_epochs = None
@@ -207,12 +209,15 @@ class DistributedLoader:
         """The main loader goes on where it was left. Another one begins anew, as a DataLoader does after zip()."""
         if iteration in self._loaders.live:
             self._loaders.live.remove(iteration)
-            if iteration.name != MAIN and iteration.has_trained:
+            if iteration.has_trained and iteration.name == MAIN:
+                self._loaders.left_with = self._progress.scheduled()
+            elif iteration.has_trained:
                 position = self._loaders.position_of(iteration)
                 position.begin(position.epoch + 1, 0, self._ranks, len(self))
 
     def _finish(self, iteration: Iteration, may_hold_batches: bool = True) -> None:
         loaders, position = self._loaders, self._loaders.position_of(iteration)
+        loaders.last_end = self._progress.position.taken
         position.move(iteration.rows)
         position.is_over = may_hold_batches and position.ahead > 0 and not iteration.rows
         if iteration.name == MAIN:

@@ -33,6 +33,8 @@ class Loaders:
         self.in_epochs: Any = None  # the loader whose epochs() runs
         self.last_stop = 0  # of the last epochs() that has ended
         self.has_turned = False  # whether the loop has begun an epoch or found its end since the last pass
+        self.left_with: object = None  # the schedulers' counts, if it has broken off the main iteration since then
+        self.last_end = 0  # the main loader's batches when the last epoch of any loader ended
         self.has_batch = True  # False while this peer only keeps step with the others
         self.held: list[bool] = []  # has_batch of the next steps, once a prefetcher has found the epoch's end
         self._warn = warn
@@ -81,7 +83,7 @@ class Loaders:
                 self._warn("it trains on one loader after another; zip() them, or use a ConcatDataset")
         for one in fresh:
             one.rows, one.is_fresh, one.has_trained = 0, False, True
-        has_turned, self.has_turned = self.has_turned, False
+        has_turned, self.has_turned, self.left_with = self.has_turned, False, None
         return bool(fresh) or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
 
     def end_step(self) -> None:

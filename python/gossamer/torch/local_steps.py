@@ -49,15 +49,6 @@ class LocalSteps(Exchange):
         self.progress.open_step()
         return not self.weight
 
-    def send(self, bucket: int) -> None:
-        pass
-
-    def end_backward(self, is_void: bool) -> None:
-        """After a batch that is left out."""
-        for tensor in self.member.parameters:
-            if tensor.grad is not None:
-                tensor.grad.zero_()
-
     def after_step(self) -> None:
         self.count_step(self.checked_weight())
 

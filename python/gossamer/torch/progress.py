@@ -172,6 +172,21 @@ class Progress:
                 "optimizers": [(type(one).__name__, one.state_dict()) for one in self.optimizers],
                 "objects": [(type(one).__name__, one.state_dict()) for one in self.objects]}
 
+    def scheduled(self) -> list[int]:
+        return [getattr(one, "last_epoch", 0) for one in self.objects]
+
+    def checkpoint(self) -> dict[str, Any]:
+        """Returns the state for a loop that begins with a new turn, and with a new epoch if this one has ended early."""
+        state, loaders = self.save(), self.loaders
+        is_left = bool(loaders.left_with is not None and loaders.in_epochs and self.position.taken)
+        if is_left and self.position.taken != loaders.last_end and loaders.left_with == self.scheduled():
+            is_left = False  # it may have been interrupted for this checkpoint
+            self.warn("this checkpoint goes on within the epoch that the loop has left; to go on with the next one, "
+                      "save it when that begins")
+        state["position"]["is_over"] |= is_left
+        is_between = self.has_stepped or is_left or (self.position.epoch and not self.position.taken)
+        return state | {"phase": 0 if is_between else self.phase}
+
     def load(self, state: Mapping[str, Any]) -> None:
         self.steps, self.all_reduces, self.phase = state["steps"], state["all_reduces"], state["phase"]
         self.has_stepped = state.get("has_stepped", False)

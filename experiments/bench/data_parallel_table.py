@@ -34,15 +34,14 @@ BATCH = 5  # for steps of about 0.15 s
 BLOCK, KILLED_AT, AFTER_KILL = 20, 8, 8
 OVERLAP = 9
 DILOCO = {"algorithm.name": "diloco", "client.local_steps": BLOCK}
-HOOK, ONE_BUCKET = "DDP, PowerSGD hook", "uncompressed, 25 MB"
+HOOK = "DDP, PowerSGD hook"
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # the size of a bucket
 FP16 = {f"{name}, fp16 hook": size for name, size in DDP.items()}
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
-    "DiLoCo": DILOCO, ONE_BUCKET: {},
+    "DiLoCo": DILOCO,
     "streaming": DILOCO | {"algorithm.diloco.fragments": 2, "algorithm.diloco.overlap_steps": OVERLAP}}
-SUBJECTS = {"loopback": [*DDP, "uncompressed", ONE_BUCKET],
-            "gigabit": [*DDP, *FP16, HOOK, "uncompressed", "powersgd", "int8"],
+SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, HOOK, "uncompressed", "powersgd", "int8"],
             "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
 
 
@@ -74,7 +73,7 @@ class Subject:
         elif name != "alone":
             self.module = gossamer.torch.DistributedDataParallel(
                 self.net, address, [self.optimizer], [self.schedule], CONFIGS[name] | {"security.insecure": True},
-                rank=rank, world_size=world_size, bucket_cap_mb=25 if name == ONE_BUCKET else None)
+                rank=rank, world_size=world_size)
         self.batches = itertools.count(getattr(self.module, "steps", 0) * world_size + rank, world_size)
 
     def step(self, text: Any, dies: bool = False) -> None:
@@ -131,7 +130,7 @@ def race(args: argparse.Namespace) -> None:
 
     def goes_on(name: str, subject: Subject) -> bool:
         steps = len(subject.seconds)
-        if steps < args.steps or name in (*DDP, "uncompressed", ONE_BUCKET, "DiLoCo", "alone"):
+        if steps < args.steps or name in (*DDP, "uncompressed", "DiLoCo", "alone"):
             return steps < args.steps
         return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
 
@@ -248,8 +247,6 @@ def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     bars = []
     if "uncompressed" in step:
         bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.97))
-    if ONE_BUCKET in step:
-        bars.append(("the same with one bucket", min(step[name] for name in DDP) / step[ONE_BUCKET], 0))
     if HOOK in step:
         best = min(times.get(name, float("inf")) for name in ("powersgd", "int8"))
         plain = min(times.get(name, float("inf")) for name in DDP)

@@ -176,7 +176,7 @@ class Progress:
         return [getattr(one, "last_epoch", 0) for one in self.objects]
 
     def checkpoint(self) -> dict[str, Any]:
-        """Returns the state for a loop that begins with a new turn, and with a new epoch if this one has ended early."""
+        """Returns the state for a loop that begins with a new turn, and with a new epoch if this one was short."""
         state, loaders = self.save(), self.loaders
         is_left = bool(loaders.left_with is not None and loaders.in_epochs and self.position.taken)
         if is_left and self.position.taken != loaders.last_end and loaders.left_with == self.scheduled():

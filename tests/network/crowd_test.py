@@ -92,7 +92,8 @@ class Hello:
             first.sendall(opening(b"ROUTER"))
             hear(first, b"GOSM\1\0\1")
             text = b"this server does not describe its run"
-            refusal = b"GOSM\1\0\3\0" + bytes(64) + struct.pack("<QQ", len(text), checksum(text))
+            fields = struct.pack("<48xq8x", 9)  # FailureCode::no_description
+            refusal = b"GOSM\1\0\3\0" + fields + struct.pack("<QQ", len(text), checksum(text))
             first.sendall(part(header(refusal), True) + part(text, False))
             line, _ = door.accept()
             with first, line:

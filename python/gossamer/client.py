@@ -128,7 +128,7 @@ class Client:
     def _give_up(self, work: Work, reason: str) -> None:
         if work.is_answered or not self._handle.is_usable:
             return
-        with contextlib.suppress(Error):  # the server may be gone, and nobody could catch it here
+        with contextlib.suppress(Error, SystemExit):  # the server or Python may be ending, and nobody could catch it
             if not work.called_off:
                 logger.error("%s: %s", work, reason)
                 work.fail(reason)

@@ -238,6 +238,22 @@ class Processes(Federations):
         """, address=self.address, config=self.server_keys(rounds=1_000_000))
         self.assertNotIn("Traceback", self.end_of(process)[1])
 
+    def test_an_exit_that_begins_within_the_loop_of_a_daemon_thread(self):
+        self.reserve_address()
+        process = self.script("""
+            import threading
+
+            def site():
+                for work in gossamer.join(address):
+                    gossamer.resources.Resource._is_exiting = True
+                    work.arrays()
+            threading.Thread(target=gossamer.serve, args=({"w": np.zeros(9, np.float32)}, address),
+                             kwargs={"config": config}, daemon=True).start()
+            (thread := threading.Thread(target=site, daemon=True)).start()
+            thread.join()
+        """, address=self.address, config=self.server_keys(rounds=1))
+        self.assertNotIn("Traceback", self.end_of(process)[1])
+
 
 if __name__ == "__main__":
     unittest.main()

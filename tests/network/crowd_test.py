@@ -85,6 +85,7 @@ class Hello:
 
     def __init__(self, clients: int) -> None:
         with socket.create_server(("127.0.0.1", 0)) as door:
+            door.settimeout(60)
             address = f"tcp://127.0.0.1:{door.getsockname()[1]}"
             command = [PROGRAM, "client", "--client.id", "0", "--server.connect", address]
             client = subprocess.Popen(command + flags(clients), stderr=subprocess.DEVNULL)

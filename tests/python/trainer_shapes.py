@@ -160,10 +160,13 @@ def shaped_accelerate(run, shape=()):
                    else accelerate.Accelerator(cpu=True))
     net = small_net()
     body, head, training, second, *optimizers = accelerator.prepare(
-        net[:2], net[2], loader_of(shape, Rows()), loader_of((), Rows()), momentum(net[0]), momentum(net[2]))
+        net[:2], net[2], loader_of(shape, Rows(8 if "one_batch" in shape else 32)), loader_of((), Rows()),
+        momentum(net[0]), momentum(net[2]))
     endless = itertools.cycle(second)
     if "looks" in shape:
         next(iter(training))
+    if "counts" in shape:
+        list(training)
     for epoch in accelerator.epochs(EPOCHS) if run.address else range(EPOCHS):
         if "sets_epoch" in shape:
             training.set_epoch(epoch + 2)
@@ -183,6 +186,8 @@ def shaped_accelerate(run, shape=()):
                 list(second)
             train_in_turn(shape, index, optimizers,
                           lambda: accelerator.backward(loss_of(nn.Sequential(body, head), rows)))
+        if "reads" in shape:
+            list(training)
     accelerator.set_trigger()
     results = accelerator.check_trigger(), accelerator.reduce(torch.ones(()), "sum" if "sums" in shape else "mean")
     accelerator.end_training()

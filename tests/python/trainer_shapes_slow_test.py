@@ -114,6 +114,16 @@ class Accelerate(SeveralOptimizers, Shapes):
     def test_the_epoch_that_the_script_sets(self):
         self.assert_survives(1, 6, shape=["sets_epoch"])
 
+    def test_a_look_at_the_last_batch_ends_no_epoch(self):
+        self.assert_equals_ddp("looks", "one_batch")
+
+    def test_a_pass_without_training_before_the_epochs_is_refused(self):
+        self.assert_refuses("read it within torch.no_grad()", "counts")
+
+    def test_a_pass_without_training_in_each_epoch_gets_one_warning(self):
+        for rank in [self.rank(rank, shape=["reads"]) for rank in range(2)]:
+            self.assertEqual(rank.ended().count("cannot be restarted: each pass"), 1)
+
     def test_a_weighted_sampler_in_a_subclass(self):
         self.assert_equals_ddp("weighted", "subclass")
 

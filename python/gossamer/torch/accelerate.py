@@ -38,6 +38,7 @@ class _Loader(ShardedBatches):
         self.epoch = self.taken = self._epoch_offset = 0
         self.steps = 0  # while there is no group
         self.is_training = self.has_trained = self.must_skip = False
+        self.was_only_read = False  # whether the last pass has come to its end without training
         self.must_warn = self._peer.world_size > 1
 
     def set_epoch(self, epoch: int) -> None:
@@ -61,7 +62,7 @@ class _Loader(ShardedBatches):
         accelerator._join()
         whole.set_epoch(self.epoch + self._epoch_offset)
         whole.begin()
-        self.is_training, self.has_trained = True, False
+        self.is_training, self.has_trained, taken, is_over = True, False, self.taken, False
         try:
             for batch in self.of_epoch(self.epoch, self.taken):
                 self.taken = self._divided.position
@@ -73,10 +74,12 @@ class _Loader(ShardedBatches):
                 if self.must_warn:
                     self.must_warn = False
                     logger.warning("no rank can restart after epoch 0; write `for epoch in accelerator.epochs(N)`")
+            is_over = whole.end_of_dataloader
+            self.was_only_read = is_over and not self.has_trained
         finally:
             whole.end()
-            self.is_training = False
-            if self.has_trained or whole.end_of_dataloader:  # and not after a look at one batch
+            self.is_training, self.taken = False, taken
+            if self.has_trained or is_over:  # and not after a look at one batch
                 self.epoch, self.taken = self.epoch + 1, 0
 
 
@@ -112,8 +115,14 @@ class Accelerator(accelerate.Accelerator):
     def epochs(self, count: int) -> Iterator[int]:
         """Yields the group's epoch until `count` epochs have ended. Use it in place of `range(count)`."""
         self._join()
-        self._loader.must_skip = self._loader.must_warn = False
-        yield from range(self._loader.epoch, count)
+        loader, advice = self._loader, "each pass over the training loader is an epoch; read it within torch.no_grad()"
+        if loader.was_only_read:
+            raise UsageError(advice)
+        loader.must_skip = loader.must_warn = False
+        for epoch in range(loader.epoch, count):
+            yield epoch
+            if loader.epoch > epoch + 1 and self._peer.ddp is not None:
+                self._peer.ddp._progress.warn_of_restart(advice)
 
     @property
     def num_processes(self) -> int:

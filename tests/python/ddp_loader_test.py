@@ -163,6 +163,28 @@ class Batches(ForkedPeers):
                     self.assertEqual(train(*case, checkpoint)[0], found[done:], (case, done))
         self.fork(check).result()
 
+    def test_a_look_before_the_epochs_gets_all_data_wherever_the_loop_resumes(self):
+        def train(ahead, fixed_length, checkpoint=None):
+            self.address, found, saved = free_address(), [], []
+            with self.ddp(Counts(4), 0, count=1, checkpoint=checkpoint) as ddp:
+                loader = gossamer.torch.DistributedLoader(data.DataLoader(range(4), shuffle=True), ddp, 0, fixed_length)
+                next(iter(loader))
+                self.assertEqual(sorted(map(int, loader)), [0, 1, 2, 3], ddp.steps)
+                for epoch in loader.epochs(2):
+                    for indices in prefetched(loader, ahead):
+                        ddp(indices).backward()
+                        found.append(indices.tolist())
+                        saved.append((len(found), copy.deepcopy(ddp.checkpoint())))
+                    found.append(epoch)
+            return found, saved
+
+        def check():
+            for case in (0, False), (0, True), (1, False):
+                found, saved = train(*case)
+                for done, checkpoint in saved[4:7] if case[0] else saved:
+                    self.assertEqual(train(*case, checkpoint)[0], found[done:], (case, done))
+        self.fork(check).result()
+
     def test_a_newcomer_counts_from_its_epoch_though_gradients_were_carried_into_it(self):
         def train(rank, dies_in=None):
             with self.ddp(Counts(6), rank) as ddp:

@@ -12,7 +12,7 @@ from unittest import mock
 import torch
 
 import gossamer
-from ddp_loop_shapes import EPOCHS, Loop, drawn_shape
+from ddp_loop_shapes import EPOCHS, Loop, Shape, drawn_shape
 from forked_peers import ForkedPeers, die
 from groups import backward, batch, free_address, small_net, state_of
 
@@ -163,7 +163,7 @@ class DrawnLoops(ForkedPeers):
         torch.distributed.init_process_group("gloo", f"file://{self.top}/{seed}", rank=rank, world_size=2)
         return Loop(shape, rank).run()[0]
 
-    def check(self, seed, rng, shape):
+    def check(self, seed, rng, shape, dies_at=None):
         def assert_right(results, tolerance=2e-6 if shape.compressor == "none" else 3e-3):
             self.assert_same_bits(*(model for model, *_ in results))
             torch.testing.assert_close(results[0][0], expected, rtol=0, atol=tolerance)
@@ -180,7 +180,7 @@ class DrawnLoops(ForkedPeers):
         assert_right(self.together(lambda rank: self.ours(rank, shape, saved if rank else None)))
         self.assertEqual(len(warnings), shape.passes == "sharp", warnings)
         if not warnings:
-            dies_at = rng.randrange(1, EPOCHS * shape.steps - 1)
+            dies_at = dies_at or rng.randrange(1, EPOCHS * shape.steps - 1)
             first, second = self.fork(self.ours, 0, shape, None, None, dies_at), self.fork(self.ours, 1, shape)
             self.assertEqual(first.outcome()[0], "killed")
             results = [self.fork(self.ours, 0, shape).result(), second.result()]
@@ -193,6 +193,10 @@ class DrawnLoops(ForkedPeers):
             shape = drawn_shape(rng := random.Random(seed))
             with self.subTest(SEEDS=f"{seed}-{seed}", shape=shape):
                 self.check(seed, rng, shape)
+
+    def test_a_restart_while_only_the_second_loader_gives_batches(self):
+        for seed, second in enumerate(["zip", "endless"]):
+            self.check(seed, random.Random(seed), Shape(5, second, "one", "one", 2, True, False, None, None, "none"), 4)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """A DataLoader whose batches follow the group's steps."""
 
+import itertools
 import threading
 from collections.abc import Iterator
 from typing import Any
@@ -125,7 +126,7 @@ class DistributedLoader:
             progress.warn(text)
         if position.epoch < start:
             position.begin(start, 0, self._ranks, len(self))
-        loaders.in_epochs = self
+        loaders.in_epochs, loaders.awaits_epochs = self, False
         for one in loaders.live:
             one.name, one.is_lost = loaders.name_for(one.loader), False
         loaders.live = [one for one in loaders.live if one.name != MAIN]
@@ -162,13 +163,22 @@ class DistributedLoader:
         self._progress.notice_skip()
         for one in [one for one in loaders.live if one.loader is self and one.name != MAIN]:
             self._leave(one)
-        iteration = self._begin()
+        start = self._ahead_of(iteration := self._begin())
         try:
             yield from self._batches(iteration)
         except BaseException:
             self._leave(iteration)
             raise
         loaders.live = [one for one in loaders.live if one is not iteration]
+        if loaders.awaits_epochs:  # a look at the data also gets what the group has trained of this epoch
+            self._sampler.position = Position(list(range(self._ranks)))
+            self._sampler.position.begin(start.epoch, 0, self._ranks, len(self))
+            for batch in itertools.islice(self._loader, max(0, start.taken)):
+                yield batch
+                if not loaders.awaits_epochs and loaders.in_epochs is None:  # it was a loop without epochs()
+                    break
+            else:
+                return
         is_nested = any(one.name == iteration.name and one.has_trained for one in loaders.live)
         if iteration.has_trained or not (iteration.rows > 0 or is_nested):
             self._finish(iteration)

@@ -31,6 +31,7 @@ class Loaders:
         self.positions = {MAIN: Position([])}
         self.live: list[Iteration] = []
         self.in_epochs: Any = None  # the loader whose epochs() runs
+        self.awaits_epochs = False  # whether the loop resumes within epochs(), and has not come there yet
         self.last_stop = 0  # of the last epochs() that has ended
         self.has_turned = False  # whether the loop has begun an epoch or found its end since the last pass
         self.left_with: object = None  # the schedulers' counts, if it has broken off the main iteration since then
@@ -84,7 +85,9 @@ class Loaders:
         for one in fresh:
             one.rows, one.is_fresh, one.has_trained = 0, False, True
         has_turned, self.has_turned, self.left_with = self.has_turned, False, None
-        return bool(fresh) or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
+        self.awaits_epochs = False
+        is_fresh = bool(fresh) and not self.held  # a newcomer cannot begin at batches that only a prefetcher still has
+        return is_fresh or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
 
     def end_step(self) -> None:
         if self.held:

@@ -169,6 +169,7 @@ class Progress:
         positions = {name: dataclasses.asdict(one) for name, one in self.loaders.positions.items()}
         return {"steps": self.steps, "all_reduces": self.all_reduces, "phase": self.phase,
                 "has_stepped": self.has_stepped, "position": positions.pop(MAIN), "other_positions": positions,
+                "is_in_epochs": self.loaders.in_epochs is not None or self.loaders.awaits_epochs,
                 "optimizers": [(type(one).__name__, one.state_dict()) for one in self.optimizers],
                 "objects": [(type(one).__name__, one.state_dict()) for one in self.objects]}
 
@@ -190,6 +191,7 @@ class Progress:
     def load(self, state: Mapping[str, Any]) -> None:
         self.steps, self.all_reduces, self.phase = state["steps"], state["all_reduces"], state["phase"]
         self.has_stepped = state.get("has_stepped", False)
+        self.loaders.awaits_epochs = state.get("is_in_epochs", False) and self.loaders.in_epochs is None
         positions = {MAIN: state["position"], **state.get("other_positions", {})}
         self.loaders.positions = {name: Position(**fields) for name, fields in positions.items()}
 

@@ -194,9 +194,10 @@ class DrawnLoops(ForkedPeers):
             with self.subTest(SEEDS=f"{seed}-{seed}", shape=shape):
                 self.check(seed, rng, shape)
 
-    def test_a_restart_while_only_the_second_loader_gives_batches(self):
-        for seed, second in enumerate(["zip", "endless"]):
-            self.check(seed, random.Random(seed), Shape(5, second, "one", "one", 2, True, False, None, None, "none"), 4)
+    def test_a_restart_and_an_overflow_at_the_last_batch_that_a_prefetcher_holds(self):
+        for seed, case in enumerate([("endless", "one", "one"), ("", "one", "twice"), ("", "reversed", "one")]):
+            with self.subTest(case):
+                self.check(seed, random.Random(seed), Shape(5, *case, 2, True, False, 9, None, "none"), dies_at=4)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ class GradientExchange(Exchange):
 
     def join(self) -> None:
         if (state := self.wait().state) is not None:
-            self._find_phase(0)
+            self._find_phase(0, False)
             for position in self.progress.loaders.positions.values():
                 # Gradients may accumulate across epochs, but a count of batches begins with its epoch.
                 is_counted = position is self.progress.position and "position" in state["asked"]
@@ -65,13 +65,13 @@ class GradientExchange(Exchange):
 
     def _complete(self, weight: float, is_void: bool) -> None:
         """After all buckets were sent."""
-        phase = self.progress.phase
+        phase, is_in_tail = self.progress.phase, self.progress.is_in_tail
         while True:
             self._end(is_void)
             outcome = self.wait()
             if outcome.state is not None:  # the gradients are those of an older model
                 self._checksum, weight = None, 0
-                self._find_phase(phase)
+                self._find_phase(phase, is_in_tail)
             elif not outcome.is_void:
                 return
             self._send_all(weight)
@@ -93,11 +93,11 @@ class GradientExchange(Exchange):
                                      "outside no_sync()")
         self.member.end("\n".join(progress.terms() + self.member.terms_of(checksum)), is_void)
 
-    def _find_phase(self, phase: int) -> None:
-        """If a turn has several all-reduces, lets them pass until the group is at the one of this peer's loop."""
+    def _find_phase(self, phase: int, is_in_tail: bool) -> None:
+        """Lets all-reduces pass until the group is at one like that of this peer's loop."""
         progress, turns = self.progress, 0
-        while progress.phase != phase:
-            turns += not progress.phase
+        while progress.phase != phase or (progress.is_in_tail and not is_in_tail):
+            turns += not (progress.phase or progress.is_in_tail)
             if turns > _MOST_TURNS_TO_FIND:
                 raise RunError("the group's steps have fewer backward passes than this peer's")
             self._send_all(0)

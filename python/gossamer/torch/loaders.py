@@ -86,8 +86,7 @@ class Loaders:
             one.rows, one.is_fresh, one.has_trained = 0, False, True
         has_turned, self.has_turned, self.left_with = self.has_turned, False, None
         self.awaits_epochs = False
-        is_fresh = bool(fresh) and not self.held  # a newcomer cannot begin at batches that only a prefetcher still has
-        return is_fresh or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
+        return bool(fresh) or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
 
     def end_step(self) -> None:
         if self.held:

@@ -32,7 +32,7 @@ class LocalSteps(Exchange):
         if state is not None and state["local"]["waits_in"]:
             self._catch_up(state)
             if self._waits_in == "step":
-                if self.progress.has_stepped:
+                if self.progress.has_stepped or self.progress.is_in_tail:
                     raise RunError("the group's last local step has taken no new batch, so a loop cannot begin there; "
                                    "start this peer again")
                 # The others' loops have yet to finish that step, for instance with their schedulers.

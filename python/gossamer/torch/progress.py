@@ -82,6 +82,8 @@ class Progress:
         self.steps = self.all_reduces = 0
         self.passes = 0  # backward passes of this process
         self.phase = 0  # the all-reduces of this turn so far
+        self.last_phases = 0  # those of the turn before
+        self.is_in_tail = False  # whether the loader's epoch has ended, and a prefetcher still has batches of it
         self.has_stepped = False  # in this turn
         self.loaders = Loaders(self.warn_of_restart)
         self.asked: set[str] = set()  # what the loop has read: "steps", "epoch" or "position"
@@ -136,8 +138,10 @@ class Progress:
     def open_step(self) -> float:
         """At a backward pass. Returns the scale."""
         self.passes, scale = self.passes + 1, self.scale()
-        if self.loaders.take(self.has_stepped) and self.has_stepped:
-            self.phase, self.has_stepped = 0, False
+        is_new = self.loaders.take(self.has_stepped)
+        self.is_in_tail = bool(self.loaders.held) and not self.position.is_over
+        if self.has_stepped and (is_new or self.is_in_tail and self.phase == self.last_phases):
+            self.last_phases, self.phase, self.has_stepped = self.phase or self.last_phases, 0, False
         if scale < self._last_scale:
             self.order.clear()
         # A pass for another optimizer after the last one's step belongs to that step, also if the scaler skips it.
@@ -169,6 +173,7 @@ class Progress:
         positions = {name: dataclasses.asdict(one) for name, one in self.loaders.positions.items()}
         return {"steps": self.steps, "all_reduces": self.all_reduces, "phase": self.phase,
                 "has_stepped": self.has_stepped, "position": positions.pop(MAIN), "other_positions": positions,
+                "last_phases": self.last_phases, "is_in_tail": self.is_in_tail,
                 "is_in_epochs": self.loaders.in_epochs is not None or self.loaders.awaits_epochs,
                 "optimizers": [(type(one).__name__, one.state_dict()) for one in self.optimizers],
                 "objects": [(type(one).__name__, one.state_dict()) for one in self.objects]}
@@ -186,11 +191,12 @@ class Progress:
                       "save it when that begins")
         state["position"]["is_over"] |= is_left
         is_between = self.has_stepped or is_left or (self.position.epoch and not self.position.taken)
-        return state | {"phase": 0 if is_between else self.phase}
+        return state | {"phase": 0 if is_between else self.phase, "is_in_tail": False}
 
     def load(self, state: Mapping[str, Any]) -> None:
         self.steps, self.all_reduces, self.phase = state["steps"], state["all_reduces"], state["phase"]
         self.has_stepped = state.get("has_stepped", False)
+        self.last_phases, self.is_in_tail = state.get("last_phases", 0), state.get("is_in_tail", False)
         self.loaders.awaits_epochs = state.get("is_in_epochs", False) and self.loaders.in_epochs is None
         positions = {MAIN: state["position"], **state.get("other_positions", {})}
         self.loaders.positions = {name: Position(**fields) for name, fields in positions.items()}

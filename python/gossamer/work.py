@@ -14,8 +14,8 @@ import numpy as np
 from . import adapters, frozen, parts, payloads, states
 from .adapters import Model
 from .config import Value
-from .errors import Error, ForkError, RunError, UsageError
-from .layout import Array, Layout
+from .errors import Error, ForkError, NumberError, RunError, UsageError
+from .layout import Array, Layout, widened
 from .log import logger
 from .requests import EVALUATE, Request, Result, count_of, numbers_of
 
@@ -325,7 +325,15 @@ class Work:
 
     def _keep_personal(self, arrays: Sequence[Array]) -> None:
         self.state.pop(_PERSONAL, None)  # opens the state, which is stored with them
-        self._personal = {spec.name: array.copy() for (spec, _), array in zip(self._source.layout.personal, arrays)}
+        personal = self._source.layout.personal
+        for (spec, first), array in zip(personal, arrays):
+            finite = [np.isfinite(widened(one) if spec.type == "bfloat16" else one).all() for one in (first, array)]
+            if finite == [True, False]:  # a mask has -inf from the start
+                line = f"tensor {spec.name}: has NaN or an infinity; expected finite numbers"
+                if self.config["privacy.mechanism"] == "none":
+                    raise NumberError(line)
+                return logger.warning("%s: %s; the personal tensors stay as they were", self, line)
+        self._personal = {spec.name: array.copy() for (spec, _), array in zip(personal, arrays)}
 
     def _answer(self, result: Result) -> None:
         self._source.answer(self._request.id, result)

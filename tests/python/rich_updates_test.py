@@ -119,6 +119,22 @@ class Updates(Runs):
         self.assertEqual(seen, {0: [4, 4], 1: [8, 8]})
         self.refused(gossamer.UsageError, "personal", self.simulate, model=model, roles=roles, batch=2)
 
+    def test_a_personal_tensor_that_has_diverged_is_not_stored(self):
+        def train(work):
+            model = work.arrays()
+            seen.append(model["b"].tolist())
+            model["b"] += np.nan if (work.round, work.client) == (2, 0) else 1
+            work.submit(model)
+
+        model = small_model() | {"mask": np.array([0, -np.inf], np.float32)}
+        for config in None, PRIVATE:
+            seen = []
+            with self.subTest(config), self.assertLogs("gossamer") as logs:
+                self.simulate(None, [config, {"run.rounds": 3, "cohort.fraction": 1}], train, model=model, clients=2,
+                              roles={"b": "personal", "mask": "personal"})
+                self.assertEqual(sorted(seen), [[value] * 2 for value in (0, 0, 1, 1, 1, 2)])
+                self.assertIn("tensor b: has NaN", "".join(logs.output))
+
     @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
     def test_roles_and_masks_know_all_names_of_tied_weights(self):
         nn, seen = importlib.import_module("torch.nn"), {}

@@ -289,6 +289,8 @@ class Simulations(Apps):
         self.refused(gossamer.UsageError, "the app has train.fine; expected", self.simulate, special)
         self.refused(gossamer.UsageError, "which all clients would share", self.simulate, NumPyClient())
         self.refused(gossamer.UsageError, "expected a ClientApp", self.simulate, NumPyClient)
+        del special._registered_funcs
+        self.refused(gossamer.UsageError, "no _registered_funcs; Gossamer is tested with flwr", self.simulate, special)
         self.refused(gossamer.UsageError, "expected either clients", self.simulate, app_of(), clients=None)
         self.refused(gossamer.TensorError, "the model has type int", self.simulate, app_of(), 3)
         self.refused(gossamer.TensorError, "tensor 0: Flower cannot send a str", self.simulate, app_of(), ["w"])

@@ -148,6 +148,13 @@ class Models(Federations):
         self.assertEqual(other.layers[0].get_vocabulary(), [-1, 7, 5])
         self.assert_close(other.get_weights(), model.get_weights())
 
+    def test_a_private_name_that_keras_lacks_is_named(self):
+        layout = adapters.describe(model := sequence(0))
+        del model.optimizer._trainable_variables_indices
+        self.refused(gossamer.UsageError, "no _trainable_variables_indices", adapters.copied, model, layout)
+        vars(model).pop("_non_trainable_variables")
+        self.refused(gossamer.UsageError, "_variables; Gossamer is tested with keras 3", adapters.describe, model)
+
     def test_normalization_uses_the_loaded_statistics(self):
         model = keras.Sequential([keras.Input((1,)), keras.layers.Normalization()])
         adapters.write(model, adapters.describe(model), lambda hosts: [host.fill(4) for host in hosts])

@@ -9,6 +9,7 @@ import numpy as np
 
 from ..errors import TensorError
 from ..layout import Array
+from ..private_names import require
 from . import Entries, arrays
 from .keras_pickles import reduced
 
@@ -29,6 +30,7 @@ def assign(variable: Any, values: Array) -> Any:
 
 def entries_of(model: Any) -> Entries:
     """Names a weight by its position in model.weights. Layers' numbers depend on the models that were built before."""
+    require(keras, model, "_flatten_layers _non_trainable_variables _trainable_variables")
     if not model.weights:
         raise TensorError("the Keras model has no weights; call it once, or begin it with keras.Input(shape)")
     layers, trained = model._flatten_layers(), set(map(id, model.trainable_weights))

@@ -14,9 +14,13 @@ from typing import Any
 import cloudpickle
 import keras
 
+from ..private_names import require
+
 _KINDS = (keras.Operation, keras.Loss, keras.Metric, keras.Optimizer)
 _EMPTY = types.CellType()
 _TRACKING = "keras.src.utils.tracking"
+_BY_ID = {keras.Function: "_nodes", keras.Layer: "_tracker.config _tracker.stored_ids",
+          keras.Optimizer: "_trainable_variables _trainable_variables_indices _var_key"}
 _CACHES = ("train_function", "test_function", "predict_function", "_eval_epoch_iterator")
 
 
@@ -95,6 +99,7 @@ def reduced(model: Any) -> tuple[Callable[..., Any], tuple[Any, ...]]:
     pickler.dump(model)
     for index, part in enumerate(pickler.parts):  # which grows meanwhile
         if _is_keras(part):
+            require(keras, part, " ".join(names for kind, names in _BY_ID.items() if isinstance(part, kind)))
             addresses[index] = id(part)
             try:
                 pickler.dump({name: None if name in _CACHES else value for name, value in vars(part).items()})

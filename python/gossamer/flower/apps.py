@@ -9,10 +9,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import flwr
 from flwr.client import Client, ClientApp, NumPyClient
 from flwr.common.config import flatten_dict
 
 from ..errors import ConfigError, FileError, UsageError
+from ..private_names import require
 
 
 class App(NamedTuple):
@@ -85,7 +87,7 @@ def app_of(app: Any, run_config: Mapping[str, Any] | None) -> App:
         project = Project(Path(app), values)
         app, values = project.component("clientapp"), project.run_config
     app = _client_app(app)
-    # Flower has no public way to ask an app for its functions.
+    require(flwr, app, "_call _registered_funcs")  # Flower has no public way to ask an app for its functions
     if app._call is not None:
         return App(app, True, True, values)
     functions = list(app._registered_funcs)

@@ -17,6 +17,7 @@ import numpy as np
 
 from .. import devices
 from ..errors import UsageError
+from ..private_names import require
 from . import variables
 
 ALIGNMENT = 64
@@ -80,6 +81,7 @@ class _Pickler(cloudpickle.CloudPickler):
                 return reduced
             if isinstance(value, torch.nn.Module) and type(value).__name__.startswith("Parametrized"):
                 if torch.nn.utils.parametrize.is_parametrized(value):
+                    require(torch, torch.nn.utils.parametrize, "_inject_new_class _inject_property")
                     kind: Any = type(value).__bases__[0]
                     return _parametrized, (kind, list(value.parametrizations)), kind.__getstate__(value)
         if saving := sys.modules.get("keras.src.saving.keras_saveable"):

@@ -12,8 +12,8 @@ from accelerate.utils import send_to_device
 from ..config import Config
 from ..errors import RunError, UsageError
 from ..log import logger
+from ..private_names import require
 from .accelerate_parts import ShardedBatches, WholeLoader, as_one_process
-from .private_names import require
 from .trainer_peer import TrainerPeer
 
 __all__ = ["Accelerator"]

@@ -13,7 +13,7 @@ from accelerate.data_loader import DataLoaderShard
 from torch.utils import data
 
 from ..errors import UsageError
-from .private_names import require
+from ..private_names import require
 from .trainer_peer import Batches, TrainerPeer
 
 _STARTS_PROCESS_GROUP = ("LOCAL_RANK", "WORLD_SIZE", "PMI_SIZE", "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")

@@ -9,7 +9,7 @@ from torch.utils import data
 
 from ..config import Config
 from ..errors import RunError, UsageError
-from .private_names import require
+from ..private_names import require
 from .trainer_peer import Batches, TrainerPeer
 
 if TYPE_CHECKING or __name__.endswith(".lightning"):

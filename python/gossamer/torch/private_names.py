@@ -1,26 +1,8 @@
-"""Checks for other libraries' private names, which any release may drop. PyTorch's are checked on import."""
-
-import operator
-from typing import Any
+"""Checks PyTorch's private names on import."""
 
 import torch
 
-from ..errors import UsageError
-
-_TESTED = {"torch": "1.13 and 2.16", "lightning": "2.6", "pytorch_lightning": "2.6", "transformers": "5.27",
-           "accelerate": "1.16"}
-
-
-def require(package: Any, owner: Any, names: str) -> None:
-    """Raises UsageError unless `owner` has all attributes in `names`, which spaces separate."""
-    library = package.__name__.partition(".")[0]
-    for name in names.split():
-        try:
-            operator.attrgetter(name)(owner)
-        except AttributeError:
-            raise UsageError(f"{library} {package.__version__} has no {name}; Gossamer is tested with {library} "
-                             f"{_TESTED[library]}") from None
-
+from ..private_names import require
 
 require(torch, torch, "autograd.Variable._execution_engine.queue_callback utils._pytree.tree_flatten "
         "utils._pytree.tree_map Tensor._version"

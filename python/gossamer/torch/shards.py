@@ -9,8 +9,8 @@ import torch
 from torch import distributed
 
 from ..errors import UsageError
+from ..private_names import require
 from . import states
-from .private_names import require
 
 _MARK = "shard of a DTensor"
 

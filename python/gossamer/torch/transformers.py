@@ -10,8 +10,8 @@ from transformers.trainer_callback import ExportableState
 from ..config import Config
 from ..errors import UsageError
 from ..peer import launcher_keys
+from ..private_names import require
 from .accelerate_parts import ShardedBatches, WholeLoader, as_one_process
-from .private_names import require
 from .trainer_peer import TrainerPeer
 
 __all__ = ["Trainer", "TrainingArguments"]

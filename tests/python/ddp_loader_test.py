@@ -1,6 +1,7 @@
 """DistributedLoader: the batches of DistributedSampler, and each of them once whoever is lost."""
 
 import copy
+import itertools
 import random
 import unittest
 
@@ -135,6 +136,38 @@ class Batches(ForkedPeers):
             own, other = self.fork(train, 0).result(), survivor.result()[dies_at + 1:]
             self.assertEqual([one[:3] for one in own], [one[:3] for one in other])
             self.assertEqual([one for one in own[1:] if one in other], [])
+
+    def test_a_restart_in_the_short_last_step_of_an_epoch(self):
+        def by_pass(loader, period):
+            for index, indices in enumerate(prefetched(loader, 1), loader.position):
+                yield index, indices, (index + 1) % period == 0 or index == 5
+
+        def by_chunk(loader, period):
+            batches = enumerate(loader, loader.position)
+            while chunk := list(itertools.islice(batches, period)):
+                yield from ((*one, one is chunk[-1]) for one in chunk)
+
+        def train(rank, passes, period, dies_at=None):
+            net = Counts(12)
+            with self.ddp(net, rank, optimizer := torch.optim.SGD(net.parameters(), 1)) as ddp:
+                loader = gossamer.torch.DistributedLoader(data.DataLoader(range(12)), ddp, fixed_length=True)
+                for epoch in loader.epochs(3):
+                    for index, indices, steps in passes(loader, period):
+                        if (epoch, index) == dies_at:
+                            die()
+                        ddp.require_backward_grad_sync = steps
+                        ddp(indices).backward()
+                        if steps:
+                            optimizer.step()
+                            optimizer.zero_grad()
+            return net.values.tolist()
+
+        # After a lost chunk, 9 and 11 count alone. 8 and 10 move into the last epoch, which drops 10 and 11.
+        for *case, last in (by_pass, 4, [-1.5] * 4), (by_pass, 6, [-1.5] * 4), (by_chunk, 4, [-1.5, -2, -1, -1.5]):
+            self.address = free_address()
+            first, survivor = self.fork(train, 0, *case, (1, 5)), self.fork(train, 1, *case)
+            self.assertEqual(first.outcome()[0], "killed")
+            self.assertEqual([self.fork(train, 0, *case).result(), survivor.result()], [[-1.5] * 8 + last] * 2, case)
 
     def test_checkpoints_at_the_end_of_an_epoch_with_a_shorter_or_longer_second_loader(self):
         def train(other, period, checkpoint=None):

@@ -143,6 +143,7 @@ class Loops(ForkedPeers):
                 yield from batches
         self.assert_warns("ConcatDataset", lambda script: script.by_epochs(lambda one: chained(one, script.loader())))
         self.assert_warns("its own prefetcher", across_epochs)
+        self.assert_warns("fewer batches at once", lambda script: script.by_epochs(list))
         self.assert_warns("local steps per batch", lambda script: script.by_epochs(twice),
                           config={"algorithm.name": "local_sgd"})
         for line, loop in [("twice in one epoch", lambda script: script.by_epochs(lambda one: chained(one, one))),

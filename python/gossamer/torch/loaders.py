@@ -88,6 +88,11 @@ class Loaders:
         self.awaits_epochs = False
         return bool(fresh) or has_turned or not (self.in_epochs or main.ahead or main.taken and self.live)
 
+    def is_in_tail(self) -> bool:
+        main = self.positions[MAIN]
+        has_ended = self.in_epochs is not None and self.in_epochs._ends > 0 and not main.taken
+        return (has_ended or bool(self.held)) and not main.is_over
+
     def end_step(self) -> None:
         if self.held:
             self.has_batch = self.held.pop(0)

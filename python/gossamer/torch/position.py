@@ -52,11 +52,14 @@ class Position:
         self.is_over = False
 
     def take(self, rows: int, length: int, begins_step: bool) -> None:
-        """At a backward pass. A prefetcher shows by taking more rows for the first step than for the second."""
+        """At a backward pass. A prefetcher shows by taking more rows for the first step than for the second.
+
+        An epoch's last rows may be a short step, so they show it only if the first step took its rows pass by pass.
+        """
         self.move(rows)
         if self.taken == rows > 0:
             self.first, self.ahead = rows, min(self.ahead, rows - 1)
-        elif self.first and begins_step and self.has_row(self.rows, length):
+        elif self.first and (begins_step if self.has_row(self.rows, length) else 0 < rows < self.taken - self.first):
             self.first, self.ahead = 0, self.first - rows if 0 < self.first - rows <= _MOST_AHEAD else 0
 
     def settle(self, ranks: bytes) -> None:

@@ -83,7 +83,7 @@ class Progress:
         self.passes = 0  # backward passes of this process
         self.phase = 0  # the all-reduces of this turn so far
         self.last_phases = 0  # those of the turn before
-        self.is_in_tail = False  # whether the loader's epoch has ended, and a prefetcher still has batches of it
+        self.is_in_tail = False  # whether the loader's epoch has ended, and the loop still has batches of it
         self.has_stepped = False  # in this turn
         self.loaders = Loaders(self.warn_of_restart)
         self.asked: set[str] = set()  # what the loop has read: "steps", "epoch" or "position"
@@ -139,7 +139,9 @@ class Progress:
         """At a backward pass. Returns the scale."""
         self.passes, scale = self.passes + 1, self.scale()
         is_new = self.loaders.take(self.has_stepped)
-        self.is_in_tail = bool(self.loaders.held) and not self.position.is_over
+        self.is_in_tail = self.loaders.is_in_tail()
+        if self.loaders.in_epochs and not (self.position.taken or self.steps):
+            self.warn_of_restart("it takes the whole epoch before its first step; take fewer batches at once")
         if self.has_stepped and (is_new or self.is_in_tail and self.phase == self.last_phases):
             self.last_phases, self.phase, self.has_stepped = self.phase or self.last_phases, 0, False
         if scale < self._last_scale:

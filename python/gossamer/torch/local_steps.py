@@ -52,7 +52,8 @@ class LocalSteps(Exchange):
     def after_step(self) -> None:
         self.count_step(self.checked_weight())
 
-    def count_step(self, weight: float) -> None:
+    def count_step(self, weight: float) -> bool:
+        """Returns False if this peer was cut off, and has found the group between two steps."""
         if self._adopted:
             with torch.no_grad():
                 for tensor, adopted in zip(self._tensors(), self._adopted):
@@ -70,7 +71,8 @@ class LocalSteps(Exchange):
                 raise
             self._begun += 1
             if not self._overlap:
-                self._finish("step")
+                return self._finish("step") == "step"
+        return True
 
     def is_synchronized(self) -> bool:
         is_streamed = self._fragments > 1 or self._overlap
@@ -102,13 +104,15 @@ class LocalSteps(Exchange):
         self.member.end(f"the step of this all-reduce = {self._begun_at}")
         self._ends_at = self._steps + overlap
 
-    def _finish(self, call: str) -> None:
+    def _finish(self, call: str) -> str:
+        """Returns the call in which the group has waited."""
         self._waits_in = call
         # After an overlap the buffers are older than this peer's own.
         state = self.wait(takes_buffers=not self._overlap or call == "synchronize").state
         if state is not None:
             self._catch_up(state)
-        self._ends_at, self._waits_in = None, ""
+        self._ends_at, self._waits_in, call = None, "", self._waits_in
+        return call
 
     def _catch_up(self, state: Any) -> None:
         """Takes part, without a weight, in the all-reduces for which the giver of the state waits."""

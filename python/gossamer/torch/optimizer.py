@@ -315,7 +315,8 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         if not has_overflow:
             self._inner.step()
         self.steps += 1
-        self._exchange.count_step(0 if has_overflow else weight)
+        while not self._exchange.count_step(0 if has_overflow else weight):
+            self.steps, weight = self.steps + 1, 0  # this call is then the first step of the group's next round
 
     def _sum(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
         steps, is_first = self.steps, not self._exchange.has_trained

@@ -150,6 +150,7 @@ nav:
       - shards.md
       - trees.md
       - peers.md
+      - grid.md
       - compression.md
       - simulation.md
       - choosing.md

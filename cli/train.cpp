@@ -209,11 +209,12 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
   }
 }
 
-// Each rank of an all-reduce is one peer, and in gossip it has at least one.
+// Each rank of an all-reduce is one peer, and in gossip without backup workers it has at least one.
 void fit_peers_to_ranks(Options& options, int ranks) {
   if (options.given("data.clients") || ranks == 1 || is_pipelined(options)) return;
   const TopologyKind kind = topologies().make(options)->kind();
-  if (kind == TopologyKind::gossip ? ranks > options.integer("data.clients") : kind != TopologyKind::server)
+  const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0;
+  if (shares_ranks ? ranks > options.integer("data.clients") : kind != TopologyKind::server)
     options.set("data.clients", std::to_string(ranks));
 }
 

@@ -17,10 +17,12 @@ constexpr std::chrono::hours kPatience{24 * 365};  // mpirun watches over the ra
 
 void check_ranks(const Options& options, const Topology& topology, int ranks) {
   const std::int64_t clients = options.integer("data.clients");
-  const std::string chosen = "topology.name = " + options.text("topology.name");
+  // Peers that share a rank train one after the other, so the last would always be late.
+  const std::string chosen = "topology.name = " + options.text("topology.name") +
+                             (options.integer("sync.backup_workers") > 0 ? " and backup workers" : "");
   if (!options.flag("train.coordinator_trains"))
     throw ConfigError("train.coordinator_trains = false: with " + chosen + " every rank is a peer");
-  if (topology.kind() == TopologyKind::gossip) {
+  if (topology.kind() == TopologyKind::gossip && options.integer("sync.backup_workers") == 0) {
     if (ranks > clients)
       throw ConfigError("data.clients = " + std::to_string(clients) + ": fewer peers than the job's " +
                         std::to_string(ranks) + " ranks; start it with mpirun -n " + std::to_string(clients));

@@ -6,6 +6,7 @@ set(comms_sources
   parcel.cpp
   peer_codec.cpp
   peer_network.cpp
+  peer_pace.cpp
   shard_codec.cpp
   split_transport.cpp
   transport.cpp

@@ -405,8 +405,8 @@ void add_compression_options(OptionSchema& schema) {
   schema.add(
       text_option("compression.down_form", "auto",
                   "whether compression.down encodes each model as a whole, or its difference from the "
-                  "previous model, for clients that hold that one (the others get 32-bit floats; needs "
-                  "sync.mode = bsp; with topology.name = gossip this is CHOCO-SGD); "
+                  "previous model, for clients that hold that one (the others get 32-bit floats; a server "
+                  "needs sync.mode = bsp; synchronous gossip becomes CHOCO-SGD); "
                   "auto: model with fp16, bf16 and int8, difference with the other methods")
           .one_of({"auto", "model", "difference"}).in(Mode::loop));
   schema.add(text_option(

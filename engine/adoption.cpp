@@ -12,6 +12,7 @@
 #include "core/settings/agreed_digest.h"
 #include "core/text.h"
 #include "engine/limits.h"
+#include "engine/rules/configuration_checks.h"
 #include "engine/security.h"
 #include "engine/site_privacy.h"
 
@@ -150,7 +151,11 @@ std::optional<RunDescription> ask_server(const Options& given, const std::functi
 }
 #endif
 
-Options adopt(const Options& given, const RunDescription& run) {
+Options adopt(const Options& of_site, const RunDescription& run) {
+  Options given = of_site;
+  if (const auto topology = run.keys.find("topology.name");
+      topology != run.keys.end() && topology->second == "gossip")
+    compress_models_for_updates(given);  // as the server has done
   const auto placement = run.keys.find("privacy.placement");
   Options adopted = given;
   Contradictions contradictions;

@@ -79,6 +79,9 @@ void check_given_settings(const Options& options, RunsIn place) {
             "cohort.fraction is given too; give one of them");
   refuse_if(options.integer("run.seeds") > 1 && (place == RunsIn::mpi || place == RunsIn::zmq), options,
             "run.seeds", "only gossamer simulate repeats a run; leave it out, and give run.seed each time");
+  refuse_if(options.flag("energy.modelled") && (place == RunsIn::mpi || place == RunsIn::zmq), options,
+            "energy.modelled",
+            "joules are modelled on the virtual clock; use gossamer simulate, or leave [energy] out");
   const bool simulates_loop = place == RunsIn::simulation && options.flag("server.tensors_only");
   refuse_if(options.changed("cohort.max_failures") && !simulates_loop, options, "cohort.max_failures",
             "only used by simulate() with your own loop; leave it out");
@@ -99,22 +102,22 @@ AlgorithmTraits apply_presets(Options& options) {
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
                  with_value(options, "algorithm.name"));
   set_adaptive_rate(options, 1);
-  if (options.text("topology.name") == "gossip" && options.text("sync.mode") == "async")
+  if (options.text("topology.name") == "gossip" && options.text("sync.mode") != "bsp")
     options.set_default("topology.gossip.method", "pairwise");
   return traits;
 }
 
-}  // namespace
-
-void resolve(Options& options, RunsIn place, double examples_a_client) {
-  check_given_settings(options, place);
-  check_features(options, Checked::before_presets);
-  const AlgorithmTraits traits = apply_presets(options);
+void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, double examples_a_client) {
   options.check_methods();
   if (is_pipelined(options))
     check_feature(options, "pipeline");  // before advice that pipelines cannot follow
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
+  if (options.text("topology.name") != "parameter_server" && options.text("sync.mode") != "bsp") {
+    // Likewise before the advice to use ssp or gossip.
+    if (is_pipelined(options)) check_feature(options, "pipeline_ring");
+    if (options.integer("topology.min_peers") > 0) check_feature(options, "elastic_peers");
+  }
   if (const auto reason = refusal_of_combination(options.text("topology.name"), options.text("sync.mode"),
                                                  options.text("algorithm.name"), place)) {
     refuse(*reason);
@@ -157,6 +160,33 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
             key_of_client_state(options) + " needs every client in every round; leave the deadline out");
   // A client without a module keeps the one that it has adopted from its server.
   if (place != RunsIn::zmq || !options.text("model.file").empty()) options.set("model.file_checksum", "");
+}
+
+std::string with_up_for_down(std::string text) {
+  constexpr std::string_view kDown = "compression.down";
+  for (std::size_t at = text.find(kDown); at != std::string::npos; at = text.find(kDown, at + 1)) {
+    if (text[at + kDown.size()] != '_') text.replace(at, kDown.size(), "compression.up");
+  }
+  return text;
+}
+
+}  // namespace
+
+void resolve(Options& options, RunsIn place, double examples_a_client) {
+  check_given_settings(options, place);
+  check_features(options, Checked::before_presets);
+  const AlgorithmTraits traits = apply_presets(options);
+  if (options.text("topology.name") != "gossip" || options.text("compression.up") == "none")
+    return check_all(options, traits, place, examples_a_client);
+  check_feature(options, "gossip_with_compressed_updates");
+  compress_models_for_updates(options);
+  try {
+    check_all(options, traits, place, examples_a_client);
+  } catch (const ConfigError& error) {  // it is to name the setting that was given
+    const Failure failure = failure_of(error);
+    throw Coded(ConfigError(with_up_for_down(error.what())),
+                {failure.code, with_up_for_down(failure.subject)});
+  }
 }
 
 }  // namespace gossamer

@@ -26,6 +26,8 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
   const bool simulates = loop.side == ForeignLoop::Side::simulation;
   check_feature(options, "foreign_loop");
   if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // simulated peers ask the loop too
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
+    check_feature(options, "foreign_loop_among_peers");
   const std::string side = at_server ? "foreign_loop_server" : "foreign_loop_client";
   if (!loop.evaluates) check_feature(options, (simulates ? "foreign_loop" : side) + "_without_evaluation");
   check_feature(options, side);

@@ -33,9 +33,10 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
                               const std::function<bool()>& stop_requested) {
   coordinator_ = &coordinator;
   run_keeper_ = &keeper;
-  std::vector<FrameType> answers{FrameType::state};
+  std::vector<FrameType> answers{FrameType::state, FrameType::ready};
   if (min_peers_ > 0) answers.push_back(FrameType::membership);  // at most one per order
-  // A peer reports each round once. It shows its model at most once per round and per request.
+  // A peer reports each round once, and is ready once per grant. It shows its model at most once per round
+  // and per request.
   connections_.emplace(options_, *coordinator.model()->layout, transport_,
                        Connections::Rules{.population = coordinator.population(),
                                           .answers = std::move(answers),

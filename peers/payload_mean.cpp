@@ -157,7 +157,10 @@ Result<std::monostate> PayloadMean::finish() {
 }
 
 SharedBytes PayloadMean::encode(Chunk& chunk) {
-  const std::span<float> state = leftovers().subspan(chunk.state, chunk.compressor->state_floats());
+  std::span<float> state = leftovers().subspan(chunk.state, chunk.compressor->state_floats());
+  // A message without weight counts for nothing, so the residual waits for the next one.
+  FloatBuffer unused(chunk.weight > 0 ? 0 : state.size(), 0.0F);
+  if (!unused.empty()) state = unused;
   if (std::exchange(chunk.was_gathered, false) && chunk.weight > 0) {
     for (float& x : state) x *= own_weight_ / chunk.weight;
   }

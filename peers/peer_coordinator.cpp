@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <utility>
 
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
@@ -13,6 +14,7 @@
 #include "peers/gaia_centre.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
+#include "server/run_keeper.h"
 
 namespace gossamer {
 namespace {
@@ -30,7 +32,8 @@ bool peers_show_more(const Options& options) {
 }
 
 PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial)
-    : lockstep_(options.text("sync.mode") == "bsp"),
+    : pace_(options),
+      lockstep_(pace_.counts_rounds()),
       needs_everybody_(kind_of(options) != TopologyKind::gossip),
       shows_more_(peers_show_more(options)),
       learns_(!needs_everybody_ && options.text("topology.gossip.method") == "codistillation"),
@@ -43,8 +46,16 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
       reductions_(options),
       schedule_(options),
       members_({}, options.integer("data.clients")),
+      last_grant_(pace_.last_grant()),
       model_(std::move(initial)),
       min_peers_(membership::min_peers(options)) {}
+
+void PeerCoordinator::limit_grants(std::uint64_t grants) {
+  const Round clock = pace_.clock_at(version_);
+  if (std::cmp_greater_equal(grants, last_grant_ - clock)) return;
+  last_grant_ = clock + static_cast<Round>(grants);
+  if (lockstep_ || grants == 0) unpaid_ = version_ + static_cast<Round>(grants) + 1;
+}
 
 PeerActions PeerCoordinator::joined(ClientId client, Seconds) {
   if (finished_ || running_) return {};
@@ -62,8 +73,9 @@ PeerActions PeerCoordinator::begin(const std::vector<ClientId>& peers, Round ver
 PeerActions PeerCoordinator::start() {
   running_ = true;
   if (version_ >= rounds_) return finish(true, "rounds");
-  granted_ = version_;
-  return grant_up_to(version_ + (lockstep_ ? kRoundsAhead : 1));
+  if (unpaid_ == version_ + 1) return finish(true, RunKeeper::kOutOfBudget);
+  granted_ = pace_.clock_at(version_);
+  return grant_up_to(pace_.grant_after(version_));
 }
 
 PeerActions PeerCoordinator::rejoined(ClientId client, Round first) {
@@ -104,10 +116,26 @@ PeerActions PeerCoordinator::reported(const PeerReport& report, Seconds now) {
   }
   if (!lockstep_) {
     reports_.push_back(report);
+    reached_[report.info.client] = round;
   } else if (!open_[round].reports.try_emplace(report.info.client, report).second) {
     rejected_ += is_fault;
   }
   return close_if_ready(now);
+}
+
+void PeerCoordinator::ready(ClientId client, Round round) {
+  if (pace_.backups() > 0 && round > version_ && round <= granted_) open_[round].ready.insert(client);
+}
+
+std::vector<ClientId> PeerCoordinator::take_late() {
+  const auto found = open_.find(version_ + 1);
+  if (finished_ || found == open_.end()) return {};
+  Open& open = found->second;
+  if (open.ready.empty() || open.is_cancelled) return {};
+  std::vector<ClientId> late = members_.here();
+  std::erase_if(late, [&](ClientId client) { return open.ready.contains(client); });
+  open.is_cancelled = std::ssize(late) <= pace_.backups();
+  return open.is_cancelled ? late : std::vector<ClientId>{};
 }
 
 PeerActions PeerCoordinator::shown(const Frame& state, Seconds now) {
@@ -119,7 +147,9 @@ PeerActions PeerCoordinator::shown(const Frame& state, Seconds now) {
   auto values = std::make_shared<FloatBuffer>(longer ? shown : floats);
   if (const auto read = read_floats(state, *values); !read) return {Expel{client, read.fault().reason}};
   if (lockstep_) {
-    const Round round = state.header.round;
+    // A peer that gossips at its own pace shows the model that it has, which may be of a later round.
+    if (!pace_.exchanges_together() && !asked_.contains(client)) return {};
+    const Round round = pace_.exchanges_together() ? state.header.round : version_ + 1;
     if (round <= version_ || round > granted_) return {};
     open_[round].states[client] = std::move(values);
   } else if (closing_) {
@@ -134,6 +164,7 @@ PeerActions PeerCoordinator::committed(std::optional<double> accuracy, Seconds n
   if (target_accuracy_ > 0 && accuracy && *accuracy >= target_accuracy_)
     return finish(true, "target_accuracy");
   if (version_ >= rounds_) return finish(true, "rounds");
+  if (unpaid_ == version_ + 1) return finish(true, RunKeeper::kOutOfBudget);
   if (stopping_ && (!forced_ || version_ >= *forced_)) return finish(true, "signal");
   return go_on(now);
 }
@@ -145,7 +176,7 @@ PeerActions PeerCoordinator::stop(Seconds) {
     stopping_ = true;
     return {};
   }
-  if (min_peers_ > 0) {
+  if (asks_when_reported()) {
     stopping_ = true;
     forced_ = granted_;
     return {};
@@ -162,16 +193,16 @@ PeerActions PeerCoordinator::stop(Seconds) {
 
 PeerActions PeerCoordinator::go_on(Seconds now) {
   PeerActions actions;
-  if (lockstep_ && !stopping_) actions = grant_up_to(version_ + kRoundsAhead);
+  if (pace_.obeys_grants() && !stopping_) actions = grant_up_to(pace_.grant_after(version_));
   for (PeerAction& action : close_if_ready(now)) actions.push_back(std::move(action));
   return actions;
 }
 
 PeerActions PeerCoordinator::grant_up_to(Round round) {
   PeerActions actions;
-  while (granted_ < std::min(round, rounds_)) {
+  while (granted_ < std::min(round, last_grant_)) {
     ++granted_;
-    const bool shows = lockstep_ && min_peers_ == 0 && due(granted_);
+    const bool shows = !asks_when_reported() && due(granted_);
     actions.emplace_back(
         Grant{granted_, members_.here(), shows ? showing(granted_) : std::vector<ClientId>{}});
   }
@@ -191,7 +222,7 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
     if (due(version_ + 1) && !std::ranges::all_of(showing(version_ + 1), [&](ClientId client) {
           return open.states.contains(client);
         })) {
-      return min_peers_ > 0 ? ask_for_states(open) : PeerActions{};
+      return asks_when_reported() ? ask_for_states(open) : PeerActions{};
     }
     asked_.clear();
     closing_ = std::move(found->second);
@@ -199,12 +230,16 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
     return close(now);
   }
   if (!closing_) {
-    if (std::ssize(reports_) < members_.present()) return {};
+    // After the loss of slow peers, the others may lack the grants for a whole round.
+    const bool all_wait = has_used_all_grants();
+    if (std::ssize(reports_) < members_.present() && !all_wait) return {};
     closing_.emplace();
-    for (ClientId place = 0; place < members_.present(); ++place) {
+    for (ClientId place = 0; place < members_.present() && !reports_.empty(); ++place) {
       closing_->reports.try_emplace(place, reports_.front());
       reports_.pop_front();
     }
+    if (all_wait && granted_ == last_grant_ && std::ssize(reports_) < members_.present())
+      unpaid_ = version_ + 2;
     if (due(version_ + 1)) return {Show{version_ + 1, showing(version_ + 1)}};
     return close(now);
   }
@@ -214,7 +249,15 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
   return close(now);
 }
 
-// Any survivor can show the model, since the next sum does not count before this round is closed.
+bool PeerCoordinator::has_used_all_grants() const {
+  return pace_.obeys_grants() && std::ranges::all_of(members_.here(), [&](ClientId client) {
+           const auto found = reached_.find(client);
+           return found != reached_.end() && found->second >= granted_;
+         });
+}
+
+// With min_peers_ any survivor can show the model, since the next sum does not count before this round is
+// closed.
 PeerActions PeerCoordinator::ask_for_states(const Open& open) {
   std::vector<ClientId> missing;
   for (const ClientId client : showing(version_ + 1)) {
@@ -254,7 +297,9 @@ PeerActions PeerCoordinator::close(Seconds now) {
     has_all_states_ = states_.size() == taking_part(version_).size();
     metrics.consensus_distance = take_model();
   }
-  return {Commit{metrics}};
+  Commit commit{metrics};
+  commit.last = unpaid_ == version_ + 1;
+  return {std::move(commit)};
 }
 
 // The model becomes the mean of the states, or the first peer's; returns the root of the mean square distance
@@ -299,7 +344,7 @@ PeerActions PeerCoordinator::finish(bool success, std::string reason) {
 bool PeerCoordinator::due(Round round) const { return round % eval_every_ == 0 || saves(round); }
 
 bool PeerCoordinator::saves(Round round) const {
-  return round == rounds_ || schedule_.due(round) || stopping_at(round);
+  return round == rounds_ || unpaid_ == round + 1 || schedule_.due(round) || stopping_at(round);
 }
 
 bool PeerCoordinator::stopping_at(Round round) const { return stopping_ && (!forced_ || round == *forced_); }
@@ -321,8 +366,12 @@ std::vector<ClientId> PeerCoordinator::taking_part(Round round) const {
 
 SharedFloats PeerCoordinator::start_of(ClientId client) const {
   const auto found = states_.find(client);
-  if (found != states_.end()) return {found->second, *found->second};
-  return {model_, model_->values};
+  if (found == states_.end()) return {model_, model_->values};
+  if (!shows_more_ || pace_.exchanges_together()) return {found->second, *found->second};
+  FloatBuffer both = *found->second;
+  both.resize(model_->values.size());
+  both.insert(both.end(), model_->values.begin(), model_->values.end());
+  return SharedFloats::of(std::move(both));
 }
 
 ClientId PeerCoordinator::stand_in_for(ClientId client) const {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "comms/peer_codec.h"
+#include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
 #include "core/checkpoint_schedule.h"
 #include "core/metrics/metric_reductions.h"
@@ -51,12 +52,14 @@ using PeerActions = std::vector<PeerAction>;
 // that one; of those who learn from each other in place of mixing, the first one's), and consensus_distance
 // is their distance from the mean.
 //
-// In lockstep a round of the run is everybody's round of work, and nobody is more than two rounds ahead of
-// it. Otherwise it is as many rounds of work as there are peers, whoever did them. Deterministic; no I/O, no
+// PeerPace says what a round of the run is, and how far peers may be ahead of it. Deterministic; no I/O, no
 // clock. Not thread-safe.
 class PeerCoordinator final : public VersionedModel {
  public:
   PeerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial);
+
+  // Before work starts: the privacy budget pays for so many grants. The run ends when they are used up.
+  void limit_grants(std::uint64_t grants);
 
   // Events. Work starts when all data.clients peers have joined; others come by rejoined().
   PeerActions joined(ClientId client, Seconds now);
@@ -70,6 +73,10 @@ class PeerCoordinator final : public VersionedModel {
   bool take_over(Round round);
   PeerActions left(ClientId client, const std::string& reason, Seconds now);
   PeerActions reported(const PeerReport& report, Seconds now);
+  // With backup workers: the peer has trained this round.
+  void ready(ClientId client, Round round);
+  // After ready() and left(), once per round: if all but the backups are ready, returns the others.
+  std::vector<ClientId> take_late();
   // A peer's model, and what else it keeps: `state` as encode_state() made it.
   PeerActions shown(const Frame& state, Seconds now);
   PeerActions committed(std::optional<double> accuracy, Seconds now);
@@ -83,7 +90,8 @@ class PeerCoordinator final : public VersionedModel {
   bool is_running() const noexcept { return running_; }
   std::int64_t population() const noexcept { return members_.population(); }
   bool is_present(ClientId client) const { return members_.is_present(client); }
-  // What a peer begins with: what it has shown before the checkpoint, or the initial model.
+  // What a peer begins with: what it has shown before the checkpoint, or the initial model. For gossip of
+  // differences without common rounds, the checkpoint's mean follows, as the reference of all edges.
   SharedFloats start_of(ClientId client) const;
   // The peer itself. With topology.min_peers another one, if the checkpoint was written in its absence.
   ClientId stand_in_for(ClientId client) const;
@@ -100,6 +108,8 @@ class PeerCoordinator final : public VersionedModel {
   struct Open {
     std::map<ClientId, PeerReport> reports;
     std::map<ClientId, std::shared_ptr<FloatBuffer>> states;
+    std::set<ClientId> ready;
+    bool is_cancelled = false;
   };
 
   bool due(Round round) const;
@@ -115,8 +125,11 @@ class PeerCoordinator final : public VersionedModel {
   PeerActions finish(bool success, std::string reason);
   std::optional<double> take_model();
   bool stopping_at(Round round) const;
+  bool has_used_all_grants() const;
+  bool asks_when_reported() const { return min_peers_ > 0 || !pace_.exchanges_together(); }
 
-  const bool lockstep_;
+  const PeerPace pace_;
+  const bool lockstep_;         // PeerPace::counts_rounds()
   const bool needs_everybody_;  // and all have the same model
   const bool shows_more_;       // each of them: peers_show_more()
   const bool learns_;           // from each other; their models are never mixed
@@ -134,8 +147,11 @@ class PeerCoordinator final : public VersionedModel {
   bool committing_ = false;  // until the driver says committed()
   Round version_ = 0;
   Round granted_ = 0;
-  std::optional<Round> forced_;  // the round at whose end a stopped run is
-  std::int64_t dropped_ = 0;     // since the last commit
+  Round last_grant_;
+  std::optional<Round> unpaid_;        // the first round of the run for which no grants are left
+  std::map<ClientId, Round> reached_;  // unless lockstep_: the last round that each peer has reported
+  std::optional<Round> forced_;        // the round at whose end a stopped run is
+  std::int64_t dropped_ = 0;           // since the last commit
   std::int64_t rejected_ = 0;
   std::map<Round, Open> open_;      // lockstep: by round
   std::deque<PeerReport> reports_;  // otherwise: not yet part of a round
@@ -146,7 +162,7 @@ class PeerCoordinator final : public VersionedModel {
   bool has_all_states_ = false;             // from all peers of that round
   const std::int64_t min_peers_;            // above 0: sums go on without a lost peer
   std::map<ClientId, Round> first_rounds_;  // of peers that have joined again
-  std::set<ClientId> asked_;                // with min_peers_: for the states of the next round to close
+  std::set<ClientId> asked_;  // with asks_when_reported(): for the states of the next round to close
 };
 
 }  // namespace gossamer

@@ -113,7 +113,11 @@ void PeerProtocol::talk(ClientId client, bool line_is_free) {
   // Nobody answers the others: if training is faster than the link, models would pile up in front of it.
   if (!other || !(asks || line_is_free)) return complete(client);
   const double weight = method == GossipMethod::go_sgd ? peer.model.halve_weight() : 0;
-  send(FrameType::share, {client, *other, round, weight, encoded(peer.model.share(), client, *other, round)});
+  const Compressed content =
+      encoded(peer.references ? peer.references->difference(*other, peer.model) : peer.model.share(), client,
+              *other, round);
+  send(FrameType::share, {client, *other, round, weight, content});
+  if (peer.references) peer.asked = content;
   if (!asks) return complete(client);
   note_statistics(peer);
   peer.waits_for = *other;
@@ -155,13 +159,7 @@ void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
     if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
     return go_on(share.to);
   }
-  if (type == FrameType::difference) {
-    if (peer.waits_for != share.from || share.round != peer.completed + 1)
-      return drop(share, "an answer that was not asked for");
-    peer.model.set_last(peer.statistics);
-    if (const auto given = peer.model.give(share.content, *down_); !given) drop(share, given.fault().reason);
-    return complete(share.to);
-  }
+  if (type == FrameType::difference) return take_answer(share);
   if (learns_) {
     peer.teachers.insert_or_assign(share.from, share.content);
     return;
@@ -171,20 +169,39 @@ void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
     if (!absorbed) drop(share, absorbed.fault().reason);
     return;
   }
-  auto half = peer.model.half_difference(share.content, *down_);
-  if (!half) return drop(share, half.fault().reason);
-  attempt(share.to, [&] {
-    const Compressed difference = encoded(std::move(half).value(), share.to, share.from, share.round);
-    if (const auto taken = peer.model.take(difference, *down_); !taken)
-      return drop(share, taken.fault().reason);
-    send(FrameType::difference, {share.to, share.from, share.round, 0, difference});
-  });
+  attempt(share.to, [&] { answer(share); });
+}
+
+void PeerProtocol::answer(const PeerShare& share) {
+  Peer& peer = peers_.at(share.to);
+  Result<SharedFloats> values = peer.references ? peer.references->difference(share.from, peer.model)
+                                                : peer.model.half_difference(share.content, *down_);
+  if (!values) return drop(share, values.fault().reason);
+  const Compressed own = encoded(std::move(values).value(), share.to, share.from, share.round);
+  const auto taken = peer.references
+                         ? peer.references->exchange(share.from, own, share.content, *down_, peer.model)
+                         : peer.model.take(own, *down_);
+  if (!taken) return drop(share, taken.fault().reason);
+  send(FrameType::difference, {share.to, share.from, share.round, 0, own});
+}
+
+void PeerProtocol::take_answer(const PeerShare& share) {
+  Peer& peer = peers_.at(share.to);
+  if (peer.waits_for != share.from || share.round != peer.completed + 1)
+    return drop(share, "an answer that was not asked for");
+  peer.model.set_last(peer.statistics);
+  const auto given =
+      peer.references ? peer.references->exchange(share.from, peer.asked, share.content, *down_, peer.model)
+                      : peer.model.give(share.content, *down_);
+  if (!given) drop(share, given.fault().reason);
+  complete(share.to);
 }
 
 // `to` is `from` if all neighbours get the same.
 Compressed PeerProtocol::encoded(SharedFloats values, ClientId from, ClientId to, Round round) const {
   Rng rng = message_rng(seed_, from, to, round);
-  return down_->compress(std::move(values), {}, {round}, rng);
+  FloatBuffer state(down_->state_floats(), 0.0F);
+  return down_->compress(std::move(values), state, {round}, rng);
 }
 
 void PeerProtocol::send(FrameType type, PeerShare share) {

@@ -36,7 +36,8 @@ void sum_over(std::unique_ptr<Link> link, const Options& options, const Topology
 PeerProcess::PeerProcess(const Options& options, const FederatedData& data)
     : options_(options),
       run_id_(agreed_digest(options)),
-      lockstep_(options.text("sync.mode") == "bsp"),
+      pace_(options),
+      lockstep_(pace_.exchanges_together()),
       exchanges_gradients_(algorithms().make(options)->traits().exchanges_gradients),
       client_(options, data),
       topology_(topologies().make(options)) {
@@ -56,9 +57,11 @@ std::string PeerProcess::run(PeerPlace place) {
     pump_all();
     if (is_over()) break;
     if (sums_ && tend_sums()) continue;
+    if (sum_ && advance_sum()) continue;
     const auto next = std::ranges::find_if(work_, [&](const auto& work) { return may_begin(work.round); });
     if (next == work_.end() || protocol_->is_done()) {
-      pump(Clock::now() + kExchangePoll);
+      const auto between_turns = sum_turns_ < kBusyTurns ? std::chrono::microseconds{0} : kIdleCollective;
+      pump(Clock::now() + (sum_ ? between_turns : kExchangePoll));
     } else {
       // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it outlives its place in the queue
       const PeerProtocol::Train work = *next;
@@ -78,7 +81,7 @@ std::string PeerProcess::run(PeerPlace place) {
 bool PeerProcess::may_begin(Round round) const {
   constexpr std::chrono::milliseconds kShortTraining{50};
   return !lockstep_ || !place_.recorded_round || last_training_ < kShortTraining ||
-         round <= place_.recorded_round() + 1;
+         round <= place_.recorded_round() + 1 + pace_.lag();
 }
 
 void PeerProcess::perform(PeerProtocol::Actions actions) {
@@ -110,16 +113,22 @@ void PeerProcess::begin_exchange(AllReduce& all_reduce) {
                     [this](int turns) { wait_for_step(turns); });
 }
 
+// Between two steps of training. Returns whether the work is called off.
+bool PeerProcess::look_up() {
+  if (sum_) advance_sum();
+  if (Clock::now() - last_look_ < kExchangeLook) return false;
+  pump_all();
+  last_look_ = Clock::now();
+  return is_called_off() || protocol_->is_done() || is_trial_void();
+}
+
 void PeerProcess::train(const PeerProtocol::Train& work) {
-  const auto called_off = [this] {
-    if (Clock::now() - last_look_ < kExchangeLook) return false;
-    pump_all();
-    last_look_ = Clock::now();
-    return is_called_off() || protocol_->is_done() || is_trial_void();
-  };
   TrainingState* const state = sums_ ? begin_trial(work) : work.state;
-  const TrainTask task{work.client,  work.round, {}, state, called_off, 0, exchange_ ? &*exchange_ : nullptr,
-                       work.teachers};
+  TrainTask task{work.client, work.round, {}, state, [this] { return look_up(); }};
+  task.exchange = exchange_ ? &*exchange_ : nullptr;
+  task.teachers = work.teachers;
+  if (pace_.backups() > 0)
+    task.is_late = [&](double) { return look_up() || protocol_->is_late(work.client, work.round); };
   std::optional<Result<PrivateUpdate>> update;
   training_ = true;
   try {
@@ -161,21 +170,31 @@ void PeerProcess::perform(const PeerProtocol::Sum& sum) {
     return sums_->start(
         ElasticAllReduce::Input::of(summed_.first(summed_.size() - 1), sum.weight, sum.context));
   }
-  bool has_begun = false;
-  for (int idle = 0;;) {
-    Result<bool> complete = false;
-    try {
-      if (!std::exchange(has_begun, true)) begin(sum);
-      complete = advance(sum);
-    } catch (const RunError& error) {  // this peer's numbers are not finite
-      return perform(protocol_->failed(sum.client, error.what()));
-    }
-    if (!complete) return give_up(complete.fault());
-    if (complete.value()) break;
-    pump(Clock::now() + (++idle < kBusyTurns ? std::chrono::microseconds{0} : kIdleCollective));
-    if (is_called_off()) return;
+  sum_ = sum;
+  sum_turns_ = 0;
+}
+
+// Never waits for a peer that is there. Returns whether the sum is over, complete or not.
+bool PeerProcess::advance_sum() {
+  const PeerProtocol::Sum sum = *std::exchange(sum_, std::nullopt);
+  Result<bool> complete = false;
+  try {
+    if (sum_turns_ == 0) begin(sum);
+    complete = advance(sum);
+  } catch (const RunError& error) {  // this peer's numbers are not finite
+    perform(protocol_->failed(sum.client, error.what()));
+    return true;
   }
-  perform(protocol_->summed(sum.client, end(sum)));
+  sum_turns_ = std::min(sum_turns_ + 1, kBusyTurns);
+  if (!complete) {
+    give_up(complete.fault());
+  } else if (complete.value()) {
+    perform(protocol_->summed(sum.client, end(sum)));
+  } else {
+    sum_ = sum;
+    return false;
+  }
+  return true;
 }
 
 void PeerProcess::begin(const PeerProtocol::Sum& sum) {
@@ -263,6 +282,9 @@ void PeerProcess::handle(const Frame& frame) {
     case FrameType::difference:
       if (auto share = decode_share(frame))
         perform(protocol_->arrived(frame.header.type, std::move(share).value()));
+      return;
+    case FrameType::ready:  // which makes the recorder evaluate nothing, and cannot wait
+      if (place_.record) place_.record(frame);
       return;
     case FrameType::report:
     case FrameType::state:

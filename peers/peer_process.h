@@ -78,6 +78,8 @@ class PeerProcess {
   void begin_exchange(AllReduce& all_reduce);
   bool may_begin(Round round) const;
   void train(const PeerProtocol::Train& work);
+  bool look_up();
+  bool advance_sum();
   void begin(const PeerProtocol::Sum& sum);
   Result<bool> advance(const PeerProtocol::Sum& sum);
   ExchangeBytes end(const PeerProtocol::Sum& sum);
@@ -105,6 +107,7 @@ class PeerProcess {
 
   const Options& options_;
   const std::uint64_t run_id_;
+  const PeerPace pace_;
   const bool lockstep_, exchanges_gradients_;
   Client client_;
   std::unique_ptr<Topology> topology_;
@@ -114,6 +117,8 @@ class PeerProcess {
   std::optional<PeerProtocol> protocol_;
   std::optional<GradientExchange> exchange_;
   PeerPlace place_;
+  std::optional<PeerProtocol::Sum> sum_;  // under way
+  int sum_turns_ = 0;                     // calls of advance_sum() for it
   std::optional<ElasticAllReduce> sums_;  // over place_.links
   std::span<float> summed_;               // its input, and the place of the sum
   TrainingState trial_state_;

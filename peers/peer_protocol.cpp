@@ -39,23 +39,26 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       trained_floats_(layout.parameter_count()),
       population_(options.integer("data.clients")),
       rounds_(options.integer("run.rounds")),
-      lockstep_(options.text("sync.mode") == "bsp"),
+      pace_(options),
+      lockstep_(pace_.exchanges_together()),
       uniform_weights_(options.text("server.weighting") == "uniform"),
       exchanges_gradients_(exchanges_gradients),
       keeps_state_(keeps_momentum(options) ||
                    (exchanges_gradients && compresses(options) && keeps_state(options))),
       survives_(membership::min_peers(options) > 0),
+      is_private_(options.text("privacy.mechanism") != "none"),
       topology_(topologies().make(options)),
       plan_(topology_->gossip_plan(static_cast<int>(population_))),
       overlaps_(plan_ && lockstep_ && plan_->settings().overlap),
       learns_(plan_ && plan_->settings().method == GossipMethod::codistillation),
       first_lesson_(learns_ ? first_lesson(options) : std::numeric_limits<Round>::max()) {
   for (const TensorSpec& tensor : layout.tensors()) {
-    if (!lockstep_ && tensor.role == TensorRole::buffer)
+    if ((!lockstep_ || pace_.lag() > 0) && tensor.role == TensorRole::buffer)
       statistics_ = std::max(statistics_, floats_ - tensor.offset);
   }
   if (plan_) down_ = down_compressors().make(options, layout);
-  if (plan_ && sends_differences(options)) copies_.emplace(options, layout);
+  has_references_ = plan_ && !lockstep_ && sends_differences(options);
+  if (plan_ && lockstep_ && sends_differences(options)) copies_.emplace(options, layout);
   const bool compresses_sums =
       topology_->kind() == TopologyKind::all_reduce && !exchanges_gradients && compresses(options);
   for (const ClientId client : clients) {
@@ -83,8 +86,8 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
       if (!peer.is_here || survives_) begin(header.client, frame);
       break;
     case FrameType::grant:
-      // Without common rounds the first one is for all that follow.
-      peer.granted = lockstep_ ? std::max(peer.granted, header.round) : std::numeric_limits<Round>::max();
+      peer.granted =
+          pace_.obeys_grants() ? std::max(peer.granted, header.round) : std::numeric_limits<Round>::max();
       if (header.sequence == 1) peer.shown.insert(header.round);
       go_on(header.client);
       break;
@@ -95,6 +98,9 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
         show(header.client);
         is_done_ = !lockstep_ && header.round >= rounds_;
       }
+      break;
+    case FrameType::cancel:
+      peer.cancelled = std::max(peer.cancelled, header.round);
       break;
     case FrameType::rejected:
       leave(header.client, "out of the run: " + decode_text(frame).value_or("no reason given"));
@@ -131,7 +137,17 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
   if (found == peers_.end()) return {};
   Peer& peer = found->second;
   update.bring_to_host();
+  if (peer.stale) {
+    peer.stale->end_round(update.info, std::move(update.values));
+    go_ahead(client);
+    return take_actions();
+  }
   peer.info = update.info;
+  if (pace_.backups() > 0) {
+    actions_.emplace_back(Tell{encode_signal(FrameType::ready, run_id_, client, peer.completed + 1)});
+    // Without a step its zeros would only shorten the mean. A private peer does not tell.
+    if (!is_private_ && peer.info.samples == 0) peer.info.weight = 0;
+  }
   attempt(client, [&] {
     if (exchanges_gradients_ || (learns_ && lockstep_)) {
       peer.model.add(update.values);
@@ -184,6 +200,7 @@ PeerProtocol::Actions PeerProtocol::summed(ClientId client, ExchangeBytes exchan
     if (const auto finished = peer.mean->finish(); !finished) return failed(client, finished.fault().reason);
   }
   peer.model.add_mean(peer.sums);
+  if (peer.stale) peer.stale->summed(peer.model.share());
   complete(client, exchanged);
   return take_actions();
 }
@@ -223,7 +240,7 @@ void PeerProtocol::leave(ClientId client, const std::string& reason) {
 
 void PeerProtocol::begin(ClientId client, const Frame& model) {
   Peer& peer = peers_.at(client);
-  peer.completed = model.header.round;
+  peer.completed = pace_.clock_at(model.header.round);
   peer.granted = std::max(peer.granted, peer.completed);  // a newcomer's grant may come before its model
   FloatBuffer values;
   if (const auto restored = restore(client, model, values); !restored)
@@ -231,22 +248,29 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
   peer.model = PeerModel(std::move(values), 1.0 / static_cast<double>(population_));
   peer.is_here = true;
   peer.is_at_work = false;
+  if (pace_.lag() > 0) peer.stale.emplace(pace_.lag(), statistics_, peer.completed, peer.model.share());
   if (copies_) hold_copies(client, peer.completed);
   for (auto& [type, share] : std::exchange(early_, {})) take(type, std::move(share));
-  if (lockstep_ && peers_.contains(client)) go_on(client);
+  if (peers_.contains(client)) go_on(client);
 }
 
 Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model, FloatBuffer& values) {
   Peer& peer = peers_.at(client);
-  const bool keeps_more = peer.mean || peer.repeatable_mean || peer.centre || copies_ || keeps_state_;
+  const bool keeps_more =
+      peer.mean || peer.repeatable_mean || peer.centre || copies_ || has_references_ || keeps_state_;
   values.resize(keeps_more ? std::max(floats_, model.payload.size() / sizeof(float)) : floats_);
   const std::span<const float> kept = std::span(values).subspan(floats_);
   auto restored = read_floats(model, values);
   if (restored && peer.mean) restored = peer.mean->restore(kept);
   if (restored && peer.repeatable_mean) restored = peer.repeatable_mean->restore(kept);
-  if (restored && peer.centre) restored = peer.centre->begin(model.header.round, kept);
+  if (restored && peer.centre) restored = peer.centre->begin(peer.completed, kept);
   if (restored && copies_)
     restored = copies_->begin(client, std::span(values).first(floats_), kept, model.header.round);
+  if (restored && has_references_) {
+    if (!kept.empty() && kept.size() != floats_)
+      return malformed("a model without a reference of its length");
+    peer.references.emplace(std::span(values).last(floats_), statistics_);
+  }
   if (restored && keeps_state_) restored = restore_state(kept, trained_floats_, peer.state);
   values.resize(floats_);
   return restored;
@@ -275,10 +299,27 @@ void PeerProtocol::show(ClientId client) {
 
 void PeerProtocol::go_on(ClientId client) {
   const Peer& peer = peers_.at(client);
+  if (peer.stale) return go_ahead(client);
   if (!peer.is_here || peer.is_at_work || is_done_ || peer.completed >= peer.granted) return;
   if (peer.centre && !peer.centre->may_begin_round(lost_)) return;
   ready_.insert(client);
   begin_rounds();
+}
+
+// A sum and a round of training may be under way at once.
+void PeerProtocol::go_ahead(ClientId client) {
+  attempt(client, [&] {
+    Peer& peer = peers_.at(client);
+    StaleRounds& stale = *peer.stale;
+    if (!peer.is_at_work && stale.trained() > peer.completed) {
+      const StaleRounds::Unsummed update = stale.unsummed();
+      peer.is_at_work = true;
+      peer.info = update.info;
+      begin_sum(client, update.values);
+    }
+    if (stale.trained() < peer.granted && stale.may_train())
+      actions_.emplace_back(Train{client, stale.trained() + 1, stale.begin_round(), nullptr});
+  });
 }
 
 // In lockstep all peers of a process together: its copies are of one round.
@@ -315,6 +356,7 @@ void PeerProtocol::complete(ClientId client, ExchangeBytes exchanged) {
   ++peer.completed;
   peer.is_at_work = peer.waits_for_models = false;
   peer.waits_for.reset();
+  peer.asked = {};
   exchanged += std::exchange(peer.bytes, {});
   const PeerReport report{peer.info, exchanged.sent, exchanged.received};
   actions_.emplace_back(Tell{encode_report(run_id_, report)});

@@ -14,12 +14,15 @@
 #include <vector>
 
 #include "comms/peer_codec.h"
+#include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
 #include "peers/compressed_mean.h"
+#include "peers/edge_references.h"
 #include "peers/elastic/repeatable_mean.h"
 #include "peers/gaia_centre.h"
 #include "peers/peer_model.h"
 #include "peers/public_copies.h"
+#include "peers/stale_rounds.h"
 
 namespace gossamer {
 
@@ -34,8 +37,9 @@ class PeerProtocol {
     ClientId client;
     Round round;
     SharedFloats model;
-    std::vector<FloatBuffer>* state;     // of its trainer; null if that is stateless
-    std::vector<Compressed> teachers{};  // the neighbours' models that it learns from
+    std::vector<FloatBuffer>* state;        // of its trainer; null if that is stateless
+    std::vector<Compressed> teachers{};     // the neighbours' models that it learns from
+    std::function<bool(double)> is_late{};  // for the driver to set: TrainTask::is_late
   };
   // From one peer to another, which may live in the same process: arrived() there.
   struct Send {
@@ -69,7 +73,8 @@ class PeerProtocol {
   PeerProtocol(const Options& options, const ParameterLayout& layout, std::span<const ClientId> clients,
                bool exchanges_gradients);
 
-  // Events. A frame of the recorder: a model, a grant, a show, a loss or a rejection. Others are ignored.
+  // Events. A frame of the recorder: a model, a grant, a show, a cancel, a loss or a rejection. Others are
+  // ignored.
   Actions heard(const Frame& frame);
   Actions lost(ClientId client);
   // `exchanged`: while it trained. `line_is_free`: its last model has left; GoSGD sends no other before.
@@ -85,6 +90,8 @@ class PeerProtocol {
   bool is_done() const noexcept { return is_done_; }
   bool has_completed_run() const;
   bool is_lost(ClientId client) const { return lost_.contains(client); }
+  // With backup workers: whether the others wait for this round, which is to end before its next step.
+  bool is_late(ClientId client, Round round) const { return round <= peers_.at(client).cancelled; }
   const PeerModel& model_of(ClientId client) const { return peers_.at(client).model; }
 
   // For topology.min_peers, with which a model from the recorder also replaces a peer's own, and the options
@@ -99,12 +106,16 @@ class PeerProtocol {
     std::unique_ptr<CompressedMean> mean;             // if compressed updates are summed
     std::unique_ptr<RepeatableMean> repeatable_mean;  // instead, if the peers change
     std::optional<GaiaCentre> centre;
+    std::optional<StaleRounds> stale;          // if it trains ahead of its sums
+    std::optional<EdgeReferences> references;  // if it gossips differences without common rounds
+    Compressed asked;                          // with these: what it has sent to waits_for
     FloatBuffer sums;
     Round completed = 0;
     Round granted = 0;
-    std::set<Round> shown;  // rounds at whose end its state is asked for
-    bool is_here = false;   // has a model
-    bool is_at_work = false;
+    Round cancelled = 0;
+    std::set<Round> shown;          // rounds at whose end its state is asked for
+    bool is_here = false;           // has a model
+    bool is_at_work = false;        // if it trains ahead: at a sum
     UpdateInfo info;                // of the round under way, once trained
     ExchangeBytes bytes;            // of gossip, since the last report
     std::vector<MixingWeight> row;  // lockstep gossip: of the round under way
@@ -126,6 +137,7 @@ class PeerProtocol {
   void begin(ClientId client, const Frame& model);
   Result<std::monostate> restore(ClientId client, const Frame& model, FloatBuffer& values);
   void go_on(ClientId client);
+  void go_ahead(ClientId client);
   void begin_rounds();
   void begin_training(ClientId client, const std::map<ClientId, Compressed>& teachers = {});
   void begin_sum(ClientId client, std::span<const float> update);
@@ -145,6 +157,8 @@ class PeerProtocol {
   void take(FrameType type, PeerShare share);
   void take_copy(const PeerShare& share);
   void take_at_once(FrameType type, const PeerShare& share);
+  void take_answer(const PeerShare& share);
+  void answer(const PeerShare& share);
   Compressed encoded(SharedFloats values, ClientId from, ClientId to, Round round) const;
   void send(FrameType type, PeerShare share);
   void drop(const PeerShare& share, const std::string& reason);
@@ -153,15 +167,18 @@ class PeerProtocol {
   const std::size_t floats_, trained_floats_;
   const std::int64_t population_;
   const Round rounds_;
-  const bool lockstep_, uniform_weights_, exchanges_gradients_, keeps_state_, survives_;
+  const PeerPace pace_;
+  const bool lockstep_;  // all take part in one exchange per round
+  const bool uniform_weights_, exchanges_gradients_, keeps_state_, survives_, is_private_;
   std::unique_ptr<Topology> topology_;
   std::unique_ptr<GossipPlan> plan_;    // null: peers sum
   const bool overlaps_;                 // gossip, with training
   const bool learns_;                   // codistillation: models are not mixed
   const Round first_lesson_;            // of it
-  std::size_t statistics_ = 0;          // floats at the end of the model; 0 in lockstep
+  std::size_t statistics_ = 0;          // floats at the end of the model; 0 if no update is stale
   std::unique_ptr<Compressor> down_;    // of gossip
-  std::optional<PublicCopies> copies_;  // if gossip sends differences
+  std::optional<PublicCopies> copies_;  // if gossip sends differences in lockstep
+  bool has_references_ = false;         // if it does so otherwise
   std::map<ClientId, Peer> peers_;
   std::vector<std::map<ClientId, Peer>::node_type> gone_;  // a collective may still use their vectors
   std::set<ClientId> ready_;                               // to begin a round

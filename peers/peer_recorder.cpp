@@ -1,7 +1,7 @@
 #include "peers/peer_recorder.h"
 
 #include <algorithm>
-#include <string_view>
+#include <stdexcept>
 #include <utility>
 
 #include "comms/codec.h"
@@ -9,14 +9,6 @@
 #include "core/logging.h"
 
 namespace gossamer {
-namespace {
-
-// If a budget is spent, the grant of a next round ends the run.
-bool has_ended(const RunKeeper& keeper) {
-  return keeper.end() != nullptr && keeper.end() != std::string_view(RunKeeper::kOutOfBudget);
-}
-
-}  // namespace
 
 PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator, RunKeeper& keeper, Send send,
                            std::function<Seconds()> now)
@@ -24,7 +16,9 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       keeper_(keeper),
       send_(std::move(send)),
       now_(std::move(now)),
-      run_id_(options.digest()) {}
+      run_id_(options.digest()) {
+  coordinator_.limit_grants(keeper_.grants_left());
+}
 
 void PeerRecorder::join(ClientId client) {
   PeerActions actions = coordinator_.joined(client, now_());
@@ -54,6 +48,12 @@ void PeerRecorder::leave(ClientId client, const std::string& reason) {
     if (coordinator_.is_present(peer)) tell(peer, encode_signal(FrameType::lost, run_id_, client));
   }
   perform(std::move(actions));
+  cancel_late();
+}
+
+void PeerRecorder::cancel_late() {
+  for (const ClientId client : coordinator_.take_late())
+    tell(client, encode_signal(FrameType::cancel, run_id_, client, coordinator_.version() + 1));
 }
 
 void PeerRecorder::take(const Frame& frame, const Notes& notes) {
@@ -61,6 +61,10 @@ void PeerRecorder::take(const Frame& frame, const Notes& notes) {
   keeper_.count_control(frame.wire_bytes());
   if (client >= coordinator_.population() || !coordinator_.is_present(client)) return;
   switch (frame.header.type) {
+    case FrameType::ready:
+      coordinator_.ready(client, frame.header.round);
+      cancel_late();
+      break;
     case FrameType::report:
       if (auto report = decode_report(frame)) {
         report.value().info.notes = notes;
@@ -85,8 +89,9 @@ void PeerRecorder::perform(PeerActions actions) {
     PeerActions next;
     for (const PeerAction& action : actions) {
       if (const auto* grant = std::get_if<Grant>(&action)) {
-        if (has_ended(keeper_)) return perform(coordinator_.end(keeper_.end()));  // before it was resumed
-        if (!keeper_.spend_grant(grant->round)) return stop();
+        if (keeper_.end() != nullptr)
+          return perform(coordinator_.end(keeper_.end()));  // before it was resumed
+        if (!keeper_.spend_grant(grant->round)) throw std::logic_error("a grant beyond the privacy budget");
         perform(*grant);
       }
       if (const auto* show = std::get_if<Show>(&action)) {
@@ -96,8 +101,8 @@ void PeerRecorder::perform(PeerActions actions) {
       if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
         const auto accuracy = keeper_.commit(*commit, coordinator_);
-        next =
-            has_ended(keeper_) ? coordinator_.end(keeper_.end()) : coordinator_.committed(accuracy, now_());
+        next = keeper_.end() != nullptr ? coordinator_.end(keeper_.end())
+                                        : coordinator_.committed(accuracy, now_());
       }
       if (const auto* finish = std::get_if<Finish>(&action)) {
         end_ = *finish;

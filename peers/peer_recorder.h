@@ -26,7 +26,7 @@ class PeerRecorder {
   void rejoin(ClientId client, Round first) { perform(coordinator_.rejoined(client, first)); }
   void expel(ClientId client, const std::string& reason) { perform(Expel{client, reason}); }
   void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
-  // A report, a state or a leave. What it is not is dropped.
+  // A ready, a report, a state or a leave. What it is not is dropped.
   void take(const Frame& frame) { take(frame, {}); }
   // From a peer in this process. `notes`: of the update behind a report, whose frame carries none.
   void take(const Frame& frame, const Notes& notes);
@@ -37,6 +37,7 @@ class PeerRecorder {
 
  private:
   void send_model(ClientId peer);
+  void cancel_late();
   void perform(PeerActions actions);
   void perform(const Grant& grant);
   void perform(const Expel& expel);

@@ -53,8 +53,10 @@ bool PrivacyLedger::allows(std::span<const ClientId> clients) const {
   });
 }
 
-bool PrivacyLedger::allows_round() const {
-  return allowed_ - std::min(most_, allowed_) >= counting_.releases_a_round;
+bool PrivacyLedger::allows_round() const { return rounds_left() > 0; }
+
+std::uint64_t PrivacyLedger::rounds_left() const {
+  return (allowed_ - std::min(most_, allowed_)) / counting_.releases_a_round;
 }
 
 void PrivacyLedger::count(ClientId client) {

@@ -45,6 +45,7 @@ class PrivacyLedger {
   // Whether one more release for each of these clients, or one more round, keeps to privacy.target_epsilon.
   bool allows(std::span<const ClientId> clients) const;
   bool allows_round() const;
+  std::uint64_t rounds_left() const;
   std::string spend(Round round, std::span<const ClientId> clients);
   std::string spend_round(Round round);
 

@@ -335,6 +335,10 @@ bool RunKeeper::spend_grant(Round round) {
   return !privacy_ || privacy_->counting() != Counting::grants || noted(privacy_->open_round(round));
 }
 
+std::uint64_t RunKeeper::grants_left() const {
+  return privacy_ ? privacy_->rounds_left() : std::numeric_limits<std::uint64_t>::max();
+}
+
 void RunKeeper::save_best() {
   // Protected examples must not choose among the models.
   if (tests_on_protected_rows()) best_ = nullptr;

@@ -96,6 +96,8 @@ class RunKeeper {
   // costs. False where it would pass privacy.target_epsilon: then the run ends, stopped by kOutOfBudget.
   bool spend(const SendModel& send);
   bool spend_grant(Round round);
+  // How often spend_grant() will still return true.
+  std::uint64_t grants_left() const;
   // After a commit: why the run ends here, if the keeper knows: the next round would pass that budget,
   // run.target_metric is reached, or run.patience is over. Null if it goes on.
   const char* end() const noexcept { return end_; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
@@ -59,7 +60,7 @@ CountingPlan counting_plan(const Options& options) {
   CountingPlan plan;
   if (topology->kind() != TopologyKind::server) {
     plan.by = Counting::grants;
-    plan.planned = rounds;
+    plan.planned = static_cast<std::uint64_t>(PeerPace(options).last_grant());
   } else if (const auto tree = topology->tree_plan(options.integer("data.clients"))) {
     plan.by = Counting::rounds;
     std::int64_t levels = 0;

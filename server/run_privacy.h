@@ -37,6 +37,7 @@ class RunPrivacy {
   // The same before a round, for everybody.
   bool open_round(Round round);
   bool allows_round() const { return ledger_.allows_round(); }
+  std::uint64_t rounds_left() const { return ledger_.rounds_left(); }
   Round paid_round() const noexcept { return ledger_.paid_round(); }
 
   void sync() { file_.sync(); }

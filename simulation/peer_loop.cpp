@@ -23,7 +23,8 @@ PeerLoop::PeerLoop(const Options& options, const ParameterLayout& layout, Virtua
     : options_(options),
       peers_(peers),
       devices_(options),
-      lockstep_(options.text("sync.mode") == "bsp"),
+      pace_(options),
+      lockstep_(pace_.exchanges_together()),
       overlaps_(options.flag("topology.gossip.overlap")),
       topology_(topologies().make(options)),
       wires_(devices_, options.integer("data.clients")),
@@ -33,7 +34,7 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
                           const std::function<bool()>& stop_requested) {
   now_ = keeper.time_offset();
   began_.assign(static_cast<std::size_t>(coordinator.population()), now_);
-  ready_ = began_;
+  summing_ = ready_ = began_;
   round_.assign(began_.size(), coordinator.version() + 1);
   recorder_.emplace(
       options_, coordinator, keeper, [this](ClientId, const Frame& frame) { hear(frame); },
@@ -73,18 +74,56 @@ void PeerLoop::perform_all() {
 void PeerLoop::perform(const PeerProtocol::Train& work) {
   // A checkpoint's copies arrive before the first round.
   if (!sent_.empty() && sent_.front().share.round < work.round) deliver();
-  granted_.erase(granted_.begin(), granted_.find(work.round));
+  granted_.erase(granted_.begin(), granted_.lower_bound(work.round));
   const auto i = static_cast<std::size_t>(work.client);
   round_[i] = work.round;
-  began_[i] = lockstep_ ? std::max(ready_[i], granted_.at(work.round)) : now_;
+  began_[i] = beginning_of(work);
   began_[i] += devices_.waiting_seconds(work.client, began_[i]);
   ready_[i] = began_[i] + devices_.training_seconds(peers_.examples(work.client), work.client, work.round);
-  peers_.begin(work);
+  if (pace_.backups() > 0) {
+    held_.push_back(work);
+  } else {
+    peers_.begin(work);
+  }
   if (lockstep_) {
     trainers_.push_back(work.client);
   } else {
     events_[{ready_[i], order_++}] = work.client;
   }
+}
+
+Seconds PeerLoop::beginning_of(const PeerProtocol::Train& work) {
+  if (!lockstep_) return now_;
+  const auto i = static_cast<std::size_t>(work.client);
+  const Round needed = work.round - 1 - pace_.lag();
+  summed_.erase(summed_.begin(), summed_.lower_bound(needed));
+  const Seconds has_model = summed_.contains(needed) ? summed_.at(needed)[i] : 0;
+  return std::max({ready_[i], granted_.at(work.round), has_model});
+}
+
+// All begin with their grant, now. The cancel arrives one round trip after all but the backups have trained.
+void PeerLoop::begin_with_backups() {
+  std::vector<Seconds> waits, lasts, ends;  // from now_, so that their rounding does not depend on it
+  for (const PeerProtocol::Train& work : held_) {
+    waits.push_back(devices_.waiting_seconds(work.client, now_));
+    lasts.push_back(devices_.training_seconds(peers_.examples(work.client), work.client, work.round));
+    ends.push_back(waits.back() + lasts.back());
+  }
+  const auto enough = ends.begin() + std::max<std::int64_t>(std::ssize(ends) - pace_.backups(), 1) - 1;
+  std::ranges::nth_element(ends, enough);
+  const Seconds cancelled = *enough + 2 * devices_.latency();
+  for (std::size_t k = 0; k < held_.size(); ++k) {
+    if (waits[k] + lasts[k] > cancelled) {
+      const auto stopped_at = done_[held_[k].client] = std::make_shared<double>(1);
+      held_[k].is_late = [stopped_at, left = cancelled - waits[k], whole = lasts[k]](double done) {
+        if (done * whole < left) return false;
+        *stopped_at = done;
+        return true;
+      };
+    }
+    peers_.begin(held_[k]);
+  }
+  held_.clear();
 }
 
 void PeerLoop::perform(PeerProtocol::Send& message) {
@@ -99,6 +138,9 @@ void PeerLoop::perform(const PeerProtocol::Warn& warning) { log_warning(warning.
 
 void PeerLoop::end_training(ClientId client) {
   auto update = peers_.outcome(client);
+  const auto i = static_cast<std::size_t>(client);
+  if (const auto done = done_.extract(client)) ready_[i] -= (1 - *done.mapped()) * (ready_[i] - began_[i]);
+  summing_[i] = std::max(summing_[i], ready_[i]);
   if (!update) return take(protocol_.failed(client, update.fault().reason));
   notes_[client] = update.value().info.notes;
   take(protocol_.trained(client, std::move(update).value(), peers_.take_bytes(client),
@@ -106,20 +148,23 @@ void PeerLoop::end_training(ClientId client) {
 }
 
 void PeerLoop::go_on_together() {
-  if (!trainers_.empty()) {
+  if (!sums_.empty()) {
+    sum();
+  } else if (!trainers_.empty()) {
+    if (!held_.empty()) begin_with_backups();
     if (peers_.exchanges_gradients()) time_steps(peers_.wait_for_all());
-    pass_time();
     for (const ClientId client : std::exchange(trainers_, {})) end_training(client);
+    pass_time(ready_);
   } else if (!sent_.empty()) {
     deliver();
-  } else if (!sums_.empty()) {
-    sum();
   } else {
     throw std::logic_error("simulation: nothing left to happen");
   }
 }
 
-void PeerLoop::pass_time() { now_ = std::max(now_, *std::ranges::max_element(ready_)); }
+void PeerLoop::pass_time(const std::vector<Seconds>& clocks) {
+  now_ = std::max(now_, std::ranges::max(clocks));
+}
 
 // The round of all peers that are left.
 Round PeerLoop::common_round() const { return *std::ranges::max_element(round_); }
@@ -132,7 +177,7 @@ void PeerLoop::deliver() {
         {share.from, share.to, wire_bytes(share.content), overlaps_ ? began_[from] : ready_[from]});
   }
   wires_.deliver(std::move(messages), common_round(), ready_);
-  pass_time();
+  pass_time(ready_);
   for (auto& [type, share] : std::exchange(sent_, {})) take(protocol_.arrived(type, std::move(share)));
 }
 
@@ -150,9 +195,10 @@ void PeerLoop::sum() {
     for (std::size_t rank = 0; rank < sums.size(); ++rank)
       bytes.push_back(
           all_reduce_bytes(*topology_, static_cast<Rank>(rank), static_cast<int>(sums.size()), count));
-    wires_.all_reduce(*topology_, count, common_round(), ready_);
+    wires_.all_reduce(*topology_, count, common_round(), summing_);
   }
-  pass_time();
+  summed_[sums.front().context.round] = summing_;
+  pass_time(summing_);
   for (std::size_t i = 0; i < sums.size(); ++i) take(protocol_.summed(sums[i].client, bytes[i]));
 }
 
@@ -169,9 +215,9 @@ std::vector<ExchangeBytes> PeerLoop::exchange_messages(const std::vector<PeerPro
     const auto i = static_cast<std::size_t>(from);
     bytes[i].sent += size;
     bytes[static_cast<std::size_t>(to)].received += size;
-    messages.push_back({from, to, size, ready_[i]});
+    messages.push_back({from, to, size, summing_[i]});
   };
-  const auto ended = [&] { wires_.deliver(std::exchange(messages, {}), common_round(), ready_); };
+  const auto ended = [&] { wires_.deliver(std::exchange(messages, {}), common_round(), summing_); };
   if (const auto exchanged = exchange_in_process(routes, handlers, sent, ended); !exchanged)
     throw std::logic_error("simulation: " + exchanged.fault().reason);
   return bytes;

@@ -44,10 +44,12 @@ class PeerLoop {
   void perform(const PeerProtocol::Leave& farewell) { recorder_->leave(farewell.client, farewell.reason); }
   static void perform(const PeerProtocol::Warn& warning);
 
+  Seconds beginning_of(const PeerProtocol::Train& work);
+  void begin_with_backups();
   void end_training(ClientId client);
   // In lockstep all peers are in the same phase: training, then messages or a sum.
   void go_on_together();
-  void pass_time();
+  void pass_time(const std::vector<Seconds>& clocks);
   Round common_round() const;
   void deliver();
   void sum();
@@ -59,6 +61,7 @@ class PeerLoop {
   const Options& options_;
   VirtualPeers& peers_;
   const DeviceModel devices_;
+  const PeerPace pace_;
   const bool lockstep_, overlaps_;
   std::unique_ptr<Topology> topology_;
   PeerWires wires_;
@@ -68,11 +71,16 @@ class PeerLoop {
   // By client: its round, when that began, and when its work so far ends.
   std::vector<Round> round_;
   std::vector<Seconds> began_, ready_;
+  // Sums have clocks of their own, since training may be ahead of them: by client, and after each round.
+  std::vector<Seconds> summing_;
+  std::map<Round, std::vector<Seconds>> summed_;
   std::map<ClientId, Notes> notes_;  // from each client's last update
   std::map<Round, Seconds> granted_;
   std::deque<PeerProtocol::Action> actions_;
 
-  std::vector<ClientId> trainers_;  // lockstep: at work, as are these
+  std::vector<ClientId> trainers_;                    // lockstep: at work, as are these
+  std::vector<PeerProtocol::Train> held_;             // with backup workers: until the times of all are known
+  std::map<ClientId, std::shared_ptr<double>> done_;  // the share of its steps that a late peer has made
   std::vector<PeerProtocol::Send> sent_;
   std::vector<PeerProtocol::Sum> sums_;
 

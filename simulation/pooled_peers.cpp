@@ -39,8 +39,9 @@ void PooledPeers::begin(const PeerProtocol::Train& work) {
   GradientExchange* const exchange = exchanges_.empty() ? nullptr : exchanges_[i].get();
   training_[i] = pool_.submit([this, work, exchange](Client& worker) {
     try {
-      return worker.train(work.model.values,
-                          {work.client, work.round, {}, work.state, {}, 0, exchange, work.teachers});
+      TrainTask task{work.client, work.round, {}, work.state, {}, 0, exchange, work.teachers};
+      task.is_late = work.is_late;
+      return worker.train(work.model.values, std::move(task));
     } catch (...) {
       broken_ = true;
       throw;

@@ -81,7 +81,7 @@ class CodistillationTrainer final : public LocalTrainer {
     work_.resume_optimizer();
     if (weight_ > 0 && teachers_.take(task))
       work_.learn_from([this](const at::Tensor& features) { return teachers_.predict(features); }, weight_);
-    for (std::int64_t left = work_.steps(); left > 0; --left) work_.step();
+    for (std::int64_t done = 0; task.goes_on(done, work_.steps()); ++done) work_.step();
     work_.keep_optimizer();
     return difference_update(work_, global);
   }

@@ -112,7 +112,7 @@ Update DeviceTrainer::train(std::span<const float> global, const TrainTask& task
   begin(task);
   {
     const Moved moved(*model_, weights_, gradient_);
-    for (std::int64_t left = steps(task); left > 0; --left) {
+    for (std::int64_t done = 0; task.goes_on(done, steps(task)); ++done) {
       if (task.called_off && task.called_off()) throw WorkCalledOff();
       step();
     }

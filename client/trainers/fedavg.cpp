@@ -16,7 +16,7 @@ class AveragingTrainer final : public LocalTrainer {
   Update train(std::span<const float> global, const TrainTask& task) override {
     work_.begin_at(global, task);
     work_.resume_optimizer();
-    for (std::int64_t left = work_.steps(); left > 0; --left) work_.step();
+    for (std::int64_t done = 0; task.goes_on(done, work_.steps()); ++done) work_.step();
     work_.keep_optimizer();
     return difference_update(work_, global);
   }

@@ -18,7 +18,8 @@ class ProximalTrainer final : public LocalTrainer {
   Update train(std::span<const float> global, const TrainTask& task) override {
     work_.begin_at(global, task);
     work_.resume_optimizer();
-    for (std::int64_t left = partial_.steps(work_, task); left > 0; --left) work_.step(mu_, global);
+    const std::int64_t steps = partial_.steps(work_, task);
+    for (std::int64_t done = 0; task.goes_on(done, steps); ++done) work_.step(mu_, global);
     work_.keep_optimizer();
     return difference_update(work_, global);
   }

@@ -35,7 +35,14 @@ struct TrainTask {
   // Keys the client's shuffles, dropout and augmentation; not set: its number.
   std::optional<std::uint64_t> stream{};
   std::shared_ptr<const Mask> mask{};  // the steps change no value outside it; null: there is none
+  // A peer among backup workers asks before each step, with the share of its steps that are done. If it is
+  // late, the update is that of the steps so far. Empty: never.
+  std::function<bool(double)> is_late{};
 
+  // Whether another of the planned steps is to be made.
+  bool goes_on(std::int64_t done, std::int64_t planned) const {
+    return done < planned && !(is_late && is_late(static_cast<double>(done) / static_cast<double>(planned)));
+  }
   std::uint64_t stream_key() const noexcept { return stream.value_or(static_cast<std::uint64_t>(client)); }
   Round round_of_schedules() const noexcept { return model_round > 0 ? model_round : round; }
 };

@@ -99,7 +99,7 @@ void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
     refuse_personal("algorithm.name = " + options.text("algorithm.name") +
                     " keeps vectors of its own on every client; use fedavg, fedprox or fednova");
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
-    refuse_personal("peers exchange whole models; use a topology with a server");
+    refuse_personal("peers exchange whole models; use topology.name = parameter_server or tree");
   if (options.text("privacy.placement") == "central")
     refuse_personal(
         "privacy.placement = central has noise for the whole model; use privacy.placement = client");

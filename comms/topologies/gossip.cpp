@@ -93,7 +93,7 @@ std::vector<OptionSpec> gossip_options() {
                   "with one edge (two client ids) per line; edge weights are ignored").shared(),
       integer_option("topology.degree", 4, "random_regular: neighbours per peer").at_least(1),
       text_option("topology.gossip.method", "d_psgd",
-                  "bsp: d_psgd (all neighbours) or pairwise (one matching per round); async: pairwise (if "
+                  "bsp: d_psgd (all neighbours) or pairwise (one matching per round); ssp and async: pairwise (if "
                   "not set) or go_sgd; codistillation: set by algorithm.name = codistillation, whose peers "
                   "mix nothing; gaia: peers are centres, which send significant updates to all others")
           .one_of({"d_psgd", "pairwise", "go_sgd", "codistillation", "gaia"}),
@@ -118,7 +118,7 @@ std::vector<OptionSpec> gossip_options() {
                   "mean that a peer moves per round; stronger compression needs a smaller one")
           .above(0)
           .at_most(1),
-      real_option("topology.gossip.probability", 1, "async: probability of an exchange after a round of work")
+      real_option("topology.gossip.probability", 1, "ssp and async: probability of an exchange after a round of work")
           .above(0)
           .at_most(1),
   };

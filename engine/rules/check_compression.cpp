@@ -78,6 +78,17 @@ void check_resumed_shards(const Options& options) {
 
 }  // namespace
 
+void compress_models_for_updates(Options& options) {
+  const std::string method = options.text("compression.up");
+  if (method == "none") return;
+  const std::string& down = options.text("compression.down");
+  refuse_if(down != "none" && down != method, options, "compression.down",
+            "gossip has one kind of message, and " + with_value(options, "compression.up") +
+                " is given too; leave it out");
+  options.set("compression.down", method);
+  options.set("compression.up", "none");
+}
+
 // A method for each way, and what each needs.
 void check_compression(Options& options, const Topology& topology) {
   preset_momentum_correction(options);

@@ -21,10 +21,7 @@ void check_attack(const Options& options, const AlgorithmTraits& algorithm, Runs
 }
 
 void check_energy(const Options& options, RunsIn place) {
-  if (!options.flag("energy.modelled")) return;
-  refuse_if(place == RunsIn::mpi || place == RunsIn::zmq, options, "energy.modelled",
-            "joules are modelled on the virtual clock; use gossamer simulate, or leave [energy] out");
-  if (place != RunsIn::simulation) return;
+  if (!options.flag("energy.modelled") || place != RunsIn::simulation) return;
   const std::string budget = "energy.budget_j, as a setting or in devices.trace: ";
   if (options.text("topology.name") == "tree" && DeviceModel(options).has_budgets())
     refuse(budget +

@@ -51,7 +51,7 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
              "; give a smaller " + (options.given("cohort.fraction") ? "cohort.fraction" : "cohort.size"));
     if (algorithm.client_state && policy->backups() > 0)
       refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": " +
-             key_of_client_state(options) + " needs every client in every round");
+             key_of_client_state(options) + " needs every client in every round; leave it out");
     return;
   }
   if (algorithm.client_state && options.text("sync.pull") != "on_request")

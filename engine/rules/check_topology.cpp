@@ -14,6 +14,9 @@ void check_peers(Options& options, const Topology& topology) {
   refuse_if(
       clients > kMostPeers, options, "data.clients",
       "with " + chosen + " each has a model of its own; expected at most " + std::to_string(kMostPeers));
+  refuse_if(options.integer("sync.backup_workers") >= clients, options, "sync.backup_workers",
+            "with " + chosen + " they are among the peers; expected less than " +
+                with_value(options, "data.clients"));
   preset_whole_cohort(options, chosen);
   preset_plain_sum(options, chosen);
   static_cast<void>(topology.all_reduce_routes(0, static_cast<int>(clients)));  // throws where they cannot

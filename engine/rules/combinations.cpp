@@ -24,11 +24,11 @@ TopologyModes modes_of(TopologyKind kind) {
       return {sync_policies().names(), ""};
     case TopologyKind::all_reduce:
     case TopologyKind::library_all_reduce:
-      return {{"bsp"}, "an all-reduce is synchronous"};
+      return {{"bsp", "ssp"}, "each all-reduce needs every peer"};
     case TopologyKind::gossip:
       break;
   }
-  return {{"bsp", "async"}, "there is no server whose model could have versions"};
+  return {{"bsp", "ssp", "async"}, "there is no server whose model could have versions"};
 }
 
 bool sums(TopologyKind kind) {
@@ -95,7 +95,8 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
   const TopologyModes of_topology = modes_of(kind);
   if (!holds(of_topology.modes, mode)) {
     return "sync.mode = " + mode + ": not with topology.name = " + topology + ", where " + of_topology.why +
-           "; use sync.mode = " + enumerated(of_topology.modes) + ", or topology.name = parameter_server";
+           "; use sync.mode = " + enumerated(of_topology.modes) +
+           ", or topology.name = " + (mode == "async" ? "gossip or " : "") + "parameter_server";
   }
   return std::nullopt;
 }

@@ -131,13 +131,14 @@ std::string combinations_page() {
       "names an alternative.\n\n## Features\n\n"
       "The table tries one example per feature, with `data.clients = 8`. Other values can differ either way: "
       "secure aggregation refuses `compression.up = int8`, but takes `random_k`, `random_mask` and "
-      "`low_rank`; gossip takes `sync.mode = async`, but refuses `ssp`. [Requirements](#requirements) has "
+      "`low_rank`; gossip takes `compression.up = int8`, but refuses `adacomp`. "
+      "[Requirements](#requirements) has "
       "the rules, and `gossamer list --json` the reason for each refused pair.\n\n" +
       table_of_features() +
       "\n- An own loop is a training loop in [Python](python.md) or [C](c_interface.md). It goes with "
       "all-reduce and "
       "gossip only in a simulation. Python has personal tensors by `roles`, in place of `model.personal`.\n"
-      "- Gossip compresses by `compression.down`.\n"
+      "- Gossip takes `compression.up` as `compression.down`.\n"
       "- [Data parallel](data_parallel.md) is `gossamer.torch.DistributedDataParallel` or `data_parallel`, "
       "or `gossamer_peer_open()` in C.\n"
       "- Several pipelines have `topology.name = parameter_server` by default, which asynchronous modes, "

@@ -23,6 +23,17 @@ void announce_dgc_momentum(const Options& options) {
       "overshoots; use off, or on with a lower client.lr");
 }
 
+void announce_compressed_gossip(const Options& options) {
+  if (options.text("topology.name") != "gossip" || options.text("compression.down") == "none") return;
+  if (options.given("compression.up"))
+    log_info("gossip sends models, so its compression is " + with_value(options, "compression.down"));
+  if (options.text("compression.down") == "dgc" && options.text("sync.mode") == "bsp" &&
+      !options.changed("compression.dgc.density") && !options.changed("topology.gossip.consensus_step"))
+    log_warning(with_value(options, "compression.dgc.density") +
+                ": synchronous gossip can diverge with so few values; give 0.01, or a smaller "
+                "topology.gossip.consensus_step");
+}
+
 // The server's copy has to stay the exact mean of the clients' states.
 void announce_companions(const Options& options) {
   const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
@@ -67,6 +78,7 @@ bool is_one_step(const Options& options) {
 void announce_compression(const Options& options) {
   announce_dgc_momentum(options);
   announce_companions(options);
+  announce_compressed_gossip(options);
 }
 
 void announce_uncompressed(const Options& options, const ParameterLayout& layout) {

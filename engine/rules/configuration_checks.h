@@ -58,6 +58,8 @@ bool set_adaptive_rate(Options& options, std::int64_t steps_a_round);
 // What an aggregator of whole rounds asks of a server, or of a tree.
 void check_aggregator(Options& options, const TreePlan* tree);
 
+// Gossip sends models, so its compression.up becomes compression.down.
+void compress_models_for_updates(Options& options);
 void check_compression(Options& options, const Topology& topology);
 // Settles the schedule of pruning.method. To be called after check_sync() and check_compression().
 void check_pruning(Options& options);

@@ -30,6 +30,7 @@ bool is_fixed_by_algorithm(const Options& options, const std::string& key,
 std::string remedy(const Options& options, const Requirement& requirement, const std::string& key,
                    std::vector<std::string> accepted) {
   if (accepted.empty()) return "; leave it out";
+  if (!requirement.advised.empty()) accepted = requirement.advised;
   if (key == "algorithm.name" && requirement.is_exclusion) {
     // Most of the other algorithms would not fit the remaining settings.
     const std::string& nearest = rules_of_algorithm(options).traits.alternative;

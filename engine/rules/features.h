@@ -13,12 +13,13 @@
 namespace gossamer {
 
 struct Requirement {
-  std::vector<std::string> keys;    // a section ends in its dot
-  std::vector<std::string> values;  // the accepted ones; empty: only the default
-  std::string reason;               // {} stands for the feature's setting with its value
-  std::string otherwise;            // another remedy, which follows "or use"
-  bool is_exclusion = false;        // all choices but `values` are accepted
-  Mode unless_in = Mode::none;      // without `keys`, it is for all settings that do not declare this mode
+  std::vector<std::string> keys;       // a section ends in its dot
+  std::vector<std::string> values;     // the accepted ones; empty: only the default
+  std::string reason;                  // {} stands for the feature's setting with its value
+  std::string otherwise;               // another remedy, which follows "or use"
+  bool is_exclusion = false;           // all choices but `values` are accepted
+  std::vector<std::string> advised{};  // if other rules refuse some of the accepted values
+  Mode unless_in = Mode::none;         // without `keys`, it is for all settings that do not declare this mode
 };
 
 enum class Checked : std::uint8_t {

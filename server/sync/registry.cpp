@@ -15,7 +15,7 @@ const Registry<SyncPolicy>& sync_policies() {
          "Jozefowicz, Revisiting distributed synchronous SGD, 2016",
          {integer_option("sync.backup_workers", 0,
                          "clients started beyond the cohort's size; the round ends when as many updates as "
-                         "the cohort's size are in")
+                         "the cohort's size are in; among peers: so many late ones stop early in each round")
               .at_least(0),
           text_option("sync.late", "cancel",
                       "work that is not done when its round ends: cancel it at once, or let it finish and "
@@ -41,7 +41,8 @@ const Registry<SyncPolicy>& sync_policies() {
          "Ho, Cipar, Cui, Lee, Kim, Gibbons, Gibson, Ganger, Xing: More effective distributed ML via a stale "
          "synchronous parallel parameter server, 2013",
          {integer_option("sync.staleness", 3,
-                         "rounds that a worker may be ahead of the slowest one (s); 0 equals bsp")
+                         "rounds that a worker may be ahead of the slowest one (s); 0 equals bsp, except "
+                         "in gossip")
               .at_least(0)}},
         make_ssp},
        {{"async",

@@ -57,9 +57,9 @@ TEST(FeatureTable, ARefusalHasSettingValueReasonAndRemedy) {
       ThrowsMessage<ConfigError>("server.shards = 2: pruning.method = magnitude needs the whole model "
                                  "at one server; use server.shards = 1"));
   EXPECT_THAT(
-      resolving({{"topology.name", "ring"}, {"sync.backup_workers", "1"}}),
-      ThrowsMessage<ConfigError>("sync.backup_workers = 1: topology.name = ring waits for every peer; "
-                                 "leave it out, or use topology.name = parameter_server"));
+      resolving({{"topology.name", "ring"}, {"cohort.deadline_s", "1"}}),
+      ThrowsMessage<ConfigError>("cohort.deadline_s = 1: topology.name = ring has no server that could go on "
+                                 "without a peer; leave it out, or use topology.name = parameter_server"));
   EXPECT_THAT(resolving({{"compression.up", "auto"}, {"compression.error_feedback", "off"}}),
               ThrowsMessage<ConfigError>(HasSubstr("; use compression.error_feedback = auto or on")));
 }

@@ -22,16 +22,18 @@ constexpr Round kRounds = 5;
 std::vector<Options> make_settings() {
   const std::string method = "topology.gossip.method";
   std::vector<Options> settings;
-  for (Keys keys : std::vector<Keys>{{},
-                                     {{"topology.gossip.overlap", "true"}},
-                                     {{"compression.down", "one_bit"}},
-                                     {{method, "pairwise"}},
-                                     {{method, "codistillation"}},
-                                     {{method, "gaia"}},
-                                     {{"sync.mode", "async"}, {method, "gaia"}},
-                                     {{"sync.mode", "async"}, {method, "pairwise"}},
-                                     {{"sync.mode", "async"}, {method, "go_sgd"}},
-                                     {{"sync.mode", "async"}, {method, "codistillation"}}}) {
+  for (Keys keys :
+       std::vector<Keys>{{},
+                         {{"topology.gossip.overlap", "true"}},
+                         {{"compression.down", "one_bit"}},
+                         {{method, "pairwise"}},
+                         {{method, "codistillation"}},
+                         {{method, "gaia"}},
+                         {{"sync.mode", "async"}, {method, "gaia"}},
+                         {{"sync.mode", "async"}, {method, "pairwise"}},
+                         {{"sync.mode", "async"}, {method, "go_sgd"}},
+                         {{"sync.mode", "async"}, {method, "codistillation"}},
+                         {{"sync.mode", "ssp"}, {method, "pairwise"}, {"compression.down", "one_bit"}}}) {
     keys.insert({{"topology.name", "gossip"},
                  {"data.clients", "3"},
                  {"compression.min_size", "0"},

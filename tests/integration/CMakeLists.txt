@@ -151,6 +151,7 @@ gossamer_reproduction(adaptive_tau experiments/adaptive_tau.sh ${out}/adaptive_t
 gossamer_reproduction(easgd_async experiments/easgd_async.sh ${out}/easgd_async)
 gossamer_reproduction(fedsgd_vs_fedavg experiments/fedsgd_vs_fedavg.sh ${out}/fedsgd_vs_fedavg)
 gossamer_reproduction(stragglers experiments/stragglers.sh ${out}/stragglers)
+gossamer_reproduction(sync_grid experiments/run.sh sync_grid ${out}/sync_grid)
 gossamer_reproduction(dp_fedavg_mnist experiments/dp_fedavg_mnist.sh ${out}/dp_fedavg_mnist)
 gossamer_reproduction(compression_papers experiments/compression_papers.sh ${out}/compression_papers)
 gossamer_reproduction(codistillation experiments/codistillation.sh ${out}/codistillation)

@@ -47,6 +47,11 @@ INSTANTIATE_TEST_SUITE_P(
     Peers, ThreePlaces,
     ::testing::Values(
         Lockstep{"ring", {"--topology.name", "ring"}, false},
+        Lockstep{"ring_ssp", {"--topology.name", "ring", "--sync.mode", "ssp", "--sync.staleness", "2"}, false},
+        Lockstep{"ring_ssp_one_bit",
+                 {"--topology.name", "ring", "--sync.mode", "ssp", "--sync.staleness", "1", "--compression.up",
+                  "one_bit", "--data.partition", "quantity_skew"},
+                 false},
         Lockstep{"all_to_all", {"--topology.name", "all_to_all", "--run.eval_every", "3"}, false},
         Lockstep{"sync_sgd", {"--topology.name", "ring", "--algorithm.name", "sync_sgd"}, false},
         Lockstep{"sync_sgd_all_to_all",
@@ -149,6 +154,42 @@ TEST(Peers, WithoutCommonRoundsTheyComeToAModelEverywhere) {
     fleet.expect_others_end(0);
   }
 }
+
+struct Paced {
+  std::string name;
+  Words keys;
+};
+
+class OwnPace : public ::testing::TestWithParam<Paced> {};
+
+// Times decide these models. Each place resumes the run of the one before.
+TEST_P(OwnPace, LearnsAndResumesEverywhere) {
+  const TemporaryFolder folder;
+  const Words keys =
+      Words{"--data.clients", "4", "--model.name", "logistic", "--run.eval_every", "10", "-q"} + GetParam().keys;
+  Fleet first(keys + Words{"--run.rounds", "10"}, folder);
+  const double early = first.finish().at("final_test_loss");
+  first.expect_others_end(0);
+  const Words resumed = keys + Words{"--run.resume", "--run.rounds"};
+  EXPECT_EQ(run_to_end(mpirun(4), resumed + Words{"30"}, first.out()).at("rounds"), 30);
+  Fleet second(resumed + Words{"40"}, folder);
+  const auto end = second.finish();
+  second.expect_others_end(0);
+  EXPECT_EQ(end.at("rounds"), 40);
+  EXPECT_LT(end.at("final_test_loss"), early);
+  EXPECT_GT(end.at("final_test_accuracy"), 0.5);
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Peers, OwnPace,
+    ::testing::Values(
+        Paced{"ring_backup", {"--topology.name", "ring", "--sync.backup_workers", "1", "--compression.up", "one_bit"}},
+        Paced{"gossip_backup", {"--topology.name", "gossip", "--sync.backup_workers", "1"}},
+        Paced{"gossip_ssp", {"--topology.name", "gossip", "--sync.mode", "ssp", "--compression.up", "one_bit"}},
+        Paced{"gossip_async_private",
+              {"--topology.name", "gossip", "--sync.mode", "async", "--privacy.mechanism", "gaussian",
+               "--privacy.placement", "client", "--privacy.clip_norm", "1", "--privacy.noise_multiplier", "0.001"}}),
+    [](const auto& tested) { return tested.param.name; });
 
 const Words kLong{
     "--data.clients", "4", "--model.name", "mlp", "--run.rounds", "100000", "--run.seed", "5", "-q"};

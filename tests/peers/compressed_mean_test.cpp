@@ -184,6 +184,16 @@ TEST(CompressedMean, GoesOnWithWhatItHadLeftOut) {
   }
 }
 
+TEST(CompressedMean, ARankWithoutWeightKeepsItsResidual) {
+  Ring ring({{"compression.up", "one_bit"}, {"compression.all_reduce", "gather"}}, weights_of(3));
+  ring.mean_of(random_updates(3, 1), 1);
+  const FloatBuffer idle = ring.leftovers(1), busy = ring.leftovers(2);
+  ring.set_weight(1, 0);
+  ring.mean_of(random_updates(3, 2), 2);
+  EXPECT_EQ(ring.leftovers(1), idle);
+  EXPECT_NE(ring.leftovers(2), busy);
+}
+
 TEST(CompressedMean, NobodyWithExamplesIsNoMean) {
   for (const char* form : {"gather", "reduce_scatter"}) {
     Ring ring({{"compression.up", "int8"}, {"compression.all_reduce", form}}, {0, 0, 0});

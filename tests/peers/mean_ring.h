@@ -64,6 +64,7 @@ class Ring {
     return vectors[0];
   }
 
+  void set_weight(std::size_t rank, float weight) { weights_[rank] = weight; }
   std::size_t bytes() const { return bytes_; }
   CompressedMean& rank(std::size_t rank) { return *means_[rank]; }
   // What a rank has left out of each float.

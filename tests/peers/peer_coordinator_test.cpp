@@ -83,6 +83,21 @@ class Peers : public testing::Test {
   std::optional<Finish> finish_;
 };
 
+TEST_F(Peers, AllButTheBackupsMakeTheOthersStop) {
+  begin({{"sync.backup_workers", "1"}, {"run.eval_every", "5"}});
+  EXPECT_EQ(granted_, 1) << "so that all begin a round together";
+  for (const Round round : {1, 1, 2}) coordinator().ready(2, round);
+  EXPECT_TRUE(coordinator().take_late().empty()) << "a peer counts once";
+  coordinator().ready(0, 1);
+  EXPECT_THAT(coordinator().take_late(), ElementsAre(1));
+  EXPECT_TRUE(coordinator().take_late().empty());
+  for (const ClientId client : {0, 1, 2}) report(client, 1);
+  coordinator().ready(0, 2);
+  EXPECT_TRUE(coordinator().take_late().empty()) << "round 2 was not granted when client 2 named it";
+  take(coordinator().left(1, "gone", 0));
+  EXPECT_THAT(coordinator().take_late(), ElementsAre(2));
+}
+
 TEST_F(Peers, GoTwoRoundsAheadAtMostAndShowTheirModels) {
   begin({});
   EXPECT_EQ(granted_, 2);

@@ -25,6 +25,7 @@ class ScriptedNetwork final : public PeerNetwork {
     return next;
   }
   bool flush(Clock::time_point) override { return !busy; }
+  void add(Frame frame) { frames_.push_back(std::move(frame)); }
 
   bool busy = false;  // what was sent has not left
   std::vector<std::pair<ClientId, Frame>> sent;
@@ -100,6 +101,36 @@ TEST(PeerProcess, ReleasesNothingBeyondItsEpsilonWhateverItIsGranted) {
 TEST(PeerProcess, TrainsOnlyWhenItsOwnRecorderHasClosedTheRoundBefore) {
   EXPECT_EQ(start_after_its_neighbour({}, false, nullptr, [] { return Round{0}; }).stopped_by, "rounds");
   EXPECT_THROW(start_after_its_neighbour({}, false, nullptr, [] { return Round{-1}; }), RunError);
+}
+
+TEST(PeerProcess, StopsWithinItsRoundIfItsOwnRecorderFindsItLate) {
+  const TemporaryFolder folder;
+  Options options = configured({{"data.clients", "2"},
+                                {"topology.name", "gossip"},
+                                {"sync.backup_workers", "1"},
+                                {"client.local_steps", "1000000000"}},
+                               folder);
+  const auto data = make_dataset(options);
+  resolve(options, RunsIn::mpi);
+  PeerProcess process(options, *data);
+  const auto zeros = as_they_are(SharedFloats::of(FloatBuffer(process.model().layout()->size(), 0.0F)));
+  ScriptedNetwork network(0, {encode_model(0, 0, 0, 0, zeros), encode_signal(FrameType::grant, 0, 0, 1),
+                              encode_share(0, FrameType::share, {1, 0, 1, 0, zeros})});
+  PeerPlace place;
+  place.network = &network;
+  place.clients = {0};
+  place.patience = std::chrono::hours(1);
+  int looks = 0;
+  place.stop_requested = [&] {
+    if (++looks == 20) network.add(encode_signal(FrameType::ready, 0, 1, 1));
+    return false;
+  };
+  place.record = [&](const Frame&) { network.add(encode_signal(FrameType::cancel, 0, 0, 1)); };
+  EXPECT_EQ(process.run(std::move(place)), "rounds");
+  ASSERT_EQ(network.sent.size(), 1U);
+  EXPECT_TRUE(std::ranges::any_of(network.sent[0].second.payload.bytes, [](std::byte b) {
+    return b != std::byte{};
+  })) << "its steps so far";
 }
 
 TEST(PeerProcess, GoSgdSendsNoModelWhileTheLastOneIsLeaving) {

@@ -304,7 +304,7 @@ TEST(PeerSimulation, WhatCannotWorkIsRefusedInOneLine) {
   };
   const std::vector<Case> cases{
       {{{"topology.name", "ring"}, {"sync.mode", "async"}}, "use sync.mode = bsp"},
-      {{{"topology.name", "gossip"}, {"sync.mode", "ssp"}}, "use sync.mode = bsp or async"},
+      {{{"topology.name", "gossip"}, {"sync.mode", "buffered"}}, "use sync.mode = bsp, ssp or async"},
       {{{"topology.name", "ring"}, {"algorithm.name", "easgd"}}, "needs a server"},
       {{{"topology.name", "gossip"}, {"algorithm.name", "fedbuff"}}, "needs a server"},
       {{{"topology.name", "gossip"}, {"algorithm.name", "sync_sgd"}}, "use topology.name = ring"},

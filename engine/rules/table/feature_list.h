@@ -53,6 +53,8 @@ struct FeatureList {
     require(keys, values, reason, otherwise);
     features.back().requirements.back().is_exclusion = true;
   }
+  // The values that a refusal by the last requirement names.
+  void advise(Text values) { features.back().requirements.back().advised = words_in(values); }
   // Settings that do not declare the mode must have their defaults.
   void require_declared(Mode mode, Text reason, Text otherwise = {}) {
     require_default("", reason, otherwise);

@@ -35,6 +35,9 @@ void add_loop_features(FeatureList& t) {
   t.require_declared(Mode::loop | Mode::advice | Mode::built_in,
                      "only Gossamer's own training loop is known to honour it");
 
+  t.feature("foreign_loop_among_peers", known_to_caller("its clients are peers"));
+  t.require_default("sync.backup_workers", "cuts the local steps of late peers short" + own);
+
   t.feature("foreign_loop_in_fleet", known_to_caller("the run is no simulation"));
   t.require("topology.name", kServerTopologies, "with your own loop, peers work only in a simulation");
 

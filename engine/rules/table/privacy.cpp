@@ -27,7 +27,7 @@ void add_privacy_features(FeatureList& t) {
 
   t.feature("central_privacy", is(placement, "central") && noise, example_of_noise("central"));
   t.require("topology.name", "parameter_server", "with {} one server bounds every update and adds the noise",
-            local);
+            "privacy.placement = example");
   t.require("sync.mode", "bsp", "with {} a client must count once in each noisy sum", local);
   t.require("server.shards", "1", "with {} the server needs an update's whole norm");
   t.require("server.aggregator", linear_aggregators(), "with {} the noise is for a sum");
@@ -44,9 +44,8 @@ void add_privacy_features(FeatureList& t) {
   t.require("cohort.sampler", "uniform poisson",
             "needs the clients' losses, which a private run does not release");
 
-  t.feature("private_tree_or_peers", noise && !is("topology.name", "parameter_server"));
-  t.require("sync.mode", "bsp", "with {} the releases of asynchronous peers and trees are not counted",
-            kOneServer);
+  t.feature("private_tree", noise && is("topology.name", "tree"));
+  t.require("sync.mode", "bsp", "with {} the releases of asynchronous trees are not counted", kOneServer);
 }
 
 void add_secure_sum_features(FeatureList& t) {

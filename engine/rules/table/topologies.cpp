@@ -23,12 +23,16 @@ void add_topology_features(FeatureList& t) {
             kOneServer);
   t.require_default("cohort.deadline_s cohort.wait_s server.start_clients devices.dropout", alone,
                     kOneServer);
-  t.require_default("sync.backup_workers", "{} waits for every peer", kOneServer);
   t.require("sync.staleness_weight", "constant", unweighed, kOneServer);
   t.require("sync.correction", "none", unweighed, kOneServer);
 
   t.feature("peers_without_partial_work", peers && drops_stragglers);
   t.require_default("devices.straggler_fraction", alone, kOneServer);
+
+  t.feature("late_peers", is_set("sync.backup_workers") && peers);
+  t.require("sync.late", "cancel", "with {} a late peer stops and sends what it has");
+  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients),
+            "all peers make each step together, so with {} none can stop early");
 
   t.feature("all_reduce", is_topology(TopologyKind::all_reduce), {{"topology.name", "ring"}});
   t.require("compression.down", "none", "{} sends updates only", "compression.up");
@@ -43,6 +47,8 @@ void add_topology_features(FeatureList& t) {
 
   t.feature("elastic_peers", elastic, {{"topology.name", "ring"}, {"topology.min_peers", "2"}});
   t.require("topology.name", "ring all_to_all", "has no memberships, which {} needs");
+  t.require("sync.mode", "bsp", "with {} peers agree on each all-reduce before they train on");
+  t.require_default("sync.backup_workers", "with {} peers agree on who takes part in a round");
   t.require("privacy.placement", "none",
             "with {} a restarted peer may release a round twice, and epsilon counts each round once");
 
@@ -76,7 +82,13 @@ void add_gossip_features(FeatureList& t) {
   const std::string async = "sync.mode = async", bsp = "sync.mode = bsp";
   t.topic = "Gossip";
   t.feature("gossip", gossip, {{"topology.name", "gossip"}});
-  t.require("compression.up", "none", "{} sends models", "compression.down");
+
+  t.feature("gossip_with_compressed_updates", gossip && !is("compression.up", "none"));
+  t.exclude("compression.up", "auto adacomp esgd", "is for updates, and {} sends models");
+  t.advise("one_bit top_k");
+  t.require("compression.error_feedback", "auto on",
+            "with {} each difference has what the last one left out");
+  t.require("compression.momentum_correction", "auto off", "is for updates, and {} sends models");
 
   t.feature("no_gaia", !gaia);
   t.require_default("topology.gossip.significance topology.gossip.max_lead",
@@ -91,6 +103,7 @@ void add_gossip_features(FeatureList& t) {
   t.require_default("topology.gossip.max_lead", "in synchronous rounds no centre leads", async);
 
   t.feature("asynchronous_gaia", gaia && !lockstep);
+  t.require("sync.mode", "bsp async", "with {} topology.gossip.max_lead bounds the staleness");
   t.require_default("run.resume", "with {} no checkpoint has the updates under way", bsp);
 
   t.feature("gaia_with_momentum", gaia && stated("client.optimizer", has_momentum, "one with momentum"));
@@ -102,10 +115,12 @@ void add_gossip_features(FeatureList& t) {
 
   t.feature("synchronous_gossip", lockstep && gossip);
   t.exclude(method, "go_sgd", "sends at any time, which {} does not allow", async);
+  t.advise("d_psgd pairwise");
   t.require_default("topology.gossip.probability", "synchronous peers exchange in every round", async);
 
   t.feature("asynchronous_gossip", !lockstep && gossip);
   t.exclude(method, "d_psgd", "mixes synchronously", bsp);
+  t.advise("pairwise");
   t.require_default("topology.gossip.overlap", "{} has no rounds in which everybody exchanges", bsp);
 }
 
@@ -118,6 +133,10 @@ void add_round_features(FeatureList& t) {
   t.feature("bounded_staleness", is("sync.mode", "bsp ssp"));
   t.require("sync.staleness_weight", "constant", "{} bounds staleness in place of weighing it", weighing);
   t.require("sync.correction", "none", "{} bounds staleness in place of correcting it", weighing);
+
+  t.feature("stale_synchronous", is("sync.mode", "ssp"), {{"sync.mode", "ssp"}});
+
+  t.feature("backup_workers", is_set("sync.backup_workers"), {{"sync.backup_workers", "1"}});
 
   t.feature("asynchronous", !has_synchronous_rounds(), {{"sync.mode", "async"}});
   t.require_default("cohort.deadline_s", "{} has no synchronous rounds that a deadline could end");

@@ -24,11 +24,22 @@ void add_compression_features(FeatureList& t) {
                     "compression.down_form = difference");
 
   t.feature("model_differences", differences, {{"compression.down", "top_k"}});
-  t.require("sync.mode", "bsp", sends + "each client would hold a version of its own", whole);
   t.exclude("algorithm.name", "codistillation", sends + "it learns from whole models", whole);
-  t.require("topology.gossip.method", "d_psgd", sends + "a peer's neighbours would change", whole);
   t.require("sync.late", "cancel", sends + "a client would hold two of them", whole);
   t.require("quantization.method", "none", sends + "calibration needs whole ones", whole);
+
+  const Condition gossip = is_topology(TopologyKind::gossip), lockstep = has_synchronous_rounds();
+  t.feature("differences_of_a_server", differences && !gossip);
+  t.require("sync.mode", "bsp", sends + "each client would hold a version of its own", whole);
+
+  t.feature("synchronous_differences", differences && gossip && lockstep);
+  t.require("topology.gossip.method", "d_psgd", sends + "a peer's neighbours would change", whole);
+
+  t.feature("asynchronous_differences", differences && gossip && !lockstep);
+  t.require("topology.gossip.method", "pairwise", sends + "each needs an answer", whole);
+  t.exclude("compression.down", "powersgd", "would need its factors for each neighbour");
+  t.advise("one_bit top_k");
+  t.require_default("topology.gossip.consensus_step", "only used with topology.gossip.method = d_psgd");
 }
 
 void add_pruning_features(FeatureList& t) {

@@ -211,6 +211,11 @@ class Draw:
     def peers(self):
         names = [name for name in self.schema.values("topology.name") if name != "tree"]
         self.set("topology.name", self.pick("peers", names))
+        if self.rng("pace of peers").random() < 0.5:
+            paces = [("sync.mode", "ssp"), ("sync.backup_workers", 1)]
+            self.set(*self.pick("pace", paces + [("sync.mode", "async")] * (self.keys["topology.name"] == "gossip")))
+            self.set("devices.jitter", 1)
+            self.set("network.latency_ms", 0)
 
     def shards(self):
         has_copies = self.rng("copies").random() < 0.4

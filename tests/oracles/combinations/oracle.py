@@ -42,7 +42,8 @@ def in_lockstep(plan):
 def goes_by_the_clock(plan):
     """Returns whether the model depends on times, which only a simulation repeats."""
     timed = ("cohort.deadline_s", "sync.backup_workers", "server.start_clients", "cohort.utility.slowness")
-    return (not in_lockstep(plan) or any(plan.number(key) > 0 for key in timed)
+    is_ordered = in_lockstep(plan) or plan.keys["topology.name"] in (*SUMS, "mpi_allreduce")
+    return (not is_ordered or any(plan.number(key) > 0 for key in timed)
             or plan.keys["compression.up"] == "auto" or plan.keys["sync.local_steps"] == "adaptive")
 
 
@@ -55,8 +56,8 @@ def resumes_exactly(plan, way):
     if times_the_scale(plan):
         return False
     if way is not Simulation:
-        return not goes_by_the_clock(plan)
-    # No checkpoint has the messages between peers, the queue on a server's line, or a client in its training.
+        return in_lockstep(plan) and not goes_by_the_clock(plan)
+    # No checkpoint has the messages or stale rounds of peers, the queue on a server's line, or a client in its training.
     return in_lockstep(plan) or not (plan.peers or plan.number("network.server_mbps")
                                      or plan.keys.get("sync.pull") == "on_request")
 

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Each pair of features in `gossamer list --json` trains for two rounds if the table allows it.
 
-Every other pair is refused with the table's line. Pairs with a loop of one's own run through the Python package.
+Every other pair is refused with the table's line, and each remedy in that line is accepted. Pairs with a loop of
+one's own run through the Python package.
 """
 import argparse
 import collections
@@ -16,6 +17,7 @@ from pathlib import Path
 from drawing import as_words
 from inputs import scratch_with_inputs
 from processes import LIMIT_S, Finding, Process, load, settle_environment
+from remedies import followed, remedies_in
 from ways import Fleet, Plan, Simulation, error_of
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "python"))
@@ -30,26 +32,41 @@ def name_of(pair):
     return "+".join(pair["features"])
 
 
-def is_accepted(pair, become, words):
-    """Runs one process, whose output goes to output.txt, and compares its verdict with the table's."""
+def words_of(pair, settings):
+    if pair["runs_in"] == "data_parallel":
+        return as_words(settings)
+    has_digits = pair["runs_in"] != "loop" and "data.dataset" not in settings
+    return as_words({**SHORT, **(FEW_DIGITS if has_digits else {}), **settings})
+
+
+def verdict_of(pair, settings, program):
+    """Returns the exit code and the error of a loop, or of the program's plan, which goes to output.txt."""
+    command = {"simulation": "simulate", "zmq": "server"}.get(pair["runs_in"])
+    become = program if command else own_loops.become
+    words = [command or pair["runs_in"], *words_of(pair, settings), *["--dry-run"] * bool(command)]
     with open("output.txt", "w") as output:
         process = Process(become, words, "errors.txt", output.fileno())
     if process.poll(LIMIT_S) is None:
         process.kill()
         raise Finding("hangs")
-    if (process.code, error := error_of(process)) != (0 if pair["allowed"] else 2, pair["refusal"]):
-        raise Finding(f"exit code {process.code} with '{error}'; the table has '{pair['refusal']}'")
-    return pair["allowed"]
+    return process.code, error_of(process)
 
 
-def check_program(pair, become):
-    command, way = {"simulation": ("simulate", Simulation), "zmq": ("server", Fleet)}[pair["runs_in"]]
-    has_digits = "data.dataset" not in pair["settings"]
-    words = as_words({**SHORT, **(FEW_DIGITS if has_digits else {}), **pair["settings"]})
-    if not is_accepted(pair, become, [command, *words, "--dry-run"]):
-        return
+def check_remedies(pair, become):
+    remedies = remedies_in(pair["refusal"])
+    if not remedies:
+        raise Finding(f"'{pair['refusal']}' names no setting as a remedy")
+    for remedy in remedies:
+        ways = followed(pair["settings"], remedy, pair["examples"])
+        code, error = verdict_of(pair, ways[0], become)
+        if code != 0 and (ways[0] == ways[1] or verdict_of(pair, ways[1], become)[0] != 0):
+            raise Finding(f"'{pair['refusal']}' advises {remedy}, which gives '{error}'")
+
+
+def check_run(pair, become):
+    way = {"simulation": Simulation, "zmq": Fleet}[pair["runs_in"]]
     with way(become, Plan.parse(Path("output.txt").read_text()), "run") as run:
-        run.start(words)
+        run.start(words_of(pair, pair["settings"]))
         end = run.finish()
     if end.code != 0:
         raise Finding(f"exit code {end.code}: {end.error}")
@@ -64,11 +81,13 @@ def try_pair(pair):
     os.chdir(folder / name_of(pair))
     Path("teacher.pt").symlink_to(folder / "inputs/images_norm.pt")
     try:
-        if pair["runs_in"] in ("loop", "data_parallel"):
-            short = SHORT if pair["runs_in"] == "loop" else {}
-            is_accepted(pair, own_loops.become, [pair["runs_in"], *as_words({**short, **pair["settings"]})])
-        else:
-            check_program(pair, become)
+        code, error = verdict_of(pair, pair["settings"], become)
+        if (code, error) != (0 if pair["allowed"] else 2, pair["refusal"]):
+            raise Finding(f"exit code {code} with '{error}'; the table has '{pair['refusal']}'")
+        if not pair["allowed"]:
+            check_remedies(pair, become)
+        elif pair["runs_in"] in ("simulation", "zmq"):
+            check_run(pair, become)
     except Finding as finding:
         return pair, str(finding)
     return pair, None
@@ -95,6 +114,8 @@ def main():
     table = json.loads(subprocess.run([arguments.program, "list", "--json"], check=True, capture_output=True).stdout)
     # A pair has no settings if its features need different values of one.
     pairs = [pair for pair in table["pairs"] if pair["settings"] and re.search(arguments.only, name_of(pair))]
+    for pair in pairs:
+        pair["examples"] = [feature["example"] for feature in table["features"] if feature["name"] in pair["features"]]
     counts = collections.Counter()
     with scratch_with_inputs(arguments.keep) as folder:
         CONTEXT = load(arguments.program), folder

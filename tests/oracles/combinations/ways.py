@@ -189,7 +189,7 @@ class Cluster(Run):
         serving = len(plan.aggregators) if plan.keys["train.aggregator_ranks"] == "true" else 0
         serving += int(plan.number("server.shards")) - 1
         self.ranks = serving + min(training_ranks, int(plan.number("data.clients")))
-        if plan.peers and plan.keys["topology.name"] != "gossip":
+        if plan.peers and (plan.keys["topology.name"] != "gossip" or plan.number("sync.backup_workers")):
             self.ranks = int(plan.number("data.clients"))
         if plan.stages:
             self.ranks = plan.stages + (plan.keys["topology.name"] == "parameter_server")

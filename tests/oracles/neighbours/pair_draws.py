@@ -86,6 +86,14 @@ class PairDraw:
     def add_state(self):
         self.keys.update(self.rng.choice(STATES))
 
+    def add_stragglers_among_peers(self, rng):
+        """Absent peers are late whatever their data."""
+        topology = rng.choice(["ring", "gossip"])
+        paces = [("sync.mode", "ssp"), ("sync.backup_workers", 1)] + [("sync.mode", "async")] * (topology == "gossip")
+        self.keys.update([rng.choice(paces)])
+        self.keys.update({"topology.name": topology, "cohort.fraction": 1, "devices.availability": 0.7,
+                          "compression.up": rng.choice(["none", "one_bit", "terngrad", "dgc"])})
+
     def add_features(self, sections, fixed):
         """One to three methods or keys of these sections. `fixed` keys keep their values."""
         schema, rng = self.schema, self.rng

@@ -1,6 +1,7 @@
 """Three ways to compare the runs on two neighbouring files. Each works in the current directory."""
 import dataclasses
 import math
+import random
 import re
 import struct
 from pathlib import Path
@@ -182,6 +183,8 @@ class Drowned(Probe):
             fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
         if "pruning.end_round" in draw.keys:
             draw.keys["pruning.end_round"] = 2  # so the mask follows from trained models
+        elif draw.placement not in NOISY_SUMS and (of_peers := random.Random(f"{seed} peers")).random() < 0.3:
+            draw.add_stragglers_among_peers(of_peers)
         draw.add_features("", fixed)
         draw.draw_rows(may_add_client=False, rare=True)
         return draw

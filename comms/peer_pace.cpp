@@ -1,0 +1,32 @@
+#include "comms/peer_pace.h"
+
+#include <algorithm>
+
+#include "comms/peer_codec.h"
+
+namespace gossamer {
+
+PeerPace::PeerPace(const Options& options)
+    : counts_rounds_(options.text("sync.mode") != "async"),
+      exchanges_together_(options.text("sync.mode") == "bsp" || options.text("topology.name") != "gossip"),
+      is_private_(options.text("privacy.mechanism") != "none"),
+      rounds_(options.integer("run.rounds")),
+      staleness_(options.text("sync.mode") == "ssp" ? std::min(options.integer("sync.staleness"), rounds_)
+                                                    : 0),
+      backups_(options.integer("sync.backup_workers")) {}
+
+// Private asynchronous peers may make a quarter more rounds than the mean, and two for the recorder's delay.
+// More would cost noise, and less would let slow peers set the pace.
+Round PeerPace::grant_after(Round version) const noexcept {
+  // With backup workers all begin together, or a peer that evaluates for the recorder would always be late.
+  const Round ahead = exchanges_together_ && backups_ == 0 ? kRoundsAhead : 1;
+  if (counts_rounds_) return std::min(version + staleness_ + ahead, rounds_);
+  return is_private_ ? version + 2 + (version + 5) / 4 : version + 1;
+}
+
+// Near the last grant before the checkpoint, since each grant of a resumed run is paid for anew.
+Round PeerPace::clock_at(Round version) const noexcept {
+  return !counts_rounds_ && is_private_ ? version + version / 4 : version;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,35 @@
+#include "peers/edge_references.h"
+
+#include <utility>
+
+namespace gossamer {
+
+EdgeReferences::EdgeReferences(std::span<const float> first, std::size_t statistics)
+    : first_(first.begin(), first.end() - static_cast<std::ptrdiff_t>(statistics)) {}
+
+std::span<const float> EdgeReferences::of(ClientId other) const {
+  const auto found = moved_.find(other);
+  return found == moved_.end() ? first_ : found->second;
+}
+
+SharedFloats EdgeReferences::difference(ClientId other, const PeerModel& model) const {
+  const std::span<const float> reference = of(other);
+  FloatBuffer values(model.values().begin(), model.values().end());
+  for (std::size_t i = 0; i < reference.size(); ++i) values[i] -= reference[i];
+  return SharedFloats::of(std::move(values));
+}
+
+Result<std::monostate> EdgeReferences::exchange(ClientId other, const Compressed& own,
+                                                const Compressed& theirs, const Compressor& method,
+                                                PeerModel& model) {
+  FloatBuffer sent(model.values().size()), step(sent.size());
+  if (auto read = method.decompress(own, sent); !read) return read;
+  if (auto read = method.decompress(theirs, step); !read) return read;
+  FloatBuffer& reference = moved_.try_emplace(other, first_).first->second;
+  for (std::size_t i = 0; i < reference.size(); ++i) reference[i] += (step[i] + sent[i]) / 2;
+  for (std::size_t i = 0; i < step.size(); ++i) step[i] = (step[i] - sent[i]) / 2;
+  model.add(step);
+  return std::monostate{};
+}
+
+}  // namespace gossamer

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <span>
+#include <variant>
+
+#include "compression/compressor.h"
+#include "peers/peer_model.h"
+
+namespace gossamer {
+
+// Pairwise gossip of compressed differences, without common rounds. Both ends of an edge keep the same
+// reference h. Each sends q = Q(x - h), moves its model by (q_other - q_own) / 2, and moves h by
+// (q_other + q_own) / 2. So the sum of the models is conserved, and exchanges that cross commute. This holds
+// one peer's references, one per neighbour. Not thread-safe.
+class EdgeReferences {
+ public:
+  // `first`: every reference before its first exchange. The last `statistics` floats travel as values, since
+  // a difference to a reference that the other end has moved could make a variance negative.
+  EdgeReferences(std::span<const float> first, std::size_t statistics);
+
+  std::span<const float> of(ClientId other) const;
+  // x - h
+  SharedFloats difference(ClientId other, const PeerModel& model) const;
+  // If a message is malformed, nothing has changed.
+  Result<std::monostate> exchange(ClientId other, const Compressed& own, const Compressed& theirs,
+                                  const Compressor& method, PeerModel& model);
+
+ private:
+  FloatBuffer first_;  // without the statistics, like the others
+  std::map<ClientId, FloatBuffer> moved_;
+};
+
+}  // namespace gossamer

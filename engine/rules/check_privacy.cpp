@@ -45,9 +45,12 @@ void list_run_limits(Options& options) {
   if (options.text("privacy.placement") == "example" && options.text("data.dataset") != "digits" &&
       counts_rows)
     set_not_covered(options, "row_count");
+  const TopologyKind kind = kind_of_topology(options.text("topology.name"));
+  const bool sums_in_order = kind != TopologyKind::server && kind != TopologyKind::gossip;
   set_not_covered(options, "timing",
-                  options.text("sync.mode") != "bsp" || options.real("cohort.deadline_s") > 0 ||
-                      options.integer("sync.backup_workers") > 0 || options.text("compression.up") == "auto");
+                  (options.text("sync.mode") != "bsp" && !sums_in_order) ||
+                      options.real("cohort.deadline_s") > 0 || options.integer("sync.backup_workers") > 0 ||
+                      options.text("compression.up") == "auto");
   set_not_covered(options, "repeats", options.integer("privacy.repeats") > 1);
   // A foreign loop's first model is always given, and mostly random.
   set_not_covered(options, "initial",

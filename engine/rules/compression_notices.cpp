@@ -27,11 +27,10 @@ void announce_compressed_gossip(const Options& options) {
   if (options.text("topology.name") != "gossip" || options.text("compression.down") == "none") return;
   if (options.given("compression.up"))
     log_info("gossip sends models, so its compression is " + with_value(options, "compression.down"));
-  if (options.text("compression.down") == "dgc" && options.text("sync.mode") == "bsp" &&
-      !options.changed("compression.dgc.density") && !options.changed("topology.gossip.consensus_step"))
+  if (options.text("compression.down") == "dgc" && !options.changed("compression.dgc.density"))
     log_warning(with_value(options, "compression.dgc.density") +
-                ": synchronous gossip can diverge with so few values; give 0.01, or a smaller "
-                "topology.gossip.consensus_step");
+                ": with so few values the models of gossip can drift apart, most of all if the peers' data "
+                "differ; give 0.01 or more");
 }
 
 // The server's copy has to stay the exact mean of the clients' states.

@@ -129,7 +129,8 @@ TEST(ForeignLoop, NoiseOnUpdatesHoldsAndNoiseOnExamplesDoesNot) {
   EXPECT_EQ(refusal("central"), "");
   EXPECT_EQ(refusal("example"),
             "privacy.placement = example: adds its noise inside the local steps, which only Gossamer's own "
-            "training loop supports; use privacy.placement = none, client, central or distributed");
+            "training loop supports; use privacy.placement = none, client or central, or use "
+            "privacy.placement = distributed with privacy.secure_aggregation = bonawitz");
 }
 
 TEST(ForeignLoop, EvaluationNeedsSomebodyWhoCan) {

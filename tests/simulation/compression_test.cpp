@@ -243,8 +243,7 @@ TEST(SimulatedCompression, WhatCannotWorkIsRefused) {
   using ::testing::HasSubstr;
   EXPECT_THAT(said({{"compression.down", "fp16"}, {"topology.name", "ring"}}),
               HasSubstr("topology.name = ring sends updates only"));
-  EXPECT_THAT(said({{"compression.up", "fp16"}, {"topology.name", "gossip"}}),
-              HasSubstr("use compression.down"));
+  EXPECT_THAT(said({{"compression.up", "auto"}, {"topology.name", "gossip"}}), HasSubstr("sends models"));
   EXPECT_THAT(said({{"compression.up", "top_k"}, {"topology.name", "ring"}, {"algorithm.name", "sync_sgd"}}),
               HasSubstr("messages have a fixed length"));
   EXPECT_THAT(said({{"compression.all_reduce", "gather"}}), HasSubstr("has no all-reduce among peers"));
@@ -265,8 +264,8 @@ TEST(SimulatedCompression, WhatCannotWorkIsRefused) {
   EXPECT_THAT(said(differences + gossip + Keys{{"topology.gossip.method", "pairwise"}}),
               HasSubstr("topology.gossip.method = d_psgd"));
   EXPECT_THAT(
-      said(differences + gossip + Keys{{"sync.mode", "async"}, {"topology.gossip.method", "pairwise"}}),
-      HasSubstr("sync.mode = async"));
+      said(differences + gossip + Keys{{"sync.mode", "async"}, {"topology.gossip.method", "go_sgd"}}),
+      HasSubstr("use topology.gossip.method = pairwise"));
   EXPECT_THAT(said(gossip + Keys{{"topology.gossip.consensus_step", "0.2"}}),
               HasSubstr("use compression.down_form = difference"));
   EXPECT_THAT(said(differences + Keys{{"topology.name", "ring"}}), HasSubstr("sends updates only"));

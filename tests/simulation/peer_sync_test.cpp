@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <fstream>
 
+#include "core/not_covered.h"
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
 #include "simulation/peer_loop.h"
@@ -213,6 +214,15 @@ TEST(PrivatePeers, NobodyReleasesMoreThanTheLedgerHas) {
   }
 }
 
+TEST(PrivatePeers, TimingIsNamedIfItDecidesTheModel) {
+  for (const Keys& way : {kRing + kSsp, kRing + kBackup, kGossip + kSsp, kGossip + kBackup}) {
+    const TemporaryFolder folder;
+    Options options = configured(way + kNoise + Keys{{"privacy.noise_multiplier", "1"}}, folder);
+    resolve(options);
+    EXPECT_EQ(is_not_covered(options, "timing"), way != kRing + kSsp);
+  }
+}
+
 TEST(PrivatePeers, ASpentBudgetEndsTheRunWithItsLastModel) {
   const Keys budget{
       {"privacy.noise_multiplier", "8"}, {"privacy.target_epsilon", "1.5"}, {"run.eval_every", "20"}};
@@ -377,6 +387,7 @@ TEST(PeerSync, RefusalsNameTheSettingThatWasGiven) {
   const Keys one_bit{{"compression.up", "one_bit"}};
   const std::vector<std::pair<Keys, std::string>> cases{
       {kRing + Keys{{"sync.backup_workers", "4"}}, "expected less than data.clients = 4"},
+      {kRing + kNoise + Keys{{"privacy.placement", "distributed"}}, "or use privacy.placement = example"},
       {kRing + kBackup + Keys{{"sync.late", "finish"}}, "a late peer stops"},
       {kRing + kBackup + Keys{{"algorithm.name", "sync_sgd"}}, "none can stop early"},
       {kRing + kSsp + Keys{{"algorithm.name", "sync_sgd"}}, "all make each step together"},

@@ -340,12 +340,12 @@ TEST(CentralPrivacy, TheServerBoundsWhatCompressionMadeLonger) {
 
 TEST(Privacy, RefusesWhatWouldVoidIt) {
   EXPECT_THAT(refusal_of(kCentral + Keys{{"topology.name", "ring"}}),
-              HasSubstr("privacy.placement = client"));
+              HasSubstr("privacy.placement = example"));
   EXPECT_THAT(refusal_of(kCentral + Keys{{"sync.mode", "async"}}), HasSubstr("sync.mode = bsp"));
   EXPECT_THAT(refusal_of(kCentral + Keys{{"server.shards", "2"}}), HasSubstr("server.shards = 1"));
   EXPECT_THAT(refusal_of(kCentral + Keys{{"compression.up", "auto"}}), HasSubstr("compression.up = auto"));
   EXPECT_THAT(refusal_of(kCentral + Keys{{"cohort.min_size", "2"}}), HasSubstr("cohort.min_size = 2"));
-  EXPECT_THAT(refusal_of(kClient + Keys{{"topology.name", "gossip"}, {"sync.mode", "async"}}),
+  EXPECT_THAT(refusal_of(kClient + Keys{{"topology.name", "tree"}, {"sync.mode", "async"}}),
               HasSubstr("sync.mode = bsp"));
   EXPECT_THAT(refusal_of(kClient + Keys{{"topology.name", "ring"}, {"algorithm.name", "sync_sgd"}}),
               HasSubstr("local_sgd"));

@@ -13,7 +13,9 @@ void add_loop_features(FeatureList& t) {
             algorithms_that([](const AlgorithmRules& rules) { return rules.plain_training; }),
             "changes the local steps" + own);
   t.require("privacy.placement", "none client central distributed",
-            "adds its noise inside the local steps" + own);
+            "adds its noise inside the local steps" + own,
+            "privacy.placement = distributed with privacy.secure_aggregation = bonawitz");
+  t.advise("none client central");
   t.require_default("privacy.sampling_rate privacy.lot_size privacy.setup_noise",
                     "is for noise inside the local steps" + own);
   t.require_default("topology.min_peers server.peers_timeout_s", "is for peers that may fail" + own);

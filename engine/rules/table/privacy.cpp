@@ -34,6 +34,11 @@ void add_privacy_features(FeatureList& t) {
   t.require("cohort.min_size", "1", "with {} whether a round had so many would be released without noise");
   t.exclude("compression.up", "auto", "with {} its measurements would be released without noise");
 
+  t.feature("distributed_privacy_among_peers",
+            is(placement, "distributed") && !is_topology(TopologyKind::server));
+  t.require("topology.name", "parameter_server", "with {} a server adds the masked updates",
+            "privacy.placement = example");
+
   t.feature("privacy", noise);
   t.require_default("data.shared_fraction", "with {} each example counts for one client");
   t.require("sync.local_steps", "configured", "with {} clients would report gradients without noise");

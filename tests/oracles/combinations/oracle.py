@@ -57,7 +57,7 @@ def resumes_exactly(plan, way):
         return False
     if way is not Simulation:
         return in_lockstep(plan) and not goes_by_the_clock(plan)
-    # No checkpoint has the messages or stale rounds of peers, the queue on a server's line, or a client in its training.
+    # No checkpoint has the work under way among peers, the queue on a server's line, or a client in its training.
     return in_lockstep(plan) or not (plan.peers or plan.number("network.server_mbps")
                                      or plan.keys.get("sync.pull") == "on_request")
 

@@ -142,7 +142,7 @@ script() {
 declare -A slow_tests=(
   [current]='current|^oracles\.pretrained'
   [wheel]='^python\.installed_from'
-  [oracles]='^oracles\.(.*_long|pipelines)$'
+  [oracles]='^oracles\.(.*_long|pipelines|peers)$'
   [network]='^network\.(hosts|slow_line|slurm|slurm_ddp|dead_rank|idle|mortal_ring|status_page|ingress)$'
   [kills]='^network\.(kills|mortal_ddp)$'
   [experiments-fedavg]='^experiments\.(fed|digits|pruned)'

@@ -14,9 +14,11 @@ function(gossamer_oracle name script)
 endfunction()
 
 gossamer_oracle(combinations oracle.py FEW mended,1-15 MANY 16-900)
-add_test(NAME oracles.pipelines
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --pipelines)
-set_tests_properties(oracles.pipelines PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)
+foreach(kept pipelines peers)
+  add_test(NAME oracles.${kept}
+    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --${kept})
+  set_tests_properties(oracles.${kept} PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)
+endforeach()
 gossamer_oracle(neighbours neighbours.py FEW --pairs 15 MANY --pairs 630 --seed 1000)
 gossamer_oracle(pytorch oracle.py FEW --modules 12 MANY --first 13 --modules 1038)
 add_test(NAME oracles.optimizers

@@ -352,6 +352,12 @@ TEST(BackupPeers, ResumeToTheSameModelWithAnyThreads) {
   }
 }
 
+TEST(BackupPeers, BadClientsEstimateFromAllSteps) {
+  const Keys bad =
+      kRing + kQuickLinks + Keys{{"devices.jitter", "1"}, {"attack.name", "ipm"}, {"attack.clients", "4"}};
+  EXPECT_EQ(trained(bad + kBackup).model, trained(bad).model);
+}
+
 TEST(PeerSync, AllCellsOfTheGridButAnAsynchronousRingRun) {
   const Keys small{
       {"data.clients", "8"}, {"cohort.fraction", "0.1"}, {"run.rounds", "2"}, {"client.local_steps", "2"}};

@@ -211,11 +211,17 @@ class Draw:
     def peers(self):
         names = [name for name in self.schema.values("topology.name") if name != "tree"]
         self.set("topology.name", self.pick("peers", names))
-        if self.rng("pace of peers").random() < 0.5:
-            paces = [("sync.mode", "ssp"), ("sync.backup_workers", 1)]
-            self.set(*self.pick("pace", paces + [("sync.mode", "async")] * (self.keys["topology.name"] == "gossip")))
-            self.set("devices.jitter", 1)
-            self.set("network.latency_ms", 0)
+
+    def straggling_peers(self):
+        """Without set(), whose further keys could not be dropped."""
+        topology = self.pick("ring or gossip", ["ring", "gossip"])
+        paces = [{"sync.mode": "ssp", "sync.staleness": self.pick("staleness", "013")},
+                 {"sync.mode": "bsp", "sync.backup_workers": self.pick("backups", "12")}]
+        paces += [{"sync.mode": "async"}] * (topology == "gossip")
+        self.keys.update({"topology.name": topology, **self.pick("pace", paces), "devices.jitter": "1",
+                          "network.latency_ms": "0"})
+        if self.rng("compressed peers").random() < 0.6:
+            self.small["compression.up"] = self.pick("of peers", ["one_bit", "terngrad", "dgc"])
 
     def shards(self):
         has_copies = self.rng("copies").random() < 0.4
@@ -279,15 +285,25 @@ class Draw:
 class Pipelined(Draw):
     """Random features beside pipelines, which refuse too many of them to be drawn often by chance."""
     most_refusals = 40
+    kept = "pipelined"
 
     def compose(self):
-        self.candidates = ["pipelined", *(name for name in self.candidates if name != "pipelined")]
+        self.candidates = [self.kept, *(name for name in self.candidates if name != self.kept)]
         super().compose()
 
     def pick(self, purpose, values):
         if purpose == "dropped":
-            values = [name for name in values if name != "pipelined"] or self.candidates[1:self.count]
+            values = [name for name in values if name != self.kept] or self.candidates[1:self.count]
         return super().pick(purpose, values)
+
+
+class Straggling(Pipelined):
+    """The same beside peers that do not wait for stragglers."""
+    kept = "straggling_peers"
+
+    def follow(self, refusal):
+        self.feature_of = {key: name for key, name in self.feature_of.items() if name != self.kept}
+        super().follow(refusal)
 
 
 def mended_cases():

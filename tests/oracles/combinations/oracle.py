@@ -17,7 +17,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from drawing import SMALL, Draw, Mended, Pipelined, Schema, as_words, mended_cases
+from drawing import SMALL, Draw, Mended, Pipelined, Schema, Straggling, as_words, mended_cases
 from inputs import scratch_with_inputs
 from processes import LIMIT_S, Finding, Process, load, settle_environment
 from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
@@ -44,7 +44,7 @@ def goes_by_the_clock(plan):
     timed = ("cohort.deadline_s", "sync.backup_workers", "server.start_clients", "cohort.utility.slowness")
     is_ordered = in_lockstep(plan) or plan.keys["topology.name"] in (*SUMS, "mpi_allreduce")
     return (not is_ordered or any(plan.number(key) > 0 for key in timed)
-            or plan.keys["compression.up"] == "auto" or plan.keys["sync.local_steps"] == "adaptive")
+            or plan.keys["compression.up"] == "auto" or plan.keys.get("sync.local_steps") == "adaptive")
 
 
 def times_the_scale(plan):
@@ -307,7 +307,7 @@ def try_seed(seed):
     verdict = Verdict(seed)
     mended = isinstance(seed, str)
     ways = (Cluster, Fleet) if (mended or seed % ALL_WAYS_EVERY == 0) and not arguments.simulate_only else ()
-    kind = Mended if mended else Pipelined if arguments.pipelines else Draw
+    kind = Mended if mended else Pipelined if arguments.pipelines else Straggling if arguments.peers else Draw
     Trial(become, kind(schema, seed, folder / "inputs"), verdict).run(ways)
     os.chdir(folder)
     if not arguments.keep:
@@ -343,6 +343,7 @@ def parse_arguments():
     parser.add_argument("--schema", type=path, help="for a program without `list --json`: that output of a later one")
     parser.add_argument("--simulate-only", action="store_true", help="for builds without MPI or ZeroMQ")
     parser.add_argument("--pipelines", action="store_true", help="cut every model into stages")
+    parser.add_argument("--peers", action="store_true", help="rings and gossip with ssp, async or backup workers")
     parser.add_argument("--keep", type=path, help="a new folder that keeps inputs, runs, commands and logs")
     parser.add_argument("--verbose", action="store_true", help="print every configuration and refusal")
     return parser.parse_args()
@@ -358,7 +359,7 @@ def report(verdict, arguments):
         print("    FOUND", finding)
     if verdict.findings:
         schema = ["--schema", arguments.schema] if arguments.schema else []
-        schema += ["--pipelines"] * arguments.pipelines
+        schema += ["--pipelines"] * arguments.pipelines + ["--peers"] * arguments.peers
         print("    to repeat it:", Path(__file__).resolve(), arguments.program, verdict.seed, *schema,
               f"--keep seed-{verdict.seed}")
     sys.stdout.flush()

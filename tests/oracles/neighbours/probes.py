@@ -169,6 +169,8 @@ class Drowned(Probe):
     This holds for any method after the noise, so keys of all sections are drawn.
     """
     NOISE_SEEDS = (1, 2, 3)
+    OF_SERVERS = {"pruning.method", "privacy.secure_aggregation", "algorithm.name", "model.personal",
+                  "client.optimizer_state"}
     FIXED = {"run.rounds": 3, "server.checkpoint_every": 2, "privacy.clip_norm": 2e-5,
              "privacy.noise_multiplier": 1e4}
 
@@ -183,9 +185,13 @@ class Drowned(Probe):
             fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
         if "pruning.end_round" in draw.keys:
             draw.keys["pruning.end_round"] = 2  # so the mask follows from trained models
-        elif draw.placement not in NOISY_SUMS and (of_peers := random.Random(f"{seed} peers")).random() < 0.3:
+        of_peers = random.Random(f"{seed} peers")
+        needs_server = draw.placement in NOISY_SUMS or draw.keys.keys() & self.OF_SERVERS
+        if not needs_server and of_peers.random() < 0.5:
             draw.add_stragglers_among_peers(of_peers)
-        draw.add_features("", fixed)
+            draw.add_features(r"client\.|privacy\.|sync\.staleness$", fixed)
+        else:
+            draw.add_features("", fixed)
         draw.draw_rows(may_add_client=False, rare=True)
         return draw
 

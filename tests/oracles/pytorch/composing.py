@@ -201,9 +201,10 @@ class Composer:
 
     def view(self):
         c, h, w = self.shape
+        half = 0 if c % 2 else c // 2  # odd channels would fit some sizes of the batch only
         self.add(self.pick(
             ["x = x.transpose(2, 3)"], ["x = x[:, :, 1:, ::2]"], ["x = x.flip(3)"], ["x = x.roll(1, 2)"],
-            [f"x = x.view(-1, 2, {c // 2}, {h}, {w}).transpose(1, 2).reshape(x.size(0), {c}, {h}, {w})"],
+            [f"x = x.view(-1, 2, {half}, {h}, {w}).transpose(1, 2).reshape(x.size(0), {c}, {h}, {w})"],
             [f"x = x.reshape(x.size(0), {c}, {w}, {h})"], ["a, b = x.chunk(2, 1)", "x = a * torch.sigmoid(b)"],
             ["x = x.clone()", "x[:, 0] *= 2"], ["x = x.contiguous()", "x.view(x.size(0), -1)[:, ::3].mul_(0.5)"],
             ["x = x * x.mean([2, 3], keepdim=True).sigmoid()"], ["x = x * F.adaptive_avg_pool2d(x, 1)"]))

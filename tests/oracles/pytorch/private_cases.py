@@ -39,8 +39,8 @@ class PrivateCase(Case):
     def differentiate(self, module, x):
         trained = [p for p in module.parameters() if p.requires_grad]
         labels = self.y
-        for parameter in trained:
-            parameter.grad = torch.zeros_like(parameter)
+        # Not in .grad, to which autograd.grad() of PyTorch 1.13 adds after an in-place operation on a view.
+        sums = {parameter: torch.zeros_like(parameter) for parameter in trained}
         try:
             for example, self.y in zip(x.split(1), labels.split(1)):
                 loss = self.loss(module(example.clone()), self.weights)
@@ -48,6 +48,8 @@ class PrivateCase(Case):
                 gradients = [(p, g.to_dense()) for p, g in zip(trained, found) if g is not None]
                 norm = sum(g.square().sum() for _, g in gradients).sqrt()
                 for parameter, gradient in gradients:
-                    parameter.grad += gradient * (CLIP_NORM / norm).clamp(max=1) / len(x)
+                    sums[parameter] += gradient * (CLIP_NORM / norm).clamp(max=1) / len(x)
         finally:
             self.y = labels
+        for parameter, total in sums.items():
+            parameter.grad = total

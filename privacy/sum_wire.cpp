@@ -30,8 +30,10 @@ Result<SumRequest> SumRequest::decode(const SharedBytes& payload) {
   auto bounds = invitation + own <= parts.size() ? bounds_in(parts.last(own)) : std::nullopt;
   if (!bounds) return malformed("a request with invalid terms of a secure sum");
   const std::size_t content = parts.size() - own - invitation;
+  // The invitation is a copy, since it is needed for longer than the model.
+  const secure_sum::ByteSpan invited = parts.subspan(content, invitation);
   return SumRequest{{payload.owner, parts.first(content)},
-                    {payload.owner, parts.subspan(content, invitation)},
+                    SharedBytes::of(ByteBuffer(invited.begin(), invited.end())),
                     std::move(*bounds)};
 }
 

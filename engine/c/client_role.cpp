@@ -77,9 +77,10 @@ ZmqClientSettings link_settings(const Options& options, const RunDescription& ru
   ZmqClientSettings settings = client_settings(options, zmq_limits(options, run.max_payload));
   // One buffer holds the model, then the update, and then the next model. Shards and secure sums may still
   // ask for an update when a later frame begins.
-  if (host.journey().shards().shards() == 1 && host.journey().sums() == nullptr) {
-    settings.place = [&answers = host.answers()](const FrameHeader& header) {
-      answers.release_for(header);
+  if (host.journey().shards().shards() == 1) {
+    settings.place = [&answers = host.answers(),
+                      has_sums = host.journey().sums() != nullptr](const FrameHeader& header) {
+      if (!has_sums) answers.release_for(header);
       return place_in_floats(header.payload_bytes);
     };
   }
@@ -106,9 +107,10 @@ struct Membership {
         inbox(*transport),
         session(host, inbox, session_settings(options, connection, site)) {
     if (!keeps_state(options)) host.states().expect_no_state();
+    if (journey.sums() == nullptr) reuse.emplace();  // a freed update would stay beside its masked vector
   }
 
-  BlockReuse reuse;
+  std::optional<BlockReuse> reuse;
   Journey journey;
   ClientHost host;
   ServerConnection connection;

@@ -10,10 +10,10 @@
 namespace gossamer {
 namespace {
 
-// Null unless the model is a whole buffer that nobody else holds.
+// Null unless the model begins a buffer that nobody else holds.
 FloatBuffer* own_buffer(const SharedFloats& model) {
   FloatBuffer* const buffer = reusable_buffer(model.owner);
-  return buffer != nullptr && buffer->size() == model.size() ? buffer : nullptr;
+  return buffer != nullptr && buffer->data() == model.values.data() ? buffer : nullptr;
 }
 
 // Batch norm moves its buffers without any training.
@@ -76,6 +76,7 @@ bool LoopUpdate::write(Update& update) {
 
 void LoopUpdate::subtract_in_place() {
   difference_ = std::move(*own_buffer(request_.model));
+  difference_.resize(request_.model.size());
   request_.model = {};
   for (std::size_t i = 0; i < run_.size(); ++i) {
     const auto values = std::span(difference_).subspan(run_[i].offset, run_[i].size);

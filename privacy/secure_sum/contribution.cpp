@@ -18,10 +18,8 @@ std::optional<Fault> Contribution::check(const Shape& asked) const {
 }
 
 void Contribution::put_masked(Bytes& out, std::span<const Mask> masks) const {
-  Residues masked{{values.begin(), values.end()}, {totals.begin(), totals.end()}};
-  apply_masks(masked, bits, masks);
   put(out, model);
-  put_packed(out, masked, bits);
+  secure_sum::put_masked(out, values, totals, bits, masks);
 }
 
 std::optional<Fault> SpentModels::check(const Digest& model, bool fresh_noise) const {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <utility>
 
 #include "privacy/secure_sum/messages.h"
 
@@ -17,7 +18,8 @@ class MaskedSum {
 
   // Takes the end of an answer: the model's digest and the packed vector. A fault changes nothing.
   std::optional<Fault> add(Cursor in);
-  const Residues& sum() const noexcept { return sum_; }
+  // Once, after the last add().
+  Residues take_sum() noexcept { return std::move(sum_); }
   bool operator==(const MaskedSum&) const = default;
 
  private:

@@ -26,31 +26,43 @@ GOSSAMER_MULTIVERSION void add_words(Sum* __restrict sum, const void* __restrict
 
 constexpr std::uint32_t low_bits(std::uint32_t bits) { return ~0U >> (32 - bits); }
 
-template <class Word>
-void mask_values(std::span<std::uint32_t> values, std::span<const Mask> masks) {
+// `part` begins at the index `offset` of its vector, which is a multiple of a stretch.
+template <class Word, class Sum>
+void mask_part(std::span<Sum> part, std::size_t offset, std::span<const Mask> masks) {
   constexpr std::size_t kWords = kStretchBytes / sizeof(Word);
+  // A key makes one mask only, so the nonces can be fixed.
+  constexpr std::array<unsigned char, crypto_stream_chacha20_NONCEBYTES> kNonce{sizeof(Word) == 8 ? 1 : 0};
   alignas(64) Wiped<std::array<unsigned char, kStretchBytes>> stream;
   alignas(64) Wiped<std::array<Word, kWords>> sum;
-  for (std::size_t first = 0; first < values.size(); first += kWords) {
-    const std::size_t count = std::min(kWords, values.size() - first);
+  for (std::size_t first = 0; first < part.size(); first += kWords) {
+    const std::size_t count = std::min(kWords, part.size() - first);
     sum.value.fill(0);
     for (const Mask& mask : masks) {
-      // A key makes one mask only, so the nonce can be fixed.
-      crypto_stream_chacha20_xor_ic(stream.value.data(), kZeros.data(), count * sizeof(Word), kZeros.data(),
-                                    first * sizeof(Word) / kCipherBlockBytes, mask.key.value.data());
+      crypto_stream_chacha20_xor_ic(stream.value.data(), kZeros.data(), count * sizeof(Word), kNonce.data(),
+                                    (offset + first) * sizeof(Word) / kCipherBlockBytes,
+                                    mask.key.value.data());
       add_words<Word>(sum.value.data(), stream.value.data(), count, mask.subtract);
     }
-    add_words<Word>(&values[first], sum.value.data(), count);
+    add_words<Word>(&part[first], sum.value.data(), count);
   }
 }
 
-void mask_totals(std::span<std::uint64_t> totals, std::span<const Mask> masks) {
-  constexpr std::array<unsigned char, crypto_stream_chacha20_NONCEBYTES> kNonce{1};
-  WipedVector<std::uint64_t> stream(totals.size());
-  for (const Mask& mask : masks) {
-    crypto_stream_chacha20(reinterpret_cast<unsigned char*>(stream.data()), totals.size_bytes(),
-                           kNonce.data(), mask.key.value.data());
-    for (std::size_t i = 0; i < totals.size(); ++i) totals[i] += mask.subtract ? 0 - stream[i] : stream[i];
+void mask_values(std::span<std::uint32_t> part, std::size_t offset, std::uint32_t bits,
+                 std::span<const Mask> masks) {
+  if (mask_bytes_per_value(bits) == 2)
+    mask_part<std::uint16_t>(part, offset, masks);
+  else
+    mask_part<std::uint32_t>(part, offset, masks);
+}
+
+// Calls use(offset, copy) for parts of whole stretches, whose packed values are whole bytes.
+template <class Number, class Use>
+void for_copied_parts(std::span<const Number> all, const Use& use) {
+  std::vector<Number> copy;
+  for (std::size_t offset = 0; offset < all.size(); offset += kStretchBytes) {
+    const auto part = all.subspan(offset, std::min(kStretchBytes, all.size() - offset));
+    copy.assign(part.begin(), part.end());
+    use(offset, std::span(copy));
   }
 }
 
@@ -92,11 +104,8 @@ Residues Residues::zeros(const Shape& shape) {
 }
 
 void apply_masks(Residues& vector, std::uint32_t bits, std::span<const Mask> masks) {
-  if (mask_bytes_per_value(bits) == 2)
-    mask_values<std::uint16_t>(vector.values, masks);
-  else
-    mask_values<std::uint32_t>(vector.values, masks);
-  if (!vector.totals.empty()) mask_totals(vector.totals, masks);
+  mask_values(vector.values, 0, bits, masks);
+  mask_part<std::uint64_t>(std::span(vector.totals), 0, masks);
 }
 
 void reduce(Residues& vector, std::uint32_t bits) noexcept {
@@ -107,6 +116,19 @@ void put_packed(Bytes& out, const Residues& vector, std::uint32_t bits) {
   out.reserve(out.size() + packed_bytes(vector.values.size(), bits) + bytes_of(vector.totals).size());
   pack_values(out, vector.values, bits);
   put(out, vector.totals);
+}
+
+void put_masked(Bytes& out, std::span<const std::uint32_t> values, std::span<const std::uint64_t> totals,
+                std::uint32_t bits, std::span<const Mask> masks) {
+  out.reserve(out.size() + packed_bytes(values.size(), bits) + totals.size_bytes());
+  for_copied_parts(values, [&](std::size_t offset, std::span<std::uint32_t> part) {
+    mask_values(part, offset, bits, masks);
+    pack_values(out, part, bits);
+  });
+  for_copied_parts(totals, [&](std::size_t offset, std::span<std::uint64_t> part) {
+    mask_part<std::uint64_t>(part, offset, masks);
+    put(out, ByteSpan(std::as_bytes(part)));
+  });
 }
 
 void add_packed(Residues& sum, std::uint32_t bits, ByteSpan packed) noexcept {

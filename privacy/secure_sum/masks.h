@@ -46,6 +46,9 @@ void reduce(Residues& vector, std::uint32_t bits) noexcept;
 
 // Appends the values without gaps, lowest bit first, and from the next whole byte on the totals.
 void put_packed(Bytes& out, const Residues& vector, std::uint32_t bits);
+// The same of the masked vector, which is never in memory as a whole.
+void put_masked(Bytes& out, std::span<const std::uint32_t> values, std::span<const std::uint64_t> totals,
+                std::uint32_t bits, std::span<const Mask> masks);
 // Requires the bytes() of the sum's shape, which need no alignment.
 void add_packed(Residues& sum, std::uint32_t bits, ByteSpan packed) noexcept;
 

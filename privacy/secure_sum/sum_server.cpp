@@ -142,7 +142,7 @@ std::optional<Fault> SumServer::unmask() {
     const Wiped<Secret> secret{Sharing::combine(std::span(points).first(threshold))};
     if (auto fault = add_masks_of(owner, secret.value, masks)) return fault;
   }
-  sum_ = masked_.sum();
+  sum_ = masked_.take_sum();
   apply_masks(sum_, context_.terms().shape.bits, masks);
   reduce(sum_, context_.terms().shape.bits);
   return std::nullopt;

@@ -102,7 +102,7 @@ std::optional<Fault> FirstServer::take(ClientId client, ByteSpan answer) {
 
 Result<Bytes> FirstServer::close() {
   const std::optional<Fault> fault = check_enough(survivors_, context_);
-  step_ = fault ? Step::given_up : Step::unmask;
+  if (step_ == Step::mask) step_ = fault ? Step::given_up : Step::unmask;
   if (fault) return *fault;
   return question();
 }
@@ -116,16 +116,17 @@ Bytes FirstServer::question() const {
   return message;
 }
 
-Result<Residues> FirstServer::finish(ByteSpan answer) const {
+Result<Residues> FirstServer::finish(ByteSpan answer) {
   if (step_ != Step::unmask) return malformed("an answer of the second server, which was not asked");
   Result<Cursor> opened = open_message(answer, Step::unmask, context_);
   if (!opened) return opened.fault();
   Cursor& in = opened.value();
   const std::uint32_t bits = context_.terms().shape.bits;
-  Residues sum = masked_.sum();
   const auto answered = in.get<Digest>();
   if (!in.has_exactly(context_.terms().shape.bytes())) return wrong_length(Step::unmask);
   if (answered != question_digest(question())) return malformed("the answer to another question");
+  step_ = Step::done;
+  Residues sum = masked_.take_sum();
   add_packed(sum, bits, in.rest());
   reduce(sum, bits);
   return sum;

@@ -43,8 +43,8 @@ class FirstServer {
   // Ends `mask`, and returns the question for the second server, or the reason why the sum is given up.
   // Further calls return the same.
   Result<Bytes> close();
-  // Takes the second server's answer, and returns the sum; each value is below 2^bits.
-  Result<Residues> finish(ByteSpan answer) const;
+  // Takes the second server's answer, and returns the sum, once; each value is below 2^bits.
+  Result<Residues> finish(ByteSpan answer);
   std::vector<ClientId> survivors() const { return survivors_.clients(context_); }
 
  private:

@@ -1,4 +1,5 @@
 #include <gmock/gmock.h>
+#include <sodium.h>
 
 #include <cmath>
 #include <numeric>
@@ -148,6 +149,29 @@ TEST(Masks, AreChaCha20AndDoNotRepeat) {
   EXPECT_THAT(std::vector(wide.values.begin(), wide.values.begin() + 2), ElementsAre(0xade0b876, 0x903df1a0));
   EXPECT_NE(wide.totals[0], 0x903df1a0ade0b876);
   EXPECT_GT(std::set(wide.values.begin(), wide.values.end()).size(), 9'990U);
+}
+
+TEST(Masks, AreOneStreamOverAllPartsOfALongVector) {
+  constexpr std::uint32_t kLong = 20'011;
+  const std::vector<Mask> masks{{random_key()}, {random_key(), true}};
+  std::mt19937_64 random(3);
+  for (const std::uint32_t bits : {5U, 16U, 19U, 32U}) {
+    Residues vector = Residues::zeros({kLong, bits, kLong});
+    std::ranges::generate(vector.values, std::ref(random));
+    std::ranges::generate(vector.totals, std::ref(random));
+    Bytes in_parts, whole;
+    put_masked(in_parts, vector.values, vector.totals, bits, masks);
+    apply_masks(vector, bits, masks);
+    put_packed(whole, vector, bits);
+    EXPECT_TRUE(in_parts == whole) << bits;
+  }
+  Residues masked = Residues::zeros({0, 32, kLong});
+  apply_masks(masked, 32, std::span(masks).first(1));
+  std::vector<std::uint64_t> stream(kLong);
+  const std::array<unsigned char, crypto_stream_chacha20_NONCEBYTES> nonce{1};
+  crypto_stream_chacha20(reinterpret_cast<unsigned char*>(stream.data()), 8 * stream.size(), nonce.data(),
+                         masks[0].key.value.data());
+  EXPECT_TRUE(masked.totals == stream);
 }
 
 TEST(Masks, DependOnRunRoundSumPairAndModel) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "core/buffers.h"
 #include "privacy/clip.h"
 #include "privacy/noise/noise.h"
 
@@ -60,7 +59,7 @@ bool PrivateSum::add(std::span<float> update, bool within) {
 }
 
 void PrivateSum::finish(std::span<float> mean, std::uint64_t round) {
-  FloatBuffer noise(sum_.size());
+  const std::span<float> noise = mean.first(sum_.size());
   std::ranges::fill(noise, 0.0F);
   const auto source = make_noise_source(plan_, kServerNoise, round);
   if (plan_.noise == NoiseKind::laplace) {

@@ -26,6 +26,17 @@ class AdaptiveOptimizer final : public ServerOptimizer {
         second_moment_(second_moment) {}
 
   void step(std::span<float> model, std::span<const float> pseudo_gradient) override {
+    move(model, pseudo_gradient, model);
+  }
+  bool step_over(std::span<const float> model, std::span<float> pseudo_gradient) override {
+    move(model, pseudo_gradient, pseudo_gradient);
+    return true;
+  }
+  bool is_elementwise() const noexcept override { return true; }
+  std::vector<FloatBuffer>& state() override { return state_; }
+
+ private:
+  void move(std::span<const float> model, std::span<const float> pseudo_gradient, std::span<float> moved) {
     if (state_.empty()) {
       state_.emplace_back(model.size(), 0.0F);
       state_.emplace_back(model.size(), initial_);
@@ -41,13 +52,10 @@ class AdaptiveOptimizer final : public ServerOptimizer {
       const float u = pseudo_gradient[i];
       first[i] = decay * first[i] + (1 - decay) * u;
       second[i] = second_moment_(second[i], u * u);
-      model[i] += lr * first[i] / (std::sqrt(second[i] * unbias) + tau_);
+      moved[i] = model[i] + lr * first[i] / (std::sqrt(second[i] * unbias) + tau_);
     }
   }
-  bool is_elementwise() const noexcept override { return true; }
-  std::vector<FloatBuffer>& state() override { return state_; }
 
- private:
   double lr_, beta1_, beta2_;
   bool corrects_;
   float tau_, initial_;

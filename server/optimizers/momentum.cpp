@@ -12,17 +12,25 @@ class ServerMomentum final : public ServerOptimizer {
         nesterov_(options.flag("server.momentum.nesterov")) {}
 
   void step(std::span<float> model, std::span<const float> pseudo_gradient) override {
-    if (state_.empty()) state_.emplace_back(model.size(), 0.0F);
-    FloatBuffer& velocity = state_[0];
-    for (std::size_t i = 0; i < model.size(); ++i) {
-      velocity[i] = beta_ * velocity[i] + pseudo_gradient[i];
-      model[i] += lr_ * (nesterov_ ? pseudo_gradient[i] + beta_ * velocity[i] : velocity[i]);
-    }
+    move(model, pseudo_gradient, model);
+  }
+  bool step_over(std::span<const float> model, std::span<float> pseudo_gradient) override {
+    move(model, pseudo_gradient, pseudo_gradient);
+    return true;
   }
   bool is_elementwise() const noexcept override { return true; }
   std::vector<FloatBuffer>& state() override { return state_; }
 
  private:
+  void move(std::span<const float> model, std::span<const float> pseudo_gradient, std::span<float> moved) {
+    if (state_.empty()) state_.emplace_back(model.size(), 0.0F);
+    FloatBuffer& velocity = state_[0];
+    for (std::size_t i = 0; i < model.size(); ++i) {
+      velocity[i] = beta_ * velocity[i] + pseudo_gradient[i];
+      moved[i] = model[i] + lr_ * (nesterov_ ? pseudo_gradient[i] + beta_ * velocity[i] : velocity[i]);
+    }
+  }
+
   float lr_, beta_;
   bool nesterov_;
   std::vector<FloatBuffer> state_;

@@ -24,6 +24,21 @@ float step_once(const Options& options, int steps = 1) {
 
 TEST(ServerOptimizer, SgdWithRateOneIsFedAvg) { EXPECT_FLOAT_EQ(step_once(server_options({})), 0.6F); }
 
+TEST(ServerOptimizer, AStepOverThePseudoGradientHasTheSameBits) {
+  for (const char* name : {"sgd", "momentum", "adagrad", "adam", "yogi"}) {
+    const Options options = server_options({{"server.optimizer", name}, {"server.lr", "0.3"}});
+    const auto in_place = server_optimizers().make(options), over = server_optimizers().make(options);
+    std::vector<float> model{kStart, -2, 7};
+    for (const float scale : {1.0F, -0.3F, 0.01F}) {
+      const std::vector<float> update{kMeanUpdate * scale, scale, 0};
+      std::vector<float> moved = update;
+      ASSERT_TRUE(over->step_over(model, moved)) << name;
+      in_place->step(model, update);
+      EXPECT_EQ(moved, model) << name;
+    }
+  }
+}
+
 TEST(ServerOptimizer, AdagradOracle) {
   const Options options = server_options({{"server.optimizer", "adagrad"},
                                           {"server.lr", "0.1"},

@@ -72,6 +72,18 @@ gossamer_status gossamer_answer(gossamer_handle* handle, uint64_t request, const
   return status_of([&] { own_handle(handle).answer(request, not_null(result, "result")); });
 }
 
+gossamer_status gossamer_answer_all(gossamer_handle* handle, const uint64_t* requests,
+                                    const gossamer_result* const* results, size_t count, size_t* answered) {
+  return status_of([&] {
+    size_t& done = *not_null(answered, "answered") = 0;
+    const auto ids = array_of(requests, count, "requests");
+    for (const gossamer_result* result : array_of(results, count, "results")) {
+      own_handle(handle).answer(ids[done], not_null(result, "result"));
+      ++done;
+    }
+  });
+}
+
 gossamer_status gossamer_fail(gossamer_handle* handle, uint64_t request, const char* reason) {
   return status_of([&] { own_handle(handle).fail(request, not_null(reason, "reason")); });
 }

@@ -243,6 +243,11 @@ gossamer_status gossamer_load(gossamer_handle* handle, uint64_t request, const g
 // gossamer_fail().
 gossamer_status gossamer_answer(gossamer_handle* handle, uint64_t request, const gossamer_result* result);
 
+// Calls gossamer_answer() for each request and its result in turn, up to the first error, and sets *answered
+// to the number of those before it. It saves calls in a language in which they are slow. Since 1.6.
+gossamer_status gossamer_answer_all(gossamer_handle* handle, const uint64_t* requests,
+                                    const gossamer_result* const* results, size_t count, size_t* answered);
+
 // Reports that the loop cannot answer. A client sends the reason to the server and is excluded from the run,
 // and a server ends. Peers that all-reduce cannot go on without a failed one. In a private run a client that
 // fails to train keeps the reason to itself, sends zeros with noise, and stays.

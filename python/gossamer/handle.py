@@ -5,21 +5,22 @@ import functools
 import json
 import math
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from . import adapters, log
 from .config import Config, Value, app_value_of, catalogue, settings_of, value_of
-from .errors import TensorError
+from .errors import NumberError, TensorError, UsageError
 from .layout import ROLES, TYPES, Array, Layout, Spec
-from .library import (CDecision, CMetric, COrder, CRequest, CResult, TensorTable, copied, decoded, encoded, library,
-                      texts)
+from .library import (CDecision, CMetric, COrder, CRequest, CResult, FixedArrays, TensorTable, copied, decoded, encoded,
+                      library, texts)
 from .masks import Masks
-from .requests import AGGREGATE, DECLARE, Request, Result
+from .requests import AGGREGATE, DECLARE, TRAIN, Request, Result
 from .resources import Resource
 
 WAIT_MS = 100  # Python handles signals only between calls of the library
 _NO_LOSS, _NO_ACCURACY = 1, 2
+_folder_of = functools.lru_cache(1)(os.fsdecode)
 
 
 def _line_of(reason: str) -> bytes:
@@ -36,6 +37,18 @@ def _table_of(arrays: Mapping[str, Array]) -> tuple[Any, int]:
         return None, 0
     specs = [Spec(name, array.dtype.name, "parameter", array.shape) for name, array in arrays.items()]
     return TensorTable(specs).at(list(arrays.values())), len(specs)
+
+
+def _result_of(result: Result, tensors: Any) -> CResult:
+    arrays, examples, samples, loss, accuracy, metrics, state, _, _, weight, masks, extras = result
+    named = [CMetric(encoded(name), value) for name, value in metrics.items()]
+    missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
+    c = CResult(ctypes.sizeof(CResult), tensors, len(arrays), examples, samples, loss or 0.0, accuracy or 0.0,
+                (CMetric * len(named))(*named) if named else None, len(named), state, len(state or b""), missing,
+                weight)
+    if masks or extras:
+        (c.masks, c.mask_count), (c.extras, c.extra_count) = _table_of(masks), _table_of(extras)
+    return c
 
 
 class Handle:
@@ -62,22 +75,34 @@ class Handle:
 
     def next(self, timeout_ms: int = WAIT_MS) -> Request:
         """Returns the next request, which is IDLE after the time-out, and pulls the log."""
-        pointer = ctypes.POINTER(CRequest)()
-        with self._resource.locked():
-            try:
-                self._resource.call(self._c.gossamer_next, timeout_ms, ctypes.byref(pointer))
-                c = pointer.contents
-                if c.task == DECLARE:
-                    self.shown = _layout_of(c)
-                elif c.task >= AGGREGATE and not self.with_extras.specs:
-                    self.with_extras = _layout_of(c)
-                # Every framework accepts a seed of 31 bits.
-                return Request(c.id, c.task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
-                               copied(c.state, c.state_size), decoded(c.text), c.last_round, os.fsdecode(c.folder),
-                               c.tensor_count > 0, self._masks.of(c), c.model_checksum, c.batch,
-                               copied(c.settings, c.settings_size))
-            finally:
-                log.pull()
+        return self.next_while(lambda: False, timeout_ms)[0]
+
+    def next_while(self, has_more: Callable[[], object], timeout_ms: int = 0) -> list[Request]:
+        """Also returns further requests, as long as the last one is to train and `has_more()`."""
+        requests: list[Request] = []
+
+        def take(handle: ctypes.c_void_p) -> None:
+            pointer = ctypes.POINTER(CRequest)()
+            while not requests or (requests[-1].task == TRAIN and has_more()):
+                self._c.gossamer_next(handle, timeout_ms, ctypes.byref(pointer))
+                requests.append(self._request_of(pointer.contents))
+        try:
+            self._resource.call(take)
+            return requests
+        finally:
+            log.pull()
+
+    def _request_of(self, c: CRequest) -> Request:
+        task = c.task
+        if task == DECLARE:
+            self.shown = _layout_of(c)
+        elif task >= AGGREGATE and not self.with_extras.specs:
+            self.with_extras = _layout_of(c)
+        # Every framework accepts a seed of 31 bits.
+        return Request(c.id, task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
+                       copied(c.state, c.state_size), decoded(c.text), c.last_round, _folder_of(c.folder),
+                       c.tensor_count > 0, self._masks.of(c), c.model_checksum, c.batch,
+                       copied(c.settings, c.settings_size))
 
     def batch(self, size: int, open_requests: int) -> None:
         self._resource.call(self._c.gossamer_batch, size, open_requests)
@@ -108,7 +133,8 @@ class Handle:
         self.layout, self._table = layout, TensorTable(layout.sent)
         result = Result(adapters.read(model, layout, with_frozen=True), examples)
         try:
-            self._answer(request, TensorTable(layout.specs), result)
+            c = _result_of(result, TensorTable(layout.specs).at(result.arrays))
+            self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
         except TensorError as error:
             if error._code == "tensor" and any(error._subject == spec.name for spec, _ in layout.personal):
                 raise TensorError(f"{error}, since it is personal; load the weights of model.initial into the model "
@@ -123,7 +149,15 @@ class Handle:
     def load(self, request: int, arrays: Sequence[Array]) -> None:
         """Copies the request's model into host arrays."""
         with self._resource.locked():
-            self._resource.call(self._c.gossamer_load, request, self._table.at(arrays), len(arrays))
+            self._resource.call(self._c.gossamer_load, request, self._tensors_at(arrays, self._table), len(arrays))
+
+    def _tensors_at(self, arrays: Sequence[Array], table: TensorTable | None = None) -> Any:
+        """Returns their gossamer_tensors, in `table` or in a new one."""
+        if isinstance(arrays, FixedArrays):
+            if arrays.table is None:
+                arrays.table = TensorTable(self.layout.sent).at(arrays)
+            return arrays.table
+        return (table or TensorTable(self.layout.sent)).at(arrays) if arrays else None
 
     def answer(self, request: int, result: Result) -> None:
         if result.failure is not None:
@@ -131,20 +165,38 @@ class Handle:
         elif result.is_skip:
             self._resource.call(self._c.gossamer_skip, request, None, result.state, len(result.state or b""))
         else:
-            self._answer(request, self._table, result)
-            for name, value in result.metrics.items():
-                if not math.isfinite(value) and (not result.arrays or self.config["privacy.mechanism"] == "none"):
-                    log.warn_once(f"metric {name} = {value} is left out; report a finite number, or None if undefined")
+            with self._resource.locked():
+                c = _result_of(result, self._tensors_at(result.arrays, self._table))
+                self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
+            self._warn_of_metrics(result)
 
-    def _answer(self, request: int, table: TensorTable, result: Result) -> None:
-        arrays, examples, samples, loss, accuracy, metrics, state, *_ = result
-        named = (CMetric * len(metrics))(*(CMetric(encoded(name), value) for name, value in metrics.items()))
-        missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
-        with self._resource.locked():
-            c = CResult(ctypes.sizeof(CResult), table.at(arrays or None), len(arrays), examples, samples, loss or 0.0,
-                        accuracy or 0.0, named, len(metrics), state, len(state or b""), missing, result.weight,
-                        *_table_of(result.masks), *_table_of(result.extras))
-            self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
+    def answer_all(self, results: Mapping[int, Result]) -> dict[int, Exception]:
+        """Answers requests with updates or metrics, in one call if all are valid. Returns the errors of the others."""
+        errors: dict[int, Exception] = {}
+        made: dict[int, CResult] = {}
+        for request, result in results.items():
+            try:
+                made[request] = _result_of(result, self._tensors_at(result.arrays))
+            except UsageError as error:
+                errors[request] = error
+        left = list(made)
+        while left:
+            answered = ctypes.c_size_t()
+            addresses = (ctypes.c_void_p * len(left))(*(ctypes.addressof(made[request]) for request in left))
+            try:
+                self._resource.call(self._c.gossamer_answer_all, (ctypes.c_uint64 * len(left))(*left), addresses,
+                                    len(left), ctypes.byref(answered))
+            except (NumberError, UsageError) as error:
+                errors[left[answered.value]] = error
+            for request in left[:answered.value]:
+                self._warn_of_metrics(results[request])
+            del left[:answered.value + 1]
+        return errors
+
+    def _warn_of_metrics(self, result: Result) -> None:
+        for name, value in result.metrics.items():
+            if not math.isfinite(value) and (not result.arrays or self.config["privacy.mechanism"] == "none"):
+                log.warn_once(f"metric {name} = {value} is left out; report a finite number, or None if undefined")
 
     def fail(self, request: int, reason: str) -> None:
         self._resource.call(self._c.gossamer_fail, request, _line_of(reason))

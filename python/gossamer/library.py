@@ -80,6 +80,7 @@ _CHECKED: dict[str, list[Any]] = {
     "next": [_P, c_int32, _P],
     "load": [_P, c_uint64, _P, c_size_t],
     "answer": [_P, c_uint64, _P],
+    "answer_all": [_P, _P, _P, c_size_t, _P],
     "fail": [_P, c_uint64, c_char_p],
     "skip": [_P, c_uint64, c_char_p, c_char_p, c_size_t],
     "called_off": [_P, c_uint64, _P],
@@ -193,3 +194,9 @@ class TensorTable:
             for entry, array in zip(self._entries, arrays, strict=True):
                 entry.data = array.ctypes.data
         return self._table
+
+
+class FixedArrays(list[Array]):
+    """The sent tensors of a run in memory that stays where it is, so that their table is built once."""
+
+    table: Any = None

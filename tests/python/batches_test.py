@@ -117,6 +117,27 @@ class Batches(Federations):
                              batch=4)
         self.refused(gossamer.UsageError, "batch = 0", simulate, self.folder, batch=0)
 
+    def test_a_function_for_batches_and_one_for_single_clients_are_told_apart(self):
+        config = {"run.overwrite": True}
+        for function in (train_batch, len, list, lambda batch: batch.clients, lambda batch: batch[0]):
+            self.refused(gossamer.ClientError, "unless simulate() has batch=", simulate, self.folder, function, config)
+        self.refused(gossamer.ClientError, "or leave batch= out", simulate, self.folder, train, config, batch=4)
+        with self.assertRaises(gossamer.ClientError) as caught:
+            simulate(self.folder, lambda work: len(work.client), config)
+        self.assertNotIn("batch=", str(caught.exception))
+
+    def test_invalid_updates_anywhere_in_a_batch_cost_only_their_clients(self):
+        def some_invalid(batch):
+            batch[4].submit({"w": batch[4].arrays()["w"] + 1000}, metrics={"a\0": 1})
+            rows = np.array([[np.nan], [np.inf], [2], [np.nan], [0], [4], [np.nan]])
+            batch.submit({"w": batch.arrays()["w"] + rows}, [1] * 7, {"a": [9, 9, 1, 9, 9, 2, 9]})
+
+        for workers in (0, 1):
+            run = simulate(self.top / str(workers), some_invalid, {"run.rounds": 1}, 7, {"w": np.zeros(1)}, batch=7,
+                           workers=workers)
+            self.assertEqual([failure.client for failure in run.failures], [0, 1, 3, 4, 6])
+            self.assertEqual((run.model["w"].tolist(), run.records[-1]["metrics"]), ([3], {"a": 1.5}))
+
     def test_only_a_simulation_before_its_start_has_batches(self):
         with Handle("serve", None, False) as handle:
             self.refused(gossamer.UsageError, "only a simulation", handle.batch, 2, 2)

@@ -1,5 +1,6 @@
 """Several simulated clients that one call trains together."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -9,6 +10,9 @@ from ..errors import TensorError, UsageError
 from ..layout import Array, Layout
 from ..requests import Result, numbers_of
 from ..work import Work
+
+_TAKEN_FOR_WORK = "'Batch' object has no attribute '(client|seed|steps|state|mask|settings|skip|called_off)'"
+_TAKEN_FOR_BATCH = "'SimulatedWork' (has no len|object (has no attribute 'clients'|is not (iterable|subscriptable)))"
 
 
 class Batch:
@@ -82,7 +86,8 @@ class Batch:
         stacks = self._read(models)
         examples, samples = self._per_client("examples", examples), self._per_client("samples", samples)
         columns = {name: self._per_client(f"metric {name!r}", values) for name, values in (metrics or {}).items()}
-        weights = [numbers_of({"weight": one}).get("weight") for one in self._per_client("weight", weight)]
+        weights = [one if one is None else numbers_of({"weight": one})["weight"]
+                   for one in self._per_client("weight", weight)]
         extras = {name: adapters.numpy_of(stack, f"extra {name}") for name, stack in (extra or {}).items()}
         if any(stack.shape[:1] != (len(self),) for stack in extras.values()):
             raise TensorError("extra: expected arrays with a first axis of clients")
@@ -91,8 +96,8 @@ class Batch:
             if examples[row] == 0 or weights[row] == 0:
                 return Result(state=work._pickled_state(), is_skip=True)
             return work._update([stack[row] for stack in stacks], examples[row],
-                                {name: column[row] for name, column in columns.items()}, samples[row], weights[row],
-                                {name: stack[row] for name, stack in extras.items()}, {})
+                                {name: column[row] for name, column in columns.items()} or None, samples[row],
+                                weights[row], {name: stack[row] for name, stack in extras.items()} or None, {})
 
         for work, answer in [(work, result(row, work)) for row, work in enumerate(self) if not work.is_answered]:
             work._answer(answer)
@@ -126,3 +131,14 @@ class Batch:
                     for row in tensors[name] if tuple(tensors[name].shape) == shape else [tensors[name]]:
                         frozen.check({name: row}, self._layout)
         return stacks
+
+
+def advice_on_batches(error: BaseException, has_batch: bool) -> str:
+    """Returns the end of a failure's line, if the function has taken a `Work` for a `Batch`, or the reverse."""
+    if not isinstance(error, (AttributeError, TypeError)):
+        return ""
+    if has_batch and re.match(_TAKEN_FOR_WORK, str(error)):
+        return "; with batch= the function gets several clients, so write `for work in batch`, or leave batch= out"
+    if not has_batch and re.search(_TAKEN_FOR_BATCH, str(error)):
+        return "; the function gets one client, unless simulate() has batch=, such as batch=100"
+    return ""

@@ -15,11 +15,12 @@ from ..adapters import Model
 from ..config import Value
 from ..errors import TensorError, UsageError
 from ..layout import STORAGE, Array, Layout
+from ..library import FixedArrays
 from ..requests import TRAIN, Request, Result
 from ..run import Failure
 from ..work import Work
 from . import isolation
-from .batch import Batch
+from .batch import Batch, advice_on_batches
 from .shipment import ALIGNMENT
 
 Outcome = Result | Failure  # a result's arrays stay in the slot
@@ -44,8 +45,8 @@ class Slot:
 
     def __init__(self, layout: Layout, memory: memoryview) -> None:
         self.flags = memory[:2]  # CALLED_OFF and BEGUN
-        self.arrays: list[Array] = [np.ndarray(spec.shape, STORAGE[spec.type], memory, offset)
-                                    for spec, offset in zip(layout.sent, _offsets(layout))]
+        self.arrays = FixedArrays(np.ndarray(spec.shape, STORAGE[spec.type], memory, offset)
+                                  for spec, offset in zip(layout.sent, _offsets(layout)))
 
 
 def _offsets(layout: Layout) -> list[int]:
@@ -137,6 +138,8 @@ class Caller:
             reason = ": ".join([type(error).__name__, *message.splitlines()[:1]])
             if "SequentialDataset" in reason:  # scikit-learn does not name the cause
                 reason += "; fit the initial estimator on made-up rows of the data's type, float32 or float64"
+            if request.task == TRAIN:
+                reason += advice_on_batches(error, bool(request.batch))
             trace = "".join(summary.format()).rstrip()
             return [Failure(one.client, one.round, reason, trace) for one in requests]
         reason = (f"train_client has returned without {'batch' if request.batch else 'work'}.submit(); a returned "

@@ -1,21 +1,22 @@
 """Moves requests from the library to a pool, and their outcomes back."""
 
 import collections
+import functools
 import json
 import select
+from collections.abc import Iterator
 
 from .. import evaluation, log
-from ..errors import NumberError, RunError, UsageError
+from ..errors import RunError
 from ..handle import Handle
 from ..interruption import Interruption
-from ..layout import Array
 from ..progress import Progress
 from ..requests import EVALUATE, FINISHED, RECORDED, TRAIN, Request, Result
 from ..run import Failure
 from ..strategy.runner import Runner
 from .caller import Outcome
 from .failures import Failures, WorkerError
-from .pool import Pool
+from .pool import Done, Pool
 
 
 class Dispatcher:
@@ -26,6 +27,7 @@ class Dispatcher:
         self._waiting: collections.deque[Request] = collections.deque()
         self._repeated: set[int] = set()
         self._in_batches: set[int] = set()  # the ids of running requests that share their call
+        self._newest = self._fresh_from = 0  # ids; fresh requests have just come, and so are not called off
         self._death: WorkerError | None = None
         self._folder = ""
         self._news = select.poll()
@@ -40,18 +42,16 @@ class Dispatcher:
             except WorkerError:
                 self._interruption.raise_if_requested(self._folder)  # the signal has ended an executor too
                 raise
-            for done in completed:
-                self._complete(*done)
+            self._complete_all(completed)
             if finished := self._take_requests():
                 return finished
             self._start_waiting()
 
     def _take_requests(self) -> Request | None:
         of_server = None
-        # A call of next() that finds nothing sleeps for the system's timer slack, 50 microseconds or more.
-        while self._news.poll(0):
-            request = self._next()
-            self._folder = request.folder
+        self._fresh_from = self._newest + 1
+        for request in self._new_requests():
+            self._newest, self._folder = request.id, request.folder
             if request.task == FINISHED:
                 if self._death:
                     raise self._with_advice(self._death)
@@ -73,16 +73,21 @@ class Dispatcher:
         log.pull()
         return None
 
-    def _next(self) -> Request:
-        try:
-            return self._handle.next(0)
-        except RunError as error:
-            self._failures.explain(error)
-            raise
+    def _new_requests(self) -> Iterator[Request]:
+        # A call of next() that finds nothing sleeps for the system's timer slack, 50 microseconds or more.
+        has_news = functools.partial(self._news.poll, 0)
+        while has_news():
+            try:
+                requests = self._handle.next_while(has_news)
+            except RunError as error:
+                self._failures.explain(error)
+                raise
+            yield from requests
 
     def _start_waiting(self) -> None:
         while self._waiting and (room := self._pool.room(len(self._waiting))):
-            if needed := [request for request in self._take(room) if not self._release_if_called_off(request)]:
+            if needed := [request for request in self._take(room)
+                          if request.id >= self._fresh_from or not self._release_if_called_off(request)]:
                 if needed[0].batch and len(needed) > 1:
                     self._in_batches.update(request.id for request in needed)
                 self._pool.start(needed)
@@ -103,9 +108,21 @@ class Dispatcher:
             self._handle.fail(request.id, "cancelled")  # the library then frees it, and the client stays
         return is_called_off
 
-    def _complete(self, request: Request, outcome: Outcome | WorkerError, arrays: list[Array]) -> None:
-        has_shared_call = request.id in self._in_batches
-        self._in_batches.discard(request.id)
+    def _complete_all(self, completed: list[Done]) -> None:
+        results = {request.id: Result(arrays if request.task == TRAIN else (), *outcome[1:])
+                   for request, outcome, arrays in completed
+                   if isinstance(outcome, Result) and outcome.failure is None and not outcome.is_skip}
+        errors = self._handle.answer_all(results)
+        for request, outcome, _ in completed:
+            if error := errors.get(request.id):
+                self._fail(request, Failure(request.client, request.round, f"{type(error).__name__}: {error}"))
+            elif request.id in results:
+                self._failures.add_success(request.task)
+            else:
+                self._complete_without_result(request, outcome)
+            self._in_batches.discard(request.id)
+
+    def _complete_without_result(self, request: Request, outcome: Outcome | WorkerError) -> None:
         if isinstance(outcome, WorkerError):
             # A death is not put down to the client, or the model would depend on the machine's free memory. A new
             # worker may complete the round for a checkpoint.
@@ -114,7 +131,7 @@ class Dispatcher:
             self._death = outcome
             self._handle.stop()
             self._waiting.appendleft(request)
-        elif isinstance(outcome, Failure) and has_shared_call:
+        elif isinstance(outcome, Failure) and request.id in self._in_batches:
             # One client's data must not cost the others their updates, least of all in a private run.
             self._failures.log_batch(outcome)
             self._waiting.appendleft(request._replace(batch=-request.id))
@@ -122,14 +139,8 @@ class Dispatcher:
             self._fail(request, outcome)
         elif outcome.failure is not None:
             self._fail(request, Failure(request.client, request.round, outcome.failure), gives_up=True)
-        elif outcome.is_skip:
-            self._handle.answer(request.id, outcome)
         else:
-            try:
-                self._handle.answer(request.id, Result(arrays if request.task == TRAIN else (), *outcome[1:]))
-                self._failures.add_success(request.task)
-            except (NumberError, UsageError) as error:
-                self._fail(request, Failure(request.client, request.round, f"{type(error).__name__}: {error}"))
+            self._handle.answer(request.id, outcome)
 
     def _fail(self, request: Request, failure: Failure, gives_up: bool = False) -> None:
         if self._release_if_called_off(request):

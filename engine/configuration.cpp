@@ -75,8 +75,11 @@ void set_client_rate(Options& options) {
 
 // Before presets, which count as given.
 void check_given_settings(const Options& options, RunsIn place) {
-  refuse_if(options.changed("cohort.size") && options.changed("cohort.fraction"), options, "cohort.size",
-            "cohort.fraction is given too; give one of them");
+  // The config.ini of an algorithm that trains all clients may have both.
+  const bool both_are_all = options.real("cohort.fraction") == 1 &&
+                            options.integer("cohort.size") == options.integer("data.clients");
+  refuse_if(options.changed("cohort.size") && options.changed("cohort.fraction") && !both_are_all, options,
+            "cohort.size", "cohort.fraction is given too; give one of them");
   refuse_if(options.integer("run.seeds") > 1 && (place == RunsIn::mpi || place == RunsIn::zmq), options,
             "run.seeds", "only gossamer simulate repeats a run; leave it out, and give run.seed each time");
   refuse_if(options.flag("energy.modelled") && (place == RunsIn::mpi || place == RunsIn::zmq), options,

@@ -144,7 +144,7 @@ void add_server_options(OptionSchema& schema) {
   schema.add(integer_option("cohort.min_size", 1,
                             "minimum number of clients for the run to continue, and (up to the cohort's "
                             "size) of updates for a new model version")
-                 .at_least(1).in(Mode::federated));
+                 .at_least(1).in(Mode::averaging));
   schema.add(integer_option("cohort.max_failures", 3,
                             "simulate() with your own loop: a client whose training raises misses that "
                             "round, and is out of the run after this many failures in a row")

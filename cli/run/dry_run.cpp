@@ -6,6 +6,7 @@
 #include "cli/peers.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
+#include "client/models/files/described_model.h"
 #include "compression/model_codec.h"
 #include "engine/rules/notices.h"
 #include "simulation/device_model.h"
@@ -15,6 +16,9 @@ namespace gossamer {
 int print_plan(const Federation& federation, std::uint64_t state_budget) {
   const Options& options = federation.options;
   announce_choices(options);
+  // Pipelines and split learning have not read it yet.
+  if (const std::string& file = options.text("model.initial"); !file.empty())
+    static_cast<void>(inspect_model_file(file));
   if (is_pipelined(options)) return print_pipeline_plan(federation);
   const DeviceModel devices(options);
   if (is_split_learning(options)) {

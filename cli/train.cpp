@@ -152,11 +152,12 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
   const std::string checkpoints =
       checkpoints_hold_states(options) ? std::filesystem::absolute(folder.checkpoint_dir()).string() : "";
   TransportDriverSettings settings{std::nullopt, checkpoints, shards.get()};
-  settings.store = make_update_store(federation);
-  settings.store->use_folder(folder.path());
+  const auto store = settings.store = make_update_store(federation);
+  store->use_folder(folder.path());
   TransportDriver driver(options, transport, std::move(local), std::move(settings));
   const auto coordinator =
       choose_coordinator(federation, {.aggregators_apart = seats.plan() != nullptr, .shards = shards});
+  coordinator->spill_with(store->spill());
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
   const std::vector<ClientId> own = seats.clients_on(0);
   Driving driving;

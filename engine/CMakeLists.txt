@@ -12,7 +12,7 @@ set(sources
   tensor_file.cpp tensor_server.cpp pipeline_run.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
-  list(APPEND sources pipeline_fleet.cpp changed_sites.cpp
+  list(APPEND sources pipeline_fleet.cpp changed_sites.cpp disk_space.cpp
     site/audit.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
     site/recorded.cpp site/site.cpp site/spending.cpp site/witness.cpp)
 endif()

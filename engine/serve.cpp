@@ -15,6 +15,7 @@
 #include "engine/adoption.h"
 #include "engine/changed_sites.h"
 #include "engine/coordinators.h"
+#include "engine/disk_space.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
 #include "engine/second_link.h"
@@ -133,12 +134,14 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
 void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerWatch& watch) {
   const Options& options = setup.options;
   const TreeNode& node = plan.aggregator(options.integer("server.id"));
-  const auto below = open_to_sites(setup, listen_for(setup, node.children, make_update_store(setup)), {});
+  const auto store = make_update_store(setup);
+  const auto below = open_to_sites(setup, listen_for(setup, node.children, store), {});
   const auto above = at_a_distance(options, make_zmq_client(upward_settings(setup)));
   log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
   if (watch.listening) watch.listening(below->endpoint(), {});
   const auto aggregator = make_edge_aggregator(setup, plan, node);
+  aggregator->spill_with(store->spill());
   ModelInbox inbox(*above);
   ModelOutbox outbox(
       *below, [&] { return inbox.first_layers(); }, [&] { return inbox.final_model(); });
@@ -195,18 +198,27 @@ std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Trans
                                             ReplicatedShards::Waits{latecomers, kFarewell});
 }
 
-RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder, StatusBoard* board) {
+// With fewer than cohort.min_size the run would end at once.
+std::int64_t clients_to_start(const Options& options) {
+  const std::int64_t given = options.integer("server.start_clients");
+  return given > 0 ? std::max(given, options.integer("cohort.min_size")) : 0;
+}
+
+RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder, StatusBoard* board,
+                        UpdateStore& store) {
   const Options& options = setup.options;
+  warn_of_little_disk(options, *setup.initial->layout, folder);
   std::function<FinalModel()> model;
   const auto copies = replicated_shards(setup, transport);
   ModelOutbox outbox = root_outbox(setup, copies ? *copies : transport, model);
   const auto shards = copies ? nullptr : make_remote_shards(options, setup.initial, transport, kFarewell);
-  TransportDriver driver(options, outbox, {},
-                         {kFarewell, "", shards.get(), options.integer("server.start_clients"), board,
-                          options.flag("server.end_clients")});
+  TransportDriver driver(
+      options, outbox, {},
+      {kFarewell, "", shards.get(), clients_to_start(options), board, options.flag("server.end_clients")});
   const std::unique_ptr<Coordinator> coordinator =
       copies ? std::make_unique<ShardedCoordinator>(options, setup.initial, copies)
              : choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
+  coordinator->spill_with(store.spill());
   std::optional<Journal> journal;
   const RunFolder kept = folder;  // locked until the journal is closed
   Driving driving;
@@ -270,7 +282,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   log_info("listening on " + transport->endpoint() + " for " + awaited_by_root(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());
   if (are_peers(options)) return serve_as_meeting_point(setup, *transport, std::move(folder));
-  return serve_as_root(setup, *transport, std::move(folder), watch.board);
+  return serve_as_root(setup, *transport, std::move(folder), watch.board, *store);
 }
 
 }  // namespace gossamer

@@ -8,6 +8,7 @@
 
 #include "core/versioned_model.h"
 #include "server/actions.h"
+#include "server/aggregators/update_ranges.h"
 #include "server/events.h"
 #include "server/members.h"
 #include "server/sync/sync_policy.h"
@@ -47,6 +48,8 @@ class Coordinator : public VersionedModel {
   virtual std::vector<Event> take_held_events() { return {}; }
   // Before the first event, for a root in lockstep. `strategy` outlives this object.
   virtual void use(Strategy& strategy);
+  // Before the first event. Without it, a robust aggregator keeps a round's decoded updates in memory.
+  virtual void spill_with(const Spill& /*spill*/) {}
   virtual const ParameterLayout& layout() const { return *model()->layout; }
 };
 

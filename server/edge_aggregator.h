@@ -58,6 +58,7 @@ class EdgeAggregator final : public Coordinator {
   // An event of the children. Of the actions, Report is for the parent; Finish says why the aggregator cannot
   // go on (too few children are left), and Commit never comes out.
   Actions handle(Event event, Seconds now) override;
+  void spill_with(const Spill& spill) override { coordinator_->spill_with(spill); }
 
   const Progress& progress() const noexcept override { return coordinator_->progress(); }
   const Children& children() const noexcept override { return members_.children(); }

@@ -21,6 +21,12 @@ bool says_within(const UpdateInfo& info) { return info.notes.get_or_default<Clip
 
 Compressed loaded(const Compressed& update) { return {update.elements, in_memory(update.payload)}; }
 
+UpdateRanges plain_ranges(const SharedBytes& floats) {
+  return {floats.size() / sizeof(float), [floats](std::size_t begin, std::span<float> values) {
+            read_bytes(floats, begin * sizeof(float), std::as_writable_bytes(values));
+          }};
+}
+
 void clear_extras(const ParameterLayout& layout, std::span<float> values) {
   for (const TensorSpec& tensor : layout.tensors()) {
     if (is_extra(tensor)) std::ranges::fill(values.subspan(tensor.offset, tensor.size), 0.0F);
@@ -128,7 +134,7 @@ void Server::receive_stale(const UpdateInfo& info, FloatBuffer values, double we
   const FloatBuffer move = statistics_.move_of(values, model_->values, base.values);
   if (correction_) correction_->correct(values, model_->values, base.values);
   std::ranges::copy(move, statistics_.in(values).begin());
-  aggregator().accumulate(values, weight);
+  accumulate_decoded(std::move(values), weight);
   ++received_;
   received_weight_ += weight;
   note(ShardOrder::Kind::add_stale, info.client, info.round, weight);
@@ -157,9 +163,7 @@ std::optional<UpdateRanges> Server::ranges_of(const Compressed& update) const {
   if (payload.source == nullptr || !up_->is_plain() || payload.size() != size * sizeof(float) ||
       !payload.finite)
     return std::nullopt;
-  return UpdateRanges{size, [payload](std::size_t begin, std::span<float> values) {
-                        read_bytes(payload, begin * sizeof(float), std::as_writable_bytes(values));
-                      }};
+  return plain_ranges(payload);
 }
 
 Result<std::monostate> Server::check(const Compressed& update) const {
@@ -229,6 +233,10 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
     if (private_sum_->add(decoded.value(), says_within(update.info))) ++*reclipped_;
   } else if (const auto ranges = ranges_of(update.content)) {
     aggregator().accumulate_ranges(*ranges, weight);
+  } else if (spills()) {
+    auto decoded = decode(update.content);
+    if (!decoded) return decoded.fault();
+    accumulate_decoded(std::move(decoded).value(), weight);
   } else if (auto accumulated = aggregator().accumulate(loaded(update.content), weight, *up_); !accumulated) {
     return accumulated;
   }
@@ -236,6 +244,16 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
   ++received_;
   received_weight_ += weight;
   return std::monostate{};
+}
+
+bool Server::spills() const noexcept {
+  return spill_ && aggregator_->traits().whole_rounds && model_->values.size() > kRangeFloats;
+}
+
+void Server::accumulate_decoded(FloatBuffer values, double weight) {
+  if (!spills()) return aggregator().accumulate(values, weight);
+  const SharedFloats floats = SharedFloats::of(std::move(values));
+  aggregator().accumulate_ranges(plain_ranges(spill_({floats.owner, std::as_bytes(floats.values)})), weight);
 }
 
 void Server::commit(std::optional<double> denominator) {

@@ -93,6 +93,8 @@ class Server {
   double weight_of(const UpdateInfo& info) const;
   // Updates are encoded otherwise than compression.up says.
   void read_updates_with(std::unique_ptr<Compressor> codec) { up_ = std::move(codec); }
+  // As Coordinator's.
+  void spill_with(Spill spill) { spill_ = std::move(spill); }
 
   // Before the first round: it aggregates or updates in commit(), and outlives this object.
   void use(Strategy& strategy) noexcept { strategy_ = &strategy; }
@@ -113,6 +115,8 @@ class Server {
   std::optional<UpdateRanges> ranges_of(const Compressed& update) const;
   std::optional<Result<PartialUpdate>> partial_of(const CompressedUpdate& update) const;
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
+  bool spills() const noexcept;
+  void accumulate_decoded(FloatBuffer values, double weight);
   FloatBuffer take_direction(std::optional<double> denominator);
   std::shared_ptr<Parameters> moved_along(FloatBuffer direction);
   std::shared_ptr<Parameters> moved_by_strategy(FloatBuffer direction);
@@ -137,6 +141,7 @@ class Server {
   std::unique_ptr<ServerOptimizer> optimizer_;
   StaleStatistics statistics_;
   Coverage coverage_;
+  Spill spill_;
   bool takes_partial_updates_;
   bool has_noisy_sums_;
   Strategy* strategy_ = nullptr;

@@ -35,6 +35,7 @@ class ServerCoordinator : public Coordinator {
   ServerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children);
 
   Actions handle(Event event, Seconds now) override;
+  void spill_with(const Spill& spill) override { server_.spill_with(spill); }
   // Of an aggregator, after a commit or before the first round: goes on from its parent's model. In lockstep
   // the next round is the one after `version`.
   virtual void rebase(std::shared_ptr<const Parameters> model, Round version);

@@ -19,6 +19,7 @@ class WrappingCoordinator : public Coordinator {
   bool can_save() const noexcept override { return trains_->can_save(); }
   void save(CheckpointWriter& writer) override { trains_->save(writer); }
   void restore(const CheckpointReader& reader) override { trains_->restore(reader); }
+  void spill_with(const Spill& spill) override { trains_->spill_with(spill); }
 
  protected:
   explicit WrappingCoordinator(std::unique_ptr<Coordinator> trains) : trains_(std::move(trains)) {}

@@ -99,7 +99,7 @@ def groups(tiny: bool) -> dict[str, list[Plan]]:
             "batches-1000": batch_plans(1000),
             "sizes": size_plans("float32", 2, tiny),
             "sizes-bfloat16": size_plans("bfloat16", 2, tiny),
-            "sizes-8": size_plans("float32", 8, tiny),
+            "sizes-6": size_plans("float32", 6, tiny),
             "large": large_plans(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
 
 

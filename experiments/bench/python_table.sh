@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The Python package beside a bare PyTorch loop, pfl-research, Flower and NVIDIA FLARE, REPEATS (5) times in turns.
 # GROUPs are cnn, logistic, untested (logistic without evaluation), strategy, app-10, app-60, clients,
-# batches-100, batches-1000, sizes, sizes-bfloat16, sizes-8 and large; all without one. See docs/internals/benchmarks.md.
+# batches-100, batches-1000, sizes, sizes-bfloat16, sizes-6 and large; all without one. See docs/internals/benchmarks.md.
 #   experiments/bench/python_table.sh [--tiny] [--json OUT.json] [--only SUBJECT] [GROUP...]
 # VENV names a virtual environment with torch, flwr[simulation], pfl, nvflare and cloudpickle; without it
 # build/bench_python is made. GOSSAMER_LIBRARY names the library, GOSSAMER_DATA the folder with mnist/. All processes

@@ -5,13 +5,23 @@
 #include <algorithm>
 #include <numeric>
 
+#include "core/simd.h"
 #include "server/aggregators/distances.h"
 #include "server/aggregators/methods.h"
 
 namespace gossamer {
 namespace {
 
-class NeighbourMixing final : public WholeRounds {
+GOSSAMER_MULTIVERSION
+void mean_of_some(RoundUpdates updates, std::span<const std::size_t> chosen, std::span<float> mean) {
+  std::ranges::fill(mean, 0.0F);
+  for (const std::size_t k : chosen) {
+    for (std::size_t i = 0; i < mean.size(); ++i) mean[i] += updates[k][i];
+  }
+  for (float& value : mean) value /= static_cast<float>(chosen.size());
+}
+
+class NeighbourMixing final : public RangedRounds {
  public:
   NeighbourMixing(std::unique_ptr<Aggregator> inner, std::int64_t bad)
       : inner_(std::move(inner)), bad_(static_cast<std::size_t>(bad)) {}
@@ -23,31 +33,34 @@ class NeighbourMixing final : public WholeRounds {
   FloatBuffer* state() noexcept override { return inner_->state(); }
 
  private:
-  void combine(RoundUpdates updates, std::span<float> result) override {
-    const std::size_t count = updates.size();
-    const std::vector<double> distances = squared_distances(updates);
-    std::vector<std::size_t> near(count);
-    mixed_.resize(result.size());
+  void combine_ranges(std::span<float> result) override {
+    const std::size_t count = update_count();
+    std::vector<double> distances;
+    for_each_range([&](std::size_t, RoundUpdates ranges) {
+      distances = squared_distances(ranges, std::move(distances));
+    });
     inner_->begin(result.size());
     for (std::size_t k = 0; k < count; ++k) {
-      near.resize(count);
+      std::vector<std::size_t> near(count);
       std::iota(near.begin(), near.end(), std::size_t{0});
       std::ranges::stable_sort(near, {}, [&](std::size_t other) { return distances[k * count + other]; });
       near.resize(count > bad_ ? count - bad_ : 1);
       std::ranges::sort(near);
-      std::ranges::fill(mixed_, 0.0F);
-      for (const std::size_t other : near) {
-        for (std::size_t i = 0; i < mixed_.size(); ++i) mixed_[i] += updates[other][i];
+      const auto mix = [this, near](std::size_t first, std::span<float> mixed) {
+        mean_of_some(read_range(first, mixed.size()), near, mixed);
+      };
+      if (are_all_in_memory()) {  // mixed once, however often the inner aggregator reads it
+        mix(0, result);
+        inner_->accumulate(result, 1);
+      } else {
+        inner_->accumulate_ranges({result.size(), mix}, 1);
       }
-      for (float& value : mixed_) value /= static_cast<float>(near.size());
-      inner_->accumulate(mixed_, 1);
     }
     inner_->finish(result, std::nullopt);
   }
 
   std::unique_ptr<Aggregator> inner_;
   std::size_t bad_;
-  FloatBuffer mixed_;
 };
 
 }  // namespace

@@ -11,6 +11,7 @@ namespace gossamer {
 void RangedRounds::begin(std::size_t size) {
   size_ = size;
   count_ = 0;
+  last_.clear();
   for (Kept& kept : kept_) kept.ranges = {};
 }
 
@@ -44,21 +45,28 @@ void RangedRounds::finish(std::span<float> pseudo_gradient, std::optional<double
 
 void RangedRounds::for_each_range(const std::function<void(std::size_t, RoundUpdates)>& use,
                                   std::size_t width) {
-  if (std::ranges::none_of(kept_, [](const Kept& kept) { return kept.ranges.size > 0; })) width = size_;
-  std::vector<std::span<const float>> ranges(count_);
-  for (std::size_t first = 0; first < size_; first += width) {
-    const std::size_t floats = std::min(width, size_ - first);
-    for (std::size_t k = 0; k < count_; ++k) {
-      Kept& kept = kept_[k];
-      if (kept.ranges.read) {
-        kept.values.resize(floats);
-        kept.ranges.read(first, kept.values);
-        shrink(kept.values, kept.weight);
-      }
-      ranges[k] = std::span(kept.values).subspan(kept.ranges.read ? 0 : first, floats);
+  if (are_all_in_memory()) width = size_;
+  for (std::size_t first = 0; first < size_; first += width)
+    use(first, read_range(first, std::min(width, size_ - first)));
+}
+
+bool RangedRounds::are_all_in_memory() const noexcept {
+  return std::ranges::none_of(kept_, [](const Kept& kept) { return kept.ranges.size > 0; });
+}
+
+RoundUpdates RangedRounds::read_range(std::size_t first, std::size_t floats) {
+  if (last_.size() == count_ && last_first_ == first && last_.front().size() == floats) return last_;
+  last_.clear();
+  last_first_ = first;
+  for (Kept& kept : std::span(kept_).first(count_)) {
+    if (kept.ranges.read) {
+      kept.values.resize(floats);
+      kept.ranges.read(first, kept.values);
+      shrink(kept.values, kept.weight);
     }
-    use(first, ranges);
+    last_.push_back(std::span(kept.values).subspan(kept.ranges.read ? 0 : first, floats));
   }
+  return last_;
 }
 
 std::vector<double> RangedRounds::distances_from(std::span<const float> point) {

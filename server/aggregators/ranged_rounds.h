@@ -26,6 +26,9 @@ class RangedRounds : public Aggregator {
   // Calls use(begin, ranges) in order, with ranges of `width` floats; once if all updates are in memory.
   void for_each_range(const std::function<void(std::size_t, RoundUpdates)>& use,
                       std::size_t width = kRangeFloats);
+  bool are_all_in_memory() const noexcept;
+  // The same range of each update, valid until another one is read.
+  RoundUpdates read_range(std::size_t first, std::size_t floats);
   // The distance, not squared, of each update to a point.
   std::vector<double> distances_from(std::span<const float> point);
 
@@ -41,7 +44,9 @@ class RangedRounds : public Aggregator {
 
   std::size_t size_ = 0;
   std::size_t count_ = 0;
-  std::vector<Kept> kept_;  // of which the first `count_` are this round's
+  std::vector<Kept> kept_;                    // of which the first `count_` are this round's
+  std::vector<std::span<const float>> last_;  // the range that was read last
+  std::size_t last_first_ = 0;
 };
 
 }  // namespace gossamer

@@ -11,6 +11,9 @@ namespace gossamer {
 // Sums over whole blocks of a range have the bits of sums over the whole vector.
 inline constexpr std::size_t kRangeFloats = kPieceBytes / sizeof(float);
 
+// Takes bytes out of memory if there are too many, and returns them as a ByteSource. A driver provides it.
+using Spill = std::function<SharedBytes(SharedBytes)>;
+
 // A valid update that is decoded range by range, so that it is never in memory as a whole.
 struct UpdateRanges {
   std::size_t size = 0;

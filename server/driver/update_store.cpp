@@ -126,6 +126,12 @@ Frame UpdateStore::keep(Frame frame) {
   return frame;
 }
 
+Spill UpdateStore::spill() {
+  return [self = shared_from_this()](SharedBytes bytes) {
+    return self->keep(make_frame({.type = FrameType::update}, std::move(bytes))).payload;
+  };
+}
+
 // Null if there is no room. The bytes count, and `owner` lives, as long as the result does.
 std::shared_ptr<const void> UpdateStore::reserve_memory(std::uint64_t bytes,
                                                         std::shared_ptr<const void> owner) {

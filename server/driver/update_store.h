@@ -8,6 +8,7 @@
 
 #include "comms/payload_place.h"
 #include "core/files.h"
+#include "server/aggregators/update_ranges.h"
 
 namespace gossamer {
 
@@ -28,6 +29,8 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
   std::unique_ptr<PayloadPlace> place(const FrameHeader& header);
   // For a transport that has received the whole frame into memory.
   Frame keep(Frame frame);
+  // For updates that were decoded, and wait for the rest of their round.
+  Spill spill();
 
  private:
   class Slot;

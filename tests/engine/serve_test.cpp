@@ -7,9 +7,11 @@
 #include <future>
 
 #include "client/client_session.h"
+#include "engine/disk_space.h"
 #include "engine/limits.h"
 #include "engine/tensor_file.h"
 #include "engine/tensor_server.h"
+#include "server/driver/update_store.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/configured.h"
 
@@ -95,6 +97,54 @@ TEST_F(Serving, TheModelIsTheWeightedMeanAndIsWrittenInItsTypes) {
   EXPECT_THAT(recorded, ::testing::ElementsAre(1, 2, 3));
   EXPECT_THAT(result.summary.advisory_keys, ::testing::Contains("client.lr"));
   EXPECT_FALSE(std::filesystem::exists(result.folder / "model.pt"));
+}
+
+TEST_F(Serving, ARunDoesNotBeginWithFewerClientsThanARoundNeeds) {
+  const RunResult result = run(setup_with("run", {{"server.start_clients", "1"}, {"cohort.min_size", "2"}}));
+  EXPECT_EQ(result.summary.model_sha256, run(setup_with("both", {})).summary.model_sha256);
+}
+
+TEST_F(Serving, TheDiskHasToHoldTheUpdatesBetweenTwoCheckpoints) {
+  constexpr std::uint64_t kBillion = 1'000'000'000;
+  const auto warning = [&](testing::GivenKeys keys, std::uint64_t gigabytes,
+                           TensorType type = TensorType::f32) {
+    TensorSpec tensor{"w", {kBillion}, 0, 0, TensorRole::parameter};
+    tensor.type = type;
+    keys.insert(keys.begin(), {"run.rounds", "100"});
+    return why_disk_is_too_small(setup_with("run", keys).options, ParameterLayout({tensor}),
+                                 gigabytes * kBillion)
+        .value_or("");
+  };
+  using ::testing::HasSubstr;
+  EXPECT_EQ(warning({}, 100), "");
+  EXPECT_THAT(warning({}, 99), HasSubstr("about 100 GB, and the disk of run.out has 99 GB free; lower"));
+  EXPECT_THAT(warning({}, 9, TensorType::bf16), HasSubstr("about 56 GB"));
+  EXPECT_THAT(warning({{"compression.up", "fp16"}}, 9), HasSubstr("about 56 GB"));
+  EXPECT_THAT(warning({{"server.checkpoint_every", "1"}}, 9),
+              HasSubstr("28 GB, and the disk of run.out has 9"));
+  EXPECT_THAT(warning({{"run.rounds", "3"}}, 9), HasSubstr("about 44 GB"));
+  EXPECT_EQ(warning({{"server.journal", "false"}}, 9), "");
+}
+
+TEST_F(Serving, NoUpdateOfAPrivateRunWaitsReadablyOnADisk) {
+  const std::size_t bytes = UpdateStore::Settings{}.memory_bytes + 1;
+  const auto is_readable = [&](const testing::GivenKeys& keys) {
+    RunSetup setup = setup_with("run", keys);
+    setup.least_payload_bytes = bytes;
+    const auto store = make_update_store(setup);
+    store->use_folder(folder_.path());
+    const SharedBytes waiting = store->spill()(SharedBytes::of(ByteBuffer(bytes, std::byte{'u'})));
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+      if (std::filesystem::read_symlink(entry).parent_path() == folder_.path())
+        return read_text(entry).find("uuuuuuuuuuuuuuuu") != std::string::npos;
+    }
+    throw std::logic_error("the update is in no file");
+  };
+  EXPECT_TRUE(is_readable({}));
+  EXPECT_FALSE(is_readable({{"privacy.mechanism", "gaussian"},
+                            {"privacy.placement", "central"},
+                            {"privacy.clip_norm", "1"},
+                            {"privacy.noise_multiplier", "1"}}));
 }
 
 TEST_F(Serving, AStoppedRunIsResumedToTheSameModel) {

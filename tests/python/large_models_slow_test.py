@@ -2,7 +2,9 @@
 
 import concurrent.futures
 import os
+import pathlib
 import shutil
+import subprocess
 import sys
 import unittest
 
@@ -13,6 +15,7 @@ from large_models_test import LargeModels, large_model, train
 NOISE = {"privacy.mechanism": "gaussian", "privacy.clip_norm": 1, "privacy.noise_multiplier": 0.01,
          "privacy.insecure_seed": 5}
 GROWING = [{}, {"compression.up": "fp16"}, {"server.aggregator": "median"}, {"server.aggregator": "centered_clipping"},
+           {"server.aggregator": "median", "compression.up": "top_k", "server.neighbour_mixing": 1},
            {**NOISE, "privacy.placement": "central"}, {"privacy.secure_aggregation": "bonawitz"}]
 OTHERS = [{"compression.up": "top_k", "compression.down": "int8"}, {"server.optimizer": "adam"},
           {**NOISE, "privacy.placement": "client"}, {"server.aggregator": "geometric_median"}]
@@ -67,6 +70,17 @@ class WithOtherFeatures(LargeModels):
                 server, *sites = self.fleet(kind, 120_000_000)
                 self.assertLessEqual(server, 2.3)
                 self.assertLessEqual(max(sites), at_a_site)
+
+    def test_copies_in_the_benchmark(self):
+        bounds = {"median-int8": (3.2, 1.5), "median-mixing": (2.2, 1.2), "adam": (4.2, 1.2),
+                  "central-noise": (4.2, 1.2), "secure-sum": (6.2, 4.2)}
+        script = pathlib.Path(__file__).parents[2] / "experiments/bench/large_models.py"
+        table = subprocess.run([sys.executable, script, *bounds], env={**os.environ, "PARAMETERS": "20000000"},
+                               stdout=subprocess.PIPE, text=True, timeout=900, check=True).stdout
+        for (name, (server, site)), row in zip(bounds.items(), table.splitlines()[2:], strict=True):
+            with self.subTest(name):
+                self.assertLessEqual(float(row.split("|")[2]), server)
+                self.assertLessEqual(float(row.split("|")[4]), site)
 
 
 @unittest.skipUnless(os.environ.get("GOSSAMER"), "GOSSAMER does not name the program")

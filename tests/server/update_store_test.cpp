@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include <map>
 #include <random>
 
 #include "comms/codec.h"
@@ -80,11 +81,50 @@ TEST_F(StoredUpdates, StayInMemoryWithoutAFolder) {
   EXPECT_EQ(store_->keep(received(0)).payload.bytes.size(), kBytes);
 }
 
+std::map<std::string, Options> all_aggregators(const std::string& compression) {
+  std::map<std::string, Options> all;
+  for (const std::string& name : aggregators().names()) {
+    Options options = server_options({{"server.aggregator", name}, {"compression.up", compression}});
+    all.emplace(name, options);
+    options.set("server.neighbour_mixing", "2");
+    if (name != "mean") all.emplace(name + " with mixing", options);
+  }
+  return all;
+}
+
+TEST_F(StoredUpdates, OfARobustAggregatorAreDecodedIntoTheFile) {
+  const auto initial = model_of(std::vector<float>(kFloats));
+  for (const auto& [name, options] : all_aggregators("int8")) {
+    open(false, kBytes);
+    const auto compressor = up_compressors().make(options, *initial->layout);
+    Server whole(options, initial), spilling(options, initial);
+    spilling.spill_with(store_->spill());
+    for (Round round = 1; round <= 2; ++round) {
+      whole.begin(round);
+      spilling.begin(round);
+      EXPECT_FALSE(spilling.receive(decode_update(received(7, 1, 9)).value()));
+      for (ClientId client = 0; client < 7; ++client) {
+        CompressedUpdate update = decode_update(received(client + round)).value();
+        const auto floats = make_no_compressor(kFloats)->in_place(update.content, kFloats).value();
+        std::vector<float> state(compressor->state_floats());
+        Rng rng(1, Purpose::test);
+        update.content = compressor->compress(floats, state, {}, rng);
+        const double weight = client == 3 ? 0.5 : 1;
+        ASSERT_TRUE(whole.receive(update, weight) && spilling.receive(update, weight));
+      }
+      whole.commit();
+      spilling.commit();
+      EXPECT_NE(spilling.model()->values.back(), 0) << name;
+      EXPECT_EQ(sha256(spilling.model()->values), sha256(whole.model()->values)) << name;
+    }
+    EXPECT_EQ(file_content().size() / kBytes > 5, name != "mean") << name;
+  }
+}
+
 TEST_F(StoredUpdates, GiveEveryAggregatorTheSameBitsAndBadOnesLeaveNoTrace) {
   open(true);
   const auto initial = model_of(std::vector<float>(kFloats));
-  for (const std::string& name : aggregators().names()) {
-    const Options options = server_options({{"server.aggregator", name}});
+  for (const auto& [name, options] : all_aggregators("none")) {
     Server whole(options, initial), ranged(options, initial);
     for (Round round = 1; round <= 2; ++round) {
       whole.begin(round);

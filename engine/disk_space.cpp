@@ -10,23 +10,26 @@
 #include "core/logging.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
+#include "server/aggregators/aggregator.h"
 #include "server/journal.h"
 
 namespace gossamer {
 namespace {
 
-double bytes_per_round(const Options& options, const ParameterLayout& layout) {
-  if (const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients")))
-    return static_cast<double>(tree->root().children) * static_cast<double>(layout.size() * sizeof(float));
-  const std::size_t update = has_narrow_updates(options, layout.tensors())
-                                 ? NarrowForm(layout.tensors()).bytes()
-                                 : make_update_compressor(options, layout)->payload_bytes().value_or(0);
+// A shard gets only its share of each.
+double updates_per_round(const Options& options) {
+  const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   const std::string& mode = options.text("sync.mode");
-  const std::int64_t updates = mode == "bsp"        ? cohort_size(options)
-                               : mode == "buffered" ? options.integer("sync.buffer")
-                                                    : 1;
-  return static_cast<double>(updates) * static_cast<double>(update) /
-         static_cast<double>(options.integer("server.shards"));
+  std::int64_t updates = tree ? tree->root().children : cohort_size(options);
+  if (mode == "async") updates = 1;
+  if (mode == "buffered") updates = options.integer("sync.buffer");
+  return static_cast<double>(updates) / static_cast<double>(options.integer("server.shards"));
+}
+
+double bytes_per_update(const Options& options, const ParameterLayout& layout) {
+  return static_cast<double>(has_narrow_updates(options, layout.tensors())
+                                 ? NarrowForm(layout.tensors()).bytes()
+                                 : make_update_compressor(options, layout)->payload_bytes().value_or(0));
 }
 
 std::string in_gigabytes(double bytes) { return shortest(std::round(bytes / 1e8) / 10) + " GB"; }
@@ -35,17 +38,25 @@ std::string in_gigabytes(double bytes) { return shortest(std::round(bytes / 1e8)
 
 std::optional<std::string> why_disk_is_too_small(const Options& options, const ParameterLayout& layout,
                                                  std::uint64_t free_bytes) {
-  constexpr double kCheckpoints = 3;  // the last two, and a new one
-  if (!keeps_journal(options)) return std::nullopt;
+  const auto model = static_cast<double>(layout.size() * sizeof(float));
+  const double updates = updates_per_round(options), sent = bytes_per_update(options, layout);
+  const bool are_decoded =
+      options.text("compression.up") != "none" && aggregators().make(options)->traits().whole_rounds;
   const std::int64_t rounds =
       std::min(options.integer("server.checkpoint_every"), options.integer("run.rounds"));
-  const double needed = static_cast<double>(rounds + 1) * bytes_per_round(options, layout) +
-                        kCheckpoints * static_cast<double>(layout.size() * sizeof(float));
-  if (needed <= static_cast<double>(free_bytes)) return std::nullopt;
-  return "the journal, waiting updates and checkpoints need about " + in_gigabytes(needed) +
-         ", and the disk of run.out has " + in_gigabytes(static_cast<double>(free_bytes)) + " free; " +
-         (rounds > 1 ? "lower server.checkpoint_every" : "free some space") +
-         ", or set server.journal = false";
+  // The last two checkpoints and a new one, or only the final model.
+  const double fixed = updates * (are_decoded ? model : sent) + (rounds > 0 ? 3 : 1) * model;
+  const double needed = fixed + (keeps_journal(options) ? static_cast<double>(rounds) * updates * sent : 0);
+  const auto room = static_cast<double>(free_bytes);
+  if (needed <= room) return std::nullopt;
+  std::string remedy = "free some space, or use a smaller cohort";
+  if (fixed <= room) {
+    const auto fitting = static_cast<std::int64_t>((room - fixed) / (updates * sent));
+    remedy = fitting > 0 ? "set server.checkpoint_every = " + std::to_string(fitting)
+                         : "set server.journal = false";
+  }
+  return "updates and checkpoints may need " + in_gigabytes(needed) + ", and the disk of run.out has " +
+         in_gigabytes(room) + " free; " + remedy;
 }
 
 void warn_of_little_disk(const Options& options, const ParameterLayout& layout, const RunFolder& folder) {

@@ -39,7 +39,8 @@ Connections::News Connections::take(Result<Message> received) {
   }
   if (header.type == FrameType::hello) return check_hello(std::move(message));
   if (is_admitted) return std::move(message.frame);
-  drop("dropped a frame in the name of client " + std::to_string(header.client) + " from somebody else");
+  drop("dropped a frame in the name of client " + std::to_string(header.client) +
+       (rank_of(header.client) ? " from somebody else" : ", which has not registered yet"));
   return {};
 }
 

@@ -117,13 +117,19 @@ TEST_F(Serving, TheDiskHasToHoldTheUpdatesBetweenTwoCheckpoints) {
   };
   using ::testing::HasSubstr;
   EXPECT_EQ(warning({}, 100), "");
-  EXPECT_THAT(warning({}, 99), HasSubstr("about 100 GB, and the disk of run.out has 99 GB free; lower"));
-  EXPECT_THAT(warning({}, 9, TensorType::bf16), HasSubstr("about 56 GB"));
-  EXPECT_THAT(warning({{"compression.up", "fp16"}}, 9), HasSubstr("about 56 GB"));
-  EXPECT_THAT(warning({{"server.checkpoint_every", "1"}}, 9),
-              HasSubstr("28 GB, and the disk of run.out has 9"));
-  EXPECT_THAT(warning({{"run.rounds", "3"}}, 9), HasSubstr("about 44 GB"));
-  EXPECT_EQ(warning({{"server.journal", "false"}}, 9), "");
+  EXPECT_EQ(warning({}, 99),
+            "updates and checkpoints may need 100 GB, and the disk of run.out has 99 GB free; "
+            "set server.checkpoint_every = 9");
+  EXPECT_EQ(warning({{"server.checkpoint_every", "9"}}, 99), "");
+  EXPECT_THAT(warning({}, 27), HasSubstr("free; set server.journal = false"));
+  EXPECT_EQ(warning({{"server.journal", "false"}}, 20), "");
+  EXPECT_THAT(warning({{"server.journal", "false"}}, 19), HasSubstr("free; free some space"));
+  EXPECT_THAT(warning({}, 9, TensorType::bf16), HasSubstr("need 56 GB"));
+  EXPECT_THAT(warning({{"compression.up", "fp16"}}, 9), HasSubstr("need 56 GB"));
+  EXPECT_THAT(
+      warning({{"compression.up", "fp16"}, {"server.aggregator", "median"}, {"data.clients", "4"}}, 9),
+      HasSubstr("need 108 GB"));
+  EXPECT_THAT(warning({{"run.rounds", "3"}}, 9), HasSubstr("need 44 GB"));
 }
 
 TEST_F(Serving, NoUpdateOfAPrivateRunWaitsReadablyOnADisk) {

@@ -121,7 +121,8 @@ class Batch:
         try:
             stacks = adapters.read(models, stacked)
         except TensorError as error:
-            raise TensorError(f"{error}; submit each parameter and buffer with a first axis of clients") from None
+            raise TensorError(f"{error}; submit each parameter and buffer with a first axis of clients, or leave "
+                              "batch= out") from None
         if stacked.frozen:
             if self._loaded is not None:
                 frozen.check(self._loaded, self._layout)

@@ -70,6 +70,7 @@ def check(connection, case, rate):
     findings, hashes = [], []
     for name, fast in [("fast", "true"), ("plain", "false")] + [("again", "true")] * case.draws:
         faults, model = run(connection, case, name, fast, rate)
+        faults = [fault for fault in faults if not ("trial: the gradient of" in fault and case.amplifies_rounding())]
         findings += [f"model.fast_layers = {fast}: {fault}" for fault in faults if name != "again"]
         hashes.append(model)
     if case.draws and hashes[0] != hashes[2]:

@@ -139,6 +139,21 @@ class Case:
         return all(largest_gap(self.step(shake, noise), self.expected)[0] <= BOUND / 2
                    for noise in (1, 2) for shake in (SHAKE, -SHAKE))
 
+    def amplifies_rounding(self):
+        """Whether PyTorch's own gradient in 32 bits would fail the program's trial, whose inputs are from 0 to 1.
+
+        A channel that is constant for such inputs does that before two norms."""
+        x, single = torch.rand(self.x.shape, generator=torch.Generator().manual_seed(1)), self.network()
+        single.load_state_dict(self.given)
+        double = self.in_doubles(self.given)
+        self.differentiate(double, x.double())
+        self.differentiate(single, x)
+        pairs = [(p.grad.to_dense(), q.grad.to_dense()) for p, q in zip(single.parameters(), double.parameters())
+                 if q.grad is not None]
+        whole = sum(right.square().sum() for _, right in pairs).sqrt()
+        return not self.draws and any((found - right).norm() > 1e-3 * right.norm() + 1e-4 * whole
+                                      for found, right in pairs)
+
     def save(self):
         if self.form.endswith("in evaluation"):
             self.module.eval()

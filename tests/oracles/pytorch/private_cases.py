@@ -7,6 +7,15 @@ from reference import Case
 CLIP_NORM = 3.0
 
 
+def norm_of(gradients):
+    """Parameters that share their memory move by the sum of their gradients, so that sum is clipped."""
+    by_memory = {}
+    for parameter, gradient in gradients:
+        total = by_memory.setdefault(parameter.data_ptr(), gradient.new_zeros(gradient.numel()))
+        total.as_strided(parameter.shape, parameter.stride()).add_(gradient)
+    return torch.cat(list(by_memory.values())).norm()
+
+
 class PrivateComposer(Composer):
     """DP-SGD refuses statistics of the examples."""
 
@@ -46,7 +55,7 @@ class PrivateCase(Case):
                 loss = self.loss(module(example.clone()), self.weights)
                 found = torch.autograd.grad(loss, trained, allow_unused=True)
                 gradients = [(p, g.to_dense()) for p, g in zip(trained, found) if g is not None]
-                norm = sum(g.square().sum() for _, g in gradients).sqrt()
+                norm = norm_of(gradients)
                 for parameter, gradient in gradients:
                     sums[parameter] += gradient * (CLIP_NORM / norm).clamp(max=1) / len(x)
         finally:

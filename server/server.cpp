@@ -13,6 +13,7 @@
 #include "core/strategy_rules.h"
 #include "core/tensors/narrow_form.h"
 #include "privacy/clip.h"
+#include "server/normed_source.h"
 
 namespace gossamer {
 namespace {
@@ -204,6 +205,9 @@ std::optional<double> Server::norm_of(const CompressedUpdate& update) {
     return decoded ? norm_without_extras(decoded.value()) : std::nullopt;
   }
   if (const auto ranges = ranges_of(update.content)) {
+    const SharedBytes& payload = update.content.payload;
+    const auto* const normed = dynamic_cast<const NormedSource*>(payload.source);
+    if (normed != nullptr && !(narrow_ && narrow_->is_update(payload)) && normed->norm()) return normed->norm();
     RunningNorm norm;
     ranges->for_each([&](std::size_t, std::span<const float> range) { norm.add(range); });
     return norm.result();

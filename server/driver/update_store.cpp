@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -12,12 +13,14 @@
 #include "core/byte_source.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "privacy/clip.h"
+#include "server/normed_source.h"
 
 namespace gossamer {
 
 // One update's part of the file. The file never shrinks, since writing over its pages is much faster than
 // getting new ones.
-class UpdateStore::Slot final : public ByteSource {
+class UpdateStore::Slot final : public NormedSource {
  public:
   Slot(std::shared_ptr<UpdateStore> store, std::size_t index, const FrameHeader& header)
       : store_(std::move(store)), index_(index), size_(header.payload_bytes), sum_(header.payload_checksum) {
@@ -38,10 +41,14 @@ class UpdateStore::Slot final : public ByteSource {
     store_->file_->read(begin() + offset, into);
     if (store_->settings_.encrypts) apply_cipher(offset, into);
   }
+  std::optional<double> norm() const override {
+    return normed_ == size_ && failure_.empty() ? std::optional(norm_.result()) : std::nullopt;
+  }
 
   // The transport's thread has to go on after a failure, to tell the clients.
   void write(std::size_t offset, std::span<const std::byte> piece) {
     if (!failure_.empty()) return;
+    add_to_norm(offset, piece);
     ByteBuffer sealed;
     if (store_->settings_.encrypts) {
       sealed.assign(piece.begin(), piece.end());
@@ -57,6 +64,18 @@ class UpdateStore::Slot final : public ByteSource {
 
  private:
   std::uint64_t begin() const { return index_ * (store_->settings_.max_payload_bytes / kChunk + 1) * kChunk; }
+
+  // With the bits of a norm that is taken range by range.
+  void add_to_norm(std::size_t offset, std::span<const std::byte> piece) {
+    if (offset != normed_ || offset % kPieceBytes != 0 || piece.size() % sizeof(float) != 0) return;
+    std::array<float, 1024> aligned;
+    for (normed_ += piece.size(); !piece.empty();) {
+      const std::size_t bytes = std::min(piece.size(), sizeof aligned);
+      std::memcpy(aligned.data(), piece.data(), bytes);
+      norm_.add(std::span(aligned).first(bytes / sizeof(float)));
+      piece = piece.subspan(bytes);
+    }
+  }
 
   void apply_cipher(std::size_t offset, std::span<std::byte> bytes) const {
     constexpr std::size_t kBlock = 64;
@@ -77,6 +96,8 @@ class UpdateStore::Slot final : public ByteSource {
   std::uint64_t sum_;
   std::array<unsigned char, crypto_stream_chacha20_KEYBYTES> key_{};
   std::string failure_;
+  RunningNorm norm_;
+  std::size_t normed_ = 0;  // bytes
 };
 
 class UpdateStore::SlotPlace final : public PayloadPlace {

@@ -42,13 +42,14 @@ class UpdateStore::Slot final : public NormedSource {
     if (store_->settings_.encrypts) apply_cipher(offset, into);
   }
   std::optional<double> norm() const override {
+    store_->takes_norms_ = true;
     return normed_ == size_ && failure_.empty() ? std::optional(norm_.result()) : std::nullopt;
   }
 
   // The transport's thread has to go on after a failure, to tell the clients.
   void write(std::size_t offset, std::span<const std::byte> piece) {
     if (!failure_.empty()) return;
-    add_to_norm(offset, piece);
+    if (store_->takes_norms_) add_to_norm(offset, piece);
     ByteBuffer sealed;
     if (store_->settings_.encrypts) {
       sealed.assign(piece.begin(), piece.end());

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <filesystem>
 #include <memory>
 #include <mutex>
@@ -42,7 +43,8 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
 
   const Settings settings_;
   const std::shared_ptr<SpareBuffer> spare_ = std::make_shared<SpareBuffer>();
-  std::mutex mutex_;  // guards what follows
+  std::atomic<bool> takes_norms_ = false;  // once one has been asked for
+  std::mutex mutex_;                       // guards what follows
   std::filesystem::path folder_;
   std::uint64_t in_memory_ = 0;
   std::optional<ScratchFile> file_;

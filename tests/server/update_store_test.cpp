@@ -8,6 +8,7 @@
 #include "comms/codec.h"
 #include "comms/long_payloads.h"
 #include "core/byte_source.h"
+#include "server/normed_source.h"
 #include "server/server.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/server/coordinator_support.h"
@@ -73,6 +74,19 @@ TEST_F(StoredUpdates, GiveBackTheirMemoryAndTheirPartOfTheFile) {
     EXPECT_TRUE(std::ranges::equal(in_memory(second.payload).bytes, frame.payload.bytes));
     EXPECT_EQ(file_content().size(), kBytes);
   }
+}
+
+TEST_F(StoredUpdates, HaveTheirNormsOnceOneWasAskedFor) {
+  open(true);
+  const Frame frame = received(0);
+  const auto norm_of_next = [&] {
+    return dynamic_cast<const NormedSource&>(*store_->keep(frame).payload.source).norm();
+  };
+  EXPECT_EQ(norm_of_next(), std::nullopt);
+  const Options options = server_options({});
+  EXPECT_EQ(
+      norm_of_next(),
+      Server(options, model_of(std::vector<float>(kFloats))).norm_of(decode_update(frame).value()).value());
 }
 
 TEST_F(StoredUpdates, StayInMemoryWithoutAFolder) {

@@ -12,7 +12,8 @@ gossamer_library(gossamer_c SHARED
     loop_clients.cpp loop_work.cpp simulation_role.cpp
     peer.cpp peer_options.cpp
     called_stages.cpp pipeline.cpp loop_update.cpp loop_strategy.cpp update_parts.cpp questions.cpp
-  LINKS gossamer_session gossamer_engine)
+  # A client's libraries come first, so that the inline functions that it calls lie on few pages.
+  LINKS gossamer_session gossamer_comms gossamer_compression gossamer_privacy gossamer_core gossamer_engine)
 target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c
   VERSION ${interface_version} SOVERSION ${interface_major} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}

@@ -233,7 +233,7 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
     // After the loss of slow peers, the others may lack the grants for a whole round.
     const bool all_wait = has_used_all_grants();
     if (std::ssize(reports_) < members_.present() && !all_wait) return {};
-    closing_.emplace();
+    closing_ = Open{};
     for (ClientId place = 0; place < members_.present() && !reports_.empty(); ++place) {
       closing_->reports.try_emplace(place, reports_.front());
       reports_.pop_front();

@@ -100,6 +100,11 @@ if(NOT GOSSAMER_SANITIZE)
 endif()
 target_compile_definitions(gossamer_cli PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 set_target_properties(gossamer_cli PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+# The installed program finds the libtorch of its build.
+cmake_path(GET GOSSAMER_TORCH_LOCATION PARENT_PATH torch_folder)
+if(NOT torch_folder MATCHES "^/usr/lib(/${CMAKE_LIBRARY_ARCHITECTURE})?$" AND NOT CMAKE_CROSSCOMPILING)
+  set_target_properties(gossamer_cli PROPERTIES INSTALL_RPATH ${torch_folder})
+endif()
 
 add_executable(gossamer main.cpp load.cpp $<$<BOOL:${GOSSAMER_HAVE_ZMQ}>:fleet/standby.cpp>)
 target_link_libraries(gossamer PRIVATE gossamer_comms ${CMAKE_DL_LIBS})

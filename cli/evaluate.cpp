@@ -8,6 +8,7 @@
 #include "cli/prediction/test_sets.h"
 #include "cli/stages/cut_prediction.h"
 #include "client/confusion_matrix.h"
+#include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -87,9 +88,10 @@ std::string evaluate_model(const CommandLine& line, const std::string& file,
     matrix.emplace(shape.classes);
   }
   const TestSets tests = test_sets_for(line, saved);
+  const at::Device device = evaluation_device(line.options);
   Evaluation together;
   for (const TestSet& set : tests.sets) {
-    Evaluator evaluator(*saved.model, set.examples);
+    Evaluator evaluator(*saved.model, set.examples, device);
     if (matrix)
       evaluator.watch(
           [&](const at::Tensor& logits, const at::Tensor& labels) { matrix->add(logits, labels); });

@@ -2,8 +2,9 @@
 
 #include <cstdio>
 
+#include "client/device.h"
+#include "client/machine_fault.h"
 #include "client/models/torch_reason.h"
-#include "client/out_of_memory.h"
 #include "core/error.h"
 #include "core/printable.h"
 
@@ -24,7 +25,7 @@ std::string memory_remedy(const CommandLine& line) {
 FailedExit failed_exit_of(const std::exception& error) {
   if (const auto* const ours = dynamic_cast<const Error*>(&error))
     return {printable(ours->what()), ours->exit_code()};
-  return {printable(out_of_memory_line(error).value_or("internal error: " + torch_reason(error))),
+  return {printable(machine_fault_line(error).value_or("internal error: " + torch_reason(error))),
           kRunFailed};
 }
 
@@ -36,7 +37,9 @@ int report_failure(const std::exception& error) {
 
 int run_within_memory(const std::function<int(const CommandLine&)>& command, const CommandLine& line) {
   try {
-    return command(line);
+    const int code = command(line);
+    if (code == 0) check_used_gpu();
+    return code;
   } catch (const Error&) {
     throw;
   } catch (const std::exception& error) {

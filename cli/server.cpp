@@ -10,6 +10,7 @@
 #include "cli/run/initial_model.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
+#include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -74,7 +75,7 @@ int server_command(const CommandLine& line) {
     return 0;
   }
   if (is_split_learning(federation.options)) become_edge(federation);
-  Evaluator evaluator(*federation.model, federation.data->test());
+  Evaluator evaluator(*federation.model, federation.data->test(), evaluation_device(federation.options));
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
   if (const auto result = serve_with_status_page(federation)) federation.report(*result);
   return 0;

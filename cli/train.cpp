@@ -16,6 +16,7 @@
 #include "cli/run/model_files.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
+#include "client/device.h"
 #include "client/evaluator.h"
 #include "client/participant.h"
 #include "client/trainers/federated_model.h"
@@ -142,7 +143,7 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
   const Options& options = federation.options;
   RunFolder folder = RunFolder::create(options);
   Participant participant(options, *federation.data);
-  Evaluator evaluator(participant.model(), federation.data->test());
+  Evaluator evaluator(participant.model(), federation.data->test(), evaluation_device(options));
 
   LocalClients local{
       seats.clients_on(0), [&](const Parcel& models) { return participant.answer(models); }, {}};

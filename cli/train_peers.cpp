@@ -1,5 +1,6 @@
 // gossamer train where the ranks are peers: client k lives on rank k mod N; rank 0 keeps the run too.
 #include "cli/peers.h"
+#include "client/device.h"
 #include "client/evaluator.h"
 #include "comms/codec.h"
 #include "comms/collectives/mpi_link.h"
@@ -58,7 +59,7 @@ void train_peers(Federation& federation, MpiSession& session) {
   }
 
   RunFolder folder = RunFolder::create(options);
-  Evaluator evaluator(process.model(), federation.data->test());
+  Evaluator evaluator(process.model(), federation.data->test(), evaluation_device(options));
   PeerCoordinator coordinator(options, federation.initial);
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
   Driving driving;

@@ -96,7 +96,7 @@ if(GOSSAMER_WITH_TORCH)
       models/batching/batching_rules.cpp
       models/kernels/lstm_layer.cpp
       models/torch_reason.cpp
-      out_of_memory.cpp
+      machine_fault.cpp
       participant.cpp
       phase_handlers.cpp
       principal_components.cpp
@@ -145,12 +145,15 @@ if(GOSSAMER_WITH_TORCH)
       models/stages/lazy_module.cpp models/stages/model_stage.cpp
       models/stages/part_weights.cpp models/stages/script_sequence.cpp models/stages/script_source.cpp
       models/stages/stage_models.cpp
+      models/on_device.cpp models/torchscript/script_devices.cpp trainers/device_gradients.cpp trainers/trial_step.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)
     target_link_libraries(gossamer_client PRIVATE gossamer_compression_cuda)
-    target_compile_definitions(gossamer_client PRIVATE GOSSAMER_HAVE_CUDA)
+    set_source_files_properties(device.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_HAVE_CUDA)
   endif()
+  # Alone, since it depends on CUDA. Tests link their own build of it.
+  set_source_files_properties(device.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   # The words of the pickle format are too common to share a group with other files.
   set_source_files_properties(models/state_dict.cpp models/files/state_dict_reader.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)

@@ -1,11 +1,15 @@
 #include "client/device.h"
 
 #include <torch/torch.h>
+#include <torch/version.h>
 
+#include <atomic>
 #include <mutex>
 #include <utility>
 
 #include "client/descriptions.h"
+#include "core/error.h"
+#include "core/logging.h"
 #ifdef GOSSAMER_HAVE_CUDA
 #include "compression/cuda/encoder.h"
 #endif
@@ -21,6 +25,15 @@ void make_gpus_repeatable() {
   context.setAllowTF32CuDNN(false);
   context.setAllowTF32CuBLAS(false);
   context.setDeterministicAlgorithms(true, true);  // an operator without a repeatable form only warns
+#if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR >= 202
+  context.setDeterministicFillUninitializedMemory(false);
+#endif
+}
+
+// Negative until the process has one.
+std::atomic<int>& used_gpu() {
+  static std::atomic<int> gpu = -1;
+  return gpu;
 }
 
 class TensorFloats final : public DeviceFloats {
@@ -49,7 +62,22 @@ at::Device device_of(const Options& options) {
   const int gpu = choose_gpu(options, static_cast<int>(torch::cuda::device_count()));
   static std::once_flag once;
   std::call_once(once, make_gpus_repeatable);
+  used_gpu() = gpu;
   return {at::kCUDA, static_cast<at::DeviceIndex>(gpu)};
+}
+
+at::Device evaluation_device(const Options& options) {
+  try {
+    return device_of(options);
+  } catch (const RunError&) {
+    log_info("run.device = " + options.text("run.device") + ": this process has no such GPU, and evaluates on the CPU");
+    return at::kCPU;
+  }
+}
+
+void check_used_gpu() {
+  if (const int gpu = used_gpu(); gpu >= 0)
+    static_cast<void>(at::ones({1}, at::Device(at::kCUDA, static_cast<at::DeviceIndex>(gpu))).item<float>());
 }
 
 std::unique_ptr<DeviceEncoder> make_device_encoder(const Options& options, std::size_t floats) {

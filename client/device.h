@@ -15,6 +15,10 @@ namespace gossamer {
 
 // Throws RunError where this machine, or this libtorch, has no such device.
 at::Device device_of(const Options& options);
+// The same, or the CPU if there is no such device: a server may share its clients' configuration.
+at::Device evaluation_device(const Options& options);
+// Throws libtorch's error if the process has used a GPU that no longer works.
+void check_used_gpu();
 
 // What compresses updates of so many floats there; null where that is done here: on the processor, and for
 // methods without kernels. Throws as device_of().

@@ -32,6 +32,7 @@ std::int64_t number_on_this_host(const Options& options) {
 }  // namespace
 
 std::optional<WantedGpu> wanted_gpu(const Options& options) {
+  if (options.schema().find("run.device") == nullptr) return std::nullopt;
   const std::string& device = options.text("run.device");
   if (device == "cpu") return std::nullopt;
   if (device == "cuda") return WantedGpu{.number = number_on_this_host(options)};

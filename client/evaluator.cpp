@@ -9,6 +9,7 @@
 
 #include "client/datasets/preparation/preparation.h"
 #include "client/models/losses.h"
+#include "client/models/on_device.h"
 #include "core/error.h"
 #include "core/metrics/class_scores.h"
 #include "core/metrics/followed_metric.h"
@@ -72,6 +73,10 @@ std::int64_t examples_per_pass(const ExampleShape& shape) {
   return std::clamp<std::int64_t>(kMostLogits / shape.labels / shape.classes, 1, Evaluator::kBatch);
 }
 
+std::unique_ptr<OnDevice> on_gpu(Model& model, at::Device device) {
+  return device.is_cpu() ? nullptr : std::make_unique<OnDevice>(model, device);
+}
+
 // Back to the model's own values, too.
 class Shown {
  public:
@@ -98,8 +103,8 @@ class EvaluationMode {
 
 }  // namespace
 
-Evaluator::Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples)
-    : model_(model), examples_(std::move(examples)), indices_(kBatch) {
+Evaluator::Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples, at::Device device)
+    : model_(model), examples_(std::move(examples)), device_(device), indices_(kBatch) {
   const ExampleShape& shape = examples_->shape();
   std::vector<std::int64_t> extents{kBatch};
   extents.insert(extents.end(), shape.features.begin(), shape.features.end());
@@ -148,6 +153,11 @@ at::Tensor Evaluator::gather(std::int64_t batch) {
 }
 
 Evaluation Evaluator::evaluate_batch(std::int64_t batch) {
+  const auto there = on_gpu(model_, device_);
+  return measure_batch(batch);
+}
+
+Evaluation Evaluator::measure_batch(std::int64_t batch) {
   const c10::InferenceMode inference;
   const ExampleShape& shape = examples_->shape();
   if (shape.has_numbers() && !variance_) measure_variance();
@@ -166,8 +176,9 @@ Evaluation Evaluator::evaluate_batch(std::int64_t batch) {
 
 Evaluation Evaluator::evaluate_part(const at::Tensor& features, const at::Tensor& all_labels) {
   const ExampleShape& shape = examples_->shape();
-  const at::Tensor outputs = model_.forward(features);
-  const double loss = model_.loss(outputs, all_labels).item<double>();
+  const at::Tensor computed = model_.forward(features.to(device_));
+  const double loss = model_.loss(computed, all_labels.to(device_)).item<double>();
+  const at::Tensor outputs = computed.cpu();
   at::Tensor logits = class_logits(outputs.reshape({all_labels.numel(), -1}), shape.classes).contiguous();
   at::Tensor labels = all_labels;
   if (shape.may_ignore_labels() && labels.eq(kIgnoredLabel).any().item<bool>()) {
@@ -202,8 +213,9 @@ Evaluation Evaluator::evaluate(std::span<const float> values) {
 }
 
 Evaluation Evaluator::evaluate() {
+  const auto there = on_gpu(model_, device_);
   Evaluation sum;
-  for (std::int64_t batch = 0; batch < batches(); ++batch) sum += evaluate_batch(batch);
+  for (std::int64_t batch = 0; batch < batches(); ++batch) sum += measure_batch(batch);
   return sum;
 }
 

@@ -24,8 +24,8 @@ class Evaluator {
   // 100 images of 28x28 as floats are 314 kB, which a core's second-level cache holds.
   static constexpr std::int64_t kBatch = 100;
 
-  // `model` outlives the evaluator.
-  Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples);
+  // `model` outlives the evaluator. Each call takes it to `device`.
+  Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples, at::Device device = at::kCPU);
 
   std::int64_t batches() const { return (examples_->size() + kBatch - 1) / kBatch; }
   // The replica takes these values over, for the calls of evaluate_batch() that follow.
@@ -42,10 +42,12 @@ class Evaluator {
  private:
   at::Tensor gather(std::int64_t batch);
   void measure_variance();
+  Evaluation measure_batch(std::int64_t batch);
   Evaluation evaluate_part(const at::Tensor& features, const at::Tensor& all_labels);
 
   Model& model_;
   std::shared_ptr<const ExampleSet> examples_;
+  at::Device device_;
   std::vector<std::int64_t> indices_;
   at::Tensor features_, labels_;
   Watcher watcher_;

@@ -5,6 +5,7 @@
 
 #include "client/datasets/data_changes.h"
 #include "client/intervals.h"
+#include "client/machine_fault.h"
 #include "client/trainers/federated_model.h"
 
 namespace gossamer {
@@ -56,6 +57,9 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
       session.request_model(work->client);
     } catch (const WorkCalledOff&) {
       continue;
+    } catch (const std::exception& error) {
+      if (machine_fault_line(error)) session.leave("its machine has failed, or lacks memory");
+      throw;
     }
   }
   is_out_ = session.is_out();

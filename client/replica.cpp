@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "client/attacks/attack.h"
+#include "client/device.h"
 #include "client/evaluator.h"
 #include "client/models/calibration.h"
 #include "client/trainers/objective/objective.h"
+#include "client/trainers/trial_step.h"
 
 namespace gossamer {
 namespace {
@@ -29,11 +31,16 @@ TrainTask task_of(const Assignment& work, std::function<bool()> called_off) {
 Replica::Replica(const Options& options, const FederatedData& data, std::unique_ptr<Model> model)
     : data_(data),
       model_(*model),
+      device_(device_of(options)),
       personal_(model_),
-      training_(options, with_personal_layers(personal_, with_attack(options, data,
-                                                                     algorithms().make(options)->make_trainer(
-                                                                         options, std::move(model))))),
-      class_weights_(options, data.shape()) {}
+      training_(options,
+                with_personal_layers(personal_, with_attack(options, data,
+                                                            algorithms().make(options)->make_trainer(
+                                                                options, std::move(model)))),
+                std::bind_front(&TrialStep::try_full_batch, TrialStep(options, model_, data.shape()))),
+      class_weights_(options, data.shape()) {
+  TrialStep(options, model_, data.shape()).try_gpu();
+}
 
 Result<Update> Replica::train(const Assignment& work, std::function<bool()> called_off) {
   return train(work.model.values, task_of(work, std::move(called_off)));
@@ -52,7 +59,7 @@ void Replica::go_on(const Assignment& work, std::function<bool()> called_off) {
 }
 
 SiteReport Replica::evaluate(const Assignment& work) {
-  Evaluator evaluator(model_, data_.test_of(work.client));
+  Evaluator evaluator(model_, data_.test_of(work.client), device_);
   evaluator.load(work.model.values);
   personal_.put(work.state == nullptr ? nullptr : &work.state->training, work.client, model_.values());
   return {data_.name_of(work.client), in_units(evaluator.evaluate(), data_, work.client)};

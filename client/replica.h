@@ -18,7 +18,8 @@ namespace gossamer {
 // on the data of any client. One instance per thread.
 class Replica {
  public:
-  // `data` outlives the replica; `model` is make_federated_model()'s.
+  // `data` outlives the replica; `model` is make_federated_model()'s. Throws if it cannot train on
+  // run.device.
   Replica(const Options& options, const FederatedData& data, std::unique_ptr<Model> model);
 
   // Local training, for Journey::close(). Throws WorkCalledOff if `called_off` says so in between.
@@ -36,12 +37,14 @@ class Replica {
   std::uint64_t stream_of(ClientId client) const { return training_.stream_of(client, data_); }
   const FederatedData& data() const noexcept { return data_; }
   Model& model() noexcept { return model_; }
+  at::Device device() const noexcept { return device_; }
 
  private:
   void load_examples(TrainTask& task);
 
   const FederatedData& data_;
   Model& model_;  // owned by training_
+  at::Device device_;
   PersonalLayers personal_;
   ClientTraining training_;
   ClassWeights class_weights_;

@@ -12,8 +12,8 @@ if(NOT CMAKE_CUDA_COMPILER AND NOT DEFINED ENV{CUDACXX})
     set(ENV{CUDACXX} ${GOSSAMER_NVCC})
   endif()
 endif()
-# Turing and Hopper, each also as code that the driver compiles for what came after it.
-set(CMAKE_CUDA_ARCHITECTURES 75 90 CACHE STRING "Compute capabilities that the CUDA kernels are compiled for")
+# Turing, Ampere and Hopper, each also as code that the driver compiles for what came after it.
+set(CMAKE_CUDA_ARCHITECTURES 75 80 90 CACHE STRING "Compute capabilities that the CUDA kernels are compiled for")
 include(CheckLanguage)
 check_language(CUDA)
 if(CMAKE_CUDA_COMPILER)

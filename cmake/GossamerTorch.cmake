@@ -1,6 +1,21 @@
 # libtorch: the distribution's (1.13 on Debian 12), what scripts/install_deps.sh unpacked where the distribution
 # has none, any newer one that Torch_DIR or CMAKE_PREFIX_PATH names, or the one in a Python package.
 # Imported as gossamer_torch with system headers, so that warnings as errors stop at our own code.
+if(NOT GOSSAMER_TORCH_PACKAGE)
+  set(hints "")
+  foreach(folder IN ITEMS ${Torch_DIR} $ENV{Torch_DIR})
+    list(APPEND hints ${folder}/../../..)
+  endforeach()
+  find_path(named_torch share/cmake/Torch/TorchConfig.cmake PATHS ${hints} NO_DEFAULT_PATH NO_CACHE)
+  if(NOT hints)
+    find_path(named_torch share/cmake/Torch/TorchConfig.cmake PATH_SUFFIXES ../.. NO_CMAKE_SYSTEM_PATH NO_CACHE)
+  endif()
+  if(EXISTS ${named_torch}/lib/libtorch_cuda.so)  # its own CMake files would need CUDA's whole toolkit
+    file(REAL_PATH ${named_torch} GOSSAMER_TORCH_PACKAGE)
+  elseif(EXISTS ${named_torch}/share/cmake/Caffe2)  # or it would take the distribution's libraries
+    set(Caffe2_DIR ${named_torch}/share/cmake/Caffe2)
+  endif()
+endif()
 if(GOSSAMER_TORCH_PACKAGE)
   include(GossamerTorchPackage)
 else()

@@ -46,7 +46,8 @@ void add_run_options(OptionSchema& schema) {
                  .in(Mode::common));
   schema.add(integer_option(
                  "run.threads", 0,
-                 "training threads of a simulation, at most 256 of which run; 0: one per available CPU core")
+                 "training threads of a simulation, at most 256 of which run; 0: one per available CPU core, "
+                 "or two with a GPU")
                  .at_least(0)
                  .at_most(1024)
                  .in(Mode::common));

@@ -23,7 +23,7 @@ packages=(
 # Torch for Python loads the models that the program saves; scikit-learn is what first models are compared with.
 test_packages=(
   lld git openssl python3-torch python3-numpy python3-pil python3-sklearn python3-pandas python3-cloudpickle
-  python3-matplotlib python3-onnx python3-nbclient python3-ipykernel
+  python3-matplotlib python3-onnx python3-nbclient python3-ipykernel libboost-context-dev
 )
 # Clang brings libFuzzer; Gloo is what all-reduce is compared with.
 ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellcheck flake8 mypy python3-venv)

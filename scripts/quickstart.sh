@@ -2,7 +2,21 @@
 # From a fresh clone to a trained federation and its curve: installs what is missing, builds the program,
 # trains the default federation into runs/quickstart and draws its accuracy.
 # What is already there is not done again; `rm -r runs/quickstart` to train once more.
+#
+#   scripts/quickstart.sh [--torch PYTHON]     with the libtorch of that Python's PyTorch, as a GPU needs
 set -euo pipefail
+options=()
+if [[ $# == 2 && $1 == --torch ]]; then
+  torch=$("$2" -c 'import importlib.util as u; print(u.find_spec("torch").submodule_search_locations[0])' 2>/dev/null) || {
+    echo "quickstart.sh: --torch $2: expected a Python that has PyTorch, as after: python3 -m pip install torch" >&2
+    exit 2
+  }
+  options=("-DGOSSAMER_TORCH_PACKAGE=$torch")
+  export Torch_DIR=$torch/share/cmake/Torch  # so that no other libtorch is installed
+elif (($#)); then
+  echo "usage: scripts/quickstart.sh [--torch PYTHON]" >&2
+  exit 2
+fi
 cd "$(dirname "$0")/.."
 source experiments/resume.sh
 
@@ -14,7 +28,7 @@ scripts/install_deps.sh
 
 mkdir -p build/logs
 log=build/logs/quickstart.log
-scripts/configure.sh >"$log" 2>&1 || {
+scripts/configure.sh "${options[@]}" >"$log" 2>&1 || {
   cat "$log" >&2
   exit 1
 }

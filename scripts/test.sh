@@ -14,7 +14,7 @@ cd "$(dirname "$0")/.." || exit 1
 exec </dev/null
 
 # Each has a function part_NAME or an entry in slow_tests.
-all_parts=(quick lint site asan tsan fuzz cuda current wheel pythons slow oracles network chaos kills
+all_parts=(quick lint site asan tsan fuzz cuda current current-libtorch wheel pythons slow oracles network chaos kills
   experiments-{fedavg,methods,privacy} asan-torch tsan-torch package package-debian-13 arm64 docker fresh-machine)
 
 refuse() {
@@ -141,6 +141,7 @@ script() {
 # The slow tests of each part. The part `slow` has all others.
 declare -A slow_tests=(
   [current]='current|^oracles\.pretrained'
+  [cuda]='_on_fibres_tests$|^integration\.gpu_stand_in_slow$'
   [wheel]='^python\.installed_from'
   [oracles]='^oracles\.(.*_long|pipelines|peers)$'
   [network]='^network\.(hosts|slow_line|slurm|slurm_ddp|dead_rank|idle|mortal_ring|status_page|ingress)$'
@@ -174,12 +175,22 @@ part_fuzz() {
   build asan fuzzers && run_script scripts/fuzz.sh 60
 }
 part_cuda() {
+  begin stand-ins
+  build release test_programs {kernels,trainer}_on_fibres_tests && run_tests release -R "${slow_tests[cuda]}"
   begin cuda
   if [[ -z $(PATH=$PATH:/usr/local/cuda/bin command -v "${CUDACXX:-nvcc}") ]]; then
     run_script sh -c 'echo "skipped: nvcc was not found"; exit 77'
     return
   fi
-  build cuda gossamer compression_cuda_tests && run_tests cuda -R '^compression_cuda_tests$'
+  build cuda gossamer compression_cuda_tests || return
+  if [[ -e /dev/nvidia0 ]]; then
+    run_tests cuda -R '^compression_cuda_tests$'
+  else
+    run_script sh -c 'echo "skipped: the kernels compile, but there is no GPU"; exit 77'
+  fi
+}
+part_current-libtorch() {
+  script current-libtorch tests/scripts/current_libtorch_test.sh "$current_python" "${release_options[@]}"
 }
 part_pythons() {
   begin pythons
@@ -244,10 +255,10 @@ case $tier in
   --all)
     for part in "${parts[@]}"; do
       command="scripts/test.sh --all $part"
-      if [[ -v slow_tests[$part] ]]; then
-        suite "$part" release -L slow -R "${slow_tests[$part]}"
-      else
+      if declare -F "part_$part" >/dev/null; then
         "part_$part"
+      else
+        suite "$part" release -L slow -R "${slow_tests[$part]}"
       fi
     done
     ;;

@@ -7,10 +7,13 @@
 namespace gossamer {
 
 PoolEvaluator::PoolEvaluator(TrainerPool& pool, const std::shared_ptr<const ExampleSet>& test) : pool_(pool) {
-  for (const auto& client : pool.clients()) evaluators_.try_emplace(client.get(), client->model(), test);
+  for (const auto& client : pool.clients())
+    evaluators_.try_emplace(client.get(), client->model(), test, client->replica().device());
 }
 
 Evaluation PoolEvaluator::evaluate(const Parameters& model) {
+  if (!pool_.clients().front()->replica().device().is_cpu())  // threads would only take turns
+    return pool_.submit([&](Client& client) { return evaluators_.at(&client).evaluate(model.values); }).get();
   // The threads take batches as they get to them; the sums are added batch by batch.
   const std::int64_t batches = evaluators_.begin()->second.batches();
   std::vector<Evaluation> parts(static_cast<std::size_t>(batches));

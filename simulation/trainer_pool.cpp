@@ -4,13 +4,20 @@
 
 #include <algorithm>
 
+#include "client/descriptions.h"
 #include "core/logging.h"
 #include "core/processors.h"
 
 namespace gossamer {
 
+constexpr int kTrainersPerGpu = 2;  // one works on the host meanwhile
+
 int trainer_threads(const Options& options) {
   const auto asked = static_cast<int>(options.integer("run.threads"));
+  if (wanted_gpu(options)) {  // they take turns there, and each holds an update and a compressor's memory
+    const int threads = asked > 0 ? std::min(asked, kMostTrainers) : std::min(usable_threads(), kTrainersPerGpu);
+    return static_cast<int>(std::clamp<std::int64_t>(options.integer("data.clients"), 1, threads));
+  }
   if (asked > kMostTrainers)
     log_warning("run.threads = " + std::to_string(asked) + ": " + std::to_string(kMostTrainers) +
                 " run, as many as OpenBLAS serves at once");

@@ -154,7 +154,7 @@ int run_clients(const CommandLine& line, std::int64_t count,
     if (i > 0) set_up_logging(kErrorsOnly, line.options.flag("run.timestamps"));
     // The parent starts new processes for the next configuration.
     try {
-      end_process(run_one(own));
+      end_process(run_within_memory(run_one, own));
     } catch (const std::exception& error) {
       const FailedExit failure = failed_exit_of(error);
       if (!reasons.tell(failure.line)) throw;

@@ -14,6 +14,7 @@
 #include "cli/stages/cut_prediction.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/preparation/new_examples.h"
+#include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -101,7 +102,8 @@ class PredictionTable {
 };
 
 template <class Table>
-void predict_into(Table& table, const SavedModel& saved, const NewExamples& found, const std::string& input) {
+void predict_into(Table& table, const SavedModel& saved, const NewExamples& found, const std::string& input,
+                  at::Device device) {
   const auto examples = prepared(found.examples, saved.description.data.preparation);
   const auto share_of = [&](std::size_t count) {
     return input + ": " + std::to_string(count) + " of " + std::to_string(examples->size()) +
@@ -118,7 +120,7 @@ void predict_into(Table& table, const SavedModel& saved, const NewExamples& foun
                 "missing values, and so an empty line: the model has no fill values; data.fill gives some");
   }
   std::vector<std::size_t> not_finite;
-  Evaluator evaluator(*saved.model, examples);
+  Evaluator evaluator(*saved.model, examples, device);
   evaluator.watch([&](const at::Tensor& logits, const at::Tensor&) {
     const at::Tensor rows = logits.contiguous();
     const std::int64_t labels = examples->shape().labels;
@@ -152,14 +154,14 @@ int predict_command(const CommandLine& line) {
   std::string text;
   if (saved.description.data.shape.has_label_array()) {
     ArrayPredictions predictions(saved.description.data, line.extra.contains("probabilities"));
-    predict_into(predictions, saved, found, input);
+    predict_into(predictions, saved, found, input, evaluation_device(line.options));
     const bool is_for_terminal = out == line.extra.end() && ::isatty(STDOUT_FILENO) != 0;
     for (std::string& file : found.files) file = csv_field(is_for_terminal ? printable(file) : file);
     text = out != line.extra.end() && out->second.ends_with(".npy") ? predictions.array()
                                                                     : predictions.table(found.files);
   } else {
     PredictionTable table(line, saved, std::move(found.files));
-    predict_into(table, saved, found, input);
+    predict_into(table, saved, found, input, evaluation_device(line.options));
     text = table.text();
   }
   if (out != line.extra.end()) {

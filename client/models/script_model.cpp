@@ -66,6 +66,7 @@ class ScriptModel final : public Model {
   }
 
   at::Tensor forward(const at::Tensor& features) override {
+    if (!features.is_cpu()) return run_on_gpu(features);
     return run_seeded(fast_ ? *fast_ : *plain_, features);
   }
   at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) override {
@@ -185,16 +186,25 @@ class ScriptModel final : public Model {
     return run(function, features);
   }
 
+  // The GPU's generator is this thread's during its turn (OnDevice).
+  at::Tensor run_on_gpu(const at::Tensor& features) {
+    const torch::jit::Method method = module_.get_method("forward");
+    if (!on_gpu_) on_gpu_ = with_graph(method, for_device(*method.graph(), features.device()));
+    if (effects_.may_draw) {
+      at::Generator generator = at::globalContext().defaultGenerator(features.device());
+      const std::scoped_lock lock(generator.mutex());
+      generator.set_current_seed(is_training_ ? randomness().bits64() : kFixedSeed);
+    }
+    return run_seeded(*on_gpu_, features);
+  }
+
   // Null if there is nothing to rewrite. The module keeps its own forward(), so that PyTorch loads the saved
   // one.
   std::unique_ptr<torch::jit::Function> rewritten(
       std::shared_ptr<torch::jit::Graph> (*rewrite)(torch::jit::Graph&)) const {
     const torch::jit::Method method = module_.get_method("forward");
     auto graph = rewrite(*method.graph());
-    if (!graph) return nullptr;
-    auto function = std::make_unique<torch::jit::GraphFunction>("forward", std::move(graph), nullptr);
-    function->setSchema(method.function().getSchema());  // with the defaults of further arguments
-    return function;
+    return graph ? with_graph(method, std::move(graph)) : nullptr;
   }
 
   at::Tensor zeros(std::int64_t examples) const { return inputs_->zeros(examples); }
@@ -349,7 +359,7 @@ class ScriptModel final : public Model {
   ScriptModes modes_;
   ScriptEffects effects_;
   ScriptState state_;
-  std::unique_ptr<torch::jit::Function> safe_, fast_;  // in place of the module's forward()
+  std::unique_ptr<torch::jit::Function> safe_, fast_, on_gpu_;  // in place of the module's forward()
   torch::jit::Function* plain_ = nullptr;              // safe_, or else the module's
   std::optional<BatchedPass> batched_;
   ExampleShape shape_;

@@ -12,6 +12,7 @@
 
 #include "client/models/kernels/product_kernels.h"
 #include "client/models/script_operators.h"
+#include "client/models/torchscript/script_devices.h"
 #include "client/models/torchscript/script_graph.h"
 
 namespace gossamer {
@@ -267,8 +268,8 @@ bool avoid_fused_inference(jit::Node* node) {
 // Changes an inlined copy of forward() so that it can train here, with the same results: sparse gradients
 // become dense, and PyTorch's attention layers do without their fused operators for inference, whose masks
 // have another meaning in older versions of libtorch. Returns whether it has changed the graph.
-bool mend_operators(jit::Graph& graph) {
-  bool changed = false;
+bool mend_operators(jit::Graph& graph, at::Device device = at::kCPU) {
+  bool changed = move_graph(graph, device);
   for (jit::Node* node : nodes_in(graph.block())) {
     if (make_gradient_dense(node) || avoid_fused_inference(node)) changed = true;
   }
@@ -309,6 +310,14 @@ std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forwar
   jit::Inline(*graph);
   const bool is_mended = mend_operators(*graph), drops = replace_operators(*graph, own_dropout_for);
   return guard_fragile_gradients(*graph) || is_mended || drops ? graph : nullptr;
+}
+
+std::shared_ptr<torch::jit::Graph> for_device(torch::jit::Graph& method, c10::Device device) {
+  std::shared_ptr<jit::Graph> graph = method.copy();
+  jit::Inline(*graph);
+  mend_operators(*graph, device);
+  guard_fragile_gradients(*graph);
+  return graph;
 }
 
 }  // namespace gossamer

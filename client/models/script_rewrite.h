@@ -1,5 +1,7 @@
 #pragma once
 
+#include <c10/core/Device.h>
+
 #include <memory>
 
 namespace torch::jit {
@@ -18,5 +20,8 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward);
 // wrongly with others, without sparse gradients and fused inference, and with the dropout of
 // script_dropout.h. Null if nothing has to change.
 std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward);
+
+// Returns a copy of a method that works on this device. Dropout stays libtorch's.
+std::shared_ptr<torch::jit::Graph> for_device(torch::jit::Graph& method, c10::Device device);
 
 }  // namespace gossamer

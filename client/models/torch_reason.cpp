@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "client/out_of_memory.h"
+#include "client/machine_fault.h"
 
 namespace gossamer {
 namespace {

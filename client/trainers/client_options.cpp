@@ -60,9 +60,8 @@ void add_augmentation_options(OptionSchema& schema) {
 void add_device_option(OptionSchema& schema) {
   schema.add(text_option(
       "run.device", "cpu",
-      "where clients train: cpu, cuda (the GPU of the local rank or of client.id) or cuda:N. Updates are "
-      "compressed there too if compression.up has kernels. cuda needs plain averaging (fedavg, fedsgd, "
-      "local_sgd, fedasync, fedbuff), client.optimizer = sgd and a libtorch with CUDA").in(Mode::split));
+      "where the model trains and is evaluated: cpu, cuda (the GPU of the local rank or of client.id) or "
+      "cuda:N; needs a libtorch with CUDA").in(Mode::split));
 }
 
 }  // namespace gossamer

@@ -6,6 +6,7 @@
 
 #include "client/datasets/splits/content_split.h"
 #include "client/journey.h"
+#include "client/machine_fault.h"
 #include "client/models/torch_reason.h"
 #include "core/checksum.h"
 #include "core/logging.h"
@@ -29,13 +30,24 @@ void check_finite(const TrainTask& task, const Update& update) {
   if (!all_finite(std::as_bytes(std::span(update.values)))) diverged(task, "the update");
 }
 
+// One example can cause an assert, which then fails each trial. Only the exit code tells of it, in the end.
+void try_machine(const std::function<void()>& trial) {
+  try {
+    trial();
+  } catch (const std::exception& error) {
+    if (!is_device_assert(error)) throw;
+  }
+}
+
 }  // namespace
 
-ClientTraining::ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer)
+ClientTraining::ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer,
+                               std::function<void()> trial)
     : is_private_(privacy_plan(options).is_private()),
       streams_by_content_(has_noisy_sums(privacy_plan(options).placement) && splits_by_content(options)),
       augmentation_(options),
-      trainer_(std::move(trainer)) {}
+      trainer_(std::move(trainer)),
+      trial_(std::move(trial)) {}
 
 std::uint64_t ClientTraining::stream_of(ClientId client, const FederatedData& data) const {
   return streams_by_content_ ? fingerprint_of(*data.client(client)) : static_cast<std::uint64_t>(client);
@@ -84,6 +96,10 @@ std::optional<Fault> ClientTraining::run(const TrainTask& task, const std::funct
   } catch (const Error&) {
     throw;
   } catch (const std::exception& error) {
+    if (machine_fault_line(error)) {
+      if (!is_private_) throw;
+      if (trial_) try_machine(trial_);
+    }
     return Fault{FaultKind::failed, TrainingError(task.client, task.round, torch_reason(error)).what()};
   }
 }

@@ -13,11 +13,13 @@ namespace gossamer {
 
 // Local training whose failure is that of one client alone: whatever is thrown in it, and an update that is
 // not finite, comes out as a Fault with one line that names client, round and cause. Only errors of the whole
-// run pass as exceptions: WorkCalledOff, ExchangeBroken and every other Error but TrainingError. Not
-// thread-safe.
+// run pass as exceptions: WorkCalledOff, ExchangeBroken, every other Error but TrainingError, and faults of
+// the machine. In a private run these may depend on the data, so only the trial's pass. Not thread-safe.
 class ClientTraining {
  public:
-  ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer);
+  // `trial`: training on made-up examples, which throws if the machine fails.
+  ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer,
+                 std::function<void()> trial = {});
 
   // For Journey::close(), which keeps the fault of a private run from the server.
   Result<Update> attempt(std::span<const float> global, const TrainTask& task);
@@ -41,6 +43,7 @@ class ClientTraining {
   bool streams_by_content_;
   Augmentation augmentation_;
   std::unique_ptr<LocalTrainer> trainer_;
+  std::function<void()> trial_;
 };
 
 }  // namespace gossamer

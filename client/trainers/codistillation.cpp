@@ -6,6 +6,8 @@
 
 #include <utility>
 
+#include "client/device.h"
+#include "client/models/on_device.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "compression/compressor.h"
@@ -18,7 +20,9 @@ namespace {
 class Teachers {
  public:
   Teachers(const Options& options, Model& model)
-      : model_(model), down_(down_compressors().make(options, *model.layout())) {}
+      : model_(model),
+        device_(device_of(options)),
+        down_(down_compressors().make(options, *model.layout())) {}
 
   // Returns whether there are any.
   bool take(const TrainTask& task) {
@@ -42,7 +46,7 @@ class Teachers {
     at::Tensor sum;
     for (FloatBuffer& values : models_) {
       model_.view_into(values);
-      const at::Tensor probabilities = model_.forward(features).softmax(1);
+      const at::Tensor probabilities = forward_on(device_, model_, features).softmax(1);
       sum = sum.defined() ? sum.add_(probabilities) : probabilities;
     }
     return sum.div_(static_cast<double>(models_.size())).contiguous();
@@ -65,6 +69,7 @@ class Teachers {
   };
 
   Model& model_;
+  at::Device device_;
   std::unique_ptr<Compressor> down_;
   std::vector<FloatBuffer> models_;
 };

@@ -36,15 +36,19 @@ std::vector<OptionSpec> diloco_options() {
               .in(Mode::data_parallel)};
 }
 
+// All get their gradients from run.device.
+std::vector<AlgorithmRules> on_any_device(std::vector<AlgorithmRules> table) {
+  for (AlgorithmRules& rules : table) rules.traits.trains_on_device = true;
+  return table;
+}
+
 }  // namespace
 
 const std::vector<AlgorithmRules>& algorithm_rules() {
-  static const std::vector<AlgorithmRules> table{
+  static const std::vector<AlgorithmRules> table = on_any_device({
       {.info = {"fedavg", "epochs of local SGD, models averaged by examples", kFedAvg, {}},
-       .traits = {.trains_on_device = true},
        .plain_training = true},
       {.info = {"fedsgd", "one full-batch gradient step per round", kFedAvg, {}},
-       .traits = {.trains_on_device = true},
        .preset = preset_fedsgd,
        .plain_training = true},
       {.info =
@@ -108,7 +112,6 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                 "client.local_steps steps on every worker, then the plain mean",
                 "Stich: Local SGD converges fast and communicates little, 2019",
                 {}},
-       .traits = {.trains_on_device = true},
        .preset = preset_local_sgd,
        .plain_training = true},
       {.info = {"easgd", "clients with models of their own, tied elastically to a centre", kElastic,
@@ -133,8 +136,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                 {}},
        .traits = {.needs = Needs::server,
                   .sync_modes = {"async"},
-                  .why = "its rule is for updates that arrive one by one",
-                  .trains_on_device = true},
+                  .why = "its rule is for updates that arrive one by one"},
        .preset = preset_fedasync,
        .plain_training = true},
       {.info = {"fedbuff",
@@ -144,8 +146,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                 {}},
        .traits = {.needs = Needs::server,
                   .sync_modes = {"buffered"},
-                  .why = "its rule is for a buffer of updates",
-                  .trains_on_device = true},
+                  .why = "its rule is for a buffer of updates"},
        .preset = preset_fedbuff,
        .plain_training = true},
       {.info = {"dc_asgd",
@@ -208,7 +209,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .preset = preset_codistillation},
       lbfgs_rules(),
       conjugate_gradient_rules(),
-  };
+  });
   return table;
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/device.h"
+#include "client/models/on_device.h"
 #include "client/optimizers/selective_decay.h"
 #include "client/trainers/client_batches.h"
 #include "client/trainers/foreign_state.h"
@@ -14,26 +15,6 @@
 
 namespace gossamer {
 namespace {
-
-// The model's tensors are views into the flat vector on the device for as long as this lives.
-class Moved {
- public:
-  Moved(Model& model, const at::Tensor& flat, const at::Tensor& gradient) : model_(model) {
-    model_.move_to(flat);
-    for (std::size_t i = 0; i < model_.parameters().size(); ++i) {
-      const TensorSpec& spec = model_.layout()->tensors()[i];
-      model_.parameters()[i].mutable_grad() =
-          gradient.narrow(0, static_cast<std::int64_t>(spec.offset), static_cast<std::int64_t>(spec.size))
-              .view(spec.shape);
-    }
-  }
-  ~Moved() { model_.return_to_values(); }
-  Moved(const Moved&) = delete;
-  Moved& operator=(const Moved&) = delete;
-
- private:
-  Model& model_;
-};
 
 at::Tensor view_of(std::span<const float> values) {
   return at::from_blob(const_cast<float*>(values.data()), {static_cast<std::int64_t>(values.size())},
@@ -51,25 +32,23 @@ class DeviceTrainer final : public LocalTrainer {
     std::int64_t epochs, steps;
     LearningRate rates;
     double weight_decay, momentum;
-    bool nesterov;
+    bool decay_all, nesterov;
     double clip_norm;  // 0: no clipping
     bool keeps_momentum;
   };
   void begin(const TrainTask& task);
   // The velocity, as LocalWork keeps it in the task's state.
-  void resume(const TrainTask& task);
-  void keep(TrainingState& state) const;
+  static void resume(const TrainTask& task, const at::Tensor& velocity);
+  static void keep(TrainingState& state, const at::Tensor& velocity);
   std::int64_t steps(const TrainTask& task) const;
-  void step();
-  void descend();
+  at::Tensor part_of(const at::Tensor& flat, std::size_t tensor) const;
+  void compute_gradient(const at::Tensor& loss_sum);
+  void clip_gradient();
+  void descend(const at::Tensor& velocity);
 
   Settings settings_;
   std::unique_ptr<Model> model_;
   at::Device device_;
-  at::Tensor global_, weights_;     // [layout.size()]
-  at::Tensor gradient_, velocity_;  // [layout.parameter_count()]
-  at::Tensor decay_;                // of each parameter, if it differs between them
-  at::Tensor loss_sum_;             // a double
   Minibatches batches_;
   double rate_ = 0;  // of this round
   std::int64_t samples_ = 0;
@@ -82,75 +61,69 @@ DeviceTrainer::DeviceTrainer(const Options& options, std::unique_ptr<Model> mode
                 LearningRate(options),
                 options.real("client.weight_decay"),
                 options.real("client.momentum"),
+                options.flag("client.decay_all"),
                 options.flag("client.nesterov"),
                 options.real("client.clip_gradients"),
                 keeps_momentum(options)},
       model_(std::move(model)),
       device_(device) {
   check_batches(settings_.batches, *model_);
-  const auto floats = static_cast<std::int64_t>(model_->layout()->size());
-  const auto trained = static_cast<std::int64_t>(model_->layout()->parameter_count());
-  const auto on_device = at::TensorOptions(device_).dtype(at::kFloat);
-  global_ = at::empty({floats}, on_device);
-  weights_ = at::empty({floats}, on_device);
-  gradient_ = at::zeros({trained}, on_device);
-  if (settings_.momentum != 0) velocity_ = at::zeros({trained}, on_device);
-  if (settings_.weight_decay != 0 && !options.flag("client.decay_all")) {
-    decay_ = at::zeros({trained}, on_device);
-    for (const TensorSpec& tensor : model_->layout()->tensors()) {
-      if (tensor.role == TensorRole::parameter && is_weight(tensor))
-        decay_.narrow(0, static_cast<std::int64_t>(tensor.offset), static_cast<std::int64_t>(tensor.size))
-            .fill_(settings_.weight_decay);
-    }
-  }
-  loss_sum_ = at::zeros({}, on_device.dtype(at::kDouble));
 }
 
+// Nothing stays on the device but the update.
 Update DeviceTrainer::train(std::span<const float> global, const TrainTask& task) {
-  global_.copy_(view_of(global));
-  weights_.copy_(global_);
+  std::ranges::copy(global, model_->values().begin());
   begin(task);
-  {
-    const Moved moved(*model_, weights_, gradient_);
-    for (std::int64_t done = 0; task.goes_on(done, steps(task)); ++done) {
-      if (task.called_off && task.called_off()) throw WorkCalledOff();
-      step();
-    }
+  const OnDevice there(*model_, device_);
+  const auto floats = at::TensorOptions(device_).dtype(at::kFloat);
+  const at::Tensor change = at::zeros({std::ssize(global)}, floats);
+  for (std::size_t i = 0; i < model_->tensors().size(); ++i) part_of(change, i).sub_(model_->tensors()[i].detach());
+  const at::Tensor loss_sum = at::zeros({}, floats.dtype(at::kDouble));
+  at::Tensor velocity;
+  if (settings_.momentum != 0) velocity = at::zeros({static_cast<std::int64_t>(model_->layout()->parameter_count())}, floats);
+  const bool keeps_state = settings_.keeps_momentum && task.state != nullptr;
+  if (keeps_state && !task.state->empty()) resume(task, velocity);
+  for (std::int64_t done = 0; task.goes_on(done, steps(task)); ++done) {
+    if (task.called_off && task.called_off()) throw WorkCalledOff();
+    compute_gradient(loss_sum);
+    descend(velocity);
   }
-  if (settings_.keeps_momentum && task.state != nullptr) keep(*task.state);
+  if (keeps_state) keep(*task.state, velocity);
+  for (std::size_t i = 0; i < model_->tensors().size(); ++i) part_of(change, i).add_(model_->tensors()[i].detach());
   Update update;
   update.info.client = task.client;
   update.info.round = task.round;
   update.info.weight = static_cast<double>(task.examples->size());
   update.info.samples = samples_;
-  update.info.train_loss = samples_ == 0 ? 0 : loss_sum_.item<double>() / static_cast<double>(samples_);
-  update.on_device = as_device_floats(weights_ - global_);
+  update.info.train_loss = samples_ == 0 ? 0 : loss_sum.item<double>() / static_cast<double>(samples_);
+  update.on_device = as_device_floats(change);
   return update;
+}
+
+at::Tensor DeviceTrainer::part_of(const at::Tensor& flat, std::size_t tensor) const {
+  const TensorSpec& spec = model_->layout()->tensors()[tensor];
+  return flat.narrow(0, static_cast<std::int64_t>(spec.offset), static_cast<std::int64_t>(spec.size)).view(spec.shape);
 }
 
 void DeviceTrainer::begin(const TrainTask& task) {
   if (at::get_num_threads() != 1) at::set_num_threads(1);
   samples_ = 0;
   rate_ = settings_.rates.at(task.round_of_schedules());
-  loss_sum_.zero_();
-  if (settings_.momentum != 0) velocity_.zero_();
-  if (settings_.keeps_momentum && task.state != nullptr && !task.state->empty()) resume(task);
   const auto round = static_cast<std::uint64_t>(task.round);
   if (task.examples->size() > 0) start_batches(batches_, settings_.batches, task, *model_);
   model_->set_training(true);
   model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
 }
 
-void DeviceTrainer::resume(const TrainTask& task) {
-  const FloatBuffer& velocity = task.state->front();
-  if (task.state->size() != 2 || static_cast<std::int64_t>(velocity.size()) != velocity_.numel())
-    throw ForeignState(task.client);
-  velocity_.copy_(view_of(velocity));
+void DeviceTrainer::resume(const TrainTask& task, const at::Tensor& velocity) {
+  const FloatBuffer& kept = task.state->front();
+  if (task.state->size() != 2 || std::ssize(kept) != velocity.numel()) throw ForeignState(task.client);
+  velocity.copy_(view_of(kept));
 }
 
-void DeviceTrainer::keep(TrainingState& state) const {
-  state.assign({FloatBuffer(static_cast<std::size_t>(velocity_.numel())), FloatBuffer(1, 0.0F)});
-  view_of(state[0]).copy_(velocity_);
+void DeviceTrainer::keep(TrainingState& state, const at::Tensor& velocity) {
+  state.assign({FloatBuffer(static_cast<std::size_t>(velocity.numel())), FloatBuffer(1, 0.0F)});
+  view_of(state[0]).copy_(velocity);
 }
 
 std::int64_t DeviceTrainer::steps(const TrainTask& task) const {
@@ -160,39 +133,44 @@ std::int64_t DeviceTrainer::steps(const TrainTask& task) const {
 }
 
 // Nothing in it waits for the device but the copies of batches.
-void DeviceTrainer::step() {
-  gradient_.zero_();
+void DeviceTrainer::compute_gradient(const at::Tensor& loss_sum) {
   for (bool last = false; !last;) {
     const Minibatches::Part& part = batches_.next();
     const at::Tensor loss = model_->loss(model_->forward(part.features.to(device_)), part.labels.to(device_));
     const double share = static_cast<double>(part.examples) / static_cast<double>(part.batch_examples);
     (share == 1 ? loss : loss * share).backward();
-    loss_sum_.add_(loss.detach(), static_cast<double>(part.examples));
+    loss_sum.add_(loss.detach(), static_cast<double>(part.examples));
     samples_ += part.examples;
     last = part.last;
   }
-  descend();
+}
+
+void DeviceTrainer::clip_gradient() {
+  std::vector<at::Tensor> gradients, norms;
+  for (const at::Tensor& parameter : model_->parameters()) {
+    if (!parameter.grad().defined()) continue;
+    gradients.push_back(parameter.grad());
+    norms.push_back(parameter.grad().norm());
+  }
+  const at::Tensor factor = (settings_.clip_norm / at::stack(norms).norm()).clamp_max(1);
+  for (const at::Tensor& gradient : gradients) gradient.mul_(factor);
 }
 
 // As client/optimizers/sgd.cpp.
-void DeviceTrainer::descend() {
+void DeviceTrainer::descend(const at::Tensor& velocity) {
   const at::NoGradGuard no_grad;
-  at::Tensor w = weights_.narrow(0, 0, gradient_.numel());
-  if (settings_.clip_norm > 0) gradient_.mul_((settings_.clip_norm / gradient_.norm()).clamp_max(1));
-  if (decay_.defined()) {
-    gradient_.addcmul_(w, decay_);
-  } else if (settings_.weight_decay != 0) {
-    gradient_.add_(w, settings_.weight_decay);
-  }
-  if (settings_.momentum == 0) {
-    w.sub_(gradient_, rate_);
-    return;
-  }
-  velocity_.mul_(settings_.momentum).add_(gradient_);
-  if (settings_.nesterov) {
-    w.sub_(gradient_.add_(velocity_, settings_.momentum), rate_);
-  } else {
-    w.sub_(velocity_, rate_);
+  if (settings_.clip_norm > 0) clip_gradient();
+  for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
+    const at::Tensor& w = model_->parameters()[i];
+    at::Tensor step = std::exchange(w.mutable_grad(), {});
+    if (!step.defined()) continue;
+    if (settings_.weight_decay != 0 && (settings_.decay_all || is_weight(model_->layout()->tensors()[i])))
+      step.add_(w, settings_.weight_decay);
+    if (velocity.defined()) {
+      const at::Tensor own = part_of(velocity, i).mul_(settings_.momentum).add_(step);
+      step = settings_.nesterov ? step.add_(own, settings_.momentum) : own;
+    }
+    w.sub_(step, rate_);
   }
 }
 

@@ -25,11 +25,18 @@ class AveragingTrainer final : public LocalTrainer {
   LocalWork work_;
 };
 
+bool makes_plain_steps(const Options& options, const Model& model) {
+  const bool has_masks =
+      options.schema().find("pruning.method") != nullptr && options.text("pruning.method") != "none";
+  return options.text("client.optimizer") == "sgd" && !has_masks && model.objective() == nullptr;
+}
+
 }  // namespace
 
 std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std::unique_ptr<Model> model) {
   const at::Device device = device_of(options);
-  if (!device.is_cpu()) return make_device_trainer(options, std::move(model), device);
+  if (!device.is_cpu() && makes_plain_steps(options, *model))
+    return make_device_trainer(options, std::move(model), device);
   return std::make_unique<AveragingTrainer>(options, std::move(model));
 }
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "client/optimizers/selective_decay.h"
-#include "client/trainers/gradients.h"
+#include "client/trainers/device_gradients.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/minibatches.h"
 
@@ -19,7 +19,7 @@ class FullGradientTrainer final : public LocalTrainer {
  public:
   FullGradientTrainer(const Options& options, std::unique_ptr<Model> model)
       : model_(std::move(model)),
-        gradients_(make_gradients(*model_)),
+        gradients_(make_gradients_on_device(options, *model_)),
         weight_decay_(options.real("client.weight_decay")),
         decay_all_(options.flag("client.decay_all")) {}
 

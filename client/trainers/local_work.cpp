@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/optimizers/selective_decay.h"
+#include "client/trainers/device_gradients.h"
 #include "client/trainers/example_kernels.h"
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/vectors.h"
@@ -44,7 +45,7 @@ LocalWork::LocalWork(const Options& options, std::unique_ptr<Model> model)
       private_(make_private_steps(options, *model_)),
       is_stack_(!model_->stack().empty()) {
   if (private_) return;
-  gradients_ = make_gradients(*model_);
+  gradients_ = make_gradients_on_device(options, *model_);
   check_batches(settings_.batches, *model_);
 }
 

@@ -14,6 +14,12 @@
 namespace gossamer::cuda {
 namespace {
 
+#ifdef GOSSAMER_ON_FIBRES
+constexpr std::size_t kShrink = 10;
+#else
+constexpr std::size_t kShrink = 1;
+#endif
+
 template <class T, class Buffer>
 DeviceBuffer<T> on_device(const Buffer& values, std::size_t off, const Stream& stream) {
   DeviceBuffer<T> memory(values.size() + off + 1);
@@ -92,7 +98,7 @@ class Cuda : public testing::TestWithParam<std::size_t> {
 
 TEST_P(Cuda, GivesTheBitsOfTheProcessorAtAnyLength) {
   for (const std::size_t n : device_lengths()) {
-    for (const Content content : kContents) {
+    for (const Content content : device_contents(n, GetParam())) {
       expect_the_same_without_state(device_values(n, content, n));
       expect_the_same(device_values(n, content, n), device_values(state_floats(n), content, 99), n % 4,
                       context(n));
@@ -102,14 +108,14 @@ TEST_P(Cuda, GivesTheBitsOfTheProcessorAtAnyLength) {
 }
 
 TEST_P(Cuda, GivesThemOfALongVector) {
-  constexpr std::size_t kFloats = 3'000'001;
+  constexpr std::size_t kFloats = 3'000'000 / kShrink + 1;
   const FloatBuffer values = device_values(kFloats, Content::normal, 1);
   expect_the_same_without_state(values);
   expect_the_same(values, device_values(state_floats(kFloats), Content::special, 2), 0, context(1));
 }
 
 TEST_P(Cuda, GivesThemMessageAfterMessage) {
-  constexpr std::size_t kFloats = 200'003;
+  constexpr std::size_t kFloats = 200'000 / kShrink + 3;
   FloatBuffer state(state_floats(kFloats), 0.0F);
   for (std::uint64_t message = 0; message < 12 && !HasFailure(); ++message) {
     const Content content = message < 3 ? Content::scarce : message < 8 ? Content::normal : Content::equal;

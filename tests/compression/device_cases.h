@@ -158,10 +158,10 @@ enum class Content { normal, special, tiny, huge, equal, scarce };
 inline constexpr Content kContents[] = {Content::normal, Content::special, Content::tiny,
                                         Content::huge,   Content::equal,   Content::scarce};
 
-// What a method is tested with at this length: all of them. Under sanitizers, which look at the memory and not at
-// the bits, one in turn, so that each length has each content with some method.
+// What a method is tested with at this length: all of them. Under sanitizers and on fibres, which are slow, one
+// in turn, so that each length has each content with some method.
 inline std::span<const Content> device_contents(std::size_t length, std::size_t method) {
-#ifdef GOSSAMER_SANITIZED
+#if defined(GOSSAMER_SANITIZED) || defined(GOSSAMER_ON_FIBRES)
   return std::span(kContents).subspan((length + method) % std::size(kContents), 1);
 #else
   static_cast<void>(length + method);

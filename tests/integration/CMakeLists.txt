@@ -95,6 +95,12 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     set_property(TEST integration.c_interface APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c> GOSSAMER_C_CLIENT=$<TARGET_FILE:c_client>)
   endif()
+  if(NOT GOSSAMER_SANITIZE)
+    gossamer_python_test(gpu_stand_in gpu CASES Quick Faults)
+    gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Slow Ranks)
+    set_property(TEST integration.gpu_stand_in integration.gpu_stand_in_slow APPEND PROPERTY ENVIRONMENT
+                 "GOSSAMER_STAND_IN=$<TARGET_FILE:c10_stand_in>:$<TARGET_FILE:torch_stand_in>")
+  endif()
   if(GOSSAMER_WITH_BENCHMARKS)
     gossamer_test(bench_tests LABELS integration mpi zmq TIMEOUT 600 SOURCES bench_test.cpp LINKS integration_support)
   endif()

@@ -66,7 +66,7 @@ declare(oracles.a integration)
 declare(ranks mpi)
 declare(reference pages)
 foreach(name python.current.a python.installed_from_a oracles.a_long network.hosts experiments.fed
-             experiments.dp_a experiments.easgd unforeseen)
+             experiments.dp_a experiments.easgd a_on_fibres_tests unforeseen)
   declare(\${name} slow)
 endforeach()
 END
@@ -147,7 +147,7 @@ expect "" "--all tsan" 1 "failed: tsan"
 expect SKIPPED=experiments.dp_a "--all experiments-privacy" 1 "no test has run"
 expect SKIPPED=site "--all site" 1 "no test has run"
 expect "SKIPPED=network.hosts LACKING=namespaces" "--all network" 0 "skipped: network: no namespaces"
-expect CUDACXX=absent "--all cuda" 0 "skipped: cuda: nvcc was not found" "0 passed, 0 failed, 1 skipped"
+expect CUDACXX=absent "--all cuda" 0 "skipped: cuda: nvcc was not found" "1 passed, 0 failed, 1 skipped"
 
 rm bin/cases
 expect "" "" 1 "failed: quick: link_tests"

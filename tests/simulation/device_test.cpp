@@ -17,23 +17,17 @@ std::string refusal_on_cuda(DeviceKeys keys) {
   return refusal_of(keys);
 }
 
-TEST(RunDevice, TakesTheAlgorithmsThatItNamesAndNoOthers) {
-  const std::string refusal = refusal_on_cuda({{"algorithm.name", "easgd"}});
-  const std::string named = refusal.substr(refusal.find(" use "));
-  for (const std::string& name : algorithms().names()) {
-    Options options(full_schema());
-    options.set("algorithm.name", name);
-    const bool there = algorithms().make(options)->traits().trains_on_device;
-    EXPECT_EQ(named.find(' ' + name) != std::string::npos, there) << name << " in" << named;
-    EXPECT_EQ(full_schema()->find("run.device")->help.find(name) != std::string::npos, there) << name;
-  }
-  EXPECT_EQ(refusal_on_cuda({{"algorithm.name", "fedavg"}}), "");
+TEST(RunDevice, TakesAnyAlgorithmAndOptimizer) {
+  EXPECT_EQ(refusal_on_cuda({{"algorithm.name", "easgd"}}), "");
+  EXPECT_EQ(refusal_on_cuda({{"client.optimizer", "adam"}}), "");
   EXPECT_EQ(refusal_on_cuda({{"algorithm.name", "fedbuff"}, {"sync.mode", "buffered"}}), "");
 }
 
 TEST(RunDevice, RefusesWhatIsDoneOnTheProcessorOnly) {
-  EXPECT_THAT(refusal_on_cuda({{"client.optimizer", "adam"}}), HasSubstr("client.optimizer = sgd"));
-  EXPECT_THAT(refusal_on_cuda({{"model.file", "model.pt"}}), HasSubstr("model.name"));
+  for (const DeviceKeys& keys : {DeviceKeys{{"pipeline.stages", "2"}, {"model.name", "mlp"}},
+                                 DeviceKeys{{"split.cut", "1"}, {"model.name", "mlp"}},
+                                 DeviceKeys{{"quantization.method", "aware"}}})
+    EXPECT_THAT(refusal_on_cuda(keys), HasSubstr("run.device")) << keys.rbegin()->first;
   EXPECT_THAT(refusal_on_cuda({{"privacy.mechanism", "gaussian"},
                                {"privacy.placement", "example"},
                                {"privacy.clip_norm", "1"},
@@ -52,12 +46,19 @@ Options on_device(const std::string& device) {
 
 TEST(RunDevice, NamesAGpuOrIsRefused) {
   EXPECT_EQ(refusal_of({{"run.device", "cuda:3"}}), "");
-  EXPECT_THAT(refusal_of({{"run.device", "cuda:3"}, {"model.file", "model.pt"}}), HasSubstr("model.name"));
   for (const char* const typo : {"gpu", "cuda:", "cuda:-1", "cuda:1x", "cuda0", "cpu:0", ""})
     EXPECT_THAT(refusal_of({{"run.device", typo}}), HasSubstr("expected cpu, cuda, or cuda:N")) << typo;
   EXPECT_EQ(choose_gpu(on_device("cuda:3"), 4), 3);
   EXPECT_THROW(choose_gpu(on_device("cuda:4"), 4), RunError);
   EXPECT_THROW(choose_gpu(on_device("cuda"), 0), RunError);
+}
+
+TEST(RunDevice, HasFewTrainersAndNeverMoreThanClients) {
+  Options options = on_device("cuda");
+  EXPECT_LE(trainer_threads(options), 2);
+  options.set("run.threads", "64");
+  options.set("data.clients", "4");
+  EXPECT_EQ(trainer_threads(options), 4);
 }
 
 TEST(RunDevice, ProcessesOfOneHostTakeItsGpusInTurn) {

@@ -83,6 +83,13 @@ ScriptEffects effects_of(const torch::jit::Module& module) {
   return effects;
 }
 
+std::unique_ptr<torch::jit::Function> with_graph(const torch::jit::Method& method,
+                                                 std::shared_ptr<torch::jit::Graph> graph) {
+  auto function = std::make_unique<torch::jit::GraphFunction>(method.name(), std::move(graph), nullptr);
+  function->setSchema(method.function().getSchema());  // with the defaults of further arguments
+  return function;
+}
+
 c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Function& forward,
                             std::vector<c10::IValue> inputs) {
   // The optimising executor rewrites a graph after its first runs, so that a result would depend on how often

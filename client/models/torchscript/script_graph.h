@@ -34,6 +34,10 @@ struct ScriptEffects {
 };
 ScriptEffects effects_of(const torch::jit::Module& module);
 
+// The method with another graph.
+std::unique_ptr<torch::jit::Function> with_graph(const torch::jit::Method& method,
+                                                 std::shared_ptr<torch::jit::Graph> graph);
+
 // Python's module(*inputs): the module's own hooks, with `forward` between them.
 c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Function& forward,
                             std::vector<c10::IValue> inputs);

@@ -5,6 +5,7 @@
 
 #include <stdexcept>
 
+#include "client/models/script_rewrite.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -42,9 +43,11 @@ ScriptLoss::ScriptLoss(const torch::jit::Module& module, const ScriptEffects& ef
   for (const torch::jit::Node* node : nodes_in(graph->block())) check_loss_node(node, effects, path);
 }
 
-at::Tensor ScriptLoss::operator()(const c10::IValue& output, const at::Tensor& target) const {
+at::Tensor ScriptLoss::operator()(const c10::IValue& output, const at::Tensor& target) {
   const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);  // as for forward()
-  const c10::IValue result = method_({output, c10::IValue(target)});
+  auto& function = target.is_cpu() ? on_cpu_ : on_gpu_;
+  if (!function) function = with_graph(method_, for_device(*method_.graph(), target.device()));
+  const c10::IValue result = (*function)({method_.owner()._ivalue(), output, c10::IValue(target)});
   if (!result.isTensor() || result.toTensor().numel() != 1 || !result.toTensor().is_floating_point())
     throw std::runtime_error("it has to return a tensor with one number, the mean loss of the batch");
   return result.toTensor().reshape({});

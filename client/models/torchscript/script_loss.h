@@ -16,10 +16,11 @@ class ScriptLoss {
   ScriptLoss(const torch::jit::Module& module, const ScriptEffects& effects, const std::string& path);
 
   // `output`: all that forward() has returned. Throws std::runtime_error unless the result is a single float.
-  at::Tensor operator()(const c10::IValue& output, const at::Tensor& target) const;
+  at::Tensor operator()(const c10::IValue& output, const at::Tensor& target);
 
  private:
   torch::jit::Method method_;
+  std::unique_ptr<torch::jit::Function> on_cpu_, on_gpu_;
 };
 
 }  // namespace gossamer

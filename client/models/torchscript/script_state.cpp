@@ -191,7 +191,9 @@ c10::IValue ScriptState::copy_of(const c10::IValue& value, Copies& copies) const
     const at::Tensor& tensor = value.toTensor();
     if (!tensor.defined() || values_.contains(tensor.unsafeGetTensorImpl())) return value;
     at::Tensor& copy = copies[tensor.unsafeGetTensorImpl()];
-    if (!copy.defined()) copy = tensor.detach().clone();
+    const at::Device device =
+        tensors_.parameters.empty() ? at::kCPU : tensors_.parameters.front().second.device();
+    if (!copy.defined()) copy = device.is_cpu() ? tensor.detach().clone() : tensor.detach().to(device);
     return copy;
   }
   if (value.isList()) {

@@ -8,6 +8,7 @@
 
 #include "client/models/files/described_model.h"
 #include "client/models/losses.h"
+#include "client/models/on_device.h"
 #include "client/models/torchscript/module_checksum.h"
 #include "core/checksum.h"
 #include "core/error.h"
@@ -97,8 +98,10 @@ void Teacher::expect(const Preparation& preparation) {
 at::Tensor Teacher::logits(const at::Tensor& features) {
   const at::NoGradGuard no_grad;
   model_->set_randomness(Rng(0, Purpose::dropout));  // a module must not carry one batch into the next
-  return class_logits(model_->forward(factor_.defined() ? at::addcmul(shift_, features, factor_) : features),
-                      shape_.classes);
+  const at::Device device = features.device();
+  const at::Tensor own =
+      factor_.defined() ? at::addcmul(shift_.to(device), features, factor_.to(device)) : features;
+  return class_logits(forward_on(device, *model_, own), shape_.classes);
 }
 
 std::string Teacher::checksum() const {

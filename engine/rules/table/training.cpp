@@ -74,7 +74,6 @@ void add_pruning_features(FeatureList& t) {
   t.feature("masks", !is(method, "none"));
   t.require("server.shards", "1", "{} needs the whole model at one server");
   t.require("sync.local_steps", "configured", "{} needs a fixed number of local steps");
-  t.require("run.device", "cpu", "{} masks the local steps on the CPU only");
 
   t.feature("pruned_weights", is(method, "magnitude"));
   t.exclude("compression.up compression.down", "powersgd low_rank", no_matrices);
@@ -95,13 +94,8 @@ void add_training_features(FeatureList& t) {
 
   t.topic = "GPUs";
   t.feature("gpu", !is("run.device", "cpu"));
-  t.require("algorithm.name", algorithms_of(&AlgorithmTraits::trains_on_device),
-            "trains on the CPU only, not with {}");
-  t.require("client.optimizer", "sgd", "with {} clients make steps of SGD");
   t.exclude("privacy.placement", "example", "single examples' gradients are clipped on the CPU",
             "run.device = cpu");
-  t.require_default("model.file", "a module's constants lie where it was made, which may not be {}",
-                    "model.name");
 
   t.topic = "Distillation";
   // With a checksum, the teacher's host names the missing file.
@@ -110,7 +104,6 @@ void add_training_features(FeatureList& t) {
 
   t.feature("distillation", is_set(teacher), {{teacher, "teacher.pt"}, {"distillation.public", "teacher"}});
   t.require("model.loss", "cross_entropy binary_cross_entropy", "gives no probabilities, which {} compares");
-  t.require("run.device", "cpu", "{} takes part in steps on the CPU only");
 
   t.feature("private_distillation", has_noise_mechanism() && is_set(teacher));
   t.require("distillation.public", "teacher",

@@ -1,4 +1,4 @@
-#include "client/out_of_memory.h"
+#include "client/machine_fault.h"
 
 #include <charconv>
 #include <new>
@@ -18,6 +18,13 @@ std::string memory_limit_text() {
          std::string(room.source);
 }
 
+// From the mark to the end of its line, since a module's traceback may come before it.
+std::optional<std::string> line_from(std::string_view text, std::string_view mark) {
+  const std::size_t begin = text.find(mark);
+  if (begin == std::string_view::npos) return std::nullopt;
+  return std::string(text.substr(begin, text.find('\n', begin) - begin));
+}
+
 }  // namespace
 
 // libtorch has no type for this error, only these words.
@@ -26,8 +33,7 @@ std::optional<std::string> out_of_memory_line(const std::exception& error) {
   if (const auto* const system = dynamic_cast<const std::system_error*>(&error);
       system != nullptr && system->code() == std::errc::resource_unavailable_try_again)
     return "no further thread can be started (ulimit -u, or the memory); " + memory_limit_text();
-  if (text.find("CUDA out of memory") != std::string_view::npos)
-    return std::string(text.substr(0, text.find('\n')));
+  if (auto line = line_from(text, "CUDA out of memory")) return line;
   if (dynamic_cast<const std::bad_alloc*>(&error) == nullptr &&
       text.find("DefaultCPUAllocator") == std::string_view::npos)
     return std::nullopt;
@@ -38,6 +44,18 @@ std::optional<std::string> out_of_memory_line(const std::exception& error) {
   return "the memory ran out" +
          (bytes > 0 ? " at a request for " + readable_bytes(static_cast<double>(bytes)) : "") + "; " +
          memory_limit_text();
+}
+
+std::optional<std::string> machine_fault_line(const std::exception& error) {
+  if (auto line = out_of_memory_line(error)) return line;
+  for (const char* const mark : {"CUDA error", "CUDA driver error", "cuDNN error"}) {
+    if (const auto line = line_from(error.what(), mark)) return "the GPU has failed: " + *line;
+  }
+  return std::nullopt;
+}
+
+bool is_device_assert(const std::exception& error) {
+  return line_from(error.what(), "device-side assert triggered").has_value();
 }
 
 }  // namespace gossamer

@@ -1,0 +1,69 @@
+#include "client/models/torchscript/script_devices.h"
+
+#include <torch/csrc/jit/ir/constants.h>
+#include <torch/csrc/jit/passes/constant_propagation.h>
+
+#include <algorithm>
+
+#include "client/models/torchscript/script_graph.h"
+
+namespace gossamer {
+namespace {
+
+bool replace_named_device(torch::jit::Node* node, at::Device device) {
+  if (node->outputs().size() != 1 || node->output()->type()->kind() != c10::TypeKind::DeviceObjType)
+    return false;
+  if (node->kind() == c10::prim::Constant) {
+    if (torch::jit::toIValue(node->output())->toDevice() == device) return false;
+  } else if (node->kind() == c10::aten::device) {
+    const auto named = torch::jit::runNodeIfInputsAreConstant(node);
+    if (named && named->front().toDevice() == device) return false;
+  } else if (node->kind() != c10::prim::GetAttr) {
+    return false;
+  }
+  node->output()->replaceAllUsesWith(node->owningGraph()->insertConstant(device));
+  return true;
+}
+
+// A trace computes its sizes with single integers, for which the host should not wait.
+void move_constant(torch::jit::Node* node, at::Device device) {
+  if (node->kind() != c10::prim::Constant || !node->hasAttribute(c10::attr::value) ||
+      node->kindOf(c10::attr::value) != torch::jit::AttributeKind::t)
+    return;
+  const at::Tensor& tensor = node->t(c10::attr::value);
+  if (!tensor.defined() || (tensor.dim() == 0 && !tensor.is_floating_point())) return;
+  node->t_(c10::attr::value, tensor.to(device))->output()->setType(c10::TensorType::get());
+}
+
+// Such as torch.arange(n), which would make its result on the CPU.
+void give_device_to_factory(torch::jit::Node* node, at::Device device) {
+  const auto place = input_named(node, {"device"});
+  const auto is_tensor = [](const torch::jit::Value* value) {
+    return value->type()->kind() == c10::TypeKind::TensorType;
+  };
+  if (place && node->input(*place)->mustBeNone() && std::ranges::none_of(node->inputs(), is_tensor))
+    node->replaceInput(*place, node->owningGraph()->insertConstant(device));
+}
+
+// libtorch takes the lengths of packed sequences on the CPU only.
+void keep_lengths_on_host(torch::jit::Node* node) {
+  if (node->kind() == c10::aten::_pack_padded_sequence)
+    node->replaceInput(1, node->owningGraph()->insert(c10::Symbol::aten("cpu"), {node->input(1)}));
+}
+
+}  // namespace
+
+bool move_graph(torch::jit::Graph& graph, at::Device device) {
+  bool changed = !device.is_cpu();
+  for (torch::jit::Node* node : nodes_in(graph.block())) {
+    const torch::jit::WithInsertPoint before(node);
+    if (replace_named_device(node, device)) changed = true;
+    if (device.is_cpu()) continue;
+    move_constant(node, device);
+    give_device_to_factory(node, device);
+    keep_lengths_on_host(node);
+  }
+  return changed;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,12 @@
+#pragma once
+
+#include <c10/core/Device.h>
+#include <torch/csrc/jit/ir/ir.h>
+
+namespace gossamer {
+
+// Lets an inlined graph keep and make its tensors on this device. A trace names the device that it was
+// recorded on, and a script may name any. Returns whether the graph has changed.
+bool move_graph(torch::jit::Graph& graph, at::Device device);
+
+}  // namespace gossamer

@@ -1,0 +1,104 @@
+#include "client/trainers/device_gradients.h"
+
+#include <torch/torch.h>
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "client/device.h"
+#include "client/models/on_device.h"
+
+namespace gossamer {
+namespace {
+
+class DeviceGradients final : public Gradients {
+ public:
+  DeviceGradients(Model& model, at::Device device)
+      : model_(model),
+        device_(device),
+        autograd_(make_autograd_gradients(model)),
+        gradients_(model.parameters().size()) {}
+
+  float compute(const at::Tensor& features, const at::Tensor& labels, float share, bool add) override {
+    const OnDevice there(model_, device_);
+    // A pass may change more than buffers: an embedding with max_norm scales its weight.
+    std::vector<at::Tensor> before;
+    for (const at::Tensor& tensor : model_.tensors()) before.push_back(tensor.detach().clone());
+    const float loss = autograd_->compute(features.to(device_), labels.to(device_), share, false);
+    for (std::size_t i = 0; i < before.size(); ++i) {
+      if (!at::equal(model_.tensors()[i], before[i])) there.fetch(i);
+    }
+    for (std::size_t i = 0; i < gradients_.size(); ++i) {
+      if (!add) gradients_[i].reset();
+      if (const at::Tensor& gradient = model_.parameters()[i].grad(); gradient.defined())
+        gradients_[i] =
+            gradients_[i].defined() ? gradients_[i].add_(gradient.cpu()) : gradient.contiguous().cpu();
+    }
+    return loss;
+  }
+
+  void learn_from(at::Tensor probabilities, float weight) override {
+    autograd_->learn_from(probabilities.defined() ? probabilities.to(device_) : probabilities, weight);
+  }
+
+  std::span<float> of(std::size_t i) override { return floats_in(gradients_[i]); }
+
+  // All peers send factors for the same layers, whatever their devices are.
+  float compute_through(const at::Tensor& features, const at::Tensor& labels, float share,
+                        GradientFlow& flow) override {
+    flow.before_use(0, model_.layout()->parameter_count());
+    const float loss = compute(features, labels, share, false);
+    if (model_.stack().empty()) {
+      give_whole(*this, model_, flow);
+      return loss;
+    }
+    const auto factors = factors_of(features, labels, share);
+    for (std::size_t i = gradients_.size(); i-- > 0;) {
+      const TensorSpec& spec = model_.layout()->tensors()[i];
+      if (const std::span<float> room = flow.factors(spec); room.empty()) {
+        flow.copy_in(spec, of(i));
+      } else {
+        std::ranges::copy(floats_in(factors.at(model_.parameters()[i].unsafeGetTensorImpl())), room.begin());
+        flow.leave();
+      }
+    }
+    return loss;
+  }
+
+ private:
+  static std::span<float> floats_in(const at::Tensor& tensor) {
+    if (!tensor.defined()) return {};
+    return {tensor.data_ptr<float>(), static_cast<std::size_t>(tensor.numel())};
+  }
+
+  // By the weights of dense layers, in the form of GradientFlow::factors().
+  std::map<const at::TensorImpl*, at::Tensor> factors_of(const at::Tensor& features, const at::Tensor& labels,
+                                                         float share) {
+    const OnDevice there(model_, device_);
+    std::vector<LayerTrace> layers;
+    const at::Tensor logits = model_.forward_traced(features.to(device_), layers);
+    std::erase_if(layers, [](const LayerTrace& layer) { return layer.kind != LayerTrace::Kind::dense; });
+    std::vector<at::Tensor> outputs(layers.size());
+    std::ranges::transform(layers, outputs.begin(), &LayerTrace::output);
+    const auto deltas = torch::autograd::grad({model_.loss(logits, labels.to(device_)) * share}, outputs);
+    std::map<const at::TensorImpl*, at::Tensor> factors;
+    for (std::size_t i = 0; i < layers.size(); ++i)
+      factors[layers[i].weight.unsafeGetTensorImpl()] = at::cat({deltas[i], layers[i].input}, 1).cpu();
+    return factors;
+  }
+
+  Model& model_;
+  at::Device device_;
+  std::unique_ptr<Gradients> autograd_;
+  std::vector<at::Tensor> gradients_;  // on the host; undefined if the loss does not depend on the tensor
+};
+
+}  // namespace
+
+std::unique_ptr<Gradients> make_gradients_on_device(const Options& options, Model& model) {
+  const at::Device device = device_of(options);
+  return device.is_cpu() ? make_gradients(model) : std::make_unique<DeviceGradients>(model, device);
+}
+
+}  // namespace gossamer

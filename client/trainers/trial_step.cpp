@@ -1,0 +1,69 @@
+#include "client/trainers/trial_step.h"
+
+#include <ATen/ops/zeros.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "client/device.h"
+#include "client/machine_fault.h"
+#include "client/models/on_device.h"
+#include "client/models/torch_reason.h"
+#include "client/trainers/minibatches.h"
+#include "core/error.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::int64_t kFewestTrialExamples = 2;  // for batch norm
+
+std::int64_t largest_part_of(std::int64_t batch_size) {
+  if (batch_size == 0) return Minibatches::kMicroBatch;
+  return std::clamp(batch_size, kFewestTrialExamples, Minibatches::kMicroBatch);
+}
+
+}  // namespace
+
+TrialStep::TrialStep(const Options& options, Model& model, ExampleShape shape)
+    : model_(model),
+      shape_(std::move(shape)),
+      device_(device_of(options)),
+      batch_size_(largest_part_of(options.integer("client.batch_size"))) {}
+
+void TrialStep::try_gpu() const {
+  if (!device_.is_cpu()) try_with(kFewestTrialExamples);
+}
+
+void TrialStep::try_with(std::int64_t examples) const {
+  // First on the CPU, since examples that do not suit a module may break a GPU.
+  if (!failure_on(at::kCPU, kFewestTrialExamples).empty()) return;
+  if (const std::string reason = failure_on(device_, examples); !reason.empty() && !device_.is_cpu())
+    throw ConfigError("run.device = " + device_.str() + ": the model fails there, but not on the CPU: " +
+                      reason + "; mend the module, or use run.device = cpu");
+}
+
+std::string TrialStep::failure_on(at::Device device, std::int64_t examples) const {
+  std::string reason;
+  try {
+    at::Tensor features = model_.trial_features(examples);
+    if (!features.defined()) {
+      std::vector<std::int64_t> extents{examples};
+      extents.insert(extents.end(), shape_.features.begin(), shape_.features.end());
+      features = at::zeros(extents, shape_.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
+    }
+    const at::Tensor labels = at::zeros({examples * shape_.labels}, at::kLong);
+    const OnDevice there(model_, device);
+    model_.set_training(true);
+    const at::Tensor loss = model_.loss(model_.forward(features.to(device)), labels.to(device));
+    loss.backward();
+    static_cast<void>(loss.item<float>());  // waits for the device
+  } catch (const std::exception& error) {
+    if (machine_fault_line(error)) throw;
+    reason = torch_reason(error);
+  }
+  model_.reset_local_state();
+  return reason;
+}
+
+}  // namespace gossamer

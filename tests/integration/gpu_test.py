@@ -1,0 +1,235 @@
+#!/usr/bin/python3
+"""Runs with run.device = cuda against those on the CPU.
+
+GOSSAMER_STAND_IN names the libraries of the stand-in (tests/gpu/stand_ins). Without it the GPU is a real one, which
+can run Quick and Slow.
+"""
+
+import json
+import os
+import struct
+import subprocess
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import numpy as np
+
+import gpu_modules as modules
+from fleets import LIMIT_S, PROGRAM, Runs, address_of
+
+STAND_IN = os.environ.get("GOSSAMER_STAND_IN", "")
+TOLERANCE = 1e-5 if STAND_IN else 1e-3  # cuBLAS and cuDNN add in their own orders
+KEYS = {"data.clients": 3, "cohort.fraction": 1, "data.digits.samples_per_client": 20, "data.digits.test_samples": 20,
+        "run.rounds": 2, "run.eval_every": 1, "model.name": "mlp", "model.mlp.hidden": "7,7"}
+PRIVATE = {"privacy.mechanism": "gaussian", "privacy.placement": "central", "privacy.clip_norm": 1,
+           "privacy.noise_multiplier": 1}
+ADAM = {"client.optimizer": "adam", "client.lr": 0.001}
+RING = {"algorithm.name": "sync_sgd", "topology.name": "ring", "client.local_steps": 2}
+
+
+def setUpModule():
+    print("The GPU is", "a stand-in that computes on the CPU." if STAND_IN else "a real one.", flush=True)
+
+
+def words_of(keys):
+    keys = {**KEYS, **keys}
+    if "model.file" in keys:
+        del keys["model.name"]
+    if keys.get("model.name") != "mlp":
+        del keys["model.mlp.hidden"]
+    return [word for key, value in keys.items() for word in (f"--{key}", str(value))]
+
+
+def weights_in(folder):
+    content = (folder / "model.safetensors").read_bytes()
+    begin = 8 + struct.unpack("<Q", content[:8])[0]
+    tensors = [entry["data_offsets"] for entry in json.loads(content[8:begin]).values() if entry.get("dtype") == "F32"]
+    return np.concatenate([np.frombuffer(content[begin + first:begin + end], np.float32) for first, end in tensors])
+
+
+def last_round_in(folder):
+    return json.loads((folder / "metrics.jsonl").read_text().splitlines()[-1])
+
+
+class Run:
+    def __init__(self, folder, keys, device, ranks=0, **stand_in):
+        self.folder, self.report = folder, folder.with_suffix(".report")
+        command = [PROGRAM, "train" if ranks else "simulate", *words_of(keys), "--run.out", folder,
+                   "--run.device", device]
+        if device != "cpu":
+            command = [*on_gpu(STAND_IN_REPORT=self.report, **stand_in), *command]
+        if ranks:
+            command = ["mpirun", "--allow-run-as-root", "--oversubscribe", "-n", str(ranks), *command]
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, timeout=LIMIT_S)
+        self.code, self.said = done.returncode, done.stdout
+
+    def counts(self, name):
+        return counts_in(self.report, name)
+
+
+def on_gpu(**variables):
+    """The words before a command."""
+    variables = {"LD_PRELOAD": STAND_IN, "OPENBLAS_NUM_THREADS": 1, "OMP_NUM_THREADS": 1, **variables}
+    return ["env", *(f"{name}={value}" for name, value in variables.items())]
+
+
+def counts_in(report, name):
+    """The stand-in's last count in each process."""
+    last = {line.split()[0]: line for line in report.read_text().splitlines()}
+    return [int(line.split(f"{name}=")[1].split()[0]) for line in last.values()]
+
+
+class OnGpu(Runs):
+    def succeed(self, keys, device="cuda", **more):
+        run = Run(self.new_path(), keys, device, **more)
+        self.assertEqual(run.code, 0, run.said)
+        return run
+
+    def agree(self, keys, ranks=0):
+        """Returns the run on the GPU."""
+        with ThreadPoolExecutor() as pool:
+            runs = [pool.submit(Run, self.new_path(), keys, "cpu"),
+                    pool.submit(Run, self.new_path(), keys, "cuda", ranks)]
+        here, there = (run.result() for run in runs)
+        self.assertEqual((here.code, there.code), (0, 0), here.said + there.said)
+        self.assertNotRegex(here.said + there.said, "out of the run")
+        weights = weights_in(there.folder)
+        difference = np.abs(weights - weights_in(here.folder)).max()
+        print(f"{difference:.1e}", *(f"{key}={value}" for key, value in keys.items()), flush=True)
+        self.assertLess(difference, TOLERANCE)
+        self.assertAlmostEqual(last_round_in(there.folder)["test_loss"], last_round_in(here.folder)["test_loss"],
+                               delta=10 * TOLERANCE)
+        if STAND_IN:  # an evaluation fetches much less than a gradient or an update
+            self.assertGreater(max(there.counts("fetched")), weights.nbytes)
+        return there
+
+    def agree_on_all(self, cases):
+        for keys in cases:
+            with self.subTest(keys):
+                self.agree(keys)
+
+    def file(self, make, way="scripted"):
+        return {"model.file": modules.save(make, way, self.top / f"{make.__name__}_{way}.pt")}
+
+
+class Quick(OnGpu):
+    def test_a_traced_lstm_with_adam_and_a_proximal_term(self):
+        run = self.agree({**self.file(modules.Lstm, "traced_on_a_gpu"), **ADAM, "algorithm.name": "fedprox"})
+        self.assertEqual(run.said.count("libtorch: "), 1, run.said)  # not one warning per step
+
+    def test_a_ring_sends_the_factors_that_cpus_send(self):
+        keys = {**RING, "model.mlp.hidden": "101,101", "algorithm.sync_sgd.factors": "shorter"}
+        run = self.agree(keys)
+        self.assertLess(last_round_in(run.folder)["bytes_up"], 4 * weights_in(run.folder).nbytes)
+
+    def test_a_module_keeps_what_its_passes_change(self):
+        self.agree({**self.file(modules.Restless), "model.loss": "module", "client.weight_decay": 0.1,
+                    "algorithm.name": "fednova"})
+
+
+class Slow(OnGpu):
+    def listed(self, setting):
+        groups = json.loads(subprocess.check_output([PROGRAM, "list", "--json"]))["registries"]
+        return [method["name"] for group in groups if group["chooser"] == setting for method in group["methods"]]
+
+    def test_all_algorithms(self):
+        needs = {"sync_sgd": RING, "adaptive_tau": {"sync.budget_s": 100},
+                 "codistillation": {"topology.name": "gossip", "algorithm.codistillation.burn_in_rounds": 0}}
+        self.agree_on_all({"algorithm.name": name, **needs.get(name, {})} for name in self.listed("algorithm.name"))
+
+    def test_all_optimizers(self):
+        self.agree_on_all({**ADAM, "client.optimizer": name} for name in self.listed("client.optimizer"))
+
+    def test_built_in_models_on_both_paths(self):
+        self.agree_on_all({"model.name": name, "algorithm.name": algorithm, "client.local_steps": 1}
+                          for name in ("logistic", "lenet", "cnn", "dp_cnn", "easgd_cnn")
+                          for algorithm in ("fedavg", "fedprox"))
+
+    def test_modules_on_both_paths(self):
+        files = [self.file(make, way) for make in (modules.cnn, modules.Lstm, modules.Transformer)
+                 for way in ("scripted", "traced")]
+        files += [self.file(modules.Packed), {**self.file(modules.Restless), "model.loss": "module"}]
+        self.agree_on_all({**file, "algorithm.name": algorithm, "client.momentum": 0.5, "client.weight_decay": 0.1}
+                          for file in files for algorithm in ("fedavg", "fedprox"))
+
+    def test_features_that_work_on_the_hosts_floats(self):
+        teacher = self.succeed({"model.name": "logistic"}, "cpu").folder / "model.safetensors"
+        self.agree_on_all([
+            {"distillation.teacher": teacher},
+            {"pruning.method": "magnitude", "pruning.sparsity": 0.5, "run.rounds": 4},
+            {"pruning.method": "structured_updates"},
+            {"quantization.method": "calibrate"},
+            {"model.personal": "fc3", "server.evaluate": "clients"},
+            {"client.class_weights": "balanced", "model.label_smoothing": 0.1, **ADAM},
+            {"client.batch_size": 0, "data.digits.samples_per_client": 1100, **ADAM},
+            {"client.clip_gradients": 0.1, "client.momentum": 0.9, "client.nesterov": "true"},
+            {**PRIVATE, "privacy.insecure_seed": 7},
+            {**RING, "model.name": "lenet", "algorithm.sync_sgd.factors": "shorter", "client.class_weights": "balanced"},
+            {"topology.name": "gossip", "sync.mode": "ssp"}])
+
+    def test_random_layers_follow_the_seed_alone(self):
+        keys = self.file(modules.with_dropout)
+        one, again, other = (weights_in(self.succeed({**keys, **more}).folder)
+                             for more in ({"run.threads": 1}, {"run.threads": 3}, {"run.seed": 5}))
+        np.testing.assert_array_equal(one, again)
+        self.assertGreater(np.abs(one - other).max(), 1e-3)
+
+    def test_a_module_that_needs_the_cpu_is_refused_at_the_start(self):
+        run = Run(self.new_path(), {**self.file(modules.OnTheCpu), **PRIVATE}, "cuda")
+        self.assertEqual(run.code, 2, run.said)
+        self.assertRegex(run.said, "fails there, but not on the CPU: .*same device")
+
+
+class Ranks(OnGpu):
+    def test_easgd_and_a_ring_under_mpirun(self):
+        for keys in ({"algorithm.name": "easgd"}, {**RING, "algorithm.sync_sgd.factors": "shorter"}):
+            with self.subTest(keys):
+                run = self.agree(keys, ranks=3)
+                self.assertEqual(sorted(run.counts("devices")), [1, 1, 2])  # a bit per GPU
+
+    def site(self, keys, **stand_in):
+        """A server without a GPU, and its one client."""
+        address = address_of(self.free_port())
+        words = " ".join(words_of({**keys, "data.clients": 1, "run.device": "cuda"}))
+        server = self.launch(f"server {words} --server.listen {address} --run.out {self.new_path()} --cohort.wait_s 0")
+        return server, self.launch(f"client {words} --server.connect {address} --client.id 0", on_gpu(**stand_in))
+
+    def test_a_server_without_a_gpu_evaluates_on_its_cpu(self):
+        self.assertIn("evaluates on the CPU", self.finish(*self.site({})))
+
+    def test_a_site_whose_gpu_fails_tells_its_server(self):
+        server, client = self.site({"run.rounds": 100}, STAND_IN_BREAK=1000)
+        self.assertIn("the GPU has failed", self.finish(client, code=3))
+        self.assertIn("its machine has failed", self.finish(server, code=3))
+
+    def test_a_private_site_does_not_show_an_assert_to_its_server(self):
+        server, client = self.site({**PRIVATE, "run.rounds": 20}, STAND_IN_BREAK=1000,
+                                   STAND_IN_ERROR="device-side assert triggered")
+        self.assertNotRegex(self.finish(server), "assert|machine")
+        self.assertRegex(self.finish(client, code=3), r"gossamer: the GPU has failed.*assert triggered\n\Z")
+
+
+class Faults(OnGpu):
+    def test_threads_take_turns_in_little_memory(self):
+        keys = {"data.clients": 8, "model.mlp.hidden": "100", "run.rounds": 1, **ADAM}
+        one, many = (self.succeed({**keys, "run.threads": threads}) for threads in (1, 64))
+        self.assertEqual(many.counts("peak"), one.counts("peak"))
+
+    def test_a_full_gpu_ends_the_run_and_puts_no_client_out(self):
+        keys = {"client.batch_size": 600, "data.digits.samples_per_client": 600}
+        for privacy in ({}, PRIVATE):
+            run = Run(self.new_path(), {**keys, **privacy}, "cuda", STAND_IN_MIB=1)
+            self.assertEqual(run.code, 3, run.said)
+            self.assertRegex(run.said, r"gossamer: CUDA out of memory.*client.batch_size.*\n\Z")
+            self.assertNotIn("out of the run", run.said)
+
+    def test_a_private_run_ends_with_its_gpu(self):
+        run = Run(self.new_path(), {**PRIVATE, "run.rounds": 50, "run.eval_every": 50}, "cuda", STAND_IN_BREAK=2000)
+        self.assertEqual(run.code, 3, run.said)
+        self.assertRegex(run.said, r"gossamer: the GPU has failed: CUDA error.*\n\Z")
+        self.assertIn(last_round_in(run.folder)["round"], range(1, 20))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -119,21 +119,23 @@ sys.exit(not torch.cuda.is_available())' "$work/torch" &&
     "${options[@]}" -DGOSSAMER_WITH_BENCHMARKS=OFF "-DGOSSAMER_TORCH_PACKAGE=$(<"$work/torch")"; then
   step "Steps equal the processor's, up to rounding" training.log \
     "${run[@]}" GOSSAMER_TEST_CASES=Device.TrainsOnAGpu build/gpu/tests/client/trainers/trainer_tests --each_apart || true
+  step "Algorithms, optimizers and modules equal the processor's, up to rounding" runs.log "${run[@]}" \
+    "GOSSAMER=$PWD/build/gpu/gossamer" python3 tests/support/runner.py tests/integration/gpu_test.py Quick Slow || true
   rows=()
   # figure KEY: out of the last run's summary.
   figure() { sed -n "s/^ *\"$1\": *\([^,]*\),*$/\1/p" "$work/run/summary.json"; }
-  for way in 'cnn none 5' 'cnn int8 5' 'cnn top_k 5' 'resnet18 none 2'; do
-    read -r model compression rounds <<<"$way"
+  for way in 'cnn none 5 sgd' 'cnn int8 5 sgd' 'cnn top_k 5 sgd' 'resnet18 none 2 sgd' 'resnet18 none 2 adam'; do
+    read -r model compression rounds optimizer <<<"$way"
     for device in cpu cuda; do
-      step "\`$model\`, \`$compression\`, \`$device\`" training.log "${run[@]}" build/gpu/gossamer simulate \
+      step "\`$model\`, \`$optimizer\`, \`$compression\`, \`$device\`" training.log "${run[@]}" build/gpu/gossamer simulate \
         --model.name "$model" --compression.up "$compression" --run.device $device --data.clients 4 --cohort.fraction 1 \
         --client.batch_size 64 --client.local_steps 10 --run.rounds "$rounds" --run.eval_every 5 --run.out "$work/run" \
-        --run.overwrite true || continue
-      rows+=("| \`$model\` | \`$compression\` | \`$device\` | $(figure samples_per_s) | $(figure final_test_accuracy) | $(figure bytes_up) |")
+        --client.optimizer "$optimizer" --client.lr 0.01 --run.overwrite true || continue
+      rows+=("| \`$model\` | \`$optimizer\` | \`$compression\` | \`$device\` | $(figure samples_per_s) | $(figure final_test_accuracy) | $(figure bytes_up) |")
     done
   done
   say "" "Four clients, 64 examples per step:" "" \
-    "| Model | Compression | Device | Examples per second | Accuracy | Bytes up |" "|---|---|---|---:|---:|---:|" "${rows[@]}"
+    "| Model | Optimizer | Compression | Device | Examples per second | Accuracy | Bytes up |" "|---|---|---|---|---:|---:|---:|" "${rows[@]}"
 fi
 
 if [[ -x ${tests:-} ]] && command -v compute-sanitizer >/dev/null; then

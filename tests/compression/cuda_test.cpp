@@ -24,6 +24,7 @@ template <class T, class Buffer>
 DeviceBuffer<T> on_device(const Buffer& values, std::size_t off, const Stream& stream) {
   DeviceBuffer<T> memory(values.size() + off + 1);
   copy(memory.data() + off, values.data(), values.size() * sizeof(T), stream);
+  stream.wait();  // the values may end, or change
   return memory;
 }
 

@@ -84,11 +84,10 @@ class OnTheCpu(nn.Module):
 def save(make, way, path):
     """`way`: scripted, traced, or traced_on_a_gpu, which only names one."""
     module = make()
-    if way == "scripted":
-        script(module).save(str(path))
-    else:
-        with warnings.catch_warnings(action="ignore"):
-            trace(module, torch.rand(3, 1, 28, 28), check_trace=False).save(str(path))
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        saved = script(module) if way == "scripted" else trace(module, torch.rand(3, 1, 28, 28), check_trace=False)
+        saved.save(str(path))
     if way == "traced_on_a_gpu":
         with zipfile.ZipFile(path) as archive:
             records = {name: archive.read(name) for name in archive.namelist()}

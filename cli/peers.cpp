@@ -15,8 +15,8 @@ namespace gossamer {
 
 void simulate_peers(Federation& federation) {
   const Options& options = federation.options;
-  RunFolder folder = RunFolder::create(options);
   TrainerPool pool(options, *federation.data, threads_for_peers(options, trainer_threads(options)));
+  RunFolder folder = RunFolder::create(options);
   PooledPeers peers(options, *federation.data, pool);
   PoolEvaluator evaluator(pool, federation.data->test());
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model); });

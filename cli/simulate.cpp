@@ -24,8 +24,8 @@ namespace {
 
 void simulate_server(Federation& federation) {
   const Options& options = federation.options;
+  TrainerPool pool(options, *federation.data, trainer_threads(options));  // its refusals leave no folder
   RunFolder folder = RunFolder::create(options);
-  TrainerPool pool(options, *federation.data, trainer_threads(options));
   PooledClients clients(options, *federation.data, pool, client_states_in(folder, options));
   PoolEvaluator evaluator(pool, federation.data->test());
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model); });

@@ -141,8 +141,8 @@ void save_models_of_rank(Federation& federation, const MpiSession& session, RunR
 
 RunResult coordinate(Federation& federation, Transport& transport, const Seats& seats, KeptLayers& kept) {
   const Options& options = federation.options;
-  RunFolder folder = RunFolder::create(options);
   Participant participant(options, *federation.data);
+  RunFolder folder = RunFolder::create(options);
   Evaluator evaluator(participant.model(), federation.data->test(), evaluation_device(options));
 
   LocalClients local{

@@ -62,7 +62,7 @@ at::Device device_of(const Options& options) {
   const int gpu = choose_gpu(options, static_cast<int>(torch::cuda::device_count()));
   static std::once_flag once;
   std::call_once(once, make_gpus_repeatable);
-  used_gpu() = gpu;
+  if (used_gpu().exchange(gpu) != gpu) log_info("this process computes on the GPU cuda:" + std::to_string(gpu));
   return {at::kCUDA, static_cast<at::DeviceIndex>(gpu)};
 }
 

@@ -141,7 +141,7 @@ script() {
 # The slow tests of each part. The part `slow` has all others.
 declare -A slow_tests=(
   [current]='current|^oracles\.pretrained'
-  [cuda]='_on_fibres_tests$|^integration\.gpu_stand_in_slow$'
+  [cuda]='_on_fibres_tests$|^integration\.gpu_stand_in_slow$|^oracles\.gpu_stand_in$'
   [wheel]='^python\.installed_from'
   [oracles]='^oracles\.(.*_long|pipelines|peers)$'
   [network]='^network\.(hosts|slow_line|slurm|slurm_ddp|dead_rank|idle|mortal_ring|status_page|ingress)$'

@@ -1,6 +1,8 @@
 # Mirrors the tree. A folder's tests link that folder's library and what lies below it.
 set(GOSSAMER_CURRENT_PYTHON ${PROJECT_BINARY_DIR}/current_python CACHE PATH
     "Folder for a Python environment with the current packages of PyPI, which slow tests make")
+# What is preloaded for libtorch's device on a CPU (gpu/CMakeLists.txt).
+set(GOSSAMER_STAND_IN $<TARGET_FILE:c10_stand_in>:$<TARGET_FILE:torch_stand_in>)
 add_subdirectory(support)
 add_subdirectory(privacy)
 add_subdirectory(core)

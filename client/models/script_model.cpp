@@ -171,6 +171,7 @@ class ScriptModel final : public Model {
   at::Tensor run(torch::jit::Function& function, const at::Tensor& features) {
     c10::IValue result = call(function, features);
     at::Tensor rows = hands_on_ ? result.toTensor() : outputs_.rows(prediction_in(result));
+    rows = rows.to(features.device());  // the loss reads them beside the labels
     if (own_loss_) {
       latest_result_ = std::move(result);
       latest_rows_ = rows;

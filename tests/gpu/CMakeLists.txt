@@ -15,7 +15,6 @@ gossamer_stand_in(c10_stand_in c10_cuda ${PROJECT_SOURCE_DIR}/cli/empty.cpp)
 target_include_directories(torch_stand_in SYSTEM PRIVATE ${TORCH_INCLUDE_DIRS})
 target_compile_options(torch_stand_in PRIVATE ${GOSSAMER_TORCH_FLAGS} ${GOSSAMER_OPTIMISE_TESTS})
 target_link_libraries(torch_stand_in PRIVATE torch_cpu c10)
-set(preloaded "$<TARGET_FILE:c10_stand_in>:$<TARGET_FILE:torch_stand_in>")
 
 find_package(Boost QUIET CONFIG COMPONENTS context)
 if(GOSSAMER_HAVE_CUDA OR NOT TARGET Boost::context)
@@ -40,7 +39,7 @@ gossamer_test(kernels_on_fibres_tests LABELS unit slow TIMEOUT 600
 
 gossamer_test(trainer_on_fibres_tests TORCH LABELS unit slow TIMEOUT 600
   SOURCES trainer_and_kernels_test.cpp ${PROJECT_SOURCE_DIR}/client/device.cpp
-  LINKS gossamer_engine gossamer_simulation cuda_on_fibres ENVIRONMENT LD_PRELOAD=${preloaded} STAND_IN_OPEN=1)
+  LINKS gossamer_engine gossamer_simulation cuda_on_fibres ENVIRONMENT LD_PRELOAD=${GOSSAMER_STAND_IN} STAND_IN_OPEN=1)
 set_source_files_properties(${PROJECT_SOURCE_DIR}/client/device.cpp PROPERTIES
   COMPILE_DEFINITIONS GOSSAMER_HAVE_CUDA SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 add_dependencies(trainer_on_fibres_tests torch_stand_in c10_stand_in)

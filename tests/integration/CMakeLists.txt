@@ -99,7 +99,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     gossamer_python_test(gpu_stand_in gpu CASES Quick Faults)
     gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Slow Ranks)
     set_property(TEST integration.gpu_stand_in integration.gpu_stand_in_slow APPEND PROPERTY ENVIRONMENT
-                 "GOSSAMER_STAND_IN=$<TARGET_FILE:c10_stand_in>:$<TARGET_FILE:torch_stand_in>")
+                 GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})
   endif()
   if(GOSSAMER_WITH_BENCHMARKS)
     gossamer_test(bench_tests LABELS integration mpi zmq TIMEOUT 600 SOURCES bench_test.cpp LINKS integration_support)

@@ -7,7 +7,7 @@ import torch
 from torch import nn
 from torch.jit._script import script
 from torch.jit._trace import trace
-from torch.nn.utils.rnn import pack_padded_sequence
+from torch.nn.utils.rnn import pack_padded_sequence, pad_packed_sequence
 
 
 def cnn():
@@ -36,7 +36,8 @@ class Packed(nn.Module):
     def forward(self, x):
         rows = x.view(-1, 4, 196)
         lengths = ((rows.sum(2) > 20).sum(1)).clamp(min=1).to("cpu")
-        return self.out(self.gru(pack_padded_sequence(rows, lengths, True, False))[1][0])
+        states, lengths = pad_packed_sequence(self.gru(pack_padded_sequence(rows, lengths, True, False))[0], True)
+        return self.out(states.sum(1) / lengths.unsqueeze(1))
 
 
 class Transformer(nn.Module):
@@ -72,13 +73,22 @@ class Restless(nn.Module):
         return nn.functional.cross_entropy(output, target, torch.linspace(1, 2, 10))
 
 
-class OnTheCpu(nn.Module):
+class Travelling(nn.Module):
     def __init__(self):
         super().__init__()
-        self.out = nn.Linear(784, 10)
+        self.out, self.scale = nn.Linear(784, 10), (torch.full((784,), 0.1), torch.full((784,), 0.5))
 
     def forward(self, x):
-        return self.out(x.flatten(1).cpu())
+        return self.out((x.flatten(1).cuda() - self.scale[0]) / self.scale[1]).cpu()
+
+
+class OnTheCpu(nn.Linear):
+    def __init__(self):
+        super().__init__(784, 10)
+
+    def forward(self, x):
+        assert not x.is_cuda, "no GPUs here"
+        return x.flatten(1) @ self.weight.t()
 
 
 def save(make, way, path):

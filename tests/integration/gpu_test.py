@@ -150,7 +150,8 @@ class Slow(OnGpu):
     def test_modules_on_both_paths(self):
         files = [self.file(make, way) for make in (modules.cnn, modules.Lstm, modules.Transformer)
                  for way in ("scripted", "traced")]
-        files += [self.file(modules.Packed), {**self.file(modules.Restless), "model.loss": "module"}]
+        files += [self.file(modules.Packed), self.file(modules.Travelling),
+                  {**self.file(modules.Restless), "model.loss": "module"}]
         self.agree(*({**file, "algorithm.name": algorithm, "client.momentum": 0.5, "client.weight_decay": 0.1}
                      for file in files for algorithm in ("fedavg", "fedprox")))
 
@@ -179,7 +180,8 @@ class Slow(OnGpu):
     def test_a_module_that_needs_the_cpu_is_refused_at_the_start(self):
         run = Run(self.new_path(), {**self.file(modules.OnTheCpu), **PRIVATE}, "cuda")
         self.assertEqual(run.code, 2, run.said)
-        self.assertRegex(run.said, "fails there, but not on the CPU: .*same device")
+        self.assertRegex(run.said, "fails there, but not on the CPU: .*no GPUs here")
+        self.assertFalse(run.folder.exists())
 
 
 class Ranks(OnGpu):

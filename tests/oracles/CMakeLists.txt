@@ -19,6 +19,12 @@ foreach(kept pipelines peers)
     COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --${kept})
   set_tests_properties(oracles.${kept} PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)
 endforeach()
+if(NOT GOSSAMER_SANITIZE)
+  add_test(NAME oracles.gpu_stand_in
+    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-90
+            --gpu ${GOSSAMER_STAND_IN})
+  set_tests_properties(oracles.gpu_stand_in PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800 PROCESSORS 2)
+endif()
 gossamer_oracle(neighbours neighbours.py FEW --pairs 15 MANY --pairs 630 --seed 1000)
 gossamer_oracle(pytorch oracle.py FEW --modules 12 MANY --first 13 --modules 1038)
 add_test(NAME oracles.optimizers

@@ -4,11 +4,25 @@
 #include <torch/csrc/jit/passes/constant_propagation.h>
 
 #include <algorithm>
+#include <string_view>
 
 #include "client/models/torchscript/script_graph.h"
 
 namespace gossamer {
 namespace {
+
+torch::jit::Value* moved(torch::jit::Value* tensor, at::Device device) {
+  return tensor->owningGraph()->insert(c10::aten::to, {tensor, c10::IValue(device)});
+}
+
+// x.cuda() and x.cpu()
+bool replace_move(torch::jit::Node* node, at::Device device) {
+  const std::string_view name = node->kind().toQualString();
+  if (name != "aten::cuda" && (name != "aten::cpu" || device.is_cpu())) return false;
+  node->output()->replaceAllUsesWith(moved(node->input(0), device));
+  node->destroy();
+  return true;
+}
 
 bool replace_named_device(torch::jit::Node* node, at::Device device) {
   if (node->outputs().size() != 1 || node->output()->type()->kind() != c10::TypeKind::DeviceObjType)
@@ -45,10 +59,14 @@ void give_device_to_factory(torch::jit::Node* node, at::Device device) {
     node->replaceInput(*place, node->owningGraph()->insertConstant(device));
 }
 
-// libtorch takes the lengths of packed sequences on the CPU only.
-void keep_lengths_on_host(torch::jit::Node* node) {
+// libtorch takes and gives the lengths of packed sequences on the CPU only.
+void carry_lengths(torch::jit::Node* node, at::Device device) {
   if (node->kind() == c10::aten::_pack_padded_sequence)
-    node->replaceInput(1, node->owningGraph()->insert(c10::Symbol::aten("cpu"), {node->input(1)}));
+    node->replaceInput(1, moved(node->input(1), at::kCPU));
+  if (node->kind() != c10::aten::_pad_packed_sequence) return;
+  const torch::jit::WithInsertPoint behind(node->next());
+  torch::jit::Value* const lengths = moved(node->output(1), device);
+  node->output(1)->replaceAllUsesAfterNodeWith(lengths->node(), lengths);
 }
 
 }  // namespace
@@ -57,11 +75,15 @@ bool move_graph(torch::jit::Graph& graph, at::Device device) {
   bool changed = !device.is_cpu();
   for (torch::jit::Node* node : nodes_in(graph.block())) {
     const torch::jit::WithInsertPoint before(node);
+    if (replace_move(node, device)) {
+      changed = true;
+      continue;
+    }
     if (replace_named_device(node, device)) changed = true;
     if (device.is_cpu()) continue;
     move_constant(node, device);
     give_device_to_factory(node, device);
-    keep_lengths_on_host(node);
+    carry_lengths(node, device);
   }
   return changed;
 }

@@ -32,11 +32,21 @@ bool is_tensor_like(const c10::IValue& value, const at::Tensor& tensor) {
          value.toTensor().scalar_type() == tensor.scalar_type();
 }
 
+bool is_tuple_with_tensors(const c10::IValue& value) {
+  return value.isTuple() &&
+         std::ranges::any_of(value.toTupleRef().elements().vec(), [](const c10::IValue& element) {
+           return element.isTensor() || is_tuple_with_tensors(element);
+         });
+}
+
 // Lists and dictionaries are compared by their lengths.
 bool looks_unchanged(const c10::IValue& now, const c10::IValue& given) {
   if (given.isTensor())
     return is_tensor_like(now, given.toTensor()) && has_stored_values(now.toTensor(), given.toTensor());
   if (given.isList()) return now.isList() && now.toListRef().size() == given.toListRef().size();
+  if (is_tuple_with_tensors(given))
+    return now.isTuple() && std::ranges::equal(now.toTupleRef().elements().vec(),
+                                               given.toTupleRef().elements().vec(), looks_unchanged);
   if (given.isGenericDict())
     return now.isGenericDict() && now.toGenericDict().size() == given.toGenericDict().size();
   return now.isSameIdentity(given) || (given.isScalar() && now.isScalar() && now == given);
@@ -78,7 +88,8 @@ ScriptState::ScriptState(const torch::jit::Module& module, const ScriptEffects& 
     if (slot.is_assigned && slot.role == Role::parameter)
       throw FileError(path_ + ": forward() assigns to parameter " + slot.name +
                       "; only buffers may be assigned");
-    if (slot.is_assigned || (!is_value && (value.isTensor() || value.isList() || value.isGenericDict())))
+    if (slot.is_assigned || is_tuple_with_tensors(value) ||
+        (!is_value && (value.isTensor() || value.isList() || value.isGenericDict())))
       copied_.push_back({slot, value, is_value && slot.role != Role::other, std::nullopt});
   }
 }
@@ -205,6 +216,11 @@ c10::IValue ScriptState::copy_of(const c10::IValue& value, Copies& copies) const
     const c10::impl::GenericDict dictionary = value.toGenericDict().copy();
     for (const auto& entry : dictionary) entry.setValue(copy_of(entry.value(), copies));
     return dictionary;
+  }
+  if (is_tuple_with_tensors(value)) {
+    std::vector<c10::IValue> elements = value.toTupleRef().elements().vec();
+    for (c10::IValue& element : elements) element = copy_of(element, copies);
+    return c10::ivalue::Tuple::createNamed(std::move(elements), value.toTupleRef().type());
   }
   return value;
 }

@@ -6,6 +6,7 @@ killed and resumed, under mpirun and over ZeroMQ.
 """
 import argparse
 import collections
+import ctypes
 import json
 import math
 import multiprocessing
@@ -344,6 +345,7 @@ def parse_arguments():
     parser.add_argument("--simulate-only", action="store_true", help="for builds without MPI or ZeroMQ")
     parser.add_argument("--pipelines", action="store_true", help="cut every model into stages")
     parser.add_argument("--peers", action="store_true", help="rings and gossip with ssp, async or backup workers")
+    parser.add_argument("--gpu", metavar="LIBRARY:LIBRARY", help="train on this stand-in for a GPU")
     parser.add_argument("--keep", type=path, help="a new folder that keeps inputs, runs, commands and logs")
     parser.add_argument("--verbose", action="store_true", help="print every configuration and refusal")
     return parser.parse_args()
@@ -360,6 +362,7 @@ def report(verdict, arguments):
     if verdict.findings:
         schema = ["--schema", arguments.schema] if arguments.schema else []
         schema += ["--pipelines"] * arguments.pipelines + ["--peers"] * arguments.peers
+        schema += ["--gpu", arguments.gpu] * bool(arguments.gpu)
         print("    to repeat it:", Path(__file__).resolve(), arguments.program, verdict.seed, *schema,
               f"--keep seed-{verdict.seed}")
     sys.stdout.flush()
@@ -370,6 +373,11 @@ def main():
     arguments = parse_arguments()
     settle_environment(arguments.program)
     schema = read_schema(arguments)
+    if arguments.gpu:
+        print("The GPU is a stand-in that computes on the CPU.", flush=True)
+        SMALL["run.device"] = "cuda"
+        for library in arguments.gpu.split(":"):
+            ctypes.CDLL(library, os.RTLD_GLOBAL)
     counts, ran = collections.Counter(), set()
     with scratch_with_inputs(arguments.keep) as folder:
         CONTEXT = arguments, load(arguments.program), schema, folder

@@ -1,6 +1,6 @@
 #include "client/trainers/trial_step.h"
 
-#include <ATen/ops/zeros.h>
+#include <torch/types.h>
 
 #include <algorithm>
 #include <utility>

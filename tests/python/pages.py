@@ -32,7 +32,8 @@ CONFIGURE = "cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WITH_B
 # Commands that install, build, download or take long: the file that runs each, and its text there.
 LONGER_TESTS = {
     "scripts/quickstart.sh": (FRESH, "step scripts/quickstart.sh"),
-    "scripts/quickstart.sh --torch python3": ("tests/scripts/current_libtorch_test.sh", "scripts/quickstart.sh --torch"),
+    "scripts/quickstart.sh --torch python3":
+        ("tests/scripts/current_libtorch_test.sh", "scripts/quickstart.sh --torch"),
     "scripts/test.sh": (FRESH, "step scripts/test.sh"),
     "mpirun -n 4 --oversubscribe build/release/gossamer train experiments/cluster/ring.ini":
         (USES, 'command("mpirun")'),

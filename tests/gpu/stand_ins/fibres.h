@@ -17,7 +17,7 @@ inline constexpr unsigned kLanes = 32;
 struct Index {
   unsigned x = 0;
 };
-// Of the running fibre.
+// The place of the running fibre.
 inline Index thread_index, block_index;
 
 // Adds a launch to the stream. `kernel` names it for launched().
@@ -31,8 +31,8 @@ void wait_for_block(int line);
 // What this process has done so far.
 struct Record {
   std::set<std::string> compiled, launched;
-  std::set<int> devices;        // of the launches
-  std::set<int> barrier_lines;  // of wait_for_block()
+  std::set<int> devices;        // on which kernels ran
+  std::set<int> barrier_lines;  // that called wait_for_block()
 };
 Record& record();
 

@@ -1,5 +1,6 @@
 // Gives sessions their connections, and reports a peer as lost only when its session is over.
 #include <algorithm>
+#include <array>
 #include <map>
 #include <random>
 #include <set>
@@ -41,6 +42,7 @@ class SessionWire final : public Wire {
       for (auto& [rank, peer] : peers_) {
         peer.session.write(*wire_);
         if (const auto connection = peer.session.connection()) say_close(*connection, peer.session.id());
+        if (!is_server_ && peer.session.is_open()) await_disconnection();
       }
     } catch (const zmq::error_t& error) {
       log_debug(std::string("a session was not closed: ") + error.what());
@@ -159,6 +161,18 @@ class SessionWire final : public Wire {
 
   void say_close(Rank connection, std::uint64_t id) {
     static_cast<void>(wire_->write({connection, encode_session_word(SessionWord::close, id), nullptr}));
+  }
+
+  // The server ends the connection once it has read `close`. If the client ended it first, libzmq could drop
+  // the last messages there, and the server would wait for the client's return.
+  void await_disconnection() {
+    std::array<zmq::pollitem_t, 2> items{
+        {{wire_->monitor().handle(), 0, ZMQ_POLLIN, 0}, {wire_->socket().handle(), 0, ZMQ_POLLIN, 0}}};
+    const Clock::time_point until = Clock::now() + limits_.linger;
+    for (auto now = Clock::now(); now < until && items[0].revents == 0; now = Clock::now()) {
+      zmq::poll(items.data(), items.size(), std::chrono::ceil<std::chrono::milliseconds>(until - now));
+      wire_->read([](const Result<Message>&) {});  // libzmq notices the end only while it reads
+    }
   }
 
   void write_due() {

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include <cstdlib>
+#include <future>
 
 #include "comms/curve_keys.h"
 #include "comms/long_payloads.h"
@@ -238,6 +239,37 @@ TEST_P(Sessions, EndAtOnceIfOneEndCloses) {
   ASSERT_TRUE(client_->flush(soon()).ok() && server_->flush(soon()).ok());
   client_.reset();
   EXPECT_EQ(next_fault(*server_).kind, FaultKind::disconnected);
+}
+
+// libzmq drops what it has not read from an ipc:// connection whose other end has closed.
+TEST(SessionEnd, ABusyServerHearsAClientsLastWords) {
+  constexpr Round kFrames = 100;
+  const TemporaryFolder folder;
+  ZmqServerSettings listening;
+  listening.listen = "ipc://" + (folder.path() / "socket").string();
+  listening.limits.max_payload_bytes = 100;
+  listening.limits.queue_frames = 1;
+  listening.limits.resume_timeout = 1s;
+  const auto server = make_zmq_server(listening);
+  ZmqClientSettings connecting;
+  connecting.connect = listening.listen;
+  connecting.limits.max_payload_bytes = 100;
+  connecting.limits.resume_timeout = connecting.limits.linger = 1min;
+  auto client = make_zmq_client(connecting);
+  expect_sent(*client, 0, encode_hello(1, 1, {}));
+  const auto hello = next_item(*server);
+  ASSERT_TRUE(hello.ok());
+  expect_sent(*server, hello.value().from, update_frame(1, 0, {}));
+  ASSERT_TRUE(next_item(*client).ok());
+
+  for (Round round = 1; round <= kFrames; ++round) expect_sent(*client, 0, update_frame(1, round, {}));
+  const auto closed = std::async(std::launch::async, [&] { client.reset(); });
+  EXPECT_EQ(closed.wait_for(200ms), std::future_status::timeout);
+  for (Round round = 1; round <= kFrames; ++round) ASSERT_TRUE(next_item(*server).ok()) << round;
+  const auto loss = next_item(*server);
+  ASSERT_FALSE(loss.ok());
+  EXPECT_EQ(loss.fault().code, FailureCode::closed);
+  EXPECT_EQ(closed.wait_for(50s), std::future_status::ready);
 }
 
 }  // namespace

@@ -4,7 +4,9 @@
 if(NOT GOSSAMER_TORCH_PACKAGE)
   set(hints "")
   foreach(folder IN ITEMS ${Torch_DIR} $ENV{Torch_DIR})
-    list(APPEND hints ${folder}/../../..)
+    if(folder)
+      list(APPEND hints ${folder}/../../..)
+    endif()
   endforeach()
   find_path(named_torch share/cmake/Torch/TorchConfig.cmake PATHS ${hints} NO_DEFAULT_PATH NO_CACHE)
   if(NOT hints)
@@ -12,6 +14,7 @@ if(NOT GOSSAMER_TORCH_PACKAGE)
   endif()
   if(EXISTS ${named_torch}/lib/libtorch_cuda.so)  # its own CMake files would need CUDA's whole toolkit
     file(REAL_PATH ${named_torch} GOSSAMER_TORCH_PACKAGE)
+    set(Torch_DIR ${GOSSAMER_TORCH_PACKAGE}/share/cmake/Torch CACHE PATH "libtorch's CMake files" FORCE)
   elseif(EXISTS ${named_torch}/share/cmake/Caffe2)  # or it would take the distribution's libraries
     set(Caffe2_DIR ${named_torch}/share/cmake/Caffe2)
   endif()

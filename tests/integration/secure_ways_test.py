@@ -33,8 +33,9 @@ class Ways(Runs):
 
     def data(self):
         rows = self.top / "rows.csv"
-        rows.write_text("a,b,label\n" + "".join(f"{1000 + i % 17},{i * 7 % 5 * 0.001},{int(i % 17 + i % 5 > 10)}\n"
-                                                for i in range(200)))
+        lines = (f"{1000 + i % 17},{i * 7 % 5 * 0.001},{int(i % 17 + i % 5 > 10)}\n" for i in range(200))
+        if not rows.exists():  # a process may be reading it
+            rows.write_text("a,b,label\n" + "".join(lines))
         return f"--data.dataset csv --data.path {rows}"
 
     def keys(self, more):

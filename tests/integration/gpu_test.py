@@ -135,7 +135,7 @@ class Slow(OnGpu):
         return [method["name"] for group in groups if group["chooser"] == setting for method in group["methods"]]
 
     def test_all_algorithms(self):
-        needs = {"sync_sgd": RING, "adaptive_tau": {"sync.budget_s": 100},
+        needs = {"sync_sgd": RING, "adaptive_tau": {"sync.budget_s": 100}, "diloco": {"client.local_steps": 10},
                  "codistillation": {"topology.name": "gossip", "algorithm.codistillation.burn_in_rounds": 0}}
         self.agree(*({"algorithm.name": name, **needs.get(name, {})} for name in self.listed("algorithm.name")))
 

@@ -159,7 +159,9 @@ class Run:
         self.wait(self.is_over, "an end")
         if self.has_failed():
             self.kill()
-        elif not others_stay and not self.plan.number("server.start_clients"):  # the others may come too late
+        elif not others_stay and self.plan.number("server.start_clients"):
+            self.kill()  # some may come too late, and the next start must not take those that are ending for its own
+        elif not others_stay:
             self.wait(lambda: all(process.code is not None for process in self.others), "the end of all processes")
         errors = [(process.code, error_of(process)) for process in self.processes()]
         warnings = [line for process in self.processes() for line in process.errors().splitlines()

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <fstream>
 #include <optional>
 #include <set>
 #include <span>
@@ -19,6 +20,7 @@
 #include "client/datasets/npy.h"
 #include "client/datasets/pictures/formats/raster.h"
 #include "client/datasets/pictures/picture_folders.h"
+#include "client/models/exported/exported_archive.h"
 #include "core/error.h"
 #include "core/text.h"
 
@@ -161,6 +163,20 @@ void choose_for_arrays(Draft& draft, const fs::path& place) {
   choose_for_sites(draft, npy_has_owners(place));
 }
 
+// An exported module states the pictures that it takes. Returns whether it has set their size.
+bool fit_pictures_to_module(Draft& draft) {
+  const std::string& file = draft.given().text("model.file");
+  if (!exported::is_exported_file(file)) return false;
+  std::ifstream bytes(file, std::ios::binary);
+  const std::vector<exported::Input> inputs = exported::Archive(file, bytes).program().inputs;
+  if (inputs.size() != 1 || inputs[0].sizes.size() != 4) return false;
+  const std::vector<std::int64_t>& sizes = inputs[0].sizes;
+  if (sizes[1] == 1 || sizes[1] == 3) draft.guess("data.pictures.channels", std::to_string(sizes[1]));
+  if (sizes[2] != sizes[3] || sizes[2] <= 0) return false;
+  draft.guess("data.pictures.size", std::to_string(sizes[2]), "All images are scaled to the module's size.");
+  return true;
+}
+
 void choose_for_pictures(Draft& draft, const fs::path& place) {
   constexpr int kLargest = 64;
   // Pictures of another size would be refused, so every one counts; large ones end the search early.
@@ -179,7 +195,8 @@ void choose_for_pictures(Draft& draft, const fs::path& place) {
     }
   }
   // Oblong pictures of one size keep their shape.
-  if (sizes.size() > 1 || longest > kLargest || sizes.contains({longest, longest}))
+  if (!fit_pictures_to_module(draft) &&
+      (sizes.size() > 1 || longest > kLargest || sizes.contains({longest, longest})))
     draft.guess("data.pictures.size", std::to_string(std::min(longest, kLargest)),
                 "All images are scaled to so many pixels each way.");
   // Scans of 16 bits use a small part of their range.

@@ -157,6 +157,11 @@ void train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& siz
     draft.guess("data.deviation", "0.25");
   }
   choose_model(draft, "lenet");
+  constexpr std::int64_t kFewPictures = 5000;
+  if (sizes.examples < kFewPictures && draft.options().text("data.dataset") == "pictures" &&
+      draft.given().text("model.file").empty())
+    draft.note("advice",
+               "so few photos learn far better from a pretrained network; docs/images.md has a recipe");
   draft.prefer("run.rounds", rounds_for(sizes, 600'000, 50));
   draft.prefer("client.batch_size", batch_for(sizes, 20, 4, 32));
   if (!may_choose_optimizer(draft.given())) return;

@@ -46,7 +46,7 @@ std::vector<std::string> loss_names() {
 }
 
 void add_model_options(OptionSchema& schema) {
-  schema.add(text_option("model.file", "", "a TorchScript module to train in place of model.name")
+  schema.add(text_option("model.file", "", "a module of torch.export or TorchScript, in place of model.name")
                  .path(FileUse::input)
                  .in(Mode::inputs));
   schema.add(flag_option("model.fast_layers", true,

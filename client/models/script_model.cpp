@@ -263,8 +263,8 @@ class ScriptModel final : public Model {
     draws_in_evaluation_ = trial.has_drawn();
     if (draws_in_evaluation_)
       warnings_.emplace_back(
-          "draws random numbers in evaluation too, so its tests have noise (a trace keeps the branch of one "
-          "mode; a scripted module keeps both)");
+          "draws random numbers in evaluation too, so its tests have noise (an export or a trace keeps the "
+          "branch of one mode; a scripted module keeps both)");
   }
 
   // Only float buffers carry a change that forward() makes to the server and into the saved module.

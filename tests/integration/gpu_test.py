@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import numpy as np
 
 import gpu_modules as modules
+from exported_modules import FOLDER as EXPORTED
 from fleets import LIMIT_S, PROGRAM, Runs, address_of
 
 STAND_IN = os.environ.get("GOSSAMER_STAND_IN", "")
@@ -119,6 +120,9 @@ class Quick(OnGpu):
     def test_a_traced_lstm_with_adam_and_a_proximal_term(self):
         run = self.agree({**self.file(modules.Lstm, "traced_on_a_gpu"), **ADAM, "algorithm.name": "fedprox"})
         self.assertEqual(run.said.count("weights"), 1, run.said)  # libtorch warns of them in each step
+
+    def test_an_exported_module_with_constants(self):
+        self.agree({"model.file": EXPORTED / "2.16/images.pt2"})
 
     def test_a_ring_sends_the_factors_that_cpus_send(self):
         run = self.agree({**FACTORS, "model.mlp.hidden": "101,101"})

@@ -192,7 +192,11 @@ class OtherKinds(Init):
             for i in range(20):
                 Image.new("RGB", (16 + i % 5, 18), tuple(c + i for c in colour)).save(f"paints/{name}/{i}.png")
         self.assert_has(self.init("paints"), {"data.pictures.size": "20", "data.classes": "blue,red"})
+        self.assertIn("pretrained network; docs/images.md", self.said)
         self.assertEqual(self.trained()["final_test_accuracy"], 1)
+        self.assert_has(self.init("paints", "--model.file", pathlib.Path(__file__).parent / "exported/2.16/digits.pt2"),
+                        {"data.pictures.size": "28", "data.pictures.channels": "1"})
+        self.assertNotIn("pretrained", self.said)
 
     def test_published_layouts(self):
         files = {"cifar/test_batch.bin": bytes(3073)}

@@ -53,7 +53,14 @@ add_test(NAME oracles.pretrained
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/pretrained.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.arrays_current
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
-set_tests_properties(oracles.pytorch_current oracles.arrays_current oracles.pretrained
+add_test(NAME oracles.exported_long
+  COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/oracle.py $<TARGET_FILE:gossamer> --exported --layers
+          --modules 150)
+add_test(NAME oracles.exported_private_long
+  COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/private_steps.py $<TARGET_FILE:gossamer> --exported
+          --modules 60)
+set_tests_properties(oracles.pytorch_current oracles.arrays_current oracles.pretrained oracles.exported_long
+                     oracles.exported_private_long
   PROPERTIES LABELS "integration;slow" TIMEOUT 3600 FIXTURES_REQUIRED current_python)
 set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)
 

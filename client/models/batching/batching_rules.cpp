@@ -192,8 +192,8 @@ constexpr RuleOfNames kBatchingRules[] = {
     {shape_query_rule, " size dim numel len prim::shape new_zeros new_ones new_full "},
     {conversion_rule, " to type_as "},
     {elementwise_rule,
-     " abs add addcmul alpha_dropout bitwise_and bitwise_not bitwise_or celu clamp clamp_max clamp_min clip "
-     "clone"
+     " abs add addcmul alias alpha_dropout bitwise_and bitwise_not bitwise_or celu clamp clamp_max clamp_min"
+     " clip clone"
      " contiguous copy cos detach div dropout elu eq erf exp expm1 fill floor full_like ge gelu gt hardshrink"
      " hardsigmoid hardswish hardtanh isfinite isnan le leaky_relu lerp log log1p log_sigmoid logical_and"
      " logical_not logical_or lt masked_fill maximum minimum mish mul nan_to_num ne neg ones_like pow "

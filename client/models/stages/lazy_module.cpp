@@ -32,7 +32,7 @@ bool needs_tensors_to_load(const std::string& name, std::string_view bytes) {
 }  // namespace
 
 ModuleFile::ModuleFile(std::string path) : path_(std::move(path)) {
-  if (!is_module_file(path_)) return;  // load_module() names the reason
+  if (!is_torchscript_file(path_)) return;  // load_module() reads or refuses it
   file_ = std::make_shared<const InputFile>(path_);
   std::ifstream bytes(path_, std::ios::binary);
   check_records(path_, bytes);

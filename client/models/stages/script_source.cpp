@@ -163,6 +163,9 @@ class ScriptSource final : public BlockSource {
         outputs_(options, shape) {
     outline_ = {"model.file = " + path_, shape.features, {}};
     BlockTrial trial(file_, path_);
+    if (was_exported(trial.lazy.module()))
+      throw ConfigError(outline_.name +
+                        ": cannot be cut, since it comes from torch.export; save the module as TorchScript");
     const c10::ClassTypePtr type = trial.lazy.module().type();
     if (!type->getForwardHooks().empty() || !type->getForwardPreHooks().empty())
       throw ConfigError(outline_.name + ": cannot be cut, since the whole module has hooks");

@@ -10,6 +10,8 @@
 #include <string_view>
 
 #include "client/datasets/zip_file.h"
+#include "client/models/exported/exported_archive.h"
+#include "client/models/exported/exported_module.h"
 #include "client/models/model_file.h"
 #include "client/models/torch_reason.h"
 #include "client/models/torchscript/newer_operators.h"
@@ -42,10 +44,9 @@ std::string operator_behind(std::string_view message, std::string_view lead) {
 
 std::string why_module_fails(const std::string& path, const std::exception& error) {
   const std::string_view message = error.what();
-  if (archive_has_record(path, "/archive_format"))
-    return "is a file of torch.export; a TorchScript module is accepted, as docs/modules.md saves it";
   if (archive_has_record(path, "/data.pkl") && !is_module_file(path))
-    return "is a file of torch.save(), not a TorchScript module; a state_dict belongs in model.initial";
+    return "is a file of torch.save(), not of torch.export.save() or TorchScript; a state_dict belongs in "
+           "model.initial";
   if (const std::string unknown = operator_behind(message, "Unknown builtin op: "); !unknown.empty())
     return lacks_operator_clause(unknown);
   // A stub has no keywords, and one result. The message quotes the lines around the call.
@@ -66,6 +67,7 @@ std::string why_module_fails(const std::string& path, const std::exception& erro
 }  // namespace
 
 torch::jit::Module load_module(const std::string& path) {
+  if (exported::is_exported_file(path)) return exported::load_exported_module(path);
   std::istringstream bytes(read_file(path));
   check_records(path, bytes);
   return load_module(path, bytes);
@@ -86,6 +88,10 @@ torch::jit::Module load_module(const std::string& path, std::istream& bytes) {
   }
 }
 
-bool is_module_file(const std::string& path) { return archive_has_record(path, "/constants.pkl"); }
+bool is_module_file(const std::string& path) {
+  return is_torchscript_file(path) || exported::is_exported_file(path);
+}
+
+bool is_torchscript_file(const std::string& path) { return archive_has_record(path, "/constants.pkl"); }
 
 }  // namespace gossamer

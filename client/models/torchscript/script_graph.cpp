@@ -37,6 +37,10 @@ void add_effects(torch::jit::Function& function, ScriptEffects& effects) {
 
 }  // namespace
 
+bool was_exported(const torch::jit::Module& module) {
+  return module.type()->name()->qualifiedName() == kExportedClass;
+}
+
 std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block) {
   std::vector<torch::jit::Node*> nodes;
   for (torch::jit::Node* node : block->nodes()) {
@@ -95,6 +99,7 @@ c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Functi
   // The optimising executor rewrites a graph after its first runs, so that a result would depend on how often
   // this replica ran before. The flag is the calling thread's.
   const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
+  const at::AutoGradMode restored(at::GradMode::is_enabled());  // also if the pass fails inside no_grad()
   const c10::IValue self = module._ivalue();
   const c10::ClassTypePtr type = module.type();
   for (torch::jit::Function* hook : type->getForwardPreHooks()) {

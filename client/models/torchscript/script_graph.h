@@ -12,6 +12,10 @@
 
 namespace gossamer {
 
+// The class of a module that was made from a file of torch.export. A saved one keeps it.
+inline constexpr const char* kExportedClass = "__torch__.gossamer.Exported";
+bool was_exported(const torch::jit::Module& module);
+
 // In the order of execution, with those of branches and loops.
 std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block);
 

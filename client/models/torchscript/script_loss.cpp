@@ -12,6 +12,10 @@ namespace gossamer {
 namespace {
 
 torch::jit::Method loss_method_of(const torch::jit::Module& module, const std::string& path) {
+  if (was_exported(module))
+    throw ConfigError(
+        "model.loss = module: " + path +
+        " comes from torch.export, which keeps no method loss(); save the module as TorchScript");
   const auto method = module.find_method("loss");
   if (!method)
     throw ConfigError("model.loss = module: " + path +

@@ -8,6 +8,10 @@
 namespace gossamer {
 namespace {
 
+std::optional<std::size_t> mode_input_of(const torch::jit::Node* node) {
+  return input_named(node, {"train", "training", "use_input_stats"});
+}
+
 bool depends_on_mode(const torch::jit::Node* node) {
   if (const auto mean = input_named(node, {"running_mean"})) {
     // A norm without statistics of its own takes the batch's in both modes.
@@ -36,13 +40,11 @@ bool unfix_traced_modes(const torch::jit::Module& part) {
     const auto graph = method.graph();
     for (torch::jit::Node* node : nodes_in(graph->block())) {
       unfix_attention_dropout(node);
-      const auto flag = input_named(node, {"train", "training", "use_input_stats"});
-      if (!flag || !depends_on_mode(node)) continue;
-      const auto constant = torch::jit::toIValue(node->input(*flag));
-      if (!constant || !constant->isBool()) continue;
-      if (constant->toBool()) {
+      const std::optional<bool> trains = constant_mode_of(node);
+      if (!trains) continue;
+      if (*trains) {
         const torch::jit::WithInsertPoint before(node);
-        node->replaceInput(*flag, graph->insertGetAttr(graph->inputs().front(), "training"));
+        node->replaceInput(*mode_input_of(node), graph->insertGetAttr(graph->inputs().front(), "training"));
       } else {
         never_trains = true;
       }
@@ -58,7 +60,30 @@ bool has_trained_parameter(const torch::jit::Module& part) {
   return false;
 }
 
+std::vector<std::string> warnings_of_export(const torch::jit::Module& module) {
+  std::vector<std::string> warnings;
+  if (!module.is_training())
+    warnings.emplace_back(
+        "was exported in evaluation mode, wholly or in part, so dropout is always off there and norms keep "
+        "their statistics (call train() before the export)");
+  for (const torch::jit::Node* node : module.get_method("forward").graph()->nodes()) {
+    if (node->kind() != c10::prim::SetAttr) continue;
+    warnings.push_back("updates its buffer " + node->s(c10::attr::name) +
+                       " in evaluation too, on a copy (an export keeps the branch of one mode)");
+    break;
+  }
+  return warnings;
+}
+
 }  // namespace
+
+std::optional<bool> constant_mode_of(const torch::jit::Node* node) {
+  const auto flag = mode_input_of(node);
+  if (!flag || !depends_on_mode(node)) return std::nullopt;
+  const auto constant = torch::jit::toIValue(node->input(*flag));
+  if (!constant || !constant->isBool()) return std::nullopt;
+  return constant->toBool();
+}
 
 ScriptModes::ScriptModes(const torch::jit::Module& module) {
   const bool whole_trains = module.hasattr("training") && module.attr("training").toBool();
@@ -71,6 +96,10 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
     if (unfix_traced_modes(part.value) && trains) never_trains = true;
     if (!trains && trained_in_evaluation.empty() && has_trained_parameter(part.value))
       trained_in_evaluation = part.name;
+  }
+  if (was_exported(module)) {
+    warnings_ = warnings_of_export(module);
+    return;
   }
   if (never_trains)
     warnings_.emplace_back(

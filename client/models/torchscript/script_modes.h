@@ -2,17 +2,21 @@
 
 #include <torch/csrc/jit/api/module.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace gossamer {
 
+// Returns whether an operator that depends on the mode trains, if that is a constant.
+std::optional<bool> constant_mode_of(const torch::jit::Node* node);
+
 // Switches the parts of a TorchScript module between training and evaluation. A part that was saved in
 // evaluation mode inside a module in training mode stays in it, as a frozen batch norm has to.
 class ScriptModes {
  public:
-  // Also changes the code of a module that was traced in training mode: its dropout and norms read the mode
-  // in place of a constant. Requires that the module has not run yet.
+  // Also changes the code of a module that was traced or exported in training mode: its dropout and norms
+  // read the mode in place of a constant. Requires that the module has not run yet.
   explicit ScriptModes(const torch::jit::Module& module);
 
   void set(bool training) const;

@@ -57,7 +57,7 @@ Teacher::Teacher(const Options& options, const ExampleShape& shape) : shape_(sha
   if (std::error_code ignored; !facts.description && !facts.is_safetensors && exists(beside, ignored))
     refuse_teacher(options, "has no description; give " + beside.string());
   if (!facts.description && facts.is_safetensors)
-    refuse_teacher(options, "describes no model; give a run's model file, or a TorchScript module");
+    refuse_teacher(options, "describes no model; give a run's model file, or a module");
   description_ = std::move(facts.description);
   ModelDescription bare;
   bare.is_torchscript = true;

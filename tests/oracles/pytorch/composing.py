@@ -26,8 +26,8 @@ OTHER_ACTIVATIONS = ["GELU()", "GELU()", "GELU()", "GELU('tanh')", "Tanh()", "Si
 class Composer:
     """Tries each step on a probe, which tells the next step its shape. A step that does not fit is left out."""
 
-    def __init__(self, rng, scripted, shape):
-        self.rng, self.scripted = rng, scripted
+    def __init__(self, rng, form, shape):
+        self.rng, self.scripted, self.traced = rng, form.startswith("scripted"), form.startswith("traced")
         self.made, self.called = [], []
         self.may_draw = rng.random() < 0.12
         self.names = 0
@@ -119,18 +119,18 @@ class Composer:
         lines = self.pick(["x = torch.relu(x)"], ["x = F.relu(x)"], ["x = x * 2"])
         if self.shape != before:
             return
-        if self.scripted:
+        if not self.traced:
             self.add(["with torch.no_grad():", *("    " + line for line in lines), f"x = x + {skip}"])
         else:
             self.add([*lines, f"x = x.detach() + {skip}"])
 
     def statistic(self):
-        if not self.scripted:  # a trace would update it in evaluation too
+        if self.traced:  # a trace would update it in evaluation too
             return
         centre, mean = self.name("centre"), "x.detach().mean(0)"
         updates = [f"self.{centre}.mul_(0.5).add_({mean})", *[f"self.{centre} = 0.5 * self.{centre} + {mean}"] * 2]
         update, use = ["if self.training:", "    " + self.pick(*updates)], [f"x = x * (1 + self.{centre}.tanh())"]
-        self.add(self.pick(update + use, use + update),
+        self.add(self.pick(update + use, use + update) if self.scripted else use + update,
                  [f"self.register_buffer('{centre}', torch.rand({list(self.shape)}))"])
 
     def dropout(self):

@@ -5,6 +5,7 @@ NORM = "self.norm = nn.BatchNorm2d(32)"
 SQUARE = "self.first, self.second = nn.Linear(4, 4), nn.Linear(4, 4)"
 TWO_LAYERS = "x = self.second(self.first(x).tanh())"
 
+NOT_EXPORTED = ["counting_norm", "sparse_buffer", "packed:scripted"]  # torch.export fails on these
 KNOWN = {
     "gelu_before_norm": ("scripted", [CONVOLUTION, NORM], ["x = self.norm(F.gelu(self.conv(x)))"]),
     "gelu_between_convolutions": ("traced", [CONVOLUTION, "self.next = nn.Conv2d(32, 32, 3, padding=1)"],

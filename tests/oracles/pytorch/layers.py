@@ -42,7 +42,8 @@ GROUPS = {
         (ENCODER + ")", "m(s, src_key_padding_mask=p)"), (ENCODER + ")", f"m(s, {FUTURE}, p)"),
         (f"TransformerEncoder(nn.{ENCODER}), 2)", "m(s, src_key_padding_mask=p).masked_fill(p.unsqueeze(2), 0.0)"),
         ("TransformerDecoderLayer(8, 2, 16, 0.0, batch_first=True)", f"m(s, s.flip(1), {FUTURE})"),
-        ("Transformer(8, 2, 1, 1, 16, 0.0, batch_first=True)", f"m(s, s.flip(1), tgt_mask={FUTURE})")],
+        ("Transformer(8, 2, 1, 1, 16, 0.0, batch_first=True)",
+         f"m(s, s.flip(1), tgt_mask={FUTURE}, tgt_is_causal=False)")],
     "norms": [
         *on("s", "RMSNorm(8)", "RMSNorm([6, 8], 0.1)", "RMSNorm(8, elementwise_affine=False)",
             "LayerNorm(8, bias=False)", "GroupNorm(2, 6)", "InstanceNorm1d(6)", "BatchNorm1d(6)"),
@@ -90,7 +91,8 @@ GROUPS = {
     "recurrent": [
         *[(f"{kind}, batch_first=True)", "m(s)[0]") for kind in (
             "LSTM(8, 5, 2", "LSTM(8, 5, proj_size=3", "GRU(8, 5, bidirectional=True", "RNN(8, 5, nonlinearity='relu'")],
-        ("LSTMCell(48, 5)", "m(v)[1]"), *on("v", "GRUCell(48, 5)", "RNNCell(48, 5)"),
+        ("LSTMCell(48, 5)", "m(v)[1]"), *on("v", "GRUCell(48, 5)", "RNNCell(48, 5)")],
+    "packed": [
         ("GRU(8, 5, batch_first=True)", "nn.utils.rnn.pad_packed_sequence(m(nn.utils.rnn.pack_padded_sequence("
          "s, (~p).sum(1), True, False))[0], True, 0.0, 6)[0]")],
     "embeddings": [

@@ -2,7 +2,7 @@
 
     /usr/bin/python3 tests/oracles/pytorch/oracle.py build/release/gossamer [--modules N] [--only SEED] [--keep FOLDER]
 
---layers adds the modules of layers.py, which need the Python of a current PyTorch.
+--layers adds the modules of layers.py, and --exported saves all with torch.export. Both need a current PyTorch.
 
 Compared are weights and buffers, the test loss, and the loss of the saved module. A module with dropout cannot equal
 PyTorch's step; it has to give one model twice. A warning about the module is a finding, since a fall-back to libtorch's
@@ -13,7 +13,6 @@ import collections
 import importlib
 import json
 import multiprocessing
-import re
 import shutil
 import sys
 import tempfile
@@ -23,7 +22,15 @@ sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent.parent / "combinations"))
 processes = importlib.import_module("processes")
 
-EXPECTED_WARNING = re.compile(r"net\.pt: was traced in evaluation mode[^;]*$")
+
+def is_expected(case, line):
+    """Whether each clause of a warning is true of the module."""
+    source = (case.folder / "net.py").read_text()
+    true = {"was traced in evaluation mode": case.form == "traced in evaluation",
+            "was exported in evaluation mode": case.form == "exported in evaluation" or ".eval()" in source,
+            "updates its buffer": case.form == "exported" and "if self.training" in source}
+    return all(any(holds and clause.startswith(text) for text, holds in true.items())
+               for clause in line.partition(f"{case.file.name}: ")[2].split("; "))
 
 
 def serve(program, connection):
@@ -51,14 +58,13 @@ def run(connection, case, name, fast, rate):
     connection.send((["simulate", "-q", "--data.dataset=npy", f"--data.path={case.folder / 'data.npz'}",
                       "--data.clients=2", "--data.partition=natural", "--cohort.fraction=1", "--run.threads=1",
                       "--run.rounds=1", "--client.batch_size=0", f"--client.lr={rate}", f"--run.out={out}",
-                      f"--model.file={case.folder / 'net.pt'}", f"--model.fast_layers={fast}", *case.keys()],
+                      f"--model.file={case.file}", f"--model.fast_layers={fast}", *case.keys()],
                      f"{out}.log"))
     code, errors = connection.recv()
     if code != 0:
         return [f"exit code {code}: {errors.strip()[:400]}"], None
     summary = json.loads((out / "summary.json").read_text())
-    faults = [line for line in errors.splitlines()
-              if "net.pt" in line and not (case.form == "traced in evaluation" and EXPECTED_WARNING.search(line))]
+    faults = [line for line in errors.splitlines() if "net.pt" in line and not is_expected(case, line)]
     if summary.get("faults"):
         faults.append(f"a client has failed: {errors.strip()[:400]}")
     test_loss = json.loads((out / "metrics.jsonl").read_text().splitlines()[-1])["test_loss"]
@@ -84,6 +90,7 @@ def main():
     parser.add_argument("--first", type=int, default=1, help="seed of the first module")
     parser.add_argument("--modules", type=int, default=50, help="random ones, after those of known.py")
     parser.add_argument("--layers", action="store_true", help="also those of layers.py")
+    parser.add_argument("--exported", action="store_true", help="as files of torch.export")
     parser.add_argument("--only", help="seeds, or names of known.py or layers.py, separated by commas")
     parser.add_argument("--keep", type=Path, help="folder for the source, files and runs of each module with a finding")
     arguments = parser.parse_args()
@@ -93,16 +100,20 @@ def main():
     counts = collections.Counter(wrong=0)  # an empty one would take the first flags as they are
     seeds = range(arguments.first, arguments.first + arguments.modules)
     listed = [*reference.KNOWN, *importlib.import_module("layers").NAMES * arguments.layers]
+    if arguments.exported:
+        listed = [name for name in listed if name not in importlib.import_module("known").NOT_EXPORTED
+                  and not name.endswith(":traced")]
     names = arguments.only.split(",") if arguments.only else [*listed, *map(str, seeds)]
     for name in names:
         with tempfile.TemporaryDirectory() as folder:
-            case = reference.Case(name, Path(folder))
+            case = reference.Case(name, Path(folder), arguments.exported)
             findings, was_fast = check(connection, case, reference.RATE)
             counts.update(wrong=bool(findings), fast=was_fast, traced=case.form.startswith("traced"),
                           draws=case.draws, redrawn=case.redrawn, binary=case.binary, weighted=bool(case.weights))
             if findings:
                 print(f"module {name}, {case.form}:", *case.keys(), *findings,
-                      f"repeat: {sys.executable} {sys.argv[0]} {arguments.program} --only {name} --keep kept",
+                      f"repeat: {sys.executable} {sys.argv[0]} {arguments.program} --only {name} --keep kept"
+                      + " --exported" * arguments.exported,
                       sep="\n  ", flush=True)
                 if arguments.keep:
                     shutil.copytree(folder, arguments.keep / name, dirs_exist_ok=True)

@@ -1,10 +1,12 @@
-"""One step of the program on a published network, traced by the current PyTorch, equals PyTorch's step.
+"""One step of the program on a published network, exported and traced by the current PyTorch, equals PyTorch's step.
 
     python tests/oracles/pytorch/pretrained.py build/release/gossamer [NETWORK...]
 
-It needs torchvision and transformers, and downloads DistilBERT. The networks keep their default attention.
+It needs timm and transformers, and downloads ResNet-18 and DistilBERT. The networks keep their default attention.
 """
 import argparse
+import itertools
+import json
 import subprocess
 import sys
 import tempfile
@@ -15,6 +17,8 @@ import numpy
 import safetensors.torch
 import torch
 from torch.jit._trace import trace
+
+from reference import export
 
 RATE, BATCH, CLASSES = 0.01, 4, 3
 BOUND = 1e-4  # for each weight
@@ -31,8 +35,9 @@ class Logits(torch.nn.Module):
 
 
 def resnet18():
-    from torchvision import models
-    return models.resnet18(num_classes=CLASSES), {"x": torch.randn(BATCH, 3, 64, 64)}
+    import timm
+    net = timm.create_model("resnet18.a1_in1k", pretrained=True, num_classes=CLASSES)
+    return net, {"x": torch.randn(BATCH, 3, 64, 64)}
 
 
 def vit():
@@ -55,29 +60,36 @@ def distilbert():
 NETWORKS = {make.__name__: make for make in (resnet18, vit, distilbert)}
 
 
-def program_step(program, folder, inputs, labels):
+def program_step(program, file, inputs, labels):
+    """Returns the weights and the test loss."""
+    folder = file.parent
     arrays = {f"{name}_{part}": values.numpy() for name, values in {**inputs, "y": labels}.items()
               for part in ("train", "test")}
     numpy.savez(folder / "data.npz", **arrays)
     done = subprocess.run(
         [program, "simulate", "-q", "--data.dataset=npy", "--data.path=data.npz", f"--data.inputs={','.join(inputs)}",
          "--data.clients=1", "--run.threads=1", "--run.rounds=1", "--client.batch_size=0", f"--client.lr={RATE}",
-         "--model.file=net.pt", "--run.out=run"], cwd=folder, capture_output=True, text=True)
+         f"--model.file={file.name}", "--run.out=run"], cwd=folder, capture_output=True, text=True)
     # A warning about the module may mean that the fast layers have failed their trial.
     if done.returncode != 0 or "net.pt" in done.stderr:
         raise SystemExit(f"exit code {done.returncode}: {done.stderr}")
-    return safetensors.torch.load_file(folder / "run" / "model.safetensors")
+    last = json.loads((folder / "run" / "metrics.jsonl").read_text().splitlines()[-1])
+    return safetensors.torch.load_file(folder / "run" / "model.safetensors"), last["test_loss"]
 
 
-def agrees(program, name, folder):
+def agrees(program, name, file):
     torch.manual_seed(1)
     net, inputs = NETWORKS[name]()
     labels = torch.arange(BATCH) % CLASSES
     before = {key: value.clone() for key, value in net.train().state_dict().items()}
-    traced = trace(net, tuple(values[:2] for values in inputs.values()), check_trace=False)
-    net.load_state_dict(before)  # tracing has moved the statistics
-    traced.save(str(folder / "net.pt"))
-    found = program_step(program, folder, inputs, labels)
+    examples = tuple(values[:2] for values in inputs.values())
+    if file.suffix == ".pt2":
+        export(net, examples, file)
+    else:
+        traced = trace(net, examples, check_trace=False)
+        net.load_state_dict(before)  # tracing has moved the statistics
+        traced.save(str(file))
+    found, test_loss = program_step(program, file, inputs, labels)
     torch.nn.functional.cross_entropy(net(*inputs.values()), labels).backward()
     torch.optim.SGD(net.parameters(), lr=RATE).step()
     expected = {key: value for key, value in net.state_dict().items() if value.is_floating_point()}
@@ -87,8 +99,10 @@ def agrees(program, name, folder):
         return torch.stack([(state[key] - expected[key]).norm() for key, _ in net.named_parameters()]).norm()
 
     share = distance(found) / distance(before)
-    print(f"{name}: at most {gap:.2g} from PyTorch {torch.__version__}; the difference is {share:.2g} of the step")
-    return bool(gap <= BOUND and share <= SHARE)
+    loss_gap = abs(test_loss - torch.nn.functional.cross_entropy(net.eval()(*inputs.values()), labels).item())
+    print(f"{name}{file.suffix}: at most {gap:.2g} from PyTorch {torch.__version__}; the difference is {share:.2g} of "
+          f"the step, and {loss_gap:.2g} in the test loss")
+    return bool(gap <= BOUND and share <= SHARE and loss_gap <= BOUND)
 
 
 def main():
@@ -99,9 +113,9 @@ def main():
     warnings.simplefilter("ignore")
     torch.set_num_threads(1)
     results = []
-    for name in arguments.networks:
+    for name, file in itertools.product(arguments.networks, ("net.pt2", "net.pt")):
         with tempfile.TemporaryDirectory() as folder:
-            results.append(agrees(arguments.program, name, Path(folder)))
+            results.append(agrees(arguments.program, name, Path(folder, file)))
     sys.exit(0 if all(results) else 1)
 
 

@@ -38,6 +38,7 @@ def main():
     parser.add_argument("--first", type=int, default=1, help="seed of the first module")
     parser.add_argument("--modules", type=int, default=12)
     parser.add_argument("--only", help="seeds, or names of known.py or layers.py, separated by commas")
+    parser.add_argument("--exported", action="store_true", help="as files of torch.export")
     arguments = parser.parse_args()
     connection = oracle.start(arguments.program)
     rate = importlib.import_module("reference").RATE
@@ -46,13 +47,14 @@ def main():
     ways, wrong = collections.Counter(), 0
     for name in names:
         with tempfile.TemporaryDirectory() as folder:
-            case = importlib.import_module("private_cases").PrivateCase(name, Path(folder))
+            case = importlib.import_module("private_cases").PrivateCase(name, Path(folder), arguments.exported)
             findings, way = check(connection, case, rate)
             ways[way] += 1
             if findings:
                 wrong += 1
                 print(f"module {name}, {case.form}:", *findings, (case.folder / "net.py").read_text().split("class")[1],
-                      f"repeat: {sys.executable} {sys.argv[0]} {arguments.program} --only {name}",
+                      f"repeat: {sys.executable} {sys.argv[0]} {arguments.program} --only {name}"
+                      + " --exported" * arguments.exported,
                       sep="\n  ", flush=True)
     connection.send(None)
     print(f"{len(names)} modules, {wrong} with findings;", "; ".join(f"{n}: {way}" for way, n in ways.most_common()))

@@ -23,6 +23,11 @@ warnings.simplefilter("ignore")
 torch.set_num_threads(1)
 
 
+def export(module, inputs, path):
+    batch = [{0: torch.export.Dim.DYNAMIC}] * len(inputs)
+    torch.export.save(torch.export.export(module, tuple(inputs), dynamic_shapes=batch), path)
+
+
 def floats_of(state):
     """The infinities of masks become numbers, which have a difference."""
     return {name: value.detach().to_dense().double().nan_to_num(float("nan"), 1e6, -1e6)
@@ -36,20 +41,20 @@ def largest_gap(found, expected):
 
 
 class Case:
-    """Writes net.py, net.pt and data.npz into a folder. `redrawn` counts the modules that were of no use before."""
+    """Writes net.py, `file` and data.npz into a folder. `redrawn` counts the modules that were of no use before."""
     composer = Composer
 
-    def __init__(self, name, folder):
+    def __init__(self, name, folder, exported=False):
         """`name` is a seed, a key of KNOWN, or a name of layers.py."""
-        self.folder = folder
+        self.folder, self.exported = folder, exported
+        self.file = folder / ("net.pt2" if exported else "net.pt")
         rng = random.Random(f"loss of {name}")
         self.binary = name.isdigit() and rng.random() < 0.25
         self.classes = 2 if self.binary else CLASSES
         listed = ",".join(f"{rng.uniform(0.2, 2):.2f}" for _ in range(self.classes))
         self.weights = "" if not name.isdigit() else rng.choice(["", "", "", "balanced", listed])
         for self.redrawn in range(100):
-            if self.draw(name, f"{name}_{self.redrawn}"):
-                self.save()
+            if self.draw(name, f"{name}_{self.redrawn}") and self.save(may_fail=name.isdigit()):
                 return
         raise RuntimeError(f"{name} gives no module that PyTorch can train")
 
@@ -71,14 +76,17 @@ class Case:
         """Returns the source and the shape of an example."""
         if not name.isdigit():
             self.form, made, called = KNOWN[name] if name in KNOWN else module_of(name)
-            composer = Composer(rng, self.form == "scripted", SHAPE)
+            self.form = "exported" if self.exported else self.form
+            composer = Composer(rng, self.form, SHAPE)
             if not composer.add(called, made):
                 raise RuntimeError(f"the layers of {name} do not fit")
             return composer.finish(), SHAPE
         self.form = rng.choices(["scripted", "scripted in evaluation", "traced", "traced in evaluation"],
                                 [5, 1, 3, 1])[0]
+        if self.exported:
+            self.form = "exported" + " in evaluation" * self.form.endswith("in evaluation")
         shape = (rng.choice([1, 3, 3]), rng.randint(4, 8), rng.randint(4, 8)) if rng.random() < 0.85 else (20,)
-        composer = self.composer(rng, self.form.startswith("scripted"), shape)
+        composer = self.composer(rng, self.form, shape)
         composer.compose()
         return composer.finish(1 if self.binary else CLASSES), shape
 
@@ -118,7 +126,7 @@ class Case:
     def step(self, shake=0.0, noise=0):
         """Returns the weights and buffers after a step, less the noise that was added to the weights before it."""
         module = self.in_doubles(self.given)
-        if self.form != "scripted" and self.form != "traced":
+        if self.form.endswith("in evaluation"):
             module.train(self.form == "scripted in evaluation")
         generator = torch.Generator().manual_seed(noise)
         with torch.no_grad():
@@ -154,19 +162,28 @@ class Case:
         return not self.draws and any((found - right).norm() > 1e-3 * right.norm() + 1e-4 * whole
                                       for found, right in pairs)
 
-    def save(self):
+    def save(self, may_fail):
+        """Returns False if PyTorch cannot export the module."""
         if self.form.endswith("in evaluation"):
             self.module.eval()
-        if self.form.startswith("scripted"):
-            saved = script(self.module)
+        if self.exported:
+            try:
+                export(self.module, [self.x.clone()], self.file)
+            except Exception:
+                if may_fail:
+                    return False
+                raise
+        elif self.form.startswith("scripted"):
+            script(self.module).save(str(self.file))
         else:
             saved = trace(self.module, self.x.clone(), check_trace=False)
             self.module.load_state_dict(self.given)  # tracing has moved the statistics
-        saved.save(str(self.folder / "net.pt"))
+            saved.save(str(self.file))
         # Two clients with one batch: their mean is one step, unless the first leaves something in the replica.
         x, y = self.x.numpy(), self.y.numpy()
         numpy.savez(self.folder / "data.npz", x_train=numpy.concatenate([x, x]), y_train=numpy.concatenate([y, y]),
                     client_train=numpy.repeat([0, 1], len(y)), x_test=x, y_test=y)
+        return True
 
     def faults_of(self, path, test_loss):
         """Compares a trained module, and the test loss that the program has reported for it, with PyTorch's."""

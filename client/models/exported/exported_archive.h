@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cstdint>
+#include <istream>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "client/datasets/zip_file.h"
+#include "client/models/exported/exported_program.h"
+
+namespace gossamer::exported {
+
+// By its content, or by its ending .pt2 if it is no whole archive.
+bool is_exported_file(const std::string& path);
+
+// A file of torch.export.save(). Its pickles, such as the example inputs, are never read. Throws FileError.
+class Archive {
+ public:
+  // `bytes` must outlive it. Checks that each tensor lies inside its record, and that all fit into memory.
+  Archive(std::string path, std::istream& bytes);
+
+  const Program& program() const noexcept { return program_; }
+  std::vector<std::uint8_t> record_of(const Tensor& tensor) const;
+
+ private:
+  void list_records();
+  std::string text_record(const std::string& name) const;
+  void read_program();
+  void check_tensors() const;
+
+  std::string path_;
+  std::istream& bytes_;
+  std::map<std::string, ZipMember> records_;  // by their names inside the archive's folder
+  Program program_;
+};
+
+}  // namespace gossamer::exported

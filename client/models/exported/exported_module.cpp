@@ -1,0 +1,152 @@
+#include "client/models/exported/exported_module.h"
+
+#include <torch/csrc/jit/frontend/lexer.h>
+#include <torch/csrc/jit/serialization/import.h>
+#include <torch/types.h>
+
+#include <algorithm>
+#include <fstream>
+#include <map>
+#include <sstream>
+
+#include "client/models/exported/exported_archive.h"
+#include "client/models/exported/exported_graph.h"
+#include "client/models/exported/exported_passes.h"
+#include "client/models/torch_reason.h"
+#include "client/models/torchscript/script_graph.h"
+#include "core/error.h"
+#include "core/printable.h"
+#include "core/system/input_memory.h"
+
+namespace gossamer::exported {
+namespace {
+
+namespace jit = torch::jit;
+
+// libtorch writes the names into the code of a saved module as they are.
+bool fits_into_code(const std::string& name) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (name.empty() || name.starts_with("__") || !std::ranges::all_of(name, is_plain)) return false;
+  const bool is_word = std::ranges::all_of(name, [](unsigned char c) { return std::isalpha(c) != 0; });
+  return !is_word || jit::Lexer(std::make_shared<jit::Source>(name)).cur().kind == jit::TK_IDENT;
+}
+
+// The names of the submodules that lead to a tensor, and its own.
+std::vector<std::string> path_of(const Tensor& tensor) {
+  constexpr std::size_t kLongest = 1000, kDeepest = 32;
+  std::vector<std::string> names(1);
+  for (const char c : tensor.name.substr(0, kLongest)) {
+    if (c == '.') {
+      names.emplace_back();
+    } else {
+      names.back() += c;
+    }
+  }
+  if (tensor.name.size() > kLongest || names.size() > kDeepest || !std::ranges::all_of(names, fits_into_code))
+    throw Refusal(
+        "has a tensor " + shown_name(tensor.name) +
+        ", whose name libtorch cannot save; use short ASCII names, without quotes and keywords of Python");
+  return names;
+}
+
+class ModuleBuilder {
+ public:
+  explicit ModuleBuilder(const Archive& archive) : archive_(archive), root_(new_module(kExportedClass)) {}
+
+  // The module is saved and loaded before it gets its weights. So the code that trains is that of the run's
+  // model.pt, and code that cannot be saved is refused before the run.
+  jit::Module build() {
+    define_forward();
+    std::stringstream bytes;
+    root_.save(bytes);
+    jit::Module module = jit::load(bytes);
+    for (const Tensor& tensor : archive_.program().tensors) {
+      if (tensor.role == Tensor::Role::constant) continue;
+      const std::vector<std::string> names = path_of(tensor);
+      jit::Module owner = module;
+      for (std::size_t i = 0; i + 1 < names.size(); ++i) owner = owner.attr(names[i]).toModule();
+      owner.setattr(names.back(), read(tensor));
+    }
+    return module;
+  }
+
+ private:
+  jit::Module new_module(const std::string& class_name) {
+    constexpr int kMostModules = 10'000;
+    if (++modules_ > kMostModules)
+      throw Refusal("exceeds the limit of " + std::to_string(kMostModules) + " submodules");
+    jit::Module module(c10::QualifiedName(class_name), unit_);
+    module.register_attribute("training", c10::BoolType::get(), true);
+    return module;
+  }
+
+  at::Tensor read(const Tensor& tensor) {
+    at::Tensor& storage = storages_[tensor.record];
+    if (!storage.defined()) {
+      const std::vector<std::uint8_t> bytes = archive_.record_of(tensor);
+      storage = at::empty({std::ssize(bytes)}, at::kByte);
+      std::ranges::copy(bytes, storage.data_ptr<std::uint8_t>());
+    }
+    return at::empty({0}, static_cast<at::ScalarType>(tensor.element_type))
+        .set_(storage.storage(), tensor.offset, tensor.sizes, tensor.strides)
+        .requires_grad_(tensor.role == Tensor::Role::trained);
+  }
+
+  jit::Value* declare(const Tensor& tensor, jit::Graph& graph) {
+    if (tensor.role == Tensor::Role::constant) return graph.insertConstant(read(tensor).clone());
+    const std::vector<std::string> names = path_of(tensor);
+    jit::Module owner = root_;
+    jit::Value* value = graph.inputs().front();
+    for (std::size_t i = 0; i + 1 < names.size(); ++i) {
+      if (!owner.hasattr(names[i]))
+        owner.register_module(names[i], new_module("__torch__.gossamer.Part" + std::to_string(modules_)));
+      owner = owner.attr(names[i]).toModule();
+      value = graph.insertGetAttr(value, names[i]);
+    }
+    TORCH_CHECK(!owner.hasattr(names.back()), "two tensors have one name");
+    const bool is_buffer = tensor.role == Tensor::Role::buffer;
+    owner.register_attribute(names.back(), c10::TensorType::get(), placeholder_, !is_buffer, is_buffer);
+    return graph.insertGetAttr(value, names.back());
+  }
+
+  void define_forward() {
+    const Program& program = archive_.program();
+    const auto graph = std::make_shared<jit::Graph>();
+    graph->addInput("self")->setType(root_.type());
+    std::vector<jit::Value*> variables(program.variables);
+    StoredValues stored;
+    for (const Tensor& tensor : program.tensors) {
+      variables.at(tensor.variable.index) = declare(tensor, *graph);
+      stored[variables[tensor.variable.index]] = &tensor;
+    }
+    emit_program(program, std::move(variables), *graph);
+    generalize(*graph, stored);
+    root_.setattr("training", !trains_in_evaluation_mode(*graph, stored));
+    root_.type()->addMethod(unit_->create_function(c10::QualifiedName(kExportedClass, "forward"), graph));
+  }
+
+  const Archive& archive_;
+  std::shared_ptr<jit::CompilationUnit> unit_ = std::make_shared<jit::CompilationUnit>();
+  int modules_ = 0;
+  jit::Module root_;
+  at::Tensor placeholder_ = at::zeros({1});
+  std::map<std::string, at::Tensor> storages_;  // by record
+};
+
+}  // namespace
+
+torch::jit::Module load_exported_module(const std::string& path) {
+  std::ifstream bytes(path, std::ios::binary);
+  const Archive archive(path, bytes);
+  try {
+    return within_memory(path, [&] { return ModuleBuilder(archive).build(); });
+  } catch (const FileError&) {
+    throw;
+  } catch (const Refusal& refusal) {
+    throw FileError(path + ": " + refusal.what());
+  } catch (const std::exception& error) {
+    throw FileError(path + ": libtorch cannot load its graph: " + printable(torch_reason(error)));
+  }
+}
+
+}  // namespace gossamer::exported

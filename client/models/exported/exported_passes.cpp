@@ -1,0 +1,113 @@
+#include "client/models/exported/exported_passes.h"
+
+#include <torch/csrc/jit/ir/constants.h>
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "client/models/torchscript/script_graph.h"
+#include "client/models/torchscript/script_modes.h"
+
+namespace gossamer::exported {
+namespace {
+
+namespace jit = torch::jit;
+using Values = std::unordered_set<const jit::Value*>;
+
+bool gives_view(const jit::Node* node) {
+  if (node->kind() == c10::prim::ListUnpack) return true;
+  const c10::FunctionSchema* const schema = node->maybeSchema();
+  return schema != nullptr && !schema->arguments().empty() && schema->arguments().front().alias_info();
+}
+
+// The tensors that an operator changes, directly or through a view. The statistics of norms are not among
+// them.
+Values written_values(jit::Graph& graph) {
+  Values written;
+  for (const jit::Node* node : graph.nodes()) {
+    const c10::FunctionSchema* const schema = node->maybeSchema();
+    if (schema == nullptr || node->kind() == c10::aten::detach_) continue;
+    for (std::size_t i = 0; i < std::min(schema->arguments().size(), node->inputs().size()); ++i) {
+      const auto& alias = schema->arguments()[i].alias_info();
+      if (!alias || !alias->isWrite()) continue;
+      for (const jit::Value* value = node->input(i);
+           written.insert(value).second && gives_view(value->node());)
+        value = value->node()->input(0);
+    }
+  }
+  return written;
+}
+
+bool is_updated_statistic(const jit::Use& use) {
+  const auto mode = input_named(use.user, {"training", "use_input_stats"});
+  return mode && jit::constant_as<bool>(use.user->input(*mode)).value_or(true) &&
+         input_named(use.user, {"running_mean"}) == use.offset;
+}
+
+// Evaluation must not change the model. ScriptState gives it a copy of each buffer that forward() assigns.
+void protect_tensor(jit::Node* source, const Tensor& tensor, bool is_written) {
+  if (tensor.role == Tensor::Role::constant &&
+      (is_written || std::ranges::any_of(source->output()->uses(), is_updated_statistic)))
+    throw Refusal("changes its tensor " + shown_name(tensor.name) +
+                  ", which is not in its state_dict; make it a persistent buffer");
+  if (is_written && tensor.role == Tensor::Role::buffer && !tensor.name.ends_with("num_batches_tracked"))
+    source->owningGraph()
+        ->createSetAttr(source->input(), source->s(c10::attr::name), source->output())
+        ->insertAfter(source);
+}
+
+// Stochastic depth draws its mask with bernoulli_(p).div_(p), which is dropout of ones, but has no mode.
+void give_mode_to_mask(jit::Node* division) {
+  jit::Node* const draw = division->input(0)->node();
+  if (draw->kind() != c10::aten::bernoulli_ || draw->output()->uses().size() != 1 ||
+      division->inputs().size() != 2)
+    return;
+  const auto kept = jit::toIValue(draw->input(1)), divisor = jit::toIValue(division->input(1));
+  if (!kept || !divisor || !kept->isDouble() || !divisor->isDouble() ||
+      kept->toDouble() != divisor->toDouble())
+    return;
+  jit::Graph& graph = *division->owningGraph();
+  const jit::WithInsertPoint before(draw);
+  jit::Value* const ones = graph.insert(c10::aten::fill_, {draw->input(0), 1});
+  division->output()->replaceAllUsesWith(
+      graph.insert(c10::aten::dropout_, {ones, 1 - kept->toDouble(), true}));
+  division->destroy();
+  draw->destroy();
+}
+
+}  // namespace
+
+void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
+  const Values written = written_values(graph);
+  for (jit::Node* node : nodes_in(graph.block())) {
+    if (node->outputs().size() != 1) continue;
+    const bool is_written = written.contains(node->output());
+    if (const auto tensor = stored.find(node->output()); tensor != stored.end()) {
+      protect_tensor(node, *tensor->second, is_written);
+    } else if (node->kind() == c10::aten::div_) {
+      give_mode_to_mask(node);
+    } else if (node->kind() == c10::aten::view && input_named(node, {"size"}) && !is_written) {
+      // The exporter drops a contiguous() that had nothing to do, but attention has another layout here.
+      node->replaceWithNewSymbol(c10::aten::reshape);
+      node->destroy();
+    }
+  }
+}
+
+bool trains_in_evaluation_mode(torch::jit::Graph& graph, const StoredValues& stored) {
+  Values trained;
+  for (const auto& [value, tensor] : stored) {
+    if (tensor->role == Tensor::Role::trained) trained.insert(value);
+  }
+  const auto is_trained = [&](const jit::Value* value) { return trained.contains(value); };
+  for (const jit::Node* node : graph.nodes()) {
+    if (std::ranges::none_of(node->inputs(), is_trained)) continue;
+    trained.insert(node->outputs().begin(), node->outputs().end());
+    if (constant_mode_of(node).value_or(true)) continue;
+    const auto weight = input_named(node, {"weight"});
+    if (!weight || node->input(*weight)->mustBeNone() || is_trained(node->input(*weight))) return true;
+  }
+  return false;
+}
+
+}  // namespace gossamer::exported

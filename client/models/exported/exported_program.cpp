@@ -1,0 +1,382 @@
+// The format is defined in PyTorch's torch/_export/serde/schema.py.
+#include "client/models/exported/exported_program.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "core/printable.h"
+#include "core/system/input_memory.h"
+
+namespace gossamer::exported {
+namespace {
+
+using Json = nlohmann::json;
+using Scope = std::map<std::string, Operand>;
+
+constexpr std::int64_t kSchema = 8;
+constexpr std::size_t kMostCalls = 20'000, kMostInputs = 10'000, kMostAxes = 64;
+
+void expect(bool holds, const char* what) {
+  if (!holds) throw Refusal(std::string("is damaged: expected ") + what + "; export the module again");
+}
+
+void limit(std::size_t count, std::size_t most, const char* things) {
+  if (count > most) throw Refusal("exceeds the limit of " + std::to_string(most) + ' ' + things);
+}
+
+// The parser has no limits, and a value takes far more memory than its text.
+Json parse_json(std::string_view text) {
+  constexpr std::size_t kDeepest = 64, kMostValues = 5'000'000, kBytesPerValue = 200;
+  std::size_t depth = 0, values = 0;
+  bool is_quoted = false;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '\\') ++i;
+    if (c == '"') is_quoted = !is_quoted;
+    if (is_quoted) continue;
+    if (c == '[' || c == '{') limit(++depth, kDeepest, "levels of nesting");
+    if (c == ']' || c == '}') expect(depth-- > 0, "JSON");
+    if (c == '[' || c == '{' || c == ',') limit(++values, kMostValues, "JSON values");
+  }
+  if (const auto shortage = memory_shortage(values * kBytesPerValue + 3 * text.size()))
+    throw Refusal(*shortage);
+  Json root = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  expect(!root.is_discarded(), "JSON");
+  return root;
+}
+
+const std::string& text_of(const Json& value) { return value.get_ref<const std::string&>(); }
+const Json::array_t& list_of(const Json& value) { return value.get_ref<const Json::array_t&>(); }
+
+// A union is an object with one field.
+const Json::object_t::value_type& choice_of(const Json& value) {
+  expect(value.is_object() && value.size() == 1, "an object with one field");
+  return *value.get_ref<const Json::object_t&>().begin();
+}
+
+std::int64_t integer_of(const Json& value) {
+  expect(value.is_number_integer(), "an integer");
+  return value.get<std::int64_t>();
+}
+
+double real_of(const Json& value) {
+  if (value == "NaN") return std::nan("");
+  return value == "Infinity" ? HUGE_VAL : value == "-Infinity" ? -HUGE_VAL : value.get<double>();
+}
+
+std::int64_t size_of(const Json& value) {
+  const std::int64_t size = integer_of(value.at("as_int"));
+  expect(size >= 0, "a size");
+  return size;
+}
+
+struct ElementType {
+  int in_libtorch;
+  std::uint64_t bytes;
+};
+
+ElementType element_type_of(const Json& value) {
+  // From 1: uint8, four integers, three floats, three complex types, bool, bfloat16.
+  constexpr std::array<std::uint64_t, 13> kBytes{1, 1, 2, 4, 8, 2, 4, 8, 4, 8, 16, 1, 2};
+  constexpr int kBFloat16 = 15;
+  const std::int64_t number = integer_of(value);
+  if (number < 1 || number > std::ssize(kBytes))
+    throw Refusal(
+        "has tensors of an unsupported type, such as float8 or uint16; convert them before the export");
+  return {number == std::ssize(kBytes) ? kBFloat16 : static_cast<int>(number - 1),
+          kBytes[static_cast<std::size_t>(number - 1)]};
+}
+
+std::int64_t dense_layout_of(const Json& value) {
+  constexpr int kStrided = 7;
+  if (value != kStrided) throw Refusal("has sparse tensors; call to_dense() on them before the export");
+  return 0;
+}
+
+std::int64_t memory_format_of(const Json& value) {
+  // Contiguous, channels last in two and three dimensions, preserved.
+  const std::int64_t number = integer_of(value);
+  expect(number >= 1 && number <= 4, "a memory format");
+  return number == 1 ? 0 : number == 4 ? 1 : number;
+}
+
+// a * b + c
+std::uint64_t checked_size(std::uint64_t a, std::int64_t b, std::uint64_t c = 0) {
+  constexpr std::uint64_t kLargest = std::uint64_t{1} << 48U;
+  expect(!__builtin_mul_overflow(a, b, &a) && a <= kLargest && c <= kLargest, "smaller tensors");
+  return a + c;
+}
+
+void read_geometry(const Json& meta, Tensor& tensor) {
+  dense_layout_of(meta.at("layout"));
+  const ElementType type = element_type_of(meta.at("dtype"));
+  tensor.element_type = type.in_libtorch;
+  tensor.offset = size_of(meta.at("storage_offset"));
+  tensor.bytes = type.bytes;
+  tensor.record_bytes = checked_size(type.bytes, tensor.offset, type.bytes);
+  limit(meta.at("sizes").size(), kMostAxes, "axes");
+  for (const Json& entry : list_of(meta.at("sizes"))) {
+    const std::int64_t size = size_of(entry), stride = size_of(meta.at("strides").at(tensor.sizes.size()));
+    tensor.sizes.push_back(size);
+    tensor.strides.push_back(stride);
+    tensor.bytes = checked_size(tensor.bytes, size);
+    if (size > 0)
+      tensor.record_bytes = checked_size(checked_size(type.bytes, stride), size - 1, tensor.record_bytes);
+  }
+  if (tensor.bytes == 0) tensor.record_bytes = 0;
+}
+
+std::size_t leaves_of(const Json& tree) {
+  std::size_t leaves = tree.at("type").is_null() ? 1 : 0;
+  for (const Json& child : list_of(tree.at("children_spec"))) leaves += leaves_of(child);
+  return leaves;
+}
+
+// The graph's outputs are the leaves of the tree that forward() returns.
+std::size_t place_of_prediction(const Json& tree) {
+  const Json::array_t& children = list_of(tree.at("children_spec"));
+  if (children.empty()) return 0;
+  std::size_t chosen = 0, before = 0;
+  if (const Json& context = tree.at("context");
+      children.size() > 1 && context.is_string() && text_of(context).starts_with('[')) {
+    Json keys = parse_json(text_of(context));
+    if (keys.at(0).is_array()) keys = Json(keys.at(0));  // a dataclass lists its empty fields apart
+    chosen = static_cast<std::size_t>(std::find(keys.begin(), keys.end(), "logits") - keys.begin());
+    if (chosen >= children.size())
+      throw Refusal(
+          "returns a dictionary without the key logits; export a wrapper that returns the prediction");
+  }
+  for (std::size_t i = 0; i < chosen; ++i) before += leaves_of(children[i]);
+  return before + place_of_prediction(children[chosen]);
+}
+
+void check_schema(const Json& root) {
+  if (const std::int64_t schema = integer_of(root.at("schema_version").at("major")); schema != kSchema)
+    throw Refusal("has version " + std::to_string(schema) + " of the schema of torch.export; version " +
+                  std::to_string(kSchema) + " is accepted, so export it with PyTorch 2.9 to 2.16");
+  // Decompositions need not keep dropout, detach() and no_grad().
+  if (root.at("verifiers") != Json::array({"TRAINING"}))
+    throw Refusal(
+        "was lowered for inference; save the result of torch.export.export(), without "
+        "run_decompositions()");
+}
+
+class ProgramParser {
+ public:
+  ProgramParser(const Json& weights, const Json& constants) : weights_(weights), constants_(constants) {}
+
+  Program parse(const Json& module) && {
+    const Json& graph = module.at("graph");
+    const Json::array_t& specs = list_of(module.at("signature").at("input_specs"));
+    limit(specs.size(), kMostInputs, "tensors");
+    for (const Json& spec : specs) {
+      const auto& [kind, fields] = choice_of(spec);
+      if (kind == "user_input") {
+        add_input(fields.at("arg"), graph);
+      } else if (kind != "constant_input") {
+        add_tensor(kind, fields);
+      }
+    }
+    add_calls(graph, false);
+    for (const Json& spec : list_of(module.at("signature").at("output_specs")))
+      expect(spec.contains("user_output"), "only the outputs of forward()");
+    const Json tree =
+        parse_json(text_of(module.at("module_call_graph").at(0).at("signature").at("out_spec")));
+    const Json& output = graph.at("outputs").at(place_of_prediction(tree.at(1)));
+    const Operand prediction = output.contains("as_tensor") ? operand(output) : Operand();
+    if (!std::holds_alternative<Variable>(prediction))
+      throw Refusal("returns no tensor first; export a wrapper that returns the prediction");
+    program_.prediction = std::get<Variable>(prediction);
+    return std::move(program_);
+  }
+
+ private:
+  Variable define(const Json& name) {
+    const Variable variable{program_.variables++};
+    scope_[text_of(name)] = variable;
+    return variable;
+  }
+
+  void add_input(const Json& given, const Json& graph) {
+    if (!given.contains("as_tensor"))
+      throw Refusal("has an input that is no tensor; export a wrapper that takes only tensors");
+    const Json& name = given.at("as_tensor").at("name");
+    const Json& meta = graph.at("tensor_values").at(text_of(name));
+    Input input{text_of(name), define(name), element_type_of(meta.at("dtype")).in_libtorch, {}};
+    limit(meta.at("sizes").size(), kMostAxes, "axes");
+    for (const Json& size : list_of(meta.at("sizes")))
+      input.sizes.push_back(size.contains("as_expr") ? Input::kAnySize : size_of(size));
+    if (input.sizes.empty() || input.sizes.front() != Input::kAnySize)
+      throw Refusal(
+          "has a fixed batch size in its input " + shown_name(input.name) +
+          "; export it with at least 2 examples and dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}], "
+          "one entry per input");
+    program_.inputs.push_back(std::move(input));
+  }
+
+  void add_tensor(const std::string& kind, const Json& spec) {
+    if (kind != "parameter" && kind != "buffer" && kind != "tensor_constant")
+      throw Refusal("needs a " + shown_name(kind) + " beside its tensors; train the module in a Python loop");
+    Tensor& tensor = program_.tensors.emplace_back();
+    tensor.name = text_of(spec.at(kind + "_name"));
+    tensor.variable = define(spec.at("arg").at("name"));
+    const bool is_weight = kind == "parameter" || (kind == "buffer" && spec.at("persistent").get<bool>());
+    const Json& entry = (is_weight ? weights_ : constants_).at("config").at(tensor.name);
+    if (entry.at("use_pickle").get<bool>())
+      throw Refusal("has pickled its tensor " + shown_name(tensor.name) +
+                    ", and no pickle is run; export plain tensors, not subclasses");
+    tensor.record = (is_weight ? "data/weights/" : "data/constants/") + text_of(entry.at("path_name"));
+    const Json& meta = entry.at("tensor_meta");
+    if (is_weight)
+      tensor.role = kind == "buffer"                       ? Tensor::Role::buffer
+                    : meta.at("requires_grad").get<bool>() ? Tensor::Role::trained
+                                                           : Tensor::Role::frozen;
+    read_geometry(meta, tensor);
+  }
+
+  Operand operand(const Json& value, bool is_result = false) {
+    const auto& [kind, content] = choice_of(value);
+    return operand(kind, content, is_result);
+  }
+
+  Operand operand(std::string_view kind, const Json& value, bool is_result) {
+    if (kind == "as_name") {
+      if (is_result) return define(value);
+      const auto found = scope_.find(text_of(value));
+      expect(found != scope_.end(), "each value before its uses");
+      return found->second;
+    }
+    if (kind == "as_tensor") return operand("as_name", value.at("name"), is_result);
+    if (kind.starts_with("as_sym_") || kind == "as_optional_tensor") return operand(value, is_result);
+    if (kind == "as_none") return {};
+    if (kind == "as_bool") return value.get<bool>();
+    if (kind == "as_int") return integer_of(value);
+    if (kind == "as_float") return real_of(value);
+    if (kind == "as_complex") return std::complex(real_of(value.at("real")), real_of(value.at("imag")));
+    if (kind == "as_string") return text_of(value);
+    if (kind == "as_device") return AnyDevice{};
+    if (kind == "as_scalar_type") return std::int64_t{element_type_of(value).in_libtorch};
+    if (kind == "as_layout") return dense_layout_of(value);
+    if (kind == "as_memory_format") return memory_format_of(value);
+    throw Refusal("has an argument of the unsupported kind " + shown_name(kind) +
+                  "; train the module in a Python loop");
+  }
+
+  Argument argument(const Json& value, bool is_result) {
+    using Type = Argument::Type;
+    std::string_view kind = choice_of(value).first;
+    const Json& content = choice_of(value).second;
+    Argument found;
+    found.is_list = kind.ends_with('s');
+    if (found.is_list) {
+      kind.remove_suffix(1);
+      for (const Json& element : list_of(content))
+        found.operands.push_back(operand(kind, element, is_result));
+    } else {
+      found.operands.push_back(operand(kind, content, is_result));
+    }
+    limit(operands_ += found.operands.size() + 1, 20 * kMostCalls, "arguments");
+    found.type = kind == "as_tensor"         ? Type::tensor
+                 : kind.ends_with("_tensor") ? Type::optional_tensor
+                 : kind.ends_with("_int")    ? Type::integer
+                 : kind.ends_with("_float")  ? Type::real
+                 : kind.ends_with("_bool")   ? Type::flag
+                                             : Type::other;
+    return found;
+  }
+
+  void add_calls(const Json& graph, bool without_gradient) {
+    for (const Json& node : list_of(graph.at("nodes"))) {
+      const std::string& target = text_of(node.at("target"));
+      const auto flag = [&](std::size_t i) {
+        return node.at("inputs").at(i).at("arg").at("as_bool").get<bool>();
+      };
+      if (target == "torch.ops.higher_order.wrap_with_set_grad_enabled") {
+        add_block(node, 1, !flag(0));
+      } else if (target == "torch.ops.higher_order.wrap_with_autocast") {
+        if (flag(2))
+          throw Refusal("uses torch.autocast; export it without, since training is in 32-bit floats");
+        add_block(node, 4, without_gradient);
+      } else if (target.starts_with("torch.ops.higher_order.")) {
+        throw Refusal("needs the operator " + shown_name(target) +
+                      "; write that step with plain operators, or train the module in a Python loop");
+      } else {
+        add_call(node, without_gradient);
+      }
+    }
+  }
+
+  void add_call(const Json& node, bool without_gradient) {
+    constexpr int kKeyword = 2;
+    Call& call = program_.calls.emplace_back();
+    limit(program_.calls.size(), kMostCalls, "operator calls");
+    call.target = text_of(node.at("target"));
+    call.without_gradient = without_gradient;
+    for (const Json& input : list_of(node.at("inputs"))) {
+      call.arguments.push_back(argument(input.at("arg"), false));
+      if (input.at("kind") == kKeyword) call.arguments.back().keyword = text_of(input.at("name"));
+    }
+    for (const Json& output : list_of(node.at("outputs"))) call.results.push_back(argument(output, true));
+    // The module's own calls are named copy_, copy__1 and so on.
+    call.is_assignment = call.target == "torch.ops.aten.copy_.default" &&
+                         name_in(node.at("outputs").at(0)).starts_with("copy__default");
+  }
+
+  static std::string name_in(const Json& value) {
+    const Json& content = choice_of(value).second;
+    return content.is_object() ? content.value("name", content.value("as_name", "")) : "";
+  }
+
+  // The body of a `with` is a graph among the node's inputs, followed by its operands.
+  void add_block(const Json& node, std::size_t place, bool without_gradient) {
+    const Json& graph = node.at("inputs").at(place).at("arg").at("as_graph").at("graph");
+    Scope other;
+    for (const Json& input : list_of(graph.at("inputs")))
+      other[name_in(input)] = passed(node.at("inputs").at(++place).at("arg"));
+    std::swap(scope_, other);
+    add_calls(graph, without_gradient);
+    for (std::size_t i = 0; i < list_of(node.at("outputs")).size(); ++i) {
+      if (const std::string name = name_in(node.at("outputs").at(i)); !name.empty())
+        other[name] = passed(graph.at("outputs").at(i));
+    }
+    std::swap(scope_, other);
+  }
+
+  // Each use would copy a text.
+  Operand passed(const Json& value) {
+    Operand found = operand(value);
+    expect(!std::holds_alternative<std::string>(found), "tensors and numbers");
+    return found;
+  }
+
+  const Json &weights_, &constants_;
+  Program program_;
+  Scope scope_;
+  std::size_t operands_ = 0;
+};
+
+}  // namespace
+
+Program parse_program(std::string_view graph, std::string_view weights, std::string_view constants) {
+  try {
+    const Json root = parse_json(graph);
+    check_schema(root);
+    if (weights.empty()) throw Refusal(kPickledWeights);
+    return ProgramParser(parse_json(weights), parse_json(constants)).parse(root.at("graph_module"));
+  } catch (const Json::exception& error) {
+    const std::string_view reason = error.what();
+    throw Refusal("is damaged: " + shown_name(reason.substr(reason.find(' ') + 1)) +
+                  "; export the module again");
+  }
+}
+
+std::string shown_name(std::string_view name) {
+  constexpr std::size_t kLongest = 100;
+  return printable(name.substr(0, kLongest)) + (name.size() > kLongest ? "..." : "");
+}
+
+}  // namespace gossamer::exported

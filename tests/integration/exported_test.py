@@ -152,6 +152,22 @@ class Training(Exported):
         self.assertIn("changed.pt2: was exported in evaluation mode", self.train_on(file))
         self.assertEqual(tensors_in("out/model.safetensors")["body.2.running_var"].tolist(), [1] * 4)
 
+    def test_the_statistics_of_a_frozen_norm_are_frozen(self):
+        self.train_on(file_of(Images))
+        with zipfile.ZipFile("out/model.pt") as saved:
+            roles = json.loads(saved.read("archive/extra/gossamer.json"))["roles"]
+        self.assertEqual([roles[f"body.{i}.running_var"] for i in (2, 5)], ["buffer", "frozen"])
+
+    def test_a_lost_backward_gets_a_warning(self):
+        for call, warns in ("reverse(x)", True), ("Reverse.apply(x)", True), ("super().forward(x)", False):
+            def trace(root):
+                root["graph_module"]["graph"]["nodes"][0]["metadata"] = {
+                    "nn_module_stack": "L__self__,,__main__.Net",
+                    "stack_trace": "\n  ".join(f'File "net.py", line 1, in forward\n    return {line}'
+                                               for line in (call, "x.view_as(x)"))}
+
+            self.assertEqual("seems to call an autograd.Function" in self.train_on(self.edited(trace)), warns, call)
+
     def test_the_results_predict_and_train_on(self):
         inputs, keys = self.data_for(Images)
         self.train_on(file_of(Images), f"{keys} --data.classes 10")

@@ -17,11 +17,14 @@
 #include "core/error.h"
 #include "core/printable.h"
 #include "core/system/input_memory.h"
+#include "core/text.h"
 
 namespace gossamer::exported {
 namespace {
 
 namespace jit = torch::jit;
+
+constexpr const char* kExportedClass = "__torch__.gossamer.Exported";
 
 // libtorch writes the names into the code of a saved module as they are.
 bool fits_into_code(const std::string& name) {
@@ -121,7 +124,8 @@ class ModuleBuilder {
     }
     emit_program(program, std::move(variables), *graph);
     generalize(*graph, stored);
-    root_.setattr("training", !trains_in_evaluation_mode(*graph, stored));
+    root_.register_attribute(kExportWarning, c10::StringType::get(),
+                             joined(surprises_in(*graph, stored, program), "; "));
     root_.type()->addMethod(unit_->create_function(c10::QualifiedName(kExportedClass, "forward"), graph));
   }
 

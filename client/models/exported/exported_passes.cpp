@@ -75,6 +75,23 @@ void give_mode_to_mask(jit::Node* division) {
   draw->destroy();
 }
 
+// A file does not state its mode. A frozen norm, and dropout in a frozen part, are meant to be so.
+bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
+  Values trained;
+  for (const auto& [value, tensor] : stored) {
+    if (tensor->role == Tensor::Role::trained) trained.insert(value);
+  }
+  const auto is_trained = [&](const jit::Value* value) { return trained.contains(value); };
+  for (const jit::Node* node : graph.nodes()) {
+    if (std::ranges::none_of(node->inputs(), is_trained)) continue;
+    trained.insert(node->outputs().begin(), node->outputs().end());
+    if (constant_mode_of(node).value_or(true)) continue;
+    const auto weight = input_named(node, {"weight"});
+    if (!weight || node->input(*weight)->mustBeNone() || is_trained(node->input(*weight))) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
@@ -94,20 +111,23 @@ void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
   }
 }
 
-bool trains_in_evaluation_mode(torch::jit::Graph& graph, const StoredValues& stored) {
-  Values trained;
-  for (const auto& [value, tensor] : stored) {
-    if (tensor->role == Tensor::Role::trained) trained.insert(value);
-  }
-  const auto is_trained = [&](const jit::Value* value) { return trained.contains(value); };
-  for (const jit::Node* node : graph.nodes()) {
-    if (std::ranges::none_of(node->inputs(), is_trained)) continue;
-    trained.insert(node->outputs().begin(), node->outputs().end());
-    if (constant_mode_of(node).value_or(true)) continue;
-    const auto weight = input_named(node, {"weight"});
-    if (!weight || node->input(*weight)->mustBeNone() || is_trained(node->input(*weight))) return true;
-  }
-  return false;
+std::vector<std::string> surprises_in(torch::jit::Graph& graph, const StoredValues& stored,
+                                      const Program& program) {
+  std::vector<std::string> clauses;
+  if (trains_in_evaluation_mode(graph, stored))
+    clauses.emplace_back(
+        "was exported in evaluation mode, wholly or in part, so dropout is always off there and norms keep "
+        "their statistics (call train() before the export)");
+  const std::vector<jit::Node*> nodes = nodes_in(graph.block());
+  if (const auto update = std::ranges::find(nodes, c10::prim::SetAttr, &jit::Node::kind);
+      update != nodes.end())
+    clauses.push_back("updates its buffer " + (*update)->s(c10::attr::name) +
+                      " in evaluation too, on a copy (an export keeps the branch of one mode)");
+  if (std::ranges::any_of(program.calls, &Call::may_have_own_backward))
+    clauses.emplace_back(
+        "seems to call an autograd.Function, whose backward() is not in the file, so the gradient is that of "
+        "its forward() (write it with detach(), or train in a Python loop)");
+  return clauses;
 }
 
 }  // namespace gossamer::exported

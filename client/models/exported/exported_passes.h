@@ -2,7 +2,9 @@
 
 #include <torch/csrc/jit/ir/ir.h>
 
+#include <string>
 #include <unordered_map>
+#include <vector>
 
 #include "client/models/exported/exported_program.h"
 
@@ -14,8 +16,8 @@ using StoredValues = std::unordered_map<const torch::jit::Value*, const Tensor*>
 // Lets the graph serve for training and evaluation here. Throws Refusal.
 void generalize(torch::jit::Graph& graph, const StoredValues& stored);
 
-// Returns whether dropout or a norm is in evaluation mode although it is not frozen. Files do not state a
-// mode.
-bool trains_in_evaluation_mode(torch::jit::Graph& graph, const StoredValues& stored);
+// What will differ from the module in PyTorch, each a clause with the module as its subject.
+std::vector<std::string> surprises_in(torch::jit::Graph& graph, const StoredValues& stored,
+                                      const Program& program);
 
 }  // namespace gossamer::exported

@@ -6,6 +6,8 @@
 #include <cmath>
 #include <map>
 #include <nlohmann/json.hpp>
+#include <set>
+#include <sstream>
 #include <utility>
 
 #include "core/printable.h"
@@ -165,6 +167,53 @@ void check_schema(const Json& root) {
         "run_decompositions()");
 }
 
+// The forward() of an autograd.Function is recorded as plain calls. It shows only in the stack trace, as a
+// forward() that belongs to no module.
+bool is_in_autograd_function(const Json& node) {
+  const std::string trace = node.value("/metadata/stack_trace"_json_pointer, "");
+  std::istringstream lines(trace), modules(node.value("/metadata/nn_module_stack"_json_pointer, ""));
+  std::string text;
+  const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
+  int unexplained = 0;
+  while (std::getline(lines, text)) {
+    if (text.ends_with(", in forward") && !has("torch/nn/") && !has("torch\\nn\\")) ++unexplained;
+    if (has(".forward(")) --unexplained;
+  }
+  while (std::getline(modules, text, ';')) unexplained -= has(",torch.nn.") ? 0 : 1;
+  return unexplained > 0 || trace.find(", in forward", trace.find(".apply(")) != std::string::npos;
+}
+
+// They never change, so they need not travel, and do not stand in the way of DP-SGD.
+void freeze_statistics(Program& program) {
+  std::vector<Tensor*> tensors(program.variables);
+  for (Tensor& tensor : program.tensors) tensors[tensor.variable.index] = &tensor;
+  const auto with_role = [&](const Operand& operand, Tensor::Role role) {
+    const auto* const variable = std::get_if<Variable>(&operand);
+    Tensor* const tensor = variable == nullptr ? nullptr : tensors[variable->index];
+    return tensor != nullptr && tensor->role == role ? tensor : nullptr;
+  };
+  const auto is_frozen_norm = [&](const Call& call) {
+    constexpr std::size_t kWeight = 1, kTraining = 5;
+    if (call.target != "torch.ops.aten.batch_norm.default" || call.arguments.size() <= kTraining ||
+        std::ranges::any_of(call.arguments, &Argument::is_list))
+      return false;
+    const bool* const trains = std::get_if<bool>(call.arguments[kTraining].operands.data());
+    return trains != nullptr && !*trains &&
+           with_role(call.arguments[kWeight].operands[0], Tensor::Role::frozen) != nullptr;
+  };
+  std::set<Tensor*> statistics, others;
+  for (const Call& call : program.calls) {
+    std::set<Tensor*>& buffers = is_frozen_norm(call) ? statistics : others;
+    for (const Argument& argument : call.arguments) {
+      for (const Operand& operand : argument.operands)
+        buffers.insert(with_role(operand, Tensor::Role::buffer));
+    }
+  }
+  for (Tensor* const tensor : statistics) {
+    if (tensor != nullptr && !others.contains(tensor)) tensor->role = Tensor::Role::frozen;
+  }
+}
+
 class ProgramParser {
  public:
   ProgramParser(const Json& weights, const Json& constants) : weights_(weights), constants_(constants) {}
@@ -191,6 +240,7 @@ class ProgramParser {
     if (!std::holds_alternative<Variable>(prediction))
       throw Refusal("returns no tensor first; export a wrapper that returns the prediction");
     program_.prediction = std::get<Variable>(prediction);
+    freeze_statistics(program_);
     return std::move(program_);
   }
 
@@ -316,6 +366,7 @@ class ProgramParser {
     limit(program_.calls.size(), kMostCalls, "operator calls");
     call.target = text_of(node.at("target"));
     call.without_gradient = without_gradient;
+    call.may_have_own_backward = is_in_autograd_function(node);
     for (const Json& input : list_of(node.at("inputs"))) {
       call.arguments.push_back(argument(input.at("arg"), false));
       if (input.at("kind") == kKeyword) call.arguments.back().keyword = text_of(input.at("name"));

@@ -42,6 +42,7 @@ struct Call {
   std::string target;  // "torch.ops.aten.add.Tensor", "_operator.mul"
   std::vector<Argument> arguments, results;
   bool without_gradient = false;
+  bool may_have_own_backward = false;
   bool is_assignment = false;  // a copy_() that stands for `self.buffer = ...`
 };
 
@@ -55,7 +56,7 @@ struct Input {
 };
 
 struct Tensor {
-  // A buffer that is not persistent counts as a constant.
+  // A buffer that is not persistent counts as a constant, and the statistics of a frozen norm as frozen.
   enum class Role { trained, frozen, buffer, constant };
 
   std::string name;    // as in the state_dict

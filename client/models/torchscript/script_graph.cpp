@@ -37,10 +37,6 @@ void add_effects(torch::jit::Function& function, ScriptEffects& effects) {
 
 }  // namespace
 
-bool was_exported(const torch::jit::Module& module) {
-  return module.type()->name()->qualifiedName() == kExportedClass;
-}
-
 std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block) {
   std::vector<torch::jit::Node*> nodes;
   for (torch::jit::Node* node : block->nodes()) {

@@ -12,9 +12,9 @@
 
 namespace gossamer {
 
-// The class of a module that was made from a file of torch.export. A saved one keeps it.
-inline constexpr const char* kExportedClass = "__torch__.gossamer.Exported";
-bool was_exported(const torch::jit::Module& module);
+// An attribute of each module that comes from a file of torch.export: a text, which may be empty.
+inline constexpr const char* kExportWarning = "_gossamer_export_warning";
+inline bool was_exported(const torch::jit::Module& module) { return module.hasattr(kExportWarning); }
 
 // In the order of execution, with those of branches and loops.
 std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block);

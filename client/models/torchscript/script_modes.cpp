@@ -60,21 +60,6 @@ bool has_trained_parameter(const torch::jit::Module& part) {
   return false;
 }
 
-std::vector<std::string> warnings_of_export(const torch::jit::Module& module) {
-  std::vector<std::string> warnings;
-  if (!module.is_training())
-    warnings.emplace_back(
-        "was exported in evaluation mode, wholly or in part, so dropout is always off there and norms keep "
-        "their statistics (call train() before the export)");
-  for (const torch::jit::Node* node : module.get_method("forward").graph()->nodes()) {
-    if (node->kind() != c10::prim::SetAttr) continue;
-    warnings.push_back("updates its buffer " + node->s(c10::attr::name) +
-                       " in evaluation too, on a copy (an export keeps the branch of one mode)");
-    break;
-  }
-  return warnings;
-}
-
 }  // namespace
 
 std::optional<bool> constant_mode_of(const torch::jit::Node* node) {
@@ -98,7 +83,8 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
       trained_in_evaluation = part.name;
   }
   if (was_exported(module)) {
-    warnings_ = warnings_of_export(module);
+    const std::string warning = module.attr(kExportWarning).toStringRef();
+    if (!warning.empty()) warnings_.push_back(warning);
     return;
   }
   if (never_trains)

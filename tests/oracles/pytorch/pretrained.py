@@ -22,6 +22,7 @@ from reference import export
 
 RATE, BATCH, CLASSES = 0.01, 4, 3
 BOUND = 1e-4  # for each weight
+LARGE = 100  # above it the bound is relative: published variances reach 5,700, where floats are 5e-4 apart
 SHARE = 1e-3  # for the norm of the difference, as a share of the step's
 
 
@@ -93,7 +94,8 @@ def agrees(program, name, file):
     torch.nn.functional.cross_entropy(net(*inputs.values()), labels).backward()
     torch.optim.SGD(net.parameters(), lr=RATE).step()
     expected = {key: value for key, value in net.state_dict().items() if value.is_floating_point()}
-    gap = torch.stack([(found[key] - value).abs().max() for key, value in expected.items()]).max()
+    gap = torch.stack([((found[key] - value).abs() / (value.abs() / LARGE).clamp(min=1)).max()
+                       for key, value in expected.items()]).max()
 
     def distance(state):
         return torch.stack([(state[key] - expected[key]).norm() for key, _ in net.named_parameters()]).norm()

@@ -23,7 +23,8 @@ void refuse_batch_norm(const Model& model) {
   for (const TensorSpec& tensor : model.layout()->tensors()) {
     if (tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean")) {
       throw ConfigError("gradients of single examples: the model has batch norm (" + tensor.name +
-                        "), which mixes the examples of a batch; take a model without, such as lenet or cnn");
+                        "), which mixes the examples of a batch; take a model without, such as lenet or cnn, "
+                        "or export the module with frozen norms");
     }
   }
 }

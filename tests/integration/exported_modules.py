@@ -51,7 +51,7 @@ class Text(nn.Module):
         self.table = nn.Embedding(9, 4)
         self.lstm = nn.LSTM(4, 4, batch_first=True)
         self.attention = nn.MultiheadAttention(4, 2, batch_first=True)
-        self.head = nn.Linear(4, CLASSES)
+        self.head = nn.Sequential(nn.BatchNorm1d(4).requires_grad_(False).eval(), nn.Linear(4, CLASSES))
 
     def forward(self, ids, mask):
         x = self.lstm(self.table(ids))[0]

@@ -134,12 +134,13 @@ class Training(Exported):
 
     def test_dp_sgd_clips_each_example_in_one_pass(self):
         module, (inputs, keys) = made(Text), self.data_for(Text)
-        weights = torch.nn.utils.parameters_to_vector(module.parameters()).detach()
+        trained = [parameter for parameter in module.parameters() if parameter.requires_grad]
+        weights = torch.nn.utils.parameters_to_vector(trained).detach()
         for *example, label in zip(*(tensor.split(1) for tensor in [*inputs, LABELS])):
             gradient = torch.cat([part.flatten() for part in
-                                  torch.autograd.grad(loss_of(module, example, label), module.parameters())])
+                                  torch.autograd.grad(loss_of(module, example, label), trained)])
             weights -= RATE / EXAMPLES * gradient * min(1, 0.5 / gradient.norm())
-        torch.nn.utils.vector_to_parameters(weights, module.parameters())
+        torch.nn.utils.vector_to_parameters(weights, trained)
         private = {"mechanism": "gaussian", "placement": "example", "clip_norm": 0.5, "noise_multiplier": 0,
                    "sampling_rate": 1, "lot_size": EXAMPLES}
         keys += "".join(f" --privacy.{key} {value}" for key, value in private.items())
@@ -159,14 +160,29 @@ class Training(Exported):
         self.assertEqual([roles[f"body.{i}.running_var"] for i in (2, 5)], ["buffer", "frozen"])
 
     def test_a_lost_backward_gets_a_warning(self):
-        for call, warns in ("reverse(x)", True), ("Reverse.apply(x)", True), ("super().forward(x)", False):
+        for file, call, warns in [("net.py", "reverse(x)", True), ("net.py", "super().forward(x)", False),
+                                  ("site-packages/net.py", "Reverse.apply(x)", True),
+                                  ("site-packages/net.py", "rotate(x)", False)]:
             def trace(root):
                 root["graph_module"]["graph"]["nodes"][0]["metadata"] = {
                     "nn_module_stack": "L__self__,,__main__.Net",
-                    "stack_trace": "\n  ".join(f'File "net.py", line 1, in forward\n    return {line}'
+                    "stack_trace": "\n  ".join(f'File "{file}", line 1, in forward\n    return {line}'
                                                for line in (call, "x.view_as(x)"))}
 
             self.assertEqual("seems to call an autograd.Function" in self.train_on(self.edited(trace)), warns, call)
+
+    def test_the_logits_of_a_named_tuple_are_the_prediction(self):
+        def name_outputs(root):
+            module, leaf = root["graph_module"], {"type": None, "context": None, "children_spec": []}
+            module["graph"]["outputs"].insert(0, {"as_tensor": {"name": "relu"}})
+            module["treespec_namedtuple_fields"] = {"Pair": {"field_names": ["features", "logits"]}}
+            module["module_call_graph"][0]["signature"]["out_spec"] = json.dumps(
+                [1, {"type": "collections.namedtuple", "context": "Pair", "children_spec": [leaf, leaf]}])
+
+        self.train_on(file_of(Digits))
+        expected = model_in(self.top / "out")
+        self.train_on(self.edited(name_outputs))
+        self.assertEqual(model_in(self.top / "out"), expected)
 
     def test_the_results_predict_and_train_on(self):
         inputs, keys = self.data_for(Images)
@@ -194,7 +210,8 @@ class Training(Exported):
     def test_sites_need_the_servers_graph(self):
         self.train_on(file_of(Digits))
         address = address_of(self.free_port())
-        server = self.launch(f"server {DIGITS} --model.file {file_of(Digits)} --server.listen {address} --run.out fleet")
+        server = self.launch(f"server {DIGITS} --model.file {file_of(Digits)} --server.listen {address} "
+                             "--run.out fleet")
         client = f"client --server.connect {address} --run.threads 1 --model.file"
         other = self.launch(f"{client} {self.replaced('aten.relu.', 'aten.tanh.')} --client.id 0")
         self.assertIn("give a copy of the server's", self.finish(other, code=2))
@@ -238,6 +255,9 @@ class Refusals(Exported):
             old.writestr("serialized_exported_program.json", "{}")
         self.assertIn("PyTorch 2.9 or newer", self.refusal("old.pt2"))
 
+    def test_as_the_weights_of_a_built_in_model(self):
+        self.assertIn("belongs in model.file", self.gossamer(f"simulate --model.initial {file_of(Digits)}", code=4))
+
     def test_features_that_need_torchscript(self):
         for keys in f"{DIGITS} --model.loss module", "--pipeline.stages 2":
             self.assertIn("save the module as TorchScript", self.refusal(file_of(Digits), keys, code=2))
@@ -258,16 +278,22 @@ class Limits(Exported):
             self.assert_refused("cut.pt2", "expected a whole ZIP archive")
 
     def test_json_that_is_too_deep_or_too_large(self):
-        for text, reason in ((b"[" * 10**6, "limit of 64 levels"), (b"[" + b"{}," * 10**7, "JSON values"),
+        for text, reason in ((b"[" * 10**6, "nested too deeply"), (b"[" + b"{}," * 10**7, "JSON values"),
                              (b" " * (129 << 20), "expected at most 134217728")):
             self.assert_refused(self.rewritten(lambda records: records.update({GRAPH: text})), reason)
 
     def test_too_many_calls(self):
-        def repeat(root):
-            nodes = root["graph_module"]["graph"]["nodes"]
-            nodes += [{**nodes[0], "metadata": {}}] * 20_000
+        def with_relus(count):
+            def repeat(root):
+                nodes = root["graph_module"]["graph"]["nodes"]
+                own_result = {**nodes[3]["inputs"][0], "arg": nodes[3]["outputs"][0]}
+                nodes[4:4] = [{**nodes[3], "inputs": [own_result], "metadata": {}}] * count
 
-        self.assert_refused(self.edited(repeat), "limit of 20000 operator calls")
+            return self.edited(repeat)
+
+        self.train_on(with_relus(2990))
+        self.assert_refused(with_relus(19_000), "limit of 3000 calls in one chain")
+        self.assert_refused(with_relus(20_000), "limit of 20000 operator calls")
 
     def test_a_few_bytes_that_claim_a_huge_tensor(self):
         for size, reason in (10**5, "needs 40.0 GB of memory"), (2**62, "expected smaller tensors"):

@@ -179,6 +179,12 @@ void first_axis_rule(const BatchedCall& call) {
   call.run_merged();
 }
 
+// With fixed statistics it treats each example by itself.
+void frozen_norm_rule(const BatchedCall& call) {
+  call.require(!call.argument("training").toBool());
+  first_axis_rule<2>(call);
+}
+
 void padding_rule(const BatchedCall& call) {
   call.require(std::ssize(call.stack[1].toListRef()) < 2 * call.values.rank_of(call.stack[0].toTensor()));
   call.run_merged();
@@ -234,6 +240,7 @@ constexpr RuleOfNames kBatchingRules[] = {
     {embedding_rule, " embedding "},
     {trailing_norm_rule, " layer_norm rms_norm "},
     {channel_norm_rule, " group_norm instance_norm "},
+    {frozen_norm_rule, " batch_norm "},
     {prelu_rule, " prelu "},
     {lstm_rule, " lstm "}};
 

@@ -89,7 +89,7 @@ void Archive::check_tensors() const {
     const auto record = records_.find(tensor.record);
     if (record == records_.end() || record->second.size < tensor.record_bytes)
       throw Refusal("lacks values of its tensor " + shown_name(tensor.name) +
-                    "; export the module again, with real weights");
+                    "; export a module with real weights, whose forward() does not use .data");
     if (counted.insert(tensor.record).second) memory += std::min(record->second.size, kBeyondAnyMemory);
     if (tensor.bytes > tensor.record_bytes) memory += tensor.bytes;  // as after expand()
   }

@@ -48,7 +48,7 @@ std::string operator_name(std::string target) {
   for (const auto& [name, other] : kOtherNames) {
     if (target == name) return std::string(other);
   }
-  if (!target.starts_with("aten::")) throw Refusal(lacks_operator_clause(shown_name(target)));
+  if (!target.starts_with("aten::")) refuse_foreign_operator(target);
   return target;
 }
 

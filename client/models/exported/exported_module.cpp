@@ -52,6 +52,19 @@ std::vector<std::string> path_of(const Tensor& tensor) {
   return names;
 }
 
+// libtorch's interpreter recurses along results that have one use, and would overflow the stack.
+void limit_chains(jit::Graph& graph) {
+  constexpr std::size_t kLongest = 3000;
+  std::map<const jit::Node*, std::size_t> lengths;
+  for (const jit::Node* node : graph.nodes()) {
+    std::size_t& length = lengths[node];
+    for (const jit::Value* input : node->inputs()) {
+      if (input->uses().size() == 1) length = std::max(length, lengths[input->node()] + 1);
+    }
+    limit(length, kLongest, "calls in one chain");
+  }
+}
+
 class ModuleBuilder {
  public:
   explicit ModuleBuilder(const Archive& archive) : archive_(archive), root_(new_module(kExportedClass)) {}
@@ -75,9 +88,8 @@ class ModuleBuilder {
 
  private:
   jit::Module new_module(const std::string& class_name) {
-    constexpr int kMostModules = 10'000;
-    if (++modules_ > kMostModules)
-      throw Refusal("exceeds the limit of " + std::to_string(kMostModules) + " submodules");
+    constexpr std::size_t kMostModules = 4000;
+    limit(++modules_, kMostModules, "submodules");
     jit::Module module(c10::QualifiedName(class_name), unit_);
     module.register_attribute("training", c10::BoolType::get(), true);
     return module;
@@ -104,7 +116,9 @@ class ModuleBuilder {
       if (!owner.hasattr(names[i]))
         owner.register_module(names[i], new_module("__torch__.gossamer.Part" + std::to_string(modules_)));
       owner = owner.attr(names[i]).toModule();
-      value = graph.insertGetAttr(value, names[i]);
+      jit::Value*& part = parts_[owner.type().get()];
+      if (part == nullptr) part = graph.insertGetAttr(value, names[i]);
+      value = part;
     }
     TORCH_CHECK(!owner.hasattr(names.back()), "two tensors have one name");
     const bool is_buffer = tensor.role == Tensor::Role::buffer;
@@ -124,6 +138,7 @@ class ModuleBuilder {
     }
     emit_program(program, std::move(variables), *graph);
     generalize(*graph, stored);
+    limit_chains(*graph);
     root_.register_attribute(kExportWarning, c10::StringType::get(),
                              joined(surprises_in(*graph, stored, program), "; "));
     root_.type()->addMethod(unit_->create_function(c10::QualifiedName(kExportedClass, "forward"), graph));
@@ -131,8 +146,9 @@ class ModuleBuilder {
 
   const Archive& archive_;
   std::shared_ptr<jit::CompilationUnit> unit_ = std::make_shared<jit::CompilationUnit>();
-  int modules_ = 0;
+  std::size_t modules_ = 0;
   jit::Module root_;
+  std::map<const c10::ClassType*, jit::Value*> parts_;
   at::Tensor placeholder_ = at::zeros({1});
   std::map<std::string, at::Tensor> storages_;  // by record
 };

@@ -10,6 +10,7 @@
 #include <sstream>
 #include <utility>
 
+#include "core/json_depth.h"
 #include "core/printable.h"
 #include "core/system/input_memory.h"
 
@@ -20,30 +21,19 @@ using Json = nlohmann::json;
 using Scope = std::map<std::string, Operand>;
 
 constexpr std::int64_t kSchema = 8;
-constexpr std::size_t kMostCalls = 20'000, kMostInputs = 10'000, kMostAxes = 64;
+constexpr std::size_t kMostCalls = 20'000, kMostInputs = 4000, kMostAxes = 64;
 
 void expect(bool holds, const char* what) {
   if (!holds) throw Refusal(std::string("is damaged: expected ") + what + "; export the module again");
 }
 
-void limit(std::size_t count, std::size_t most, const char* things) {
-  if (count > most) throw Refusal("exceeds the limit of " + std::to_string(most) + ' ' + things);
-}
-
 // The parser has no limits, and a value takes far more memory than its text.
 Json parse_json(std::string_view text) {
-  constexpr std::size_t kDeepest = 64, kMostValues = 5'000'000, kBytesPerValue = 200;
-  std::size_t depth = 0, values = 0;
-  bool is_quoted = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (c == '\\') ++i;
-    if (c == '"') is_quoted = !is_quoted;
-    if (is_quoted) continue;
-    if (c == '[' || c == '{') limit(++depth, kDeepest, "levels of nesting");
-    if (c == ']' || c == '}') expect(depth-- > 0, "JSON");
-    if (c == '[' || c == '{' || c == ',') limit(++values, kMostValues, "JSON values");
-  }
+  constexpr std::size_t kMostValues = 5'000'000, kBytesPerValue = 200;
+  if (is_nested_too_deeply(text)) throw Refusal("has JSON that is nested too deeply");
+  const auto values = static_cast<std::size_t>(
+      std::ranges::count_if(text, [](char c) { return c == '[' || c == '{' || c == ','; }));
+  limit(values, kMostValues, "JSON values");
   if (const auto shortage = memory_shortage(values * kBytesPerValue + 3 * text.size()))
     throw Refusal(*shortage);
   Json root = Json::parse(text, nullptr, /*allow_exceptions=*/false);
@@ -138,22 +128,30 @@ std::size_t leaves_of(const Json& tree) {
   return leaves;
 }
 
+// The keys of a dictionary, or the fields of a dataclass. Empty for a sequence.
+Json keys_of(const Json& tree) {
+  const Json& context = tree.at("context");
+  if (!context.is_string() || !text_of(context).starts_with('[')) return Json::array();
+  const Json keys = parse_json(text_of(context));
+  return keys.at(0).is_array() ? keys.at(0) : keys;  // a dataclass lists its empty fields apart
+}
+
 // The graph's outputs are the leaves of the tree that forward() returns.
-std::size_t place_of_prediction(const Json& tree) {
+std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
   const Json::array_t& children = list_of(tree.at("children_spec"));
   if (children.empty()) return 0;
-  std::size_t chosen = 0, before = 0;
-  if (const Json& context = tree.at("context");
-      children.size() > 1 && context.is_string() && text_of(context).starts_with('[')) {
-    Json keys = parse_json(text_of(context));
-    if (keys.at(0).is_array()) keys = Json(keys.at(0));  // a dataclass lists its empty fields apart
-    chosen = static_cast<std::size_t>(std::find(keys.begin(), keys.end(), "logits") - keys.begin());
-    if (chosen >= children.size())
+  const bool is_tuple = tree.at("type") == "collections.namedtuple";
+  const Json keys = is_tuple ? named_tuples.at(text_of(tree.at("context"))).at("field_names") : keys_of(tree);
+  auto chosen = static_cast<std::size_t>(std::find(keys.begin(), keys.end(), "logits") - keys.begin());
+  if (chosen >= children.size()) {
+    if (!is_tuple && children.size() > 1)
       throw Refusal(
           "returns a dictionary without the key logits; export a wrapper that returns the prediction");
+    chosen = 0;
   }
+  std::size_t before = 0;
   for (std::size_t i = 0; i < chosen; ++i) before += leaves_of(children[i]);
-  return before + place_of_prediction(children[chosen]);
+  return before + place_of_prediction(children[chosen], named_tuples);
 }
 
 void check_schema(const Json& root) {
@@ -168,7 +166,7 @@ void check_schema(const Json& root) {
 }
 
 // The forward() of an autograd.Function is recorded as plain calls. It shows only in the stack trace, as a
-// forward() that belongs to no module.
+// forward() that belongs to no module. Installed packages have such functions for other reasons too.
 bool is_in_autograd_function(const Json& node) {
   const std::string trace = node.value("/metadata/stack_trace"_json_pointer, "");
   std::istringstream lines(trace), modules(node.value("/metadata/nn_module_stack"_json_pointer, ""));
@@ -176,7 +174,7 @@ bool is_in_autograd_function(const Json& node) {
   const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
   int unexplained = 0;
   while (std::getline(lines, text)) {
-    if (text.ends_with(", in forward") && !has("torch/nn/") && !has("torch\\nn\\")) ++unexplained;
+    if (text.ends_with(", in forward") && !has("-packages")) ++unexplained;
     if (has(".forward(")) --unexplained;
   }
   while (std::getline(modules, text, ';')) unexplained -= has(",torch.nn.") ? 0 : 1;
@@ -235,7 +233,8 @@ class ProgramParser {
       expect(spec.contains("user_output"), "only the outputs of forward()");
     const Json tree =
         parse_json(text_of(module.at("module_call_graph").at(0).at("signature").at("out_spec")));
-    const Json& output = graph.at("outputs").at(place_of_prediction(tree.at(1)));
+    const Json& output =
+        graph.at("outputs").at(place_of_prediction(tree.at(1), module.at("treespec_namedtuple_fields")));
     const Operand prediction = output.contains("as_tensor") ? operand(output) : Operand();
     if (!std::holds_alternative<Variable>(prediction))
       throw Refusal("returns no tensor first; export a wrapper that returns the prediction");
@@ -352,8 +351,7 @@ class ProgramParser {
           throw Refusal("uses torch.autocast; export it without, since training is in 32-bit floats");
         add_block(node, 4, without_gradient);
       } else if (target.starts_with("torch.ops.higher_order.")) {
-        throw Refusal("needs the operator " + shown_name(target) +
-                      "; write that step with plain operators, or train the module in a Python loop");
+        refuse_foreign_operator(target);
       } else {
         add_call(node, without_gradient);
       }
@@ -423,6 +421,17 @@ Program parse_program(std::string_view graph, std::string_view weights, std::str
     throw Refusal("is damaged: " + shown_name(reason.substr(reason.find(' ') + 1)) +
                   "; export the module again");
   }
+}
+
+void refuse_foreign_operator(std::string_view target) {
+  throw Refusal("needs the operator " + shown_name(target) +
+                "; write that step with plain tensor operators, or train the module in a Python loop");
+}
+
+void limit(std::size_t count, std::size_t most, const char* things) {
+  if (count > most)
+    throw Refusal("exceeds the limit of " + std::to_string(most) + ' ' + things +
+                  "; train the module in a Python loop");
 }
 
 std::string shown_name(std::string_view name) {

@@ -81,6 +81,10 @@ struct Program {
 // From the JSON of the graph, and of the tables of weights and constants. Throws Refusal.
 Program parse_program(std::string_view graph, std::string_view weights, std::string_view constants);
 
+// For an operator outside of ATen.
+[[noreturn]] void refuse_foreign_operator(std::string_view target);
+// Throws Refusal if there are too many things.
+void limit(std::size_t count, std::size_t most, const char* things);
 // A name from the file, for a message.
 std::string shown_name(std::string_view name);
 

@@ -14,6 +14,7 @@
 #include <sstream>
 #include <string_view>
 
+#include "client/models/exported/exported_archive.h"
 #include "client/models/files/weight_names.h"
 #include "client/models/model_file.h"
 #include "client/models/state_dict.h"
@@ -86,6 +87,10 @@ using StorageReader =
     std::function<at::Tensor(caffe2::serialize::PyTorchStreamReader&, const PickledTensor&, at::ScalarType)>;
 
 NamedTensors read_pickled_weights(const std::string& path, std::istream& bytes, const StorageReader& reader) {
+  if (exported::is_exported_file(path))
+    throw FileError(path +
+                    ": is a file of torch.export, which belongs in model.file; a run saves the trained "
+                    "module as model.pt");
   check_records(path, bytes);
   std::unique_ptr<caffe2::serialize::PyTorchStreamReader> archive;
   std::vector<PickledTensor> table;

@@ -52,7 +52,7 @@ ScriptOutputs::ScriptOutputs(const Options& options, ExampleShape shape)
 std::optional<std::string> ScriptOutputs::learn(const at::Tensor& prediction, std::int64_t examples) {
   if (prediction.scalar_type() != at::kFloat)
     return std::string("forward() gives values of the type ") + c10::toString(prediction.scalar_type()) +
-           "; expected 32-bit floats";
+           "; expected 32-bit floats, as from output.float()";
   if (prediction.dim() == 0)
     return "forward() gives a single number; it has to give the prediction, and a loss of its own belongs "
            "into a method loss(output, target), with model.loss = module";

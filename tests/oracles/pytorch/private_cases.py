@@ -17,10 +17,18 @@ def norm_of(gradients):
 
 
 class PrivateComposer(Composer):
-    """DP-SGD refuses statistics of the examples."""
+    """DP-SGD refuses statistics of the examples. Those of a frozen norm in an export are constants."""
 
     def layer(self, text, call="x = {}(x)"):
         return "BatchNorm" not in text and "track_running_stats=True" not in text and super().layer(text, call)
+
+    def batch_norm(self):
+        if self.scripted or self.traced:
+            return super().batch_norm()
+        name = self.name("self.layer")
+        self.add([f"x = {name}(x)"],
+                 [f"{name} = nn.BatchNorm{max(1, len(self.shape) - 1)}d({self.shape[0]}).requires_grad_(False).eval()",
+                  f"{name}.running_mean.uniform_()"])
 
     def statistic(self):
         pass

@@ -1,0 +1,39 @@
+"""Gossamer's speed on a module's export and on its TorchScript, in turns. It needs the packages of pytorch_table.sh.
+
+    python experiments/bench/module_files.py build/release/gossamer
+"""
+from __future__ import annotations
+
+import sys
+import tempfile
+import warnings
+from pathlib import Path
+
+import torch
+
+from pytorch_rows import ROWS, Row, perceptron
+from pytorch_table import our_rate, spread
+
+TURNS = 5
+
+
+def ratios(gossamer: str, row: Row, folder: Path) -> list[float]:
+    scripted, file = row.write(folder), str(folder / "module.pt2")
+    torch.manual_seed(1)
+    program = torch.export.export(row.module(), (row.data()[0][:2],), dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}])
+    torch.export.save(program, file)
+    exported = [file if word.endswith("module.pt") else word for word in scripted]
+    return [our_rate(gossamer, row, exported) / our_rate(gossamer, row, scripted) for _ in range(TURNS)]
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    warnings.simplefilter("ignore")
+    for row in [Row("MLP", perceptron, (784,), 10, 3000), *(row for row in ROWS.values() if not row.built_in)]:
+        with tempfile.TemporaryDirectory() as folder:
+            print(f"{row.title}: {spread(ratios(sys.argv[1], row, Path(folder)), '.2f')}", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -14,7 +14,7 @@ import torch
 from pytorch_rows import ROWS, Row, perceptron
 from pytorch_table import our_rate, spread
 
-TURNS = 5
+TURNS = 15
 
 
 def ratios(gossamer: str, row: Row, folder: Path) -> list[float]:
@@ -30,7 +30,7 @@ def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     warnings.simplefilter("ignore")
-    for row in [Row("MLP", perceptron, (784,), 10, 3000), *(row for row in ROWS.values() if not row.built_in)]:
+    for row in Row("MLP", perceptron, (784,), 10, 3000), ROWS["cnn_1d"], ROWS["resnet"]:
         with tempfile.TemporaryDirectory() as folder:
             print(f"{row.title}: {spread(ratios(sys.argv[1], row, Path(folder)), '.2f')}", flush=True)
 

@@ -40,7 +40,7 @@ OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy",
 # Flags of mpirun that a page names alone.
 MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings",
                 "--allow-run-as-root"}
-FLOWER_FLAGS = {"--engine", "--join", "--workers"}  # for python -m gossamer.flower
+FLOWER_FLAGS = {"--engine", "--executor", "--join", "--workers"}  # for python -m gossamer.flower
 
 SPAN = re.compile(r"`([^`]+)`")
 LINK = re.compile(r"(?<!`)\[[^\]]*\]\(([^)\s]+)\)")

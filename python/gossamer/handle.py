@@ -40,7 +40,7 @@ def _table_of(arrays: Mapping[str, Array]) -> tuple[Any, int]:
 
 
 def _result_of(result: Result, tensors: Any) -> CResult:
-    arrays, examples, samples, loss, accuracy, metrics, state, _, _, weight, masks, extras = result
+    arrays, examples, samples, loss, accuracy, metrics, state, _, _, weight, masks, extras, _ = result
     named = [CMetric(encoded(name), value) for name, value in metrics.items()]
     missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
     c = CResult(ctypes.sizeof(CResult), tensors, len(arrays), examples, samples, loss or 0.0, accuracy or 0.0,

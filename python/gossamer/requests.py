@@ -50,6 +50,7 @@ class Result(NamedTuple):
     weight: float = 0.0
     masks: Mapping[str, Array] = {}  # dense, of bool
     extras: Mapping[str, Array] = {}  # dense, of float32
+    reply: bytes = b""  # to a QUESTION
 
 
 def count_of(name: str, value: Any, least: int = 1) -> int:

@@ -24,7 +24,7 @@ default = "local"
 local.options.num-supernodes = 3
 """
 PARTS = """
-import json, time
+import json, os, random, time
 import numpy as np
 from flwr.app import Array, ArrayRecord, ConfigRecord, Message, MetricRecord, RecordDict
 from flwr.client import NumPyClient
@@ -33,6 +33,7 @@ from flwr.common import ndarrays_to_parameters
 from flwr.server import ServerAppComponents, ServerConfig, strategy as older
 from flwr.serverapp import ServerApp, strategy
 
+random.seed(1), np.random.seed(1)
 client, server = ClientApp(), ServerApp()
 
 @client.train()
@@ -63,6 +64,18 @@ def count(message, context):
     time.sleep(4 * (context.node_config["partition-id"] == 1))
     return Message(RecordDict({"own": calls}), reply_to=message)
 
+@client.query("draw")
+def draw(message, context):
+    own = context.state.setdefault("own", ConfigRecord({"sum": 0.0}))
+    own["sum"] += message.content["told"].pop("number") + random.random()
+    return Message(RecordDict({"own": own}), reply_to=message)
+
+def numbered(nodes):
+    content = RecordDict()
+    for number, node in enumerate(nodes):
+        content["told"] = ConfigRecord({"number": 10 * number})
+        yield Message(content, node, "query.draw")
+
 plain = ClientApp()
 plain.train()(train)
 plainserver, plainclient = server, plain
@@ -76,6 +89,11 @@ def main(grid, context):
         while len(replies) < len(ids):
             replies += grid.pull_messages(ids)
         return print(json.dumps(sorted(list(reply.content["node"].values()) for reply in replies)))
+    if context.run_config["mode"] == "draw":
+        grid.send_and_receive(numbered(grid.get_node_ids()))
+        shared = RecordDict({"told": ConfigRecord({"number": 100})})
+        replies = grid.send_and_receive([Message(shared, node, "query.draw") for node in grid.get_node_ids()])
+        return print(json.dumps([reply.content["own"]["sum"] for reply in replies]))
     if context.run_config["mode"] == "late":
         for group in ("fail", "count"):
             messages = [Message(RecordDict(), node, "query.count", group_id=group) for node in grid.get_node_ids()]
@@ -91,12 +109,14 @@ class Adder(NumPyClient):
     def fit(self, parameters, config):
         return [parameters[0] + 1], 1, {}
 
-oldclient = ClientApp(client_fn=lambda context: Adder().to_client())
+oldclient = ClientApp(client_fn=lambda context: os._exit(7) if context.run_config["mode"] == "die" else
+                      Adder().to_client())
 oldserver = ServerApp(server_fn=lambda context: ServerAppComponents(config=ServerConfig(2), strategy=older.FedAvg(
     fraction_evaluate=0, min_fit_clients=3, min_available_clients=3,
     initial_parameters=ndarrays_to_parameters([np.zeros(1)]),
     evaluate_fn=lambda round, arrays, _: print([float(arrays[0][0])]))))
 """
+EXECUTOR = ["--workers=2", "--executor=concurrent.futures:ProcessPoolExecutor"]
 # The mean of k, weighted by k + 1, is 4/3, and the calls count from 1.
 EXPECTED = np.cumsum([0, *(0.5 * (4 / 3 + np.arange(1, 4)))])
 
@@ -124,6 +144,7 @@ class Projects(Federations):
 
     def test_a_strategy_simulated_and_at_real_sites(self):
         np.testing.assert_allclose(self.printed(self.command()), EXPECTED, atol=1e-6)
+        self.assertIn("none of Gossamer's compression, privacy or resuming", self.errors)
         self.assertIn("with --engine this FedAvg", self.errors)
         (self.top / "double.toml").write_text("step = 2")
         np.testing.assert_allclose(self.fleet(server=["--run-config", "double.toml"]), 2 * EXPECTED, atol=1e-6)
@@ -136,13 +157,20 @@ class Projects(Federations):
         self.assertEqual(self.printed(self.command("--run-config=mode=late")), [1, 0, 1])
         self.assertEqual(self.fleet(server=["--run-config=mode=late"]), [1, 0, 1])
 
+    def test_workers_and_executors_change_no_reply(self):
+        alone, *others = [self.printed(self.command("--run-config=mode=draw", "--clients=9", *flags))
+                          for flags in (["--workers=0"], ["--workers=2"], EXECUTOR)]
+        self.assertEqual(others, [alone, alone])
+        self.assertEqual([one // 10 for one in alone], list(range(10, 19)))
+        self.assertEqual(len({round(one % 10, 9) for one in alone}), 9)
+
     def test_the_older_api(self):
         self.assertEqual(self.printed(self.command(kind="old")), [2])
         self.assertEqual(self.fleet(kind="old"), [2])
 
     def test_the_engine_replaces_a_stock_strategy_and_resumes(self):
         flags = ["--engine", f"run.out={self.folder}", "run.resume=true", "compression.up=fp16"]
-        for more in (["run.rounds=2"], []):
+        for more in (["run.rounds=2"], EXECUTOR):
             printed = self.printed(self.command(*flags, *more, kind="plain"))
         np.testing.assert_allclose(printed, EXPECTED, atol=1e-6)
         self.assertEqual(len(gossamer.Run(self.folder).records), 3)
@@ -154,6 +182,8 @@ class Projects(Federations):
                 (["--run-config=mode=broken"], "", 3, "all 9 messages to the clients have failed, of the type train"),
                 (["compression.up=int8"], "", 2, "only with --engine"), (["--run-config=nope=1"], "", 2, "'nope'"),
                 (["--run-config=mode=False"], "", 2, "expected TOML"), (["--node-config=partition-id=0"], "", 2, "own"),
+                (["--executor=nope:x"], "", 2, "No module named"), (["--executor=builtins:dict"], "", 2, "an Executor"),
+                (["--run-config=mode=die"], "old", 3, "its worker has died with exit code 7"),
                 (["--engine"], "old", 2, "leave out --engine")]:
             self.assertIn(line, self.end_of(self.command(*arguments, kind=kind), code)[1].splitlines()[-1])
 

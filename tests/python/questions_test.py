@@ -58,24 +58,6 @@ class Questions(Federations):
         with gossamer.sites(simulated=[functions_of(client) for client in range(3)]) as sites:
             self.assert_answers(sites)
 
-    def test_workers_keep_each_sites_state_and_change_no_answer(self):
-        script = """
-            import random, itertools
-            def functions(calls):
-                return {"draw": lambda _: [next(calls), random.random()], "die": os._exit}
-            for workers in (0, 1, 2):
-                random.seed(1), np.random.seed(1)
-                with gossamer.sites(simulated=[functions(itertools.count()) for _ in range(3)],
-                                    workers=workers) as sites:
-                    print(sites.ask("draw", clients=[1]), sites.ask("draw"))
-                    if workers == 2:
-                        sites.ask("die", 7, clients=[1], partial=True)
-            """
-        out, errors = self.end_of(self.script(script), 1)
-        self.assertEqual(out.splitlines(), 3 * out.splitlines()[:1])
-        self.assertRegex(out, r"\} \{0: \[0, .*1: \[1, .*2: \[0, ")
-        self.assertIn("WorkerError: a worker has died with exit code 7", errors)
-
     def test_simulated_sites_neither_reseed_nor_end_the_script(self):
         def draw(seed):
             drawn = np.random.random()

@@ -1,9 +1,13 @@
 """Runs a Flower project's ServerApp and ClientApp: simulated, or at a server and its sites."""
 
 import argparse
+import contextlib
 import logging
+import os
+import pkgutil
 import re
 import tomllib
+from concurrent.futures import Executor
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -12,10 +16,12 @@ from flwr.common.config import flatten_dict
 
 from .. import errors, questions
 from ..log import logger
-from ..simulation.placement import default_workers
+from ..simulation.placement import Placement, default_workers
 from . import nodes, runs, stock
 from .apps import Project, app_of, read_toml
-from .grid import SitesGrid
+from .grid import NodesGrid
+from .real_nodes import RealNodes, functions_of
+from .simulated_nodes import SimulatedNodes
 
 _DEFAULT_CLIENTS = 10
 _PAIR = r"""[\w.-]+=(?:"[^"]*"|'[^']*'|[^\s"']+)"""
@@ -28,6 +34,8 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--clients", type=int, help=f"by default the project's num-supernodes, or {_DEFAULT_CLIENTS}")
     parser.add_argument("--workers", type=int, help="processes for simulated clients, by default one per core; with 0 "
                         "they run in the server's")
+    parser.add_argument("--executor", metavar="MODULE:NAME", help="returns a concurrent.futures.Executor that starts "
+                        "the workers, such as mpi4py.futures:MPIPoolExecutor")
     role = parser.add_mutually_exclusive_group()
     role.add_argument("--serve", metavar="ADDRESS", help="run the ServerApp for real sites")
     role.add_argument("--join", metavar="ADDRESS", help="run the ClientApp as a site")
@@ -75,15 +83,17 @@ class _NoGrid:
         raise errors.UsageError(f"the app sends messages of its own, so leave out --engine; it replaces {stock.STOCK}")
 
 
-class Command:
+class Command(contextlib.ExitStack):
     def __init__(self, args: argparse.Namespace) -> None:
+        super().__init__()
         self._args, self._project = args, Project(args.folder, _flower_config(args.run_config))
         self._settings = [value if key == "config" else {key: value} for key, value in _pairs(args.settings)]
         self._node_config = _flower_config(args.node_config)
         if args.serve and args.clients is None:
             raise errors.UsageError("--serve needs --clients, the number of sites")
-        if (args.serve or args.join) and args.workers is not None:
-            raise errors.UsageError("--workers is for simulated clients; leave it out")
+        for flag in ("workers", "executor"):
+            if (args.serve or args.join) and getattr(args, flag) is not None:
+                raise errors.UsageError(f"--{flag} is for simulated clients; leave it out")
         if self._node_config and args.serve or "partition-id" in self._node_config and not args.join:
             raise errors.UsageError("--node-config is a site's, and simulated ones have their own partition-id")
         if args.join and args.run_config:
@@ -97,14 +107,36 @@ class Command:
         if self._args.join and self._args.engine:
             runs.run(self._args.folder, self._args.join, config=self._settings, node_config=self._node_config)
         elif self._args.join:
-            questions.answer(self._args.join, self._site(), config=self._settings)
+            questions.answer(self._args.join, functions_of(self._node()), config=self._settings)
         elif self._args.engine:
             self._with_engine()
         else:
             self._with_grid()
 
-    def _site(self) -> dict[str, nodes.Node]:
-        return {nodes.QUESTION: nodes.Node(self._project, self._node_config, nodes.codec_for(not self._args.join))}
+    def _node(self) -> nodes.Node:
+        return nodes.Node(self._project, self._node_config)
+
+    def _executor(self) -> Executor | None:
+        if (name := self._args.executor) is None:
+            return None
+        try:
+            make = pkgutil.resolve_name(name)
+        except (ImportError, AttributeError, ValueError) as error:
+            raise errors.UsageError(f"--executor {name}: {error}") from None
+        if not callable(make) or not isinstance(executor := make(), Executor):
+            raise errors.UsageError(f"--executor {name}: expected a class or function that returns an Executor")
+        return self.enter_context(executor)
+
+    def _nodes(self) -> nodes.Nodes:
+        if self._args.serve:
+            sites = questions.sites(self._args.serve, [{"data.clients": self._clients}, self._settings])
+            return RealNodes(self.enter_context(sites), self._project.run_config)
+        node, executor, workers, threads = self._node(), self._executor(), self._args.workers, 1
+        if executor is None:
+            workers = min(default_workers(1) if workers is None else workers, self._clients)
+            threads = max(1, len(os.sched_getaffinity(0)) // max(1, workers))
+        placement = Placement(workers, threads, None, None, executor)
+        return self.enter_context(SimulatedNodes(node, self._project.run_config, self._clients, placement))
 
     def _call_server_app(self, app: Any, grid: object) -> None:
         app(grid, Context(run_id=nodes.RUN_ID, node_id=nodes.SERVER_NODE, node_config={}, state=RecordDict(),
@@ -113,20 +145,20 @@ class Command:
     def _with_grid(self) -> None:
         def start(original: Any, strategy: Any, *arguments: Any, **named: Any) -> Any:
             if stock.fits(strategy):
-                logger.info("with --engine this %s gets compression, privacy and checkpoints", type(strategy).__name__)
+                logger.info("with --engine this %s gets Gossamer's rounds", type(strategy).__name__)
             return original(strategy, *arguments, **named)
 
         if self._settings and not self._args.serve:
             raise errors.UsageError(f"{self._args.settings[0]}: a simulated app has Gossamer's settings only with "
                                     "--engine; the app's own go after --run-config")
         app = self._project.component("serverapp")
-        simulated = None if self._args.serve else [self._site() for _ in range(self._clients)]
-        workers = default_workers(1) if self._args.workers is None else self._args.workers
-        with questions.sites(self._args.serve, [{"data.clients": self._clients}, self._settings], simulated=simulated,
-                             workers=workers) as sites, stock.intercepted(start):
-            grid = SitesGrid(sites, self._project, simulated is not None)
+        logger.info("this run has Flower's rounds, and so none of Gossamer's compression, privacy or resuming")
+        grid = NodesGrid(self._nodes(), self._project)
+        with stock.intercepted(start):
             self._call_server_app(app, grid)
-            grid.close()
+        grid.close()
+        if grid.error:
+            raise grid.error
         for kind, failures in (+grid.failures).items():
             if failures == grid.replies[kind]:
                 raise errors.RunError(f"all {failures} messages to the clients have failed, of the type {kind}")
@@ -137,12 +169,14 @@ class Command:
         def run(model: Any, settings: dict[str, Any], **named: Any) -> Any:
             if not self._args.serve:
                 return runs.simulate(self._args.folder, model, clients=self._clients, config=[settings, self._settings],
-                                     node_config=self._node_config, workers=self._args.workers, **named)
+                                     node_config=self._node_config, workers=self._args.workers, executor=executor,
+                                     **named)
             at_sites = {"server.evaluate": "clients"} if app_of(self._args.folder, None).evaluates else None
             return runs.with_evaluation_if_possible(lambda evaluation: runs.serve(
                 model, self._args.serve, config=[at_sites, evaluation, settings, {"data.clients": self._clients},
                                                  self._settings], **named))
 
+        executor = self._executor()
         rounds = stock.EngineRounds(run, self._clients, self._project.run_config)
         with stock.intercepted(rounds):
             self._call_server_app(self._project.component("serverapp"), _NoGrid(self._clients))
@@ -156,7 +190,8 @@ def main() -> None:
     logger.setLevel(logging.INFO)
     logger.propagate = False
     try:
-        Command(_arguments()).run()
+        with Command(_arguments()) as command:
+            command.run()
     except errors.Error as error:
         errors.exit_with(error)
 

@@ -42,7 +42,7 @@ class Project:
 
     def __init__(self, folder: Path, run_config: Mapping[str, Any] | None = None) -> None:
         """`run_config` overrides the project's own."""
-        self._folder, self._file = folder, folder / "pyproject.toml"
+        self._folder, self._file = folder.resolve(), folder / "pyproject.toml"
         if not self._file.exists():
             raise FileError(f"{self._file}: No such file or directory; expected the folder of a Flower project")
         self._flwr = read_toml(self._file).get("tool", {}).get("flwr", {})
@@ -58,7 +58,7 @@ class Project:
             module, attribute = self._flwr["app"]["components"][name].split(":")
         except (KeyError, ValueError):
             raise FileError(f'{self._file}: expected {name} = "MODULE:NAME" in [tool.flwr.app.components]') from None
-        if (path := str(self._folder.resolve())) not in sys.path:
+        if (path := str(self._folder)) not in sys.path:
             sys.path.insert(0, path)
         return functools.reduce(getattr, attribute.split("."), importlib.import_module(module))
 

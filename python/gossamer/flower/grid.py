@@ -1,4 +1,4 @@
-"""Flower's Grid over Gossamer's questions."""
+"""Flower's Grid over simulated nodes or real sites."""
 
 import collections
 import concurrent.futures
@@ -6,16 +6,13 @@ import copy
 import sys
 import threading
 import uuid
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
-from flwr.common import Error, Message, RecordDict
-from flwr.common.constant import ErrorCode
+from flwr.common import Message, RecordDict
 from flwr.server import Grid
-from google.protobuf.message import DecodeError  # type: ignore[import, unused-ignore]
 
 from ..errors import UsageError
-from ..questions import Sites
 from . import nodes
 from .apps import Project
 
@@ -26,28 +23,29 @@ _Reply: TypeAlias = concurrent.futures.Future[Message]
 
 class _Pushed(NamedTuple):
     header: Message  # without its content
-    data: bytes
+    encoded: Any
     timeout_s: float
     reply: _Reply
 
 
-class SitesGrid(Grid):  # type: ignore[misc, unused-ignore]
+class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
     """Asks each site for one message at a time. Any thread may call the methods.
 
     Real sites are asked by a thread. Simulated ones run in the caller's, since they swap the global random generators.
     """
 
-    def __init__(self, sites: Sites, project: Project, is_simulated: bool) -> None:
+    def __init__(self, reached: nodes.Nodes, project: Project) -> None:
         self.failures, self.replies = collections.Counter[str](), collections.Counter[str]()  # by message type
+        self.error: Exception | None = None  # Flower's older server would take it for one client's failure
         self._overrides = project.overrides
-        self._sites, self._is_simulated, self._codec = sites, is_simulated, nodes.codec_for(is_simulated)
-        self._common = {"run_config": dict(project.run_config), "nodes": len(sites)}
+        self._nodes, self._is_simulated = reached, reached.are_simulated
+        self._turn = threading.Lock()  # its holder simulates the waiting messages of all threads
         self._changed = threading.Condition()  # guards the following three
         self._waiting: dict[int, collections.deque[_Pushed]] = {}
         self._replies: dict[str, _Reply] = {}
         self._is_closed = False
         self._thread = threading.Thread(target=self._deliver, daemon=True)
-        if not is_simulated:
+        if not self._is_simulated:
             self._thread.start()
 
     def close(self) -> None:
@@ -72,7 +70,7 @@ class SitesGrid(Grid):  # type: ignore[misc, unused-ignore]
         return Message(content, dst_node_id, message_type, ttl=ttl, group_id=group_id)
 
     def get_node_ids(self) -> list[int]:
-        return [nodes.FIRST_NODE + client for client in self._sites.connected()]
+        return [nodes.FIRST_NODE + client for client in self._nodes.connected()]
 
     def push_messages(self, messages: Iterable[Message]) -> list[str]:
         return list(self._push(messages, None))
@@ -87,30 +85,38 @@ class SitesGrid(Grid):  # type: ignore[misc, unused-ignore]
         concurrent.futures.wait(pushed.values())  # a late site's reply is an error, and the others' come with it
         return self.pull_messages(pushed)
 
+    def _header_of(self, message: Message) -> Message:
+        if not 0 <= message.metadata.dst_node_id - nodes.FIRST_NODE < self._nodes.count:
+            raise UsageError(f"a message for node {message.metadata.dst_node_id}; expected one of get_node_ids()")
+        vars(message.metadata).update(_message_id=str(uuid.uuid4()), _run_id=nodes.RUN_ID,
+                                      _src_node_id=nodes.SERVER_NODE)
+        header = copy.copy(message)
+        vars(header).update(_content=None, _metadata=copy.copy(message.metadata))  # faster than the constructor
+        return header
+
     def _push(self, messages: Iterable[Message], timeout: float | None) -> dict[str, _Reply]:
         pushed = {}
-        for message in messages:
-            if not 0 <= message.metadata.dst_node_id - nodes.FIRST_NODE < len(self._sites):
-                raise UsageError(f"a message for node {message.metadata.dst_node_id}; expected one of get_node_ids()")
-            key = str(uuid.uuid4())
-            vars(message.metadata).update(_message_id=key, _run_id=nodes.RUN_ID, _src_node_id=nodes.SERVER_NODE)
-            header = copy.copy(message)
-            header.content = RecordDict()
-            pushed[key] = _Pushed(header, self._codec.encode(message), timeout or message.metadata.ttl,
-                                  concurrent.futures.Future())
+        # A generator may change a content between two messages.
+        for group in [messages] if isinstance(messages, Sequence) else ([message] for message in messages):
+            for header, encoded in zip(list(map(self._header_of, group)), self._nodes.encode(group)):
+                pushed[header.metadata.message_id] = _Pushed(header, encoded, timeout or header.metadata.ttl,
+                                                             concurrent.futures.Future())
         with self._changed:
             for key, one in pushed.items():
                 client = one.header.metadata.dst_node_id - nodes.FIRST_NODE
                 self._waiting.setdefault(client, collections.deque()).append(one)
                 self._replies[key] = one.reply
             self._changed.notify()
-            while self._is_simulated and self._waiting:
-                self._exchange(self._next_messages())
+        if self._is_simulated:
+            with self._turn:
+                while taken := self._next_messages():
+                    self._exchange(taken)
         return {key: one.reply for key, one in pushed.items()}
 
     def _next_messages(self) -> dict[int, _Pushed]:
-        taken = {client: queue.popleft() for client, queue in self._waiting.items()}
-        self._waiting = {client: queue for client, queue in self._waiting.items() if queue}
+        with self._changed:
+            taken = {client: queue.popleft() for client, queue in self._waiting.items()}
+            self._waiting = {client: queue for client, queue in self._waiting.items() if queue}
         return taken
 
     def _take(self) -> dict[int, _Pushed] | None:
@@ -123,27 +129,19 @@ class SitesGrid(Grid):  # type: ignore[misc, unused-ignore]
 
     def _deliver(self) -> None:
         while (taken := self._take()) is not None:
-            try:
-                self._exchange(taken)
-            except Exception as error:  # the callers raise it
-                for one in taken.values():
-                    if not one.reply.done():
-                        one.reply.set_exception(error)
+            self._exchange(taken)
 
     def _exchange(self, taken: dict[int, _Pushed]) -> None:
-        timeout = max(one.timeout_s for one in taken.values())
-        questions = {client: self._common | {"message": one.data} for client, one in taken.items()}
-        answers = self._sites.ask_each(nodes.QUESTION, questions, timeout=timeout, partial=True)
-        for client, one in taken.items():
-            reply = self._reply(one.header, answers.pop(client, None), answers.missing.get(client, "an invalid reply"))
+        try:
+            answers = self._nodes.exchange({client: one.encoded for client, one in taken.items()},
+                                           max(one.timeout_s for one in taken.values()))
+            replies = [Message(answers[client], reply_to=one.header) for client, one in taken.items()]
+        except Exception as error:  # the callers raise it
+            self.error = error
+            for one in taken.values():
+                one.reply.set_exception(error)
+            return
+        for one, reply in zip(taken.values(), replies):
             self.replies[one.header.metadata.message_type] += 1
             self.failures[one.header.metadata.message_type] += reply.has_error()
             one.reply.set_result(reply)
-
-    def _reply(self, header: Message, data: Any, reason: str) -> Message:
-        """A site's metadata are not trusted."""
-        try:
-            sent = self._codec.decode(data)
-            return Message(sent.error if sent.has_error() else sent.content, reply_to=header)
-        except (DecodeError, TypeError, ValueError):
-            return Message(Error(ErrorCode.CLIENT_APP_RAISED_EXCEPTION, reason), reply_to=header)

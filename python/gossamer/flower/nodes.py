@@ -1,39 +1,39 @@
-"""A ClientApp as a site that answers one question: a Flower message."""
+"""A project's ClientApp at a node, and what a Grid needs of its nodes."""
 
-import copy
 import importlib
-import pickle
-from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Any, Protocol, TypeAlias
 
-from flwr.common import Context, Message, RecordDict
-from flwr.common.serde import message_from_proto, message_to_proto
-from flwr.proto.message_pb2 import Message as WireMessage
+from flwr.common import Context, Error, Message, RecordDict
+from flwr.common.constant import ErrorCode
 
 from .apps import Project
 
-QUESTION = "flower.message"
 RUN_ID = 1
 SERVER_NODE, FIRST_NODE = 1, 1000  # Flower reserves the lowest ids
 
-
-class Codec(NamedTuple):
-    encode: Callable[[Message], bytes]
-    decode: Callable[[bytes], Message]
+Answer: TypeAlias = RecordDict | Error
 
 
-def _encoded(message: Message) -> bytes:
-    data: bytes = message_to_proto(message).SerializeToString()
-    return data
+class Nodes(Protocol):
+    count: int
+    are_simulated: bool
+
+    def connected(self) -> Sequence[int]: ...
+
+    def encode(self, messages: Sequence[Message]) -> list[Any]:
+        """The app may change the messages afterwards."""
+
+    def exchange(self, encoded: Mapping[int, Any], timeout_s: float) -> dict[int, Answer]:
+        """Returns an answer for each of these clients."""
 
 
-def _decoded(data: bytes) -> Message:
-    return message_from_proto(WireMessage.FromString(data))
+def answer_in(reply: Message) -> Answer:
+    return reply.error if reply.has_error() else reply.content
 
 
-def codec_for(is_simulated: bool) -> Codec:
-    """Pickles are much faster, but only for processes of one owner."""
-    return Codec(pickle.dumps, pickle.loads) if is_simulated else Codec(_encoded, _decoded)
+def failed(reason: str) -> Error:
+    return Error(ErrorCode.CLIENT_APP_RAISED_EXCEPTION, reason)
 
 
 def take_identity(node: int) -> None:
@@ -46,24 +46,23 @@ def take_identity(node: int) -> None:
 
 
 class Node:
-    def __init__(self, project: Project, node_config: Mapping[str, Any], codec: Codec) -> None:
+    def __init__(self, project: Project, node_config: Mapping[str, Any]) -> None:
         take_identity(SERVER_NODE)
-        self._project, self._node_config, self._codec = project, node_config, codec
-        self._app, self._state = project.component("clientapp"), RecordDict()
+        self._project, self._node_config = project, dict(node_config)
+        self._app = project.component("clientapp")
 
     def __reduce__(self) -> tuple[Any, ...]:
         """A worker imports the app itself."""
-        return Node, (self._project, self._node_config, self._codec)
+        return Node, (self._project, self._node_config)
 
-    def __call__(self, question: dict[str, Any]) -> bytes:
-        message = self._codec.decode(question["message"])
+    def call(self, message: Message, state: RecordDict, run_config: Mapping[str, Any],
+             nodes: int) -> tuple[Message, RecordDict]:
+        """Returns the reply and the next state."""
         node = message.metadata.dst_node_id
-        partition = {"partition-id": node - FIRST_NODE, "num-partitions": question["nodes"]}
-        context = Context(run_id=RUN_ID, node_id=node, node_config=partition | dict(self._node_config),
-                          state=copy.deepcopy(self._state) if self._state else RecordDict(),
-                          run_config=question["run_config"])
+        partition = {"partition-id": node - FIRST_NODE, "num-partitions": nodes}
+        context = Context(run_id=RUN_ID, node_id=node, node_config=partition | self._node_config, state=state,
+                          run_config=dict(run_config))
         reply = self._app(message, context)
         if not isinstance(reply, Message):
             raise TypeError(f"the ClientApp has returned a {type(reply).__name__}; expected a Message")
-        self._state = context.state  # not after an exception
-        return self._codec.encode(reply)
+        return reply, context.state

@@ -108,7 +108,7 @@ class Sites:
 
 
 def sites(listen: str | None = None, config: Config = None, *, simulated: Sequence[Functions] | None = None,
-          workers: int = 0, listening: Callable[[str], object] | None = None) -> Sites:
+          listening: Callable[[str], object] | None = None) -> Sites:
     """Starts a server for questions, and waits until its `data.clients` sites have called `answer()`.
 
     Use the result in a `with` block.
@@ -118,8 +118,6 @@ def sites(listen: str | None = None, config: Config = None, *, simulated: Sequen
         config: The settings, as in `serve()`: the number of sites, keys and time limits.
         simulated: In place of real sites: the functions of each, as for `answer()`. They get and give copies.
             `listen` and `config` are then ignored.
-        workers: The processes among which simulated sites are divided; with 0 they run in this one. The functions
-            travel to them as in `simulate()`.
         listening: Called with the server's address once sites can connect.
 
     Returns:
@@ -133,4 +131,4 @@ def sites(listen: str | None = None, config: Config = None, *, simulated: Sequen
     if not isinstance(simulated, Sequence) or not simulated:
         raise UsageError("simulated: expected a list with a dict of functions per site")
     from .simulated import Simulated  # it would slow down `import gossamer`
-    return Sites(Simulated(simulated, count_of("workers", workers, 0)))
+    return Sites(Simulated(simulated))

@@ -16,7 +16,7 @@ from ..config import Value
 from ..errors import TensorError, UsageError
 from ..layout import STORAGE, Array, Layout
 from ..library import FixedArrays
-from ..requests import TRAIN, Request, Result
+from ..requests import QUESTION, TRAIN, Request, Result
 from ..run import Failure
 from ..work import Work
 from . import isolation
@@ -28,7 +28,7 @@ CALLED_OFF, BEGUN = range(2)
 
 
 class Functions(NamedTuple):
-    train: Callable[[Any], object]  # of a Work or a Batch
+    train: Callable[[Any], Any]  # of a Work or a Batch; for a QUESTION, from its Request to its Result
     evaluate: Any  # an EvaluateClient, if clients evaluate
 
 
@@ -120,8 +120,11 @@ class Caller:
         self._global_model = [array.copy() for array in slot.arrays] if request.batch else slot.arrays
         slot.flags[BEGUN] = 1
         function = self._functions.train if request.task == TRAIN else self._functions.evaluate
-        models = isolation.used_by(function, self._model)
+        models = [] if request.task == QUESTION else isolation.used_by(function, self._model)
         try:
+            if request.task == QUESTION:
+                isolation.seed_generators(request.seed, models)
+                return [self._functions.train(request)]
             self.snapshot = isolation.Snapshot(models, lambda one: self._check(request.client, one))
             with self.snapshot:
                 isolation.seed_generators(request.seed, models)

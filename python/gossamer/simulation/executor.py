@@ -21,12 +21,12 @@ from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from typing import Any
 
-from ..handle import WAIT_MS, Handle
+from ..handle import WAIT_MS
 from ..log import logger
 from ..requests import Request
 from . import remote
 from .failures import WorkerError
-from .pool import Done
+from .pool import Done, Origin
 from .process import EXIT_S, Launch
 
 _TASK_S = 0.5  # short calls share a task, which costs an executor some milliseconds
@@ -53,7 +53,7 @@ class _Sender:
 
 
 class ExecutorPool:
-    def __init__(self, handle: Handle, launch: Launch, shipment: int, size: int, executor: Executor) -> None:
+    def __init__(self, handle: Origin, launch: Launch, shipment: int, size: int, executor: Executor) -> None:
         self._handle, self._shipment, self._size, self._executor = handle, shipment, size, executor
         self._launch = launch._replace(path=_own_folders(launch.path), folder=os.getcwd())
         self._name, self._numbers = uuid.uuid4().hex, itertools.count()

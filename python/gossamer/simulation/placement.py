@@ -15,7 +15,7 @@ from ..layout import Layout
 from ..requests import count_of
 from .caller import Terms, slot_size
 from .executor import ExecutorPool
-from .pool import Pool, Processes, slots_for
+from .pool import Origin, Pool, Processes, slots_for
 from .process import Launch
 
 _MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
@@ -87,7 +87,7 @@ class Placement:
             # A client without examples counts as open, and joins no batch.
             handle.batch(self.batch, batches * slots + examples.count(0))
 
-    def pool(self, handle: Handle, terms: Terms, shipment: int) -> Pool:
+    def pool(self, handle: Origin, terms: Terms, shipment: int) -> Pool:
         assert self.workers
         launch = Launch(terms, slots_for(terms.layout, self.batch), self._threads, sys.argv,
                         [os.fspath(folder) for folder in sys.path])

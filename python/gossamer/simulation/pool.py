@@ -5,10 +5,11 @@ import mmap
 import os
 import select
 import time
+from collections.abc import Sequence
 from typing import Protocol, TypeAlias
 
 from .. import devices
-from ..handle import WAIT_MS, Handle
+from ..handle import WAIT_MS
 from ..layout import Array, Layout
 from ..requests import Request
 from .caller import CALLED_OFF, Caller, Functions, Outcome, Terms, prepare, slot_size, slots_in
@@ -26,6 +27,16 @@ def slots_for(layout: Layout, batch: int) -> int:
     return max(1, batch, min(_LONGEST_LIST, _LIST_BYTES // slot_size(layout)))
 
 
+class Origin(Protocol):
+    """Where requests come from, such as a Handle."""
+
+    @property
+    def layout(self) -> Layout: ...
+    def fileno(self) -> int: ...
+    def load(self, request: int, arrays: Sequence[Array]) -> None: ...
+    def called_off(self, request: int) -> bool: ...
+
+
 class Pool(Protocol):
     def room(self, waiting: int) -> int:
         """Returns how many of the waiting requests the next start() may take. If any, it may take a whole batch."""
@@ -41,7 +52,7 @@ class Pool(Protocol):
 
 
 class Processes:
-    def __init__(self, handle: Handle, launch: Launch, shipment: int, size: int, gpus: list[str]) -> None:
+    def __init__(self, handle: Origin, launch: Launch, shipment: int, size: int, gpus: list[str]) -> None:
         self._handle, self._launch, self._shipment, self._size = handle, launch, shipment, size
         self._variables = [{"CUDA_VISIBLE_DEVICES": gpu} for gpu in gpus] or [{}]
         self._workers: dict[int, Worker] = {}  # by the descriptor of their connection
@@ -122,7 +133,7 @@ class Processes:
 class InProcess:
     """workers=0."""
 
-    def __init__(self, handle: Handle, terms: Terms, functions: Functions, model: object, slots: int) -> None:
+    def __init__(self, handle: Origin, terms: Terms, functions: Functions, model: object, slots: int) -> None:
         self._handle = handle
         self._slots = slots_in(mmap.mmap(-1, slots * slot_size(terms.layout)), terms.layout)
         self._caller = Caller(functions, terms, model)

@@ -9,17 +9,18 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from multiprocessing.connection import Pipe
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from ..requests import Request
-from .caller import BEGUN, Terms, slot_size, slots_in
+from ..requests import QUESTION, Request
+from .caller import BEGUN, Outcome, Terms, slot_size, slots_in
 from .failures import WorkerError
 from .shipment import memory_file
 
 # Unlike multiprocessing, this does not run the user's script again, so the script needs no __main__ guard.
-_START = "import sys; sys.path[:] = sys.argv[1:]; from {} import main; main{}"
+_START = ("import sys; sys.path[:] = sys.argv[5:]; "
+          f"from {__package__}.worker import main; main(*map(int, sys.argv[1:5]))")
 _THREADS = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "BLIS_NUM_THREADS", "NUMEXPR_NUM_THREADS")
 # Sets of texts have one order in all workers, and freed tensors are used again without page faults.
 _DEFAULTS = {"PYTHONHASHSEED": "0", "MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
@@ -44,56 +45,65 @@ class Launch(NamedTuple):
     folder: str | None = None
 
 
-class Process:
-    def __init__(self, module: str, files: Sequence[int], path: Sequence[str], threads: int,
-                 variables: Mapping[str, str], folder: str | None = None) -> None:
-        """Calls the module's main() with the descriptors of a channel, a lifeline and `files`.
-
-        `variables` are added to the environment.
-        """
+class Worker:
+    def __init__(self, shipment: int, launch: Launch, variables: Mapping[str, str]) -> None:
+        """`variables` are added to the environment."""
         self.variables = variables
         has_group = os.environ.get("WORLD_SIZE", "1") != "1" or "TORCHELASTIC_RUN_ID" in os.environ
         inherited = {name: value for name, value in os.environ.items()
                      if not re.fullmatch(_OF_RANK + _OF_GROUP * has_group, name) and (name, value) not in _OF_DASK}
-        environment = {**_DEFAULTS, **inherited, **dict.fromkeys(_THREADS, str(threads)), **variables}
+        environment = {**_DEFAULTS, **inherited, **dict.fromkeys(_THREADS, str(launch.threads)), **variables}
+        self.requests: list[Request] = []
+        self.began = 0.0
         with contextlib.ExitStack() as passed:
+            memory = memory_file("gossamer-model")
+            passed.callback(os.close, memory)
+            os.ftruncate(memory, launch.slots * slot_size(launch.terms.layout))
+            self.slots = slots_in(mmap.mmap(memory, 0), launch.terms.layout)
             self.connection, other_end = Pipe()
             passed.callback(other_end.close)
             lifeline, held = os.pipe()
             passed.callback(os.close, lifeline)
             self._lifeline = open(held, "wb")
-            descriptors = (other_end.fileno(), lifeline, *files)
+            descriptors = (other_end.fileno(), shipment, memory, lifeline)
             flags = subprocess._args_from_interpreter_flags()  # type: ignore[attr-defined]
             self._process = subprocess.Popen(
-                [sys.executable, *flags, "-c", _START.format(module, descriptors), *path], cwd=folder,
+                [sys.executable, *flags, "-c", _START, *map(str, descriptors), *launch.path], cwd=launch.folder,
                 stdin=subprocess.DEVNULL, pass_fds=descriptors, env=environment, start_new_session=True)
             # When this process closes the pipe or dies, the kernel kills the worker's group, data loaders included.
             fcntl.fcntl(lifeline, fcntl.F_SETOWN, -self._process.pid)
             fcntl.fcntl(lifeline, fcntl.F_SETSIG, signal.SIGKILL)
             fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
+        self.send((launch.argv, launch.terms))
 
     def send(self, message: object) -> None:
         with contextlib.suppress(ConnectionError):  # receive() reports the death
             self.connection.send_bytes(pickle.dumps(message, protocol=5))
 
-    def receive(self) -> Any:
-        """Returns its next message, or a WorkerError if it has died. Raises one if it could not start."""
+    def receive(self) -> tuple[list[Outcome], bool] | WorkerError:
+        """Returns the outcomes, and whether the worker ends because a device has broken."""
         try:
             message = pickle.loads(self.connection.recv_bytes())
         except (EOFError, OSError):
-            code = self.end(EXIT_S)
-            cause = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
-            if code == -signal.SIGKILL:
-                cause += ", as when memory runs out"
-            return WorkerError(f"{self._owner()} worker has died with {cause}")
+            return self._death()
         if isinstance(message, str):
             error = WorkerError(f"a worker cannot load the clients' functions: {message.splitlines()[-1]}")
             error.add_note(message)
             raise error
         return message
 
-    def _owner(self) -> str:
-        return "a"
+    def _death(self) -> WorkerError:
+        code = self.end(EXIT_S)
+        cause = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
+        if code == -signal.SIGKILL:
+            cause += ", as when memory runs out"
+        begun = [request for request, slot in zip(self.requests, self.slots) if slot.flags[BEGUN]]
+        place = f"client {begun[-1].client}, round {begun[-1].round}: its" if begun else "a"
+        if begun and begun[-1].task == QUESTION:
+            place = f"client {begun[-1].client}: its"
+        elif begun and begun[-1].batch:
+            place = f"the batch of {place}"
+        return WorkerError(f"{place} worker has died with {cause}")
 
     def kill(self) -> None:
         """For another thread than the one that waits in receive()."""
@@ -109,26 +119,3 @@ class Process:
             self._process.kill()
             self.connection.close()
         return self._process.wait()
-
-
-class Worker(Process):
-    """A process that trains. Its messages are outcomes, and whether it ends because a device has broken."""
-
-    def __init__(self, shipment: int, launch: Launch, variables: Mapping[str, str]) -> None:
-        self.requests: list[Request] = []
-        self.began = 0.0
-        memory = memory_file("gossamer-model")
-        try:
-            os.ftruncate(memory, launch.slots * slot_size(launch.terms.layout))
-            self.slots = slots_in(mmap.mmap(memory, 0), launch.terms.layout)
-            super().__init__(f"{__package__}.worker", (shipment, memory), launch.path, launch.threads, variables,
-                             launch.folder)
-        finally:
-            os.close(memory)
-        self.send((launch.argv, launch.terms))
-
-    def _owner(self) -> str:
-        begun = [request for request, slot in zip(self.requests, self.slots) if slot.flags[BEGUN]]
-        if not begun:
-            return "a"
-        return f"{'the batch of ' if begun[-1].batch else ''}client {begun[-1].client}, round {begun[-1].round}: its"

@@ -7,9 +7,7 @@ import pickle
 import signal
 import sys
 import traceback
-from collections.abc import Callable
 from multiprocessing.connection import Connection
-from typing import Any, TypeVar
 
 from .. import devices
 from .caller import Caller, Outcome, slots_in
@@ -18,15 +16,15 @@ from .shipment import unpack
 IMPORTING = "GOSSAMER_WORKER_IMPORTS"  # in the environment while a worker imports the user's modules
 SHIPMENT = "GOSSAMER_WORKER_SHIPMENT"  # its path, for the processes that a worker spawns
 _SIGNALS = (signal.SIGINT, signal.SIGTERM)
-_Made = TypeVar("_Made")
 
 
-def begin(make: Callable[[Any, Any], _Made], channel: int, shipment: int, *others: int) -> tuple[Connection, _Made]:
-    """Receives sys.argv and the terms, and calls `make` with the shipment's content and these.
+def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
+    """Receives sys.argv and the Terms, then lists of requests until an empty one.
 
-    If that fails, sends the traceback and exits.
+    Sends for each a list of outcomes and whether a device has broken, or a traceback if it cannot start. A broken
+    device ends the list and the worker.
     """
-    for descriptor in (channel, shipment, *others):
+    for descriptor in (channel, shipment, memory, lifeline):
         os.set_inheritable(descriptor, False)
     connection = Connection(channel)
 
@@ -45,22 +43,12 @@ def begin(make: Callable[[Any, Any], _Made], channel: int, shipment: int, *other
     sys.modules["__main__"].__spec__ = importlib.util.find_spec(".spawned", __package__)
     os.environ[IMPORTING] = "1"
     try:
-        made = make(unpack(shipment), terms)
+        caller = Caller(unpack(shipment), terms)
     except (Exception, SystemExit):
         connection.recv_bytes()  # the parent may be in the middle of a long request
         connection.send(traceback.format_exc().rstrip())
-        sys.exit()
+        return
     del os.environ[IMPORTING]
-    return connection, made
-
-
-def main(channel: int, lifeline: int, shipment: int, memory: int) -> None:
-    """Receives lists of requests until an empty one.
-
-    Sends for each a list of outcomes and whether a device has broken. A broken device ends the list and the worker.
-    """
-    connection, (caller, terms) = begin(lambda functions, terms: (Caller(functions, terms), terms), channel, shipment,
-                                        lifeline, memory)
     slots = slots_in(mmap.mmap(memory, 0), terms.layout)
     is_broken = False
     while not is_broken and (requests := pickle.loads(connection.recv_bytes())):

@@ -131,9 +131,6 @@ class SecureSumEncoder final : public UpdateEncoder {
       encoding = encoding_->settings(request.bounds);
       // Otherwise a lying server could give each client a mask of its own, and find its values in the sum.
       if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
-      // Likewise with settings that tell all clients but one to send zeros.
-      const auto told = std::as_bytes(std::span(work.settings));
-      encoding.insert(encoding.end(), told.begin(), told.end());
     }
     const SharedBytes scale = work.terms.task == WorkTerms::kMeasure ? SharedBytes() : sums_->scale();
     const secure_sum::Digest settings = settings_.with(scale.bytes, encoding);

@@ -37,8 +37,7 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       straggler_fraction_(dropped_stragglers(options)),
       chosen_(make_round_terms_with_pruning(options, server_)),
       sum_(sums ? std::move(sums) : make_plain_sum(options, sync_->backups() > 0)),
-      phases_(sum_->around(std::move(phases)), members_),
-      plan_(options) {}
+      phases_(sum_->around(std::move(phases)), members_) {}
 
 void LockstepCoordinator::use(Strategy& strategy) {
   server_.use(strategy);
@@ -191,7 +190,6 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   progress_.needed = sampler_->fixed_size() ? std::min(progress_.started, cohort_size_) : progress_.started;
   phases_.open_round({progress_.round, server_, metrics_, std::move(cohort)});
   phases_.view().present = [this] { return members_.here(); };
-  phases_.view().settings = plan_.common_settings();
   sum_->open(phases_.view(), std::min(min_size_, cohort_size_), *this);
   return run_phases(Moment::prepare, now);
 }

@@ -54,7 +54,7 @@ Server::Server(const Options& options, std::shared_ptr<const Parameters> initial
       optimizer_(server_optimizers().make(options)),
       statistics_(options, *model_->layout),
       takes_partial_updates_(takes_partial_updates(options)),
-      has_noisy_sums_(has_noisy_sums(privacy_plan(options).placement)) {
+      is_private_(privacy_plan(options).is_private()) {
   check_model_size(model_->layout->size());
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement == Placement::central) private_sum_.emplace(plan, model_->layout->parameter_count());
@@ -326,7 +326,7 @@ std::shared_ptr<Parameters> Server::moved_by_strategy(FloatBuffer direction) {
   std::shared_ptr<Parameters> next;
   if (strategy_->parts().updates) {
     const Strategy::Totals totals{received_, received_weight_};
-    strategy_->update(round_, *model_, direction, has_noisy_sums_ ? std::nullopt : std::optional(totals));
+    strategy_->update(round_, *model_, direction, is_private_ ? std::nullopt : std::optional(totals));
     for (std::size_t i = layout.parameter_count(); i < layout.size(); ++i) direction[i] += model_->values[i];
     next = std::make_shared<Parameters>(Parameters{model_->layout, std::move(direction)});
   } else {

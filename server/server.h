@@ -143,7 +143,7 @@ class Server {
   Coverage coverage_;
   Spill spill_;
   bool takes_partial_updates_;
-  bool has_noisy_sums_;
+  bool is_private_;
   Strategy* strategy_ = nullptr;
   std::vector<Strategy::Reply> replies_;  // if it aggregates
   bool has_begun_ = false;  // the aggregator

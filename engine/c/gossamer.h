@@ -301,9 +301,10 @@ enum { GOSSAMER_PLANS = 1, GOSSAMER_AGGREGATES = 2, GOSSAMER_UPDATES = 4 };
 //   GOSSAMER_AGGREGATE    `text` is a JSON array with "client", "weight", "samples" and "metrics" of each
 //                         update. Answer with the round's update as `values`.
 //   GOSSAMER_UPDATE       Vector 0 is the round's update. `text` is a JSON object with the "clients" and the
-//                         "weight" behind it, unless noise hides them. Answer with the next model as
+//                         "weight" behind it, unless the run is private. Answer with the next model as
 //                         `values`. Only its parameters are read; buffers get their update.
-//   GOSSAMER_AFTER_ROUND  `text` is the round's line of metrics.jsonl. Answer with `state` and `ends_run`.
+//   GOSSAMER_AFTER_ROUND  `text` is the round's line of metrics.jsonl; in a private run only "round",
+//                         "epsilon" and "test_*". Answer with `state` and `ends_run`.
 //
 // Their `tensors` include the extras, with "gossamer.extra/" before their names. A vector has the values of
 // these tensors one after another, as floats. A server that resumes from its journal repeats the requests

@@ -49,7 +49,7 @@ class HostingRole final : public LoopRole {
     }
     hosted_.set_up(setup);
     const ParameterLayout& layout = *setup.initial->layout;
-    if (strategy_) strategy_->set_layout(layout);
+    if (strategy_) strategy_->set_run(setup.options, layout);
     if (!has_questions_ && declared_layout(layout.tensors(), tensors).fingerprint() != layout.fingerprint())
       throw CallError(GOSSAMER_ERROR_TENSOR,
                       "the frozen tensors have other values here than in model.initial");

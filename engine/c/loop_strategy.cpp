@@ -10,6 +10,7 @@
 #include "core/metrics/reported_loss.h"
 #include "core/printable.h"
 #include "core/strategy_rules.h"
+#include "privacy/privacy_plan.h"
 
 namespace gossamer {
 namespace {
@@ -32,19 +33,6 @@ std::vector<TensorSpec> declared_extras(LoopTensors given) {
   return extras;
 }
 
-void check_plan(const Strategy::Plan& plan, std::size_t clients, Strategy::PlanRules rules) {
-  if (rules.needs_all != nullptr && plan.size() < clients)
-    throw wrong_call("the plan has " + std::to_string(plan.size()) + " of " + std::to_string(clients) +
-                     " clients; expected all, since " + rules.needs_all);
-  if (!rules.needs_equal_settings) return;
-  for (const auto& [client, settings] : plan) {
-    const auto& [first, common] = *plan.begin();
-    if (settings.owner != common.owner && !std::ranges::equal(settings.bytes, common.bytes))
-      throw wrong_call("clients " + std::to_string(first) + " and " + std::to_string(client) +
-                       " have different settings; with privacy.secure_aggregation all get the same");
-  }
-}
-
 // The first `used` of the decision's values, which are finite.
 std::span<const float> decided_values(const gossamer_decision& decision, const ParameterLayout& layout,
                                       std::size_t used) {
@@ -65,7 +53,6 @@ std::string described_replies(std::span<const Strategy::Reply> replies) {
   for (const auto& [update, weight] : replies) {
     nlohmann::json metrics = nlohmann::json::object();
     for (const auto& [name, sum] : named_metrics_of(update.info.notes)) metrics[name] = sum.mean();
-    // A private client reports neither samples nor a loss.
     if (update.info.samples > 0 && !std::isnan(loss_of(update.info)))
       metrics["loss"] = update.info.train_loss;
     all.push_back({{"client", update.info.client},
@@ -74,6 +61,17 @@ std::string described_replies(std::span<const Strategy::Reply> replies) {
                    {"metrics", std::move(metrics)}});
   }
   return all.dump();
+}
+
+// A model may depend on the record, and the other fields, such as the number of clients, have no noise.
+// Private clients do not evaluate, so the test data are the server's.
+std::string private_record(const RoundMetrics& metrics) {
+  const auto whole = nlohmann::ordered_json::parse(to_json(metrics));
+  nlohmann::ordered_json kept;
+  for (const auto& [name, value] : whole.items()) {
+    if (name == "round" || name == "epsilon" || name.starts_with("test_")) kept[name] = value;
+  }
+  return kept.dump();
 }
 
 }  // namespace
@@ -116,16 +114,16 @@ std::string LoopStrategy::setting() const {
          (parts_.updates ? "update," : "") + (extras_.empty() ? "" : "extra,") + "after_round";
 }
 
-void LoopStrategy::set_layout(const ParameterLayout& layout) {
+void LoopStrategy::set_run(const Options& options, const ParameterLayout& layout) {
+  is_private_ = privacy_plan(options).is_private();
   most_settings_bytes_ = most_settings_bytes(layout);
 }
 
-Strategy::Plan LoopStrategy::plan(Round round, std::span<const ClientId> clients, PlanRules rules) {
+Strategy::Plan LoopStrategy::plan(Round round, std::span<const ClientId> clients) {
   Plan made;
   const auto take = [&](const gossamer_decision& decision) {
     made = plan_of(array_of(decision.orders, decision.order_count, "decision.orders"), clients,
                    most_settings_bytes_);
-    check_plan(made, clients.size(), rules);
   };
   const nlohmann::json offered = std::vector(clients.begin(), clients.end());
   ask({.task = GOSSAMER_PLAN, .round = round, .text = offered.dump()}, {.take = take});
@@ -177,7 +175,7 @@ void LoopStrategy::after_round(const RoundMetrics& metrics, const Parameters& mo
   ask({.task = GOSSAMER_AFTER_ROUND,
        .round = metrics.round,
        .model = {nullptr, model.values},
-       .text = to_json(metrics)},
+       .text = is_private_ ? private_record(metrics) : to_json(metrics)},
       {.take = take});
 }
 

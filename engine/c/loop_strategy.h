@@ -21,10 +21,10 @@ class LoopStrategy final : public Strategy {
   // The value of server.strategy.
   std::string setting() const;
   const std::vector<TensorSpec>& extras() const noexcept { return extras_; }
-  void set_layout(const ParameterLayout& layout);
+  void set_run(const Options& options, const ParameterLayout& layout);
 
   Parts parts() const noexcept override { return parts_; }
-  Plan plan(Round round, std::span<const ClientId> clients, PlanRules rules) override;
+  Plan plan(Round round, std::span<const ClientId> clients) override;
   FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
                         const ReadReply& read) override;
   void update(Round round, const Parameters& model, std::span<float> update,
@@ -42,6 +42,7 @@ class LoopStrategy final : public Strategy {
   std::vector<TensorSpec> extras_;
   std::uint64_t most_settings_bytes_ = 0;
   std::string state_;
+  bool is_private_ = false;
   bool has_ended_run_ = false;
 };
 

@@ -8,7 +8,6 @@
 #include "core/checksum.h"
 #include "core/partial_note.h"
 #include "engine/rules/features.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -63,10 +62,7 @@ Parts extras_of(RunTensors run, LoopTensors given) {
 std::optional<Mask> sent_values(const Options& options, RunTensors run, LoopTensors given) {
   if (given.empty()) return std::nullopt;
   check_feature(options, "partial_update");
-  if (strategy_has(options, "aggregate"))
-    throw ConfigError(
-        "server.strategy = " + options.text(kStrategyKey) +
-        ": aggregate() takes whole updates; leave it out, or submit no mask or smaller tensors");
+  if (strategy_has(options, "aggregate")) check_feature(options, "aggregated_partial_update");
   Mask::Flags flags(run.back().offset + run.back().size, 1);
   for (const TensorSpec& tensor : run) {
     if (!tensor.travels()) std::ranges::fill(std::span(flags).subspan(tensor.offset, tensor.size), 0);
@@ -83,11 +79,9 @@ std::optional<Mask> sent_values(const Options& options, RunTensors run, LoopTens
 double own_weight(const Options& options, double weight) {
   if (weight == 0) return 0;
   check_feature(options, "own_weight");
-  // A secure sum rounds weights, and a plain one multiplies in float32.
-  const double least = secure_sum::is_chosen(options) ? 1e-3 : 1e-20;
-  if (std::isnan(weight) || weight < least || weight > 0x1p32)
-    throw CallError(GOSSAMER_ERROR_VALUE,
-                    "weight = " + shortest(weight) + "; expected " + shortest(least) + " to 2^32");
+  // The sum multiplies in float32.
+  if (std::isnan(weight) || weight < 1e-20 || weight > 0x1p32)
+    throw CallError(GOSSAMER_ERROR_VALUE, "weight = " + shortest(weight) + "; expected 1e-20 to 2^32");
   return weight;
 }
 

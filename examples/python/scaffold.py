@@ -1,6 +1,7 @@
 """SCAFFOLD (Karimireddy et al., 2020) as a strategy: control variates correct the drift of unlike clients."""
 
 import argparse
+from collections.abc import Sequence
 from typing import Any
 
 import torch
@@ -26,6 +27,19 @@ class Scaffold(gossamer.Strategy):
         return {name: model[name] + mean[name] for name in model}
 
 
+def train(work: gossamer.Work, net: nn.Module, batches: Sequence[tuple[Any, Any]]) -> None:
+    tensors = dict(work.load(net).named_parameters())
+    start = {name: tensor.detach().clone() for name, tensor in tensors.items()}
+    common = {name: torch.from_numpy(values) for name, values in work.settings.items()}
+    for x, y in batches:
+        loss = nn.functional.cross_entropy(net(x), y)
+        for name, gradient in zip(tensors, torch.autograd.grad(loss, list(tensors.values()))):
+            tensors[name].data -= work.lr * (gradient + common[name] - work.state.get(name, 0))
+    changes = {name: (start[name] - tensors[name].data) / (len(batches) * work.lr) - common[name] for name in tensors}
+    work.state.update({name: work.state.get(name, 0) + change for name, change in changes.items()})
+    work.submit(net, metrics={"loss": loss}, extra=changes)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("settings", nargs="*", metavar="NAME=VALUE", help="such as run.rounds=5")
@@ -38,16 +52,8 @@ def main() -> None:
     net = nn.Sequential(nn.Linear(64, 32), nn.Tanh(), nn.Linear(32, 10))
 
     def train_client(work: gossamer.Work) -> None:
-        tensors, rows = dict(work.load(net).named_parameters()), own[work.client]
-        start = {name: tensor.detach().clone() for name, tensor in tensors.items()}
-        common = {name: torch.from_numpy(values) for name, values in work.settings.items()}
-        for step in rows[torch.randint(len(rows), (STEPS, 16))]:
-            loss = nn.functional.cross_entropy(net(images[step]), labels[step])
-            for name, gradient in zip(tensors, torch.autograd.grad(loss, list(tensors.values()))):
-                tensors[name].data -= work.lr * (gradient + common[name] - work.state.get(name, 0))
-        changes = {name: (start[name] - tensors[name].data) / (STEPS * work.lr) - common[name] for name in tensors}
-        work.state.update({name: work.state.get(name, 0) + change for name, change in changes.items()})
-        work.submit(net, metrics={"loss": loss}, extra=changes)
+        steps = own[work.client, torch.randint(own.shape[1], (STEPS, 16))]
+        train(work, net, [(images[rows], labels[rows]) for rows in steps])
 
     def test(model: nn.Module) -> dict[str, Any]:
         return {"accuracy": (model(images[held_out]).argmax(1) == labels[held_out]).float().mean()}

@@ -74,7 +74,6 @@ struct RoundView {
   Actions actions{};   // for the driver, such as a Refuse of an invalid answer
   // Those who are here now, ascending.
   std::function<std::vector<ClientId>()> present{};
-  SharedBytes settings{};  // under a secure sum: those that a strategy gives to all clients
 
   void add_note(const std::string& more) { note += (note.empty() ? "" : "; ") + more; }
 };

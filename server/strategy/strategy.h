@@ -29,10 +29,6 @@ class Strategy {
   };
   // The clients that train, with their settings. Equal settings may share their memory.
   using Plan = std::map<ClientId, SharedBytes>;
-  struct PlanRules {
-    const char* needs_all = nullptr;  // why the plan must have all clients; null: it need not
-    bool needs_equal_settings = false;
-  };
   struct Reply {
     CompressedUpdate update;
     double weight = 0;
@@ -46,13 +42,13 @@ class Strategy {
   virtual ~Strategy() = default;
   virtual Parts parts() const noexcept = 0;
 
-  // The result has only some of `clients`, which are ascending, and keeps to the rules.
-  virtual Plan plan(Round round, std::span<const ClientId> clients, PlanRules rules) = 0;
+  // The result has only some of `clients`, which are ascending.
+  virtual Plan plan(Round round, std::span<const ClientId> clients) = 0;
   // Returns the round's update, in place of the aggregator's.
   virtual FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
                                 const ReadReply& read) = 0;
   // In place of the optimizer: replaces the parameters in the round's update with those of the next model.
-  // `totals` is not set if the sum has noise, which hides who has taken part.
+  // `totals` is not set in a private run.
   virtual void update(Round round, const Parameters& model, std::span<float> update,
                       std::optional<Totals> totals) = 0;
   // Before a round is recorded. It fixes the state that save() writes until the next call.

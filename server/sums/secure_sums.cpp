@@ -160,7 +160,6 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
   Server& server = view_->server;
   std::vector<std::byte> encoding = gradient_ > 0 ? std::vector<std::byte>() : encoding_->settings(bounds_);
   if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
-  encoding.insert(encoding.end(), view_->settings.bytes.begin(), view_->settings.bytes.end());
   ModelStream::Broadcast broadcast;
   int broadcasts = 0;
   const auto encode = [&](const std::shared_ptr<const Parameters>& model) {

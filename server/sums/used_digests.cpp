@@ -4,8 +4,6 @@
 #include <cmath>
 #include <string>
 
-#include "core/strategy_rules.h"
-
 namespace gossamer {
 namespace {
 
@@ -16,7 +14,7 @@ constexpr std::size_t kKeptDigests = 256;  // clients keep 64
 UsedDigests::Model nudged(const Parameters& model, std::uint64_t number, float units) {
   std::vector<const TensorSpec*> tensors;
   for (const TensorSpec& tensor : model.layout->tensors()) {
-    if (tensor.role == TensorRole::parameter && tensor.travels() && tensor.size > 0 && !is_extra(tensor))
+    if (tensor.role == TensorRole::parameter && tensor.travels() && tensor.size > 0)
       tensors.push_back(&tensor);
   }
   auto copy = std::make_shared<Parameters>(model);

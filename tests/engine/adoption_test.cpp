@@ -195,6 +195,15 @@ TEST(SitePrivacy, KeysThatASiteLeavesOutCannotUndoIt) {
   }
 }
 
+// A plan could tell all clients but one to send zeros.
+TEST(SitePrivacy, ASiteRefusesAPlanWhateverItsServerAccepts) {
+  for (const GivenKeys& keys : {with_noise(), GivenKeys{{"privacy.secure_aggregation", "bonawitz"}}}) {
+    RunDescription run = described(keys);
+    run.keys["server.strategy"] = "plan,after_round";
+    EXPECT_THAT(refusal_at_site({}, run), HasSubstr("could single out a client"));
+  }
+}
+
 TEST(SitePrivacy, ResumingIsNoConsentToASplitByPosition) {
   RunDescription run = described(with_noise());
   run.keys.at("data.split") = "position";

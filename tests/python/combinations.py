@@ -92,19 +92,13 @@ def write_inputs(folder):
     (folder / "batteries.csv").write_text("speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
 
 
-def strategy_for(keys, parts):
-    hides_clients = (keys.get("privacy.secure_aggregation", "none") != "none"
-                     or keys.get("privacy.placement") in ("central", "distributed"))
-    return strategies.drawn([part for part in parts.split() if part != "choice" or not hides_clients])
-
-
 def simulate(folder, keys, function=strategies.train_drawn, workers=0, config=None, halves=(), parts="", **placement):
     at_clients = keys.get("server.evaluate") == "clients"
     named = {"evaluate_client": simulations.evaluate_client} if at_clients else {"evaluate": simulations.evaluate}
     sizes = [len(simulations.rows(client)[1]) for client in range(int(keys.get("data.clients", 4)))]
     return gossamer.simulate(function, simulations.initial(halves), examples=sizes, workers=workers, progress=False,
                              config=[config or keys, {"run.out": folder}, {"app.parts": parts} if parts else None],
-                             strategy=strategy_for(keys, parts), **named, **placement)
+                             strategy=strategies.drawn(parts.split()), **named, **placement)
 
 
 def federate(folder, keys, function=strategies.train_drawn, listen="tcp://127.0.0.1:*", connect=None, tolerated=(),
@@ -114,7 +108,7 @@ def federate(folder, keys, function=strategies.train_drawn, listen="tcp://127.0.
     clients, address = int(keys.get("data.clients", 4)), concurrent.futures.Future()
     server = in_thread(gossamer.serve, simulations.initial(halves), listen, listening=address.set_result,
                        config=[keys, {"run.out": folder, "data.clients": clients, "server.client_timeout_s": 200},
-                               {"app.parts": parts} if parts else None], strategy=strategy_for(keys, parts),
+                               {"app.parts": parts} if parts else None], strategy=strategies.drawn(parts.split()),
                        evaluate=None if at_clients else simulations.evaluate, progress=False)
     concurrent.futures.wait([address, server], LIMIT_S, concurrent.futures.FIRST_COMPLETED)
     if server.done():

@@ -140,7 +140,8 @@ class Examples(Federations):
 
     @needs("torch", "sklearn")
     def test_strategies_and_slices(self):
-        for name, least in (("scaffold", 0.85), ("heterofl", 0.9), ("prototypes", 0.95), ("exact_lora", 0.7)):
+        for name, least in (("fedprox", 0.85), ("easgd", 0.9), ("scaffold", 0.85), ("heterofl", 0.9),
+                            ("prototypes", 0.95), ("exact_lora", 0.7)):
             with self.subTest(name):
                 self.folder = self.top / name
                 self.assertGreater(self.finished(name).summary["final_test_accuracy"], least)

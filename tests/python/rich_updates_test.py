@@ -29,7 +29,7 @@ class Updates(Runs):
     def test_a_weight_replaces_the_examples(self):
         weights = [0.37, 0, 0.13, 0.5]
         tree = {"topology.name": "tree", "topology.tree.fanout": 2}
-        for config in (None, tree, SECURE | {"privacy.lost": 0.25}):
+        for config in (None, tree):
             with self.subTest(config):
                 changes = self.changes(adding(weight=weights.__getitem__), config, clients=4)
                 np.testing.assert_allclose(changes["b"], 0.37 + 3 * 0.13 + 4 * 0.5, atol=1e-6)

@@ -50,10 +50,10 @@ def gradients(model, client):
             "fc2.bias": error.sum(0)}
 
 
-def train_scaffold(work, gradients_of=gradients):
+def train_scaffold(work):
     model, start, lr = work.arrays(), work.arrays(), np.float32(work.lr)
     for _ in range(STEPS):
-        for name, gradient in gradients_of(model, work.client).items():
+        for name, gradient in gradients(model, work.client).items():
             model[name] -= lr * (gradient + work.settings[name] - work.state.get(name, 0))
     changes = {name: (start[name] - model[name]) / (STEPS * lr) - work.settings[name] for name in model}
     work.state.update({name: work.state.get(name, 0) + change for name, change in changes.items()})

@@ -1,10 +1,12 @@
 """Strategies at the server: their results, their refusals, and their state."""
 
 import ast
+import importlib.util
 import operator
 import os
 import pathlib
 import re
+import runpy
 import threading
 import unittest
 
@@ -22,6 +24,7 @@ SECURE = {"privacy.secure_aggregation": "bonawitz"}
 CENTRAL = {"privacy": {"placement": "central", "mechanism": "gaussian", "clip_norm": 1, "noise_multiplier": 0.5,
                        "insecure_seed": 1}}
 HERE = pathlib.Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
 
 
 def with_methods(**methods):
@@ -59,7 +62,7 @@ class Results(Runs):
                                  self.simulate(None, [strategies.FedAdam.BUILT_IN, config]).model)
 
     def test_the_manuals_example(self):
-        block = (HERE.parents[1] / "docs/strategies.md").read_text().split("```")[1].removeprefix("python")
+        block = (ROOT / "docs/strategies.md").read_text().split("```")[1].removeprefix("python")
         self.assertEqual(self.end_of(self.script(block))[0].strip(), block.rpartition("# ")[2].strip())
 
     def test_buffers_get_their_plain_mean(self):
@@ -74,35 +77,39 @@ class Results(Runs):
                                  self.simulate(None, [{"server.aggregator": "median"}, config], clients=clients).model)
 
     @unittest.skipUnless(os.environ.get("GOSSAMER"), "GOSSAMER does not name the program")
-    def test_scaffold_equals_the_programs(self):
-        rows = [simulations.rows(client) for client in range(4)]
+    @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
+    def test_the_examples_equal_the_programs_algorithms(self):
+        import torch
+        rows = [simulations.rows(client) for client in range(10)]
         x, y = (np.concatenate(part) for part in zip(*rows))
+        sizes = [len(labels) for _, labels in rows]
         np.savez(self.top / "rows.npz", x_train=x, y_train=y, x_test=x, y_test=y,
-                 client_train=np.repeat(range(4), simulations.SIZES[:4]))
+                 client_train=np.repeat(range(10), sizes))
 
-        def program(name, *flags):
-            self.end_of(self.start(os.environ["GOSSAMER"], "simulate", "--data.path=rows.npz", "--data.clients=4",
+        def program(name, keys):
+            self.end_of(self.start(os.environ["GOSSAMER"], "simulate", "--data.path=rows.npz", "--data.clients=10",
                                    "--data.partition=natural", "--model.name=logistic", "--data.standardize=false",
-                                   "--client.batch_size=0", "--client.lr=0.2", f"--run.out={name}", *flags))
-            return stored_model(self.top / name)
+                                   "--client.batch_size=0", "--client.lr=0.2", "--client.local_steps=3",
+                                   f"--run.out={name}", *(f"--{key}={value}" for key, value in keys.items())))
+            return {name.rpartition(".")[2]: array for name, array in stored_model(self.top / name).items()}
 
-        def gradients(model, client):
-            (weight, bias), (x, labels) = sorted(model, key=lambda name: -model[name].ndim), rows[client]
-            exps = np.exp(x @ model[weight].T + model[bias])
-            error = (exps / exps.sum(1, keepdims=True) - np.eye(3, dtype=np.float32)[labels]) / len(x)
-            return {weight: error.T @ x, bias: error.sum(0)}
+        net, uniform = torch.nn.Linear(8, 3), {"server.weighting": "uniform"}
+        net.load_state_dict({name: torch.tensor(one) for name, one in program("initial", {"run.rounds": 1}).items()})
+        for name, strategy_in, keys in [
+                ("fedprox", lambda example: None, {"cohort.fraction": 0.5}),
+                ("easgd", lambda example: example["Elastic"](), {"cohort.fraction": 1, "sync.mode": "bsp", **uniform}),
+                ("scaffold", lambda example: example["Scaffold"](net), {"cohort.fraction": 0.5, **uniform})]:
+            with self.subTest(name):
+                example, keys = runpy.run_path(str(ROOT / f"examples/python/{name}.py")), keys | {"run.rounds": 8}
+                expected = program(name, keys | {"algorithm.name": name, "model.initial": "initial/model.safetensors"})
+                found = gossamer.simulate(
+                    lambda work: example["train"](work, net, 3 * [tuple(map(torch.tensor, rows[work.client]))]), net,
+                    examples=sizes, strategy=strategy_in(example), workers=0,
+                    config=[keys, {"client.lr": 0.2, "app.mu": 1, "run.out": self.top / f"own-{name}"}])
+                self.assert_near(stored_model(found.folder), expected)
 
-        initial = program("initial", "--run.rounds=1")
-        expected = program("built-in", "--algorithm.name=scaffold", "--model.initial=initial/model.safetensors",
-                           f"--client.local_steps={strategies.STEPS}", "--run.rounds=8", "--cohort.fraction=0.5",
-                           "--server.weighting=uniform")
-        found = self.simulate(strategies.Scaffold(initial, 4), {"run.rounds": 8, "cohort.fraction": 0.5},
-                              lambda work: strategies.train_scaffold(work, gradients), model=initial)
-        self.assert_near(found.model, expected)
-
-    def test_scaffold_with_compression_and_under_a_secure_sum(self):
+    def test_scaffold_with_compression(self):
         plain = self.scaffold()
-        self.assert_near(self.scaffold(SECURE).model, plain.model, 1e-5)
         compressed = self.scaffold({"compression.up": "one_bit", "compression.min_size": 1, "run.rounds": 30})
         losses = [sum(simulations.forward(run.model, *simulations.rows(client))[2]["loss"] for client in range(4))
                   for run in (compressed, self.scaffold({"run.rounds": 30}))]
@@ -144,31 +151,33 @@ class Results(Runs):
             return replies[-1].update
 
         self.simulate(with_methods(aggregate=aggregate), {"run.rounds": 1}, clients=2)
-        self.simulate(with_methods(aggregate=aggregate), [PRIVATE, {"run.rounds": 1}], clients=2)
-        self.assertEqual(seen, [[(0, 12, 12, ["client", "loss"]), (1, 7, 7, ["client", "loss"])],
-                                [(0, 1, 0, []), (1, 1, 0, [])]])
+        self.assertEqual(seen, [[(0, 12, 12, ["client", "loss"]), (1, 7, 7, ["client", "loss"])]])
 
-    def test_with_central_noise_it_sees_neither_the_cohort_nor_the_plain_mean(self):
+    def test_with_central_noise_an_empty_cohort_has_a_noisy_mean(self):
         seen = []
 
         def update(self, round, model, mean):
-            seen.append((mean.clients, mean.weight, float(np.abs(mean["fc2.bias"]).min()) > 0))
+            seen.append(float(np.abs(mean["fc2.bias"]).min()) > 0)
             return model
 
-        strategy = with_methods(plan=lambda _, round, clients: seen.append(clients) or clients, update=update)
-        self.simulate(strategy, [CENTRAL, {"cohort.fraction": 0.3, "run.rounds": 1}], gossamer.Work.skip, clients=8)
-        self.assertEqual(seen, [list(range(8)), (None, None, True)])
+        run = self.simulate(with_methods(update=update),
+                            [CENTRAL, {"cohort.sampler": "poisson", "cohort.fraction": 0.25, "run.rounds": 12}])
+        self.assertIn(0, [record["clients"] for record in run.records])
+        self.assertEqual(seen, 12 * [True])
 
-    def test_extras_are_clipped_together_with_the_update(self):
-        def train(work):
-            model = work.arrays()
-            model["fc2.bias"][0] += 3
-            work.submit(model, extra={"x": [4]})
-
-        seen = []
-        strategy = with_methods(extra={"x": 1}, update=lambda _, round, model, mean: seen.append(mean) or model)
-        self.simulate(strategy, [PRIVATE, {"privacy.noise_multiplier": 0, "run.rounds": 1}], train)
-        np.testing.assert_allclose([seen[0]["fc2.bias"][0], seen[0].extra["x"][0]], [0.6, 0.8], atol=1e-3)
+    def test_a_private_run_tells_it_no_count(self):
+        distributed = [CENTRAL, SECURE, {"privacy.placement": "distributed"}]
+        for config in (PRIVATE, CENTRAL, distributed):
+            with self.subTest(config):
+                means, records = [], []
+                strategy = with_methods(update=lambda _, round, model, mean: means.append(mean) or model,
+                                        after_round=lambda _, record, model: records.append(record))
+                run = self.simulate(strategy, config, evaluate=simulations.evaluate)
+                self.assertEqual({(mean.clients, mean.weight) for mean in means}, {(None, None)})
+                for seen, whole in zip(records, run.records, strict=True):
+                    self.assertEqual([name for name in seen if not name.startswith("test_")], ["round", "epsilon"])
+                    self.assertEqual(seen, {name: whole[name] for name in seen})
+                    self.assertGreater(seen["test_loss"], 0)
 
     def test_large_extras_make_no_outlier(self):
         def train(work):
@@ -203,9 +212,7 @@ class Refusals(Runs):
         tree = {"topology.name": "tree", "topology.tree.fanout": 2}
         plans = with_methods(plan=lambda _, round, clients: clients)
         for strategy, config, key in [
-                (strategies.Median(), SECURE, "privacy.secure_aggregation"),
-                (strategies.Median(), tree, "topology.name"),
-                (strategies.Median(), CENTRAL, "privacy.placement"), (plans, tree, "topology.name"),
+                (strategies.Median(), tree, "topology.name"), (plans, tree, "topology.name"),
                 (strategies.Median(), {"server.aggregator": "median"}, "server.aggregator"),
                 (strategies.FedAdam(), {"server.optimizer": "adam"}, "server.optimizer"),
                 (strategies.FedAdam(), {"server.lr": 0.5}, "server.lr"), (plans, {"sync.mode": "async"}, "sync.mode"),
@@ -218,12 +225,20 @@ class Refusals(Runs):
                 line = str(self.refused(gossamer.ConfigError, f"{key} = ", self.simulate, strategy, config))
                 self.assertIn("strategy", line)
 
-    def test_plans_that_privacy_rules_out(self):
-        for config, plan, line in [(SECURE, lambda clients: clients[1:], "3 of 4 clients; expected all"),
-                                   (CENTRAL, lambda clients: clients[1:], "epsilon rests on the cohorts"),
-                                   (SECURE, lambda clients: {one: {"k": one} for one in clients}, "different")]:
-            self.refused(gossamer.UsageError, line, self.simulate,
-                         with_methods(plan=lambda _, round, clients: plan(clients)), config)
+    def test_private_runs_and_secure_sums_take_only_updates(self):
+        for config, key in [(SECURE, "secure_aggregation"), (PRIVATE, "mechanism"), (CENTRAL, "mechanism")]:
+            for part in ("plan", "aggregate", "extra", "weight"):
+                with self.subTest(part, config=config):
+                    error = self.refused(gossamer.Error, f"privacy.{key} = ", self.simulate,
+                                         strategies.Drawn([part, "update"]), [config, {"app.parts": part}],
+                                         strategies.train_drawn)
+                    self.assertIn(part, str(error))
+
+    def test_a_refused_algorithm_names_its_example(self):
+        for name in ("fedprox", "easgd", "scaffold"):
+            example = f"examples/python/{name}.py"
+            self.refused(gossamer.ConfigError, example, self.simulate, None, {"algorithm.name": name})
+            self.assertLess(len((ROOT / example).read_text().splitlines()), 80)
 
     def test_a_wrong_result_gets_one_line(self):
         model = simulations.initial()
@@ -324,7 +339,7 @@ class States(Runs):
     def test_a_fleet_equals_its_simulation(self):
         for number, (parts, config) in enumerate([
                 ("plan choice aggregate update extra weight", {}), ("plan update extra mask", {}),
-                ("plan update extra", SECURE), ("plan update extra", {"compression.down": "one_bit"})]):
+                ("update", SECURE), ("plan update extra", {"compression.down": "one_bit"})]):
             with self.subTest(parts):
                 keys = {"run.rounds": 3, "cohort.fraction": 1, **config}
                 self.assertEqual(combinations.federate(self.top / f"fleet{number}", keys, parts=parts).model_sha256,

@@ -10,7 +10,6 @@
 #include "client/model_decoder.h"
 #include "comms/codec.h"
 #include "comms/final_model.h"
-#include "comms/work_settings.h"
 #include "server/keeper/best_round.h"
 #include "server/server_coordinator.h"
 #include "server/strategy/strategy.h"
@@ -239,42 +238,6 @@ TEST(PrunedRounds, AClientThatIsGivenAnotherMaskIsNotInTheSecureSum) {
   EXPECT_THAT(run.faults, ::testing::IsEmpty());
   const float mean_of_others = 0.01F * (1 + 3 + 4) / 3;
   EXPECT_NEAR(run.values().back(), before.back() + mean_of_others - before.back() / 64, 1e-5);
-}
-
-class EqualSettings final : public Strategy {
- public:
-  Parts parts() const noexcept override { return {.plans = true}; }
-  Plan plan(Round, std::span<const ClientId> clients, PlanRules) override {
-    Plan all;
-    for (const ClientId client : clients) all[client] = SharedBytes::of(ByteBuffer(3, std::byte{1}));
-    return all;
-  }
-  FloatBuffer aggregate(Round, const Parameters&, std::span<const Reply>, const ReadReply&) override {
-    return {};
-  }
-  void update(Round, const Parameters&, std::span<float>, std::optional<Totals>) override {}
-  void after_round(const RoundMetrics&, const Parameters&) override {}
-  bool has_ended_run() const noexcept override { return false; }
-  void save(CheckpointWriter&) const override {}
-  void restore(const CheckpointReader&) override {}
-};
-
-TEST(PrunedRounds, AClientThatIsGivenOtherSettingsIsNotInTheSecureSum) {
-  EqualSettings strategy;
-  PrunedRun run(PruningKeys{{"privacy.secure_aggregation", "bonawitz"}, {"server.strategy", "plan"}});
-  run.coordinator->use(strategy);
-  run.run(4);
-  const float before = run.values().back();
-  run.on_request = [&](Frame& request) {
-    if (request.header.client != 1) return;
-    SharedBytes model = request.payload;
-    EXPECT_EQ(take_settings(model).value(), "\1\1\1");
-    request = make_frame(request.header, with_settings(model, SharedBytes::of(ByteBuffer(3, std::byte{0}))));
-  };
-  run.run(5);
-  EXPECT_THAT(run.faults, ::testing::IsEmpty());
-  const float mean_of_others = 0.01F * (1 + 3 + 4) / 3;
-  EXPECT_NEAR(run.values().back(), before + mean_of_others - before / 64, 1e-5);
 }
 
 TEST(PrunedRounds, NoDenserModelIsTheBestOrReachesTheTarget) {

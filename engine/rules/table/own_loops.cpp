@@ -9,6 +9,11 @@ void add_loop_features(FeatureList& t) {
   t.feature("foreign_loop", known_to_caller("a loop in Python or C trains"),
             {{"server.tensors_only", "true"}});
   // The algorithm comes first: its presets explain several of the others.
+  for (const std::string name : {"fedprox", "easgd", "scaffold"}) {
+    t.exclude("algorithm.name", name,
+              "changes the local steps, so write it into your loop, as in examples/python/" + name + ".py");
+    t.advise("fedavg");
+  }
   t.require("algorithm.name",
             algorithms_that([](const AlgorithmRules& rules) { return rules.plain_training; }),
             "changes the local steps" + own);

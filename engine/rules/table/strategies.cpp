@@ -4,6 +4,8 @@
 namespace gossamer::table {
 namespace {
 
+constexpr const char* kNoiseAndMasks = "privacy.mechanism privacy.secure_aggregation";
+
 Condition strategy_with(const char* part) {
   const std::string text = std::string("`") + kStrategyKey + "` has `" + part + '`';
   return {kStrategyKey, [part](const Options& options) { return strategy_has(options, part); }, text};
@@ -19,13 +21,14 @@ void add_strategy_features(FeatureList& t) {
   t.require_default("server.shards", "a strategy needs the whole model in one process");
 
   t.feature("strategy_plan", strategy_with("plan"));
+  t.require(kNoiseAndMasks, "none", "a strategy's plan() could single out a client",
+            "settings under app. in place of plan()");
   t.require("topology.name", "parameter_server",
             "a strategy's plan() does not reach clients below aggregators");
 
   const std::string hidden = "hides the single updates that a strategy's aggregate() needs";
   t.feature("strategy_aggregate", strategy_with("aggregate"));
-  t.require("privacy.secure_aggregation", "none", hidden, "update()");
-  t.require("privacy.placement", "none client", hidden, "update()");
+  t.require(kNoiseAndMasks, "none", hidden, "update()");
   t.require("topology.name", "parameter_server", hidden, "update()");
   t.require("server.aggregator", "mean", "a strategy's aggregate() replaces it");
   t.require_default("server.neighbour_mixing", "a strategy's aggregate() replaces it");
@@ -35,13 +38,13 @@ void add_strategy_features(FeatureList& t) {
   t.require_default("server.lr", "a strategy's update() makes the server's step");
 
   t.feature("strategy_extra", strategy_with("extra"));
+  t.require(kNoiseAndMasks, "none", "lets only the update leave a client, not a strategy's extra");
   t.require("pruning.method", "none", "would prune a strategy's extras");
   t.require_default("topology.tree.rounds topology.tree.sync topology.tree.filter",
                     "would mix a strategy's extras of several rounds");
 
   t.feature("questions", strategy_with("questions"));
-  t.require("privacy.mechanism privacy.secure_aggregation", "none",
-            "answers to questions have neither noise nor masks");
+  t.require(kNoiseAndMasks, "none", "answers to questions have neither noise nor masks");
   t.require("topology.name", "parameter_server", "questions need one server");
   t.require_default(
       "compression. pruning. attack. model.initial run.resume server.optimizer server.aggregator",
@@ -53,7 +56,7 @@ void add_strategy_features(FeatureList& t) {
 void add_update_features(FeatureList& t) {
   const std::string ignores = "would ignore the weight of an update";
   t.feature("own_weight", known_to_caller("an update has a `weight`"));
-  t.require("privacy.mechanism", "none", "an update's own weight would leave the client without noise");
+  t.require(kNoiseAndMasks, "none", "an update's own weight could give its client away");
   t.require("server.aggregator", "mean", ignores);
   t.require("sync.mode", "bsp", "an update's own weight needs synchronous rounds");
   t.require("topology.name", kServerTopologies, "an update's own weight needs a server");
@@ -62,14 +65,17 @@ void add_update_features(FeatureList& t) {
 
   const std::string partial = "an update with a mask or smaller tensors";
   t.feature("partial_update", known_to_caller("an update has a `mask` or smaller tensors"));
-  t.require("privacy.secure_aggregation privacy.mechanism", "none",
-            "with " + partial + ", a value may have a single sender");
+  t.require(kNoiseAndMasks, "none", "with " + partial + ", a value may have a single sender");
   t.require("topology.name", "parameter_server", partial + " needs one server");
   t.require_default("server.shards", partial + " needs one server");
   t.require("sync.mode", "bsp", partial + " needs synchronous rounds");
   t.require("server.aggregator", "mean", partial + " can only be averaged");
   t.require_default("server.neighbour_mixing", partial + " can only be averaged");
   t.require("compression.up pruning.method attack.name", "none", partial + " travels as it is");
+
+  t.feature("aggregated_partial_update", known_to_caller("its strategy also has `aggregate`"));
+  t.require_default(kStrategyKey, "aggregate() takes whole updates, without a mask or smaller tensors",
+                    "update()");
 }
 
 }  // namespace gossamer::table

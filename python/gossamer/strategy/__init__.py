@@ -16,7 +16,7 @@ class Mean(dict[str, Array]):
         self.extra = extra
         """The clients' extras, averaged with the same weights. Empty after `Strategy.aggregate()`."""
         self.clients = clients
-        """The number of updates; `None` with central or distributed noise."""
+        """The number of updates; `None` in a private run."""
         self.weight = weight
         """The sum of their weights, likewise."""
 
@@ -39,11 +39,11 @@ class Reply:
         self.client = client
         """The client's id."""
         self.weight = weight
-        """Its examples or its own `weight`; 1 with `server.weighting = uniform` and in private runs."""
+        """Its examples or its own `weight`; 1 with `server.weighting = uniform`."""
         self.samples = samples
-        """The number of examples that it has processed; 0 in private runs."""
+        """The number of examples that it has processed."""
         self.metrics = metrics
-        """The metrics that it has submitted; empty in private runs."""
+        """The metrics that it has submitted."""
         self._read = read
         self._arrays: tuple[Arrays, Arrays] | None = None
 
@@ -82,9 +82,6 @@ class Strategy:
     def plan(self, round: int, clients: list[int]) -> Mapping[int, Mapping[str, Any] | None] | Iterable[int]:
         """Chooses the clients that train in a round, and tells each its `work.settings`.
 
-        Under a secure sum, all of `clients` must train, and with the same settings. With central or distributed noise,
-        `clients` has every client and the plan must too, since the run then draws its cohort in secret.
-
         Args:
             round: The round, from 1.
             clients: The cohort that the `cohort.*` settings have drawn; with `cohort.fraction = 1`, all who are there.
@@ -110,7 +107,9 @@ class Strategy:
         raise NotImplementedError
 
     def update(self, round: int, model: Arrays, mean: Mean) -> Mapping[str, Any]:
-        """Makes the server's step, in place of `server.optimizer`. It is not called for a round without updates.
+        """Makes the server's step, in place of `server.optimizer`.
+
+        A round without updates has no step, except with central noise.
 
         Args:
             round: The round, from 1.
@@ -126,7 +125,7 @@ class Strategy:
         """Sees a round's result, after its evaluation.
 
         Args:
-            record: The round's line of `metrics.jsonl`.
+            record: The round's line of `metrics.jsonl`; in a private run only `round`, `epsilon` and `test_*`.
             model: The new parameters and buffers.
 
         Returns:

@@ -70,6 +70,27 @@ def draw(message, context):
     own["sum"] += message.content["told"].pop("number") + random.random()
     return Message(RecordDict({"own": own}), reply_to=message)
 
+@client.query("hold")
+def hold(message, context):
+    calls = context.state.setdefault("own", ConfigRecord({"calls": 0}))
+    calls["calls"] += 1
+    while not os.path.exists(message.metadata.group_id or None):  # without a group it fails
+        time.sleep(0.01)
+    return Message(RecordDict({"own": calls}), reply_to=message)
+
+def overtake(grid):
+    def until(path, node):
+        return [Message(RecordDict(), node, "query.hold", group_id=path)]
+    slow, fast, third = grid.get_node_ids()
+    grid.send_and_receive(until(".", third) + until(".", third))  # after short calls, workers would take lists
+    held = grid.push_messages(until("released", slow) + until(".", fast) + until(".", third))[:1]
+    passed = grid.send_and_receive(until("", fast) + until(".", fast))
+    missing = grid.pull_messages(held) + grid.send_and_receive(until(".", slow), timeout=0.1)
+    os.mkdir("released")
+    replies = passed + missing + grid.send_and_receive(until(".", slow)) + grid.pull_messages(held)
+    grid.push_messages(until("never", slow))
+    return [0 if reply.has_error() else reply.content["own"]["calls"] for reply in replies]
+
 def numbered(nodes):
     content = RecordDict()
     for number, node in enumerate(nodes):
@@ -94,6 +115,8 @@ def main(grid, context):
         shared = RecordDict({"told": ConfigRecord({"number": 100})})
         replies = grid.send_and_receive([Message(shared, node, "query.draw") for node in grid.get_node_ids()])
         return print(json.dumps([reply.content["own"]["sum"] for reply in replies]))
+    if context.run_config["mode"] == "overtake":
+        return print(json.dumps(overtake(grid)))
     if context.run_config["mode"] == "late":
         for group in ("fail", "count"):
             messages = [Message(RecordDict(), node, "query.count", group_id=group) for node in grid.get_node_ids()]
@@ -153,9 +176,12 @@ class Projects(Federations):
         process = self.command("--clients=2", "--run-config=mode='query' rounds=1", "--node-config=data=a.csv")
         self.assertEqual(self.printed(process), 2 * [[0, 2, "a.csv"]] + 2 * [[1, 2, "a.csv"]])
 
-    def test_a_late_client_costs_only_its_reply_and_a_failed_call_keeps_no_state(self):
-        self.assertEqual(self.printed(self.command("--run-config=mode=late")), [1, 0, 1])
+    def test_a_late_site_costs_only_its_reply_and_a_failed_call_keeps_no_state(self):
         self.assertEqual(self.fleet(server=["--run-config=mode=late"]), [1, 0, 1])
+
+    def test_a_slow_simulated_client_holds_up_neither_the_others_nor_the_end(self):
+        self.assertEqual(self.printed(self.command("--run-config=mode=overtake", "--workers=2")), [0, 2, 3, 1])
+        self.assertRegex(self.errors, "(?s)2 of 7 messages.*before 1 of its messages")
 
     def test_workers_and_executors_change_no_reply(self):
         alone, *others = [self.printed(self.command("--run-config=mode=draw", "--clients=9", *flags))

@@ -136,6 +136,7 @@ class Command(contextlib.ExitStack):
             workers = min(default_workers(1) if workers is None else workers, self._clients)
             threads = max(1, len(os.sched_getaffinity(0)) // max(1, workers))
         placement = Placement(workers, threads, None, None, executor)
+        logger.info("simulating with --clients %d --workers %d", self._clients, placement.workers)
         return self.enter_context(SimulatedNodes(node, self._project.run_config, self._clients, placement))
 
     def _call_server_app(self, app: Any, grid: object) -> None:
@@ -157,13 +158,6 @@ class Command(contextlib.ExitStack):
         with stock.intercepted(start):
             self._call_server_app(app, grid)
         grid.close()
-        if grid.error:
-            raise grid.error
-        for kind, failures in (+grid.failures).items():
-            if failures == grid.replies[kind]:
-                raise errors.RunError(f"all {failures} messages to the clients have failed, of the type {kind}")
-        if grid.failures.total():
-            logger.warning("%d of %d messages to the clients have failed", grid.failures.total(), grid.replies.total())
 
     def _with_engine(self) -> None:
         def run(model: Any, settings: dict[str, Any], **named: Any) -> Any:

@@ -1,60 +1,48 @@
 """Flower's Grid over simulated nodes or real sites."""
 
 import collections
-import concurrent.futures
 import copy
 import sys
 import threading
 import uuid
 from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from concurrent.futures import Future, wait
+from typing import Any
 
 from flwr.common import Message, RecordDict
 from flwr.server import Grid
 
-from ..errors import UsageError
+from ..errors import RunError, UsageError
+from ..log import logger
 from . import nodes
 from .apps import Project
 
-# A strategy of the older API sends each message from a thread of its own. Those that come together leave together.
-_GATHER_S = 0.02
-_Reply: TypeAlias = concurrent.futures.Future[Message]
-
-
-class _Pushed(NamedTuple):
-    header: Message  # without its content
-    encoded: Any
-    timeout_s: float
-    reply: _Reply
+_PATIENT_S = 3600  # the default timeout of Flower's strategies
 
 
 class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
-    """Asks each site for one message at a time. Any thread may call the methods.
-
-    Real sites are asked by a thread. Simulated ones run in the caller's, since they swap the global random generators.
-    """
+    """Any thread may call the methods."""
 
     def __init__(self, reached: nodes.Nodes, project: Project) -> None:
-        self.failures, self.replies = collections.Counter[str](), collections.Counter[str]()  # by message type
-        self.error: Exception | None = None  # Flower's older server would take it for one client's failure
-        self._overrides = project.overrides
-        self._nodes, self._is_simulated = reached, reached.are_simulated
-        self._turn = threading.Lock()  # its holder simulates the waiting messages of all threads
-        self._changed = threading.Condition()  # guards the following three
-        self._waiting: dict[int, collections.deque[_Pushed]] = {}
-        self._replies: dict[str, _Reply] = {}
-        self._is_closed = False
-        self._thread = threading.Thread(target=self._deliver, daemon=True)
-        if not self._is_simulated:
-            self._thread.start()
+        self._nodes, self._overrides = reached, project.overrides
+        self._lock = threading.Lock()  # guards the rest
+        self._pushed: dict[str, tuple[Message, Future[nodes.Answer]]] = {}  # without their content
+        self._failures, self._replies = collections.Counter[str](), collections.Counter[str]()  # by message type
+        self._error: BaseException | None = None
 
     def close(self) -> None:
-        """Waits for the messages that the sites have."""
-        with self._changed:
-            self._is_closed = True
-            self._changed.notify()
-        if not self._is_simulated:
-            self._thread.join()
+        """Raises what the app has passed over: Flower's servers go on after any failure."""
+        unanswered = sum(not answer.done() for _, answer in self._pushed.values())
+        self._nodes.close()
+        if self._error:
+            raise self._error
+        for kind, failures in (+self._failures).items():
+            if failures == self._replies[kind]:
+                raise RunError(f"all {failures} messages to the clients have failed, of the type {kind}")
+        if failures := self._failures.total():
+            logger.warning("%d of %d messages to the clients have failed or were late", failures, self._replies.total())
+        if unanswered:
+            logger.warning("the app has ended before %d of its messages were answered", unanswered)
 
     def set_run(self, run: Any) -> None:
         pass
@@ -73,17 +61,31 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         return [nodes.FIRST_NODE + client for client in self._nodes.connected()]
 
     def push_messages(self, messages: Iterable[Message]) -> list[str]:
-        return list(self._push(messages, None))
+        return list(self._push(messages, None, True))
 
     def pull_messages(self, message_ids: Iterable[str]) -> list[Message]:
-        with self._changed:
-            return [self._replies.pop(one).result() for one in dict.fromkeys(message_ids)
-                    if one in self._replies and self._replies[one].done()]
+        replies = []
+        with self._lock:
+            for key in message_ids:
+                if key in self._pushed and self._pushed[key][1].done():
+                    header, answer = self._pushed.pop(key)
+                    self._error = self._error or answer.exception()
+                    replies.append(Message(answer.result(), reply_to=header))
+                    self._count(header, replies[-1].has_error())
+        return replies
 
     def send_and_receive(self, messages: Iterable[Message], *, timeout: float | None = None) -> list[Message]:
-        pushed = self._push(messages, timeout)
-        concurrent.futures.wait(pushed.values())  # a late site's reply is an error, and the others' come with it
-        return self.pull_messages(pushed)
+        pushed = self._push(messages, timeout, timeout is not None and timeout < _PATIENT_S)
+        wait(pushed.values(), None if self._nodes.enforce_timeouts else timeout)
+        replies = self.pull_messages(pushed)
+        with self._lock:
+            for late in pushed.keys() & self._pushed.keys():
+                self._count(self._pushed.pop(late)[0], True)
+        return replies
+
+    def _count(self, header: Message, has_failed: bool) -> None:
+        self._replies[header.metadata.message_type] += 1
+        self._failures[header.metadata.message_type] += has_failed
 
     def _header_of(self, message: Message) -> Message:
         if not 0 <= message.metadata.dst_node_id - nodes.FIRST_NODE < self._nodes.count:
@@ -94,54 +96,17 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         vars(header).update(_content=None, _metadata=copy.copy(message.metadata))  # faster than the constructor
         return header
 
-    def _push(self, messages: Iterable[Message], timeout: float | None) -> dict[str, _Reply]:
-        pushed = {}
+    def _push(self, messages: Iterable[Message], timeout: float | None,
+              is_urgent: bool) -> dict[str, Future[nodes.Answer]]:
+        pushed, sent = {}, []
         # A generator may change a content between two messages.
         for group in [messages] if isinstance(messages, Sequence) else ([message] for message in messages):
             for header, encoded in zip(list(map(self._header_of, group)), self._nodes.encode(group)):
-                pushed[header.metadata.message_id] = _Pushed(header, encoded, timeout or header.metadata.ttl,
-                                                             concurrent.futures.Future())
-        with self._changed:
-            for key, one in pushed.items():
-                client = one.header.metadata.dst_node_id - nodes.FIRST_NODE
-                self._waiting.setdefault(client, collections.deque()).append(one)
-                self._replies[key] = one.reply
-            self._changed.notify()
-        if self._is_simulated:
-            with self._turn:
-                while taken := self._next_messages():
-                    self._exchange(taken)
-        return {key: one.reply for key, one in pushed.items()}
-
-    def _next_messages(self) -> dict[int, _Pushed]:
-        with self._changed:
-            taken = {client: queue.popleft() for client, queue in self._waiting.items()}
-            self._waiting = {client: queue for client, queue in self._waiting.items() if queue}
-        return taken
-
-    def _take(self) -> dict[int, _Pushed] | None:
-        """Waits for messages. None: the grid is closed."""
-        with self._changed:
-            self._changed.wait_for(lambda: self._waiting or self._is_closed)
-            while self._changed.wait(_GATHER_S):
-                pass
-            return None if self._is_closed else self._next_messages()
-
-    def _deliver(self) -> None:
-        while (taken := self._take()) is not None:
-            self._exchange(taken)
-
-    def _exchange(self, taken: dict[int, _Pushed]) -> None:
-        try:
-            answers = self._nodes.exchange({client: one.encoded for client, one in taken.items()},
-                                           max(one.timeout_s for one in taken.values()))
-            replies = [Message(answers[client], reply_to=one.header) for client, one in taken.items()]
-        except Exception as error:  # the callers raise it
-            self.error = error
-            for one in taken.values():
-                one.reply.set_exception(error)
-            return
-        for one, reply in zip(taken.values(), replies):
-            self.replies[one.header.metadata.message_type] += 1
-            self.failures[one.header.metadata.message_type] += reply.has_error()
-            one.reply.set_result(reply)
+                own = header.metadata
+                sent.append(nodes.Sent(own.dst_node_id - nodes.FIRST_NODE, encoded, timeout or own.ttl, is_urgent,
+                                       Future()))
+                pushed[own.message_id] = header, sent[-1].answer
+        with self._lock:
+            self._pushed |= pushed
+        self._nodes.send(sent)
+        return {key: answer for key, (_, answer) in pushed.items()}

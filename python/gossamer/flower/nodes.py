@@ -2,7 +2,8 @@
 
 import importlib
 from collections.abc import Mapping, Sequence
-from typing import Any, Protocol, TypeAlias
+from concurrent.futures import Future
+from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from flwr.common import Context, Error, Message, RecordDict
 from flwr.common.constant import ErrorCode
@@ -15,17 +16,28 @@ SERVER_NODE, FIRST_NODE = 1, 1000  # Flower reserves the lowest ids
 Answer: TypeAlias = RecordDict | Error
 
 
+class Sent(NamedTuple):
+    client: int
+    encoded: Any
+    timeout_s: float
+    is_urgent: bool  # the app may go on without the answers to other messages
+    answer: Future[Answer]  # an exception is the end of all nodes
+
+
 class Nodes(Protocol):
+    """Each takes one message at a time. Any thread may call the methods."""
+
     count: int
-    are_simulated: bool
+    enforce_timeouts: bool  # a late answer is then an error
 
     def connected(self) -> Sequence[int]: ...
 
     def encode(self, messages: Sequence[Message]) -> list[Any]:
         """The app may change the messages afterwards."""
 
-    def exchange(self, encoded: Mapping[int, Any], timeout_s: float) -> dict[int, Answer]:
-        """Returns an answer for each of these clients."""
+    def send(self, messages: Sequence[Sent]) -> None: ...
+
+    def close(self) -> None: ...
 
 
 def answer_in(reply: Message) -> Answer:

@@ -1,6 +1,8 @@
 """Nodes at real sites, which answer one question: a message in Flower's wire format."""
 
+import collections
 import copy
+import threading
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -11,9 +13,11 @@ from google.protobuf.message import DecodeError  # type: ignore[import, unused-i
 
 from ..questions import Sites
 from ..questions.site import Functions
-from .nodes import Answer, Node, answer_in, failed
+from .nodes import Answer, Node, Sent, answer_in, failed
 
 _QUESTION = "flower.message"
+# A strategy of the older API sends each message from a thread of its own. Those that come together leave together.
+_GATHER_S = 0.02
 
 
 def _encoded(message: Message) -> bytes:
@@ -38,11 +42,23 @@ def functions_of(node: Node) -> Functions:
 
 
 class RealNodes:
-    are_simulated = False
+    enforce_timeouts = True
 
     def __init__(self, sites: Sites, run_config: Mapping[str, Any]) -> None:
         self.count = len(sites)
         self._sites, self._common = sites, {"run_config": run_config, "nodes": self.count}
+        self._changed = threading.Condition()  # guards the following two
+        self._waiting: dict[int, collections.deque[Sent]] = {}
+        self._is_closed = False
+        self._thread = threading.Thread(target=self._deliver, daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Waits for the messages that the sites have."""
+        with self._changed:
+            self._is_closed = True
+            self._changed.notify()
+        self._thread.join()
 
     def connected(self) -> Sequence[int]:
         return self._sites.connected()
@@ -50,8 +66,36 @@ class RealNodes:
     def encode(self, messages: Sequence[Message]) -> list[Any]:
         return [self._common | {"message": _encoded(message)} for message in messages]
 
-    def exchange(self, encoded: Mapping[int, Any], timeout_s: float) -> dict[int, Answer]:
-        received = self._sites.ask_each(_QUESTION, encoded, timeout=timeout_s, partial=True)
+    def send(self, messages: Sequence[Sent]) -> None:
+        with self._changed:
+            for sent in messages:
+                self._waiting.setdefault(sent.client, collections.deque()).append(sent)
+            self._changed.notify()
+
+    def _take(self) -> list[Sent]:
+        """Waits for messages, or for the end."""
+        with self._changed:
+            self._changed.wait_for(lambda: self._waiting or self._is_closed)
+            while self._changed.wait(_GATHER_S):
+                pass
+            taken = [queue.popleft() for queue in self._waiting.values() if not self._is_closed]
+            self._waiting = {client: queue for client, queue in self._waiting.items() if queue}
+        return taken
+
+    def _deliver(self) -> None:
+        while taken := self._take():
+            try:
+                answers = self._exchange(taken)
+            except Exception as error:
+                for sent in taken:
+                    sent.answer.set_exception(error)
+            else:
+                for sent in taken:
+                    sent.answer.set_result(answers.pop(sent.client))
+
+    def _exchange(self, taken: list[Sent]) -> dict[int, Answer]:
+        received = self._sites.ask_each(_QUESTION, {sent.client: sent.encoded for sent in taken},
+                                        timeout=max(sent.timeout_s for sent in taken), partial=True)
         answers = {client: failed(reason) for client, reason in received.missing.items()}
         for client in list(received):
             try:

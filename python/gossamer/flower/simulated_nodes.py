@@ -3,16 +3,19 @@
 import collections
 import contextlib
 import functools
+import itertools
 import json
 import os
 import pickle
 import random
-import time
+import socket
+import threading
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from flwr.common import Message, Metadata, RecordDict
 
+from ..errors import RunError
 from ..layout import Array, Layout
 from ..log import logger
 from ..requests import QUESTION, Request, Result
@@ -22,16 +25,15 @@ from ..simulation.caller import Functions, Outcome, Terms
 from ..simulation.failures import WorkerError
 from ..simulation.placement import Placement
 from ..simulation.pool import Done, InProcess, Pool
-from .nodes import Answer, Node, answer_in, failed
+from .nodes import Answer, Node, Sent, answer_in, failed
 
 
 def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Request) -> Result:
-    began, metadata = time.monotonic(), Metadata.__new__(Metadata)  # its arguments differ between versions
+    metadata = Metadata.__new__(Metadata)  # its arguments differ between versions
     vars(metadata).update(json.loads(request.text))
     reply, state = node.call(Message(content=pickle.loads(request.settings), metadata=metadata),
                              pickle.loads(request.state) if request.state else RecordDict(), run_config, nodes)
-    return Result(reply=pickle.dumps(answer_in(reply)), state=pickle.dumps(state) if state else b"",
-                  metrics={"seconds": time.monotonic() - began})
+    return Result(reply=pickle.dumps(answer_in(reply)), state=pickle.dumps(state) if state else b"")
 
 
 class _NoModels:
@@ -39,11 +41,11 @@ class _NoModels:
 
     layout = Layout(())
 
-    def __init__(self) -> None:
-        self.pipe = os.pipe()  # nothing is written
+    def __init__(self, news: socket.socket) -> None:
+        self._news = news
 
     def fileno(self) -> int:
-        return self.pipe[0]
+        return self._news.fileno()
 
     def load(self, request: int, arrays: Sequence[Array]) -> None:
         pass
@@ -53,7 +55,9 @@ class _NoModels:
 
 
 class SimulatedNodes(contextlib.ExitStack):
-    are_simulated = True
+    """A thread serves the workers. Without any, a node runs in send(), since it swaps the global random generators."""
+
+    enforce_timeouts = False
 
     def __init__(self, node: Node, run_config: Mapping[str, Any], count: int, placement: Placement) -> None:
         super().__init__()
@@ -61,18 +65,25 @@ class SimulatedNodes(contextlib.ExitStack):
         self._states, self._calls = dict[int, bytes](), collections.Counter[int]()
         self._seed = random.Random(repr(isolation.generator_states())).getrandbits(31)  # the app may have seeded all
         self._logged: set[str] = set()
+        self._open: dict[int, collections.deque[Sent]] = {}  # a client's first is ready, or with a worker
+        self._ready: collections.deque[int] = collections.deque()
+        self._lock = threading.RLock()  # guards the following two
+        self._new: list[Sent] = []
         self._end: BaseException | None = None
-        self._is_in_process = not placement.workers
-        source, functions = _NoModels(), Functions(functools.partial(_answer, node, run_config, count), None)
-        for end in source.pipe:
-            self.callback(os.close, end)
-        terms = Terms(source.layout, {}, {})
-        if self._is_in_process:
-            self._pool: Pool = InProcess(source, terms, functions, None, 1)
-        else:
-            self.callback(os.close, packed := shipment.pack(functions))
-            self._pool = placement.pool(source, terms, packed)
+        self._news, self._announcer = (self.enter_context(end) for end in socket.socketpair())
+        origin, functions = _NoModels(self._news), Functions(functools.partial(_answer, node, run_config, count), None)
+        terms = Terms(origin.layout, {}, {})
+        self._has_workers = bool(placement.workers)
+        if not self._has_workers:
+            self._pool: Pool = InProcess(origin, terms, functions, None, 1)
+            return
+        self.callback(os.close, packed := shipment.pack(functions))
+        self._pool = placement.pool(origin, terms, packed)
         self.callback(self._pool.close)
+        thread = threading.Thread(target=self._serve, daemon=True)
+        thread.start()
+        self.callback(thread.join)
+        self.callback(self._announcer.shutdown, socket.SHUT_WR)  # a fork may hold it open
 
     def connected(self) -> Sequence[int]:
         return range(self.count)
@@ -83,36 +94,63 @@ class SimulatedNodes(contextlib.ExitStack):
         pickled = {key: pickle.dumps(content) for key, content in contents.items()}
         return [(json.dumps(vars(message.metadata)), pickled[id(message.content)]) for message in messages]
 
-    def exchange(self, encoded: Mapping[int, Any], timeout_s: float) -> dict[int, Answer]:
-        if self._end:
-            raise self._end
-        waiting = collections.deque(self._request(client, *message) for client, message in encoded.items())
-        try:
-            with isolation.kept_generators() if self._is_in_process else contextlib.nullcontext():
-                return self._answers(waiting, timeout_s)
-        except BaseException as error:
-            self._end = error  # the workers' next answers would be for these messages
-            raise
+    def send(self, messages: Sequence[Sent]) -> None:
+        with self._lock:
+            if self._end:
+                for sent in messages:
+                    sent.answer.set_exception(self._end)
+                return
+            if messages and not self._new:
+                self._announcer.send(b".")
+            self._new += messages
+            if not self._has_workers:
+                with isolation.kept_generators():
+                    self._serve()
 
-    def _request(self, client: int, metadata: str, content: bytes) -> Request:
+    def _serve(self) -> None:
+        done: list[Done] = []
+        try:
+            while self._has_workers or self._new or self._open:
+                self._take_new()
+                while self._ready and (room := min(self._pool.room(len(self._ready)), len(self._ready))):
+                    room = 1 if self._open[self._ready[0]][0].is_urgent else room  # a list is answered as a whole
+                    self._pool.start([self._request(self._ready.popleft()) for _ in range(room)])
+                for request, outcome, _ in done:  # while the workers are busy again
+                    self._complete(request.client, self._answer_in(outcome, request.client))
+                done = [] if done else self._pool.wait()
+        except BaseException as error:
+            with self._lock:
+                self._end = error
+                for sent in itertools.chain(self._new, *self._open.values()):
+                    sent.answer.set_exception(error)
+
+    def _take_new(self) -> None:
+        with self._lock:
+            with contextlib.suppress(BlockingIOError):
+                if not self._news.recv(1, socket.MSG_DONTWAIT):
+                    raise RunError("the simulation has ended")
+            new, self._new = self._new, []
+        for sent in new:
+            if sent.client not in self._open:
+                self._ready.append(sent.client)
+            self._open.setdefault(sent.client, collections.deque()).append(sent)
+
+    def _complete(self, client: int, answer: Answer) -> None:
+        self._open[client].popleft().answer.set_result(answer)
+        if self._open[client]:
+            self._ready.append(client)
+        else:
+            del self._open[client]
+
+    def _request(self, client: int) -> Request:
+        metadata, content = self._open[client][0].encoded
         self._calls[client] += 1
         seed = hash((self._seed, client, self._calls[client])) % 2 ** 31
         return Request(id=client, task=QUESTION, client=client, round=0, lr=0, steps=0, seed=seed,
                        state=self._states.get(client, b""), text=metadata, last_round=0, folder="", has_model=False,
                        settings=content)
 
-    def _answers(self, waiting: collections.deque[Request], timeout_s: float) -> dict[int, Answer]:
-        count, answers, done = len(waiting), dict[int, Answer](), list[Done]()
-        while True:
-            while waiting and (room := min(self._pool.room(len(waiting)), len(waiting))):
-                self._pool.start([waiting.popleft() for _ in range(room)])
-            for request, outcome, _ in done:  # while the workers are busy again
-                answers[request.client] = self._answer_in(outcome, request.client, timeout_s)
-            if len(answers) == count:
-                return answers
-            done = self._pool.wait()
-
-    def _answer_in(self, outcome: Outcome | WorkerError, client: int, timeout_s: float) -> Answer:
+    def _answer_in(self, outcome: Outcome | WorkerError, client: int) -> Answer:
         if isinstance(outcome, WorkerError):  # otherwise the result would depend on the machine's free memory
             raise outcome
         if isinstance(outcome, Failure):
@@ -121,6 +159,4 @@ class SimulatedNodes(contextlib.ExitStack):
             logger.error("client %d has failed: %s", client, outcome.traceback if is_new else outcome.reason)
             return failed(outcome.reason)
         self._states[client] = outcome.state or b""
-        if outcome.metrics["seconds"] > timeout_s:
-            return failed("it has not answered in time")
         return pickle.loads(outcome.reply)

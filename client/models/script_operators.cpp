@@ -82,13 +82,20 @@ at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const
   return taps ? tap_convolution(x, weight, bias, *taps) : at::Tensor();
 }
 
+// If the channels are last and fill no vector register, oneDNN's backward pass writes beyond its buffer.
+bool is_narrow_shortcut(const at::Tensor& weight, at::IntArrayRef stride) {
+  return weight.dim() == 4 && weight.size(1) < 16 && weight.size(2) * weight.size(3) == 1 &&
+         of_both_axes(stride) != 1;
+}
+
 at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                               at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
                               std::int64_t groups) {
   const at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
-  return y.defined() ? y
-                     : at::conv2d(groups == 1 ? x : channels_first(x), weight, bias, stride, padding,
-                                  dilation, groups);
+  if (y.defined()) return y;
+  const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, stride);
+  return at::conv2d(takes_any_layout ? x : channels_first(x), weight, bias, stride, padding, dilation,
+                    groups);
 }
 
 // A sequence [examples, channels, steps] passes the layers as an image of one row.

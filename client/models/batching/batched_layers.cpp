@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/models/kernels/channels_last.h"
 #include "client/models/kernels/lstm_layer.h"
 #include "client/models/kernels/matrix_product.h"
 
@@ -238,7 +239,7 @@ void linear_rule(const BatchedCall& call) {
 void convolution_rule(const BatchedCall& call) {
   const at::Tensor apart = call.values.batched(call.tensor("input")), weight = call.tensor("weight");
   call.require(is_shared_weight(call, weight) && weight.dim() >= 3 && apart.dim() == weight.dim() + 1);
-  at::Tensor x = apart.flatten(0, 1).contiguous();
+  at::Tensor x = channels_first(apart.flatten(0, 1));
   const Sliding sliding = sliding_of(call, weight, x);
   const bool expands =
       call.values.is_parameter(weight) && !(is_square(sliding, weight) && apart.size(1) == 1);

@@ -43,6 +43,9 @@ at::Tensor channels_last(const at::Tensor& x) {
 }
 
 at::Tensor channels_first(const at::Tensor& x) {
+  // One channel is contiguous in both layouts, but libtorch chooses its kernels by the strides.
+  if (x.dim() == 4 && x.size(1) == 1 && x.suggest_memory_format() == at::MemoryFormat::ChannelsLast)
+    return x.contiguous().flatten().view(x.sizes());
   return has_floats_in_order(x, true) ? LayoutNode::apply(x) : x.contiguous();
 }
 

@@ -12,6 +12,10 @@ KNOWN = {
                                   ["x = self.next(F.gelu(self.conv(x)))"]),
     "gelu_before_permute": ("scripted", [SQUARE], ["x = self.second(F.gelu(self.first(x)).permute(0, 1, 3, 2)"
                                                    ".contiguous())"]),
+    "narrow_shortcut": ("traced", ["self.conv, self.next = nn.Conv2d(3, 3, 1), nn.Conv2d(3, 2, 1, 2)"],
+                        ["x = self.next(self.conv(x.repeat(1, 1, 4, 4)))"]),
+    "grey_shortcut": ("scripted", ["self.conv, self.next = nn.Conv2d(3, 1, 1), nn.Conv2d(1, 2, 1, 2, 'valid')"],
+                      ["x = self.next(self.conv(x.repeat(1, 1, 4, 4)))"]),
     "traced_norms": ("traced", [CONVOLUTION, NORM, "self.each = nn.InstanceNorm2d(32, track_running_stats=True)"],
                      ["x = self.norm(self.conv(x))", "x = x + self.each(x)"]),
     "frozen_norm": ("scripted", [CONVOLUTION, NORM, "self.norm.requires_grad_(False).eval()"],

@@ -20,7 +20,7 @@ inline bool strategy_has(const Options& options, std::string_view part) {
          std::ranges::count(split(options.text(kStrategyKey)), part) > 0;
 }
 
-// Extras are parameters of the layout, so that they are clipped, compressed and summed with the update. They
+// Extras are parameters of the layout, so that they are sent and summed with the update. They
 // are no part of the user's model, and the server keeps them at zero.
 inline constexpr std::string_view kExtraPrefix = "gossamer.extra/";
 inline bool is_extra(const TensorSpec& tensor) { return tensor.name.starts_with(kExtraPrefix); }

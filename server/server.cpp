@@ -89,6 +89,7 @@ void Server::begin(Round round) {
 }
 
 void Server::clear() {
+  clients_below_ = 0;
   if (received_ == 0) return;
   if (private_sum_) private_sum_->begin();
   unmasked_.reset();
@@ -325,7 +326,7 @@ std::shared_ptr<Parameters> Server::moved_by_strategy(FloatBuffer direction) {
   const ParameterLayout& layout = *model_->layout;
   std::shared_ptr<Parameters> next;
   if (strategy_->parts().updates) {
-    const Strategy::Totals totals{received_, received_weight_};
+    const Strategy::Totals totals{clients_below_ > 0 ? clients_below_ : received_, received_weight_};
     strategy_->update(round_, *model_, direction, is_private_ ? std::nullopt : std::optional(totals));
     for (std::size_t i = layout.parameter_count(); i < layout.size(); ++i) direction[i] += model_->values[i];
     next = std::make_shared<Parameters>(Parameters{model_->layout, std::move(direction)});

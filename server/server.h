@@ -98,6 +98,8 @@ class Server {
 
   // Before the first round: it aggregates or updates in commit(), and outlives this object.
   void use(Strategy& strategy) noexcept { strategy_ = &strategy; }
+  // For the strategy: an update of this round is an aggregator's, of so many clients.
+  void add_clients_below(std::int64_t clients) noexcept { clients_below_ += clients; }
   // Whether a commit() that its strategy breaks off leaves this server as it was.
   bool can_repeat_commit() const noexcept { return !round_clip_norm() && aggregator_->state() == nullptr; }
 
@@ -147,7 +149,7 @@ class Server {
   Strategy* strategy_ = nullptr;
   std::vector<Strategy::Reply> replies_;  // if it aggregates
   bool has_begun_ = false;  // the aggregator
-  std::int64_t received_ = 0;
+  std::int64_t received_ = 0, clients_below_ = 0;
   double received_weight_ = 0;
   Round round_ = 0;
   std::optional<std::int64_t> reclipped_;

@@ -112,6 +112,7 @@ void ServerCoordinator::open_round() {
 void ServerCoordinator::count_update(const UpdateInfo& info, Round staleness) {
   if (const auto below = info.notes.get<SubtreeReport>(); below && members_.children().are_aggregators) {
     metrics_.clients += static_cast<std::int64_t>(below->clients);
+    server_.add_clients_below(static_cast<std::int64_t>(below->clients));
     metrics_.dropped += static_cast<std::int64_t>(below->dropped);
     metrics_.rejected += static_cast<std::int64_t>(below->rejected);
     metrics_.bytes_up += static_cast<std::uint64_t>(below->bytes_up);

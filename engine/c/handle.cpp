@@ -147,7 +147,9 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     if (!held.is_loaded && held.request.model_checksum == 0)
       throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
     LoopAnswer answer = answer_of(*role_, held.request, result);
-    if (std::holds_alternative<Update>(answer.content)) {
+    // In EASGD, for one, a client's first update is zero.
+    const bool may_be_zero = held.request.round == 1 && strategy_has(role_->options(), "update");
+    if (std::holds_alternative<Update>(answer.content) && !may_be_zero) {
       zero_updates_.add(held.request, answer.has_change);
       if (!role_->allows_several()) zero_updates_.end_round();
     }

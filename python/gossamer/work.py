@@ -221,8 +221,7 @@ class Work:
             weight: The update's weight in the mean, in place of `examples`; 0 is `skip()`.
             mask: Bool arrays by tensor name, or one bool for a whole tensor. Only the marked values of these tensors
                 are sent, and the server averages each value over the clients that have sent it.
-            extra: The arrays that the server's `Strategy.extra` names. They are compressed and averaged together with
-                the update.
+            extra: The arrays that the server's `Strategy.extra` names. They are averaged beside the update.
 
         Raises:
             ConfigError: The run cannot honour `weight` or `mask`. This ends the client, or the simulation.

@@ -24,7 +24,7 @@ default = "local"
 local.options.num-supernodes = 3
 """
 PARTS = """
-import json, os, random, time
+import json, os, random, signal, time
 import numpy as np
 from flwr.app import Array, ArrayRecord, ConfigRecord, Message, MetricRecord, RecordDict
 from flwr.client import NumPyClient
@@ -132,8 +132,16 @@ class Adder(NumPyClient):
     def fit(self, parameters, config):
         return [parameters[0] + 1], 1, {}
 
-oldclient = ClientApp(client_fn=lambda context: os._exit(7) if context.run_config["mode"] == "die" else
-                      Adder().to_client())
+def adder(context):
+    if context.run_config["mode"] == "die":
+        os._exit(7)
+    if context.run_config["mode"] == "interrupt" and context.node_config["partition-id"] == 0:
+        os.kill(os.getppid(), signal.SIGINT)
+        signal.pause()
+    return Adder().to_client()
+
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
+oldclient = ClientApp(client_fn=adder)
 oldserver = ServerApp(server_fn=lambda context: ServerAppComponents(config=ServerConfig(2), strategy=older.FedAvg(
     fraction_evaluate=0, min_fit_clients=3, min_available_clients=3,
     initial_parameters=ndarrays_to_parameters([np.zeros(1)]),
@@ -210,6 +218,7 @@ class Projects(Federations):
                 (["--run-config=mode=False"], "", 2, "expected TOML"), (["--node-config=partition-id=0"], "", 2, "own"),
                 (["--executor=nope:x"], "", 2, "No module named"), (["--executor=builtins:dict"], "", 2, "an Executor"),
                 (["--run-config=mode=die"], "old", 3, "its worker has died with exit code 7"),
+                (["--run-config=mode=interrupt"], "old", -2, "KeyboardInterrupt"),
                 (["--engine"], "old", 2, "leave out --engine")]:
             self.assertIn(line, self.end_of(self.command(*arguments, kind=kind), code)[1].splitlines()[-1])
 

@@ -107,6 +107,7 @@ class Results(Runs):
                     examples=sizes, strategy=strategy_in(example), workers=0,
                     config=[keys, {"client.lr": 0.2, "app.mu": 1, "run.out": self.top / f"own-{name}"}])
                 self.assert_near(stored_model(found.folder), expected)
+        self.assertNotIn("changed no parameter", self.log.text)
 
     def test_scaffold_with_compression(self):
         plain = self.scaffold()
@@ -116,7 +117,7 @@ class Results(Runs):
         self.assertLess(losses[0], 1.1 * losses[1])
         payload = {name: run.records[0]["bytes_up"] / 4 - 96 for name, run in (("all", plain), ("bits", compressed))}
         self.assertEqual(payload["all"], 2 * 69 * 4)
-        self.assertLess(payload["bits"], payload["all"] / 16)
+        self.assertTrue(0 < payload["bits"] - 69 * 4 < 69 * 4 / 8, payload)  # the extras stay exact
 
     def test_extras_are_no_part_of_the_model(self):
         run = self.scaffold(workers=2)
@@ -152,6 +153,15 @@ class Results(Runs):
 
         self.simulate(with_methods(aggregate=aggregate), {"run.rounds": 1}, clients=2)
         self.assertEqual(seen, [[(0, 12, 12, ["client", "loss"]), (1, 7, 7, ["client", "loss"])]])
+
+    def test_the_mean_of_a_tree_counts_clients(self):
+        tree = {"topology.name": "tree", "topology.tree.fanout": 2}
+        for config, weight in [(tree, 74), (tree | SECURE, 74), (tree | {"server.weighting": "uniform"}, 6),
+                               (tree | {"topology.tree.fanout": "2,2"}, 74)]:
+            seen = set()
+            strategy = with_methods(update=lambda _, __, model, mean: seen.add((mean.clients, mean.weight)) or model)
+            self.simulate(strategy, config, clients=6)
+            self.assertEqual(seen, {(6, weight)}, config)
 
     def test_with_central_noise_an_empty_cohort_has_a_noisy_mean(self):
         seen = []
@@ -335,6 +345,21 @@ class States(Runs):
         keys = {"run.out": self.simulate(Cooling(0.1), {"run.rounds": 2}).folder, "run.resume": True}
         self.assertEqual(self.simulate(Cooling(0.9), keys).model_sha256, self.simulate(Cooling(0.1)).model_sha256)
         self.assertIn("began with strategy.rate = 0.1, not 0.9", self.log.text)
+
+    def test_an_attributes_method_is_restored_and_what_is_not_gets_a_warning(self):
+        class Drawing(gossamer.Strategy):
+            common = {}
+
+            def __init__(self):
+                self.rng, self.flat = np.random.default_rng(1), np.zeros(4)
+                self.draw, self.parts = self.rng.random, {"first": self.flat[:2]}
+
+            def update(self, round, model, mean):
+                return {name: model[name] + (self.draw() + self.rng.random()) * mean[name] for name in model}
+
+        keys = {"run.out": self.simulate(Drawing(), {"run.rounds": 2}).folder, "run.resume": True}
+        self.assertEqual(self.simulate(Drawing(), keys).model_sha256, self.simulate(Drawing()).model_sha256)
+        self.assertRegex(self.log.text, "(?s)strategy.flat and strategy.parts share.*strategy.common is the class's")
 
     def test_a_fleet_equals_its_simulation(self):
         for number, (parts, config) in enumerate([

@@ -12,7 +12,6 @@
 #include "comms/final_model.h"
 #include "server/keeper/best_round.h"
 #include "server/server_coordinator.h"
-#include "server/strategy/strategy.h"
 #include "tests/server/pruning_support.h"
 
 namespace gossamer {
@@ -97,10 +96,8 @@ class PrunedRun {
   void ask(const SendModel& send, ClientId client) {
     Frame request = encode_model(0, send.round, client, send.base(), send.model, send.terms);
     if (send.terms.task == WorkTerms::kTrain) {
-      SharedBytes model = request.payload;
-      ASSERT_TRUE(!options.changed("server.strategy") || take_settings(model).ok());
       const bool has_mask =
-          send.model.elements < kPrunedFloats && !MaskedModel::split(model).value().mask.empty();
+          send.model.elements < kPrunedFloats && !MaskedModel::split(request.payload).value().mask.empty();
       const std::size_t bytes = request.payload.size();
       sent.push_back({send.round, client, bytes, bytes - send.repeated_bytes, has_mask});
       on_request(request);

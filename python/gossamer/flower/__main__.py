@@ -6,6 +6,7 @@ import logging
 import os
 import pkgutil
 import re
+import signal
 import tomllib
 from concurrent.futures import Executor
 from pathlib import Path
@@ -125,7 +126,8 @@ class Command(contextlib.ExitStack):
             raise errors.UsageError(f"--executor {name}: {error}") from None
         if not callable(make) or not isinstance(executor := make(), Executor):
             raise errors.UsageError(f"--executor {name}: expected a class or function that returns an Executor")
-        return self.enter_context(executor)
+        self.push(lambda failure, *_: executor.shutdown(wait=failure is None))  # Ctrl-C may have ended its processes
+        return executor
 
     def _nodes(self) -> nodes.Nodes:
         if self._args.serve:
@@ -137,7 +139,15 @@ class Command(contextlib.ExitStack):
             threads = max(1, len(os.sched_getaffinity(0)) // max(1, workers))
         placement = Placement(workers, threads, None, None, executor)
         logger.info("simulating with --clients %d --workers %d", self._clients, placement.workers)
-        return self.enter_context(SimulatedNodes(node, self._project.run_config, self._clients, placement))
+        simulated = self.enter_context(SimulatedNodes(node, self._project.run_config, self._clients, placement))
+
+        def interrupt(*_: object) -> None:
+            simulated.stop()  # Flower's older server would wait for its round
+            raise KeyboardInterrupt
+
+        if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+            signal.signal(signal.SIGINT, interrupt)
+        return simulated
 
     def _call_server_app(self, app: Any, grid: object) -> None:
         app(grid, Context(run_id=nodes.RUN_ID, node_id=nodes.SERVER_NODE, node_config={}, state=RecordDict(),

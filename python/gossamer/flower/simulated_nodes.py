@@ -83,7 +83,12 @@ class SimulatedNodes(contextlib.ExitStack):
         thread = threading.Thread(target=self._serve, daemon=True)
         thread.start()
         self.callback(thread.join)
-        self.callback(self._announcer.shutdown, socket.SHUT_WR)  # a fork may hold it open
+        self.callback(self.stop)
+
+    def stop(self) -> None:
+        """Fails all open messages, without waiting."""
+        with contextlib.suppress(OSError):  # it is closed
+            self._announcer.shutdown(socket.SHUT_WR)  # a fork may hold it open
 
     def connected(self) -> Sequence[int]:
         return range(self.count)

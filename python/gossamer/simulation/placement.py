@@ -44,7 +44,8 @@ def _gpus_of(given: Any) -> list[str]:
 def _size_of(executor: Executor) -> int:
     if size := getattr(executor, "num_workers", None) or getattr(executor, "_max_workers", None):
         return int(size)
-    raise UsageError(f"a {type(executor).__name__} does not say how many tasks it runs at once; pass that as workers=")
+    raise UsageError(f"a {type(executor).__name__} does not say how many tasks it runs at once; pass that as workers=, "
+                     "or --workers")
 
 
 class Placement:

@@ -16,7 +16,7 @@ class Mean(dict[str, Array]):
         self.extra = extra
         """The clients' extras, averaged with the same weights. Empty after `Strategy.aggregate()`."""
         self.clients = clients
-        """The number of updates; `None` in a private run."""
+        """The number of clients' updates; `None` in a private run."""
         self.weight = weight
         """The sum of their weights, likewise."""
 

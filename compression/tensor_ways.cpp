@@ -27,7 +27,7 @@ TensorWays::TensorWays(const Options& options)
 
 TensorWay TensorWays::of(const TensorSpec& tensor) const {
   if (tensor.role != TensorRole::parameter) return TensorWay::buffer;
-  if (is_extra(tensor)) return TensorWay::dense;  // counts and control variates must stay exact
+  if (is_extra(tensor)) return TensorWay::buffer;  // counts and control variates must stay exact
   const bool is_skipped =
       std::ranges::any_of(skipped_, [&](const std::string& word) { return names_tensor(word, tensor.name); });
   return is_skipped || tensor.whole_size() < least_ ? TensorWay::dense : TensorWay::compressed;

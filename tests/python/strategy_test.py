@@ -119,6 +119,17 @@ class Results(Runs):
         self.assertEqual(payload["all"], 2 * 69 * 4)
         self.assertTrue(0 < payload["bits"] - 69 * 4 < 69 * 4 / 8, payload)  # the extras stay exact
 
+    def test_no_compressor_changes_an_extra(self):
+        counts = np.random.default_rng(0).integers(1000, size=(9, 8))
+        methods = [{"up": name} for name in gossamer.methods("compression.up") if name != "none"]
+        for keys in (*methods, {"up": "top_k", "momentum_correction": "on", "momentum": 0.9, "local_clip": 1}):
+            with self.subTest(keys):
+                seen = []
+                strategy = with_methods(extra={"x": counts}, update=lambda _, __, old, mean: seen.append(mean) or old)
+                self.simulate(strategy, {"compression": keys | {"min_size": 1}},
+                              lambda work: work.submit(work.arrays(), 1, {"loss": 1}, extra={"x": counts}))
+                np.testing.assert_array_equal([mean.extra["x"] for mean in seen], 4 * [counts])
+
     def test_extras_are_no_part_of_the_model(self):
         run = self.scaffold(workers=2)
         self.assertEqual(run.model_sha256, self.scaffold().model_sha256)

@@ -28,7 +28,7 @@ CALLED_OFF, BEGUN = range(2)
 
 
 class Functions(NamedTuple):
-    train: Callable[[Any], Any]  # of a Work or a Batch; for a QUESTION, from its Request to its Result
+    train: Callable[[Any], Any]  # takes a Work or a Batch, or answers a QUESTION's Request with a Result
     evaluate: Any  # an EvaluateClient, if clients evaluate
 
 

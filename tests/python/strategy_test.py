@@ -77,7 +77,7 @@ class Results(Runs):
                                  self.simulate(None, [{"server.aggregator": "median"}, config], clients=clients).model)
 
     @unittest.skipUnless(os.environ.get("GOSSAMER"), "GOSSAMER does not name the program")
-    @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("torch", "sklearn"))), "torch or sklearn is not installed")
     def test_the_examples_equal_the_programs_algorithms(self):
         import torch
         rows = [simulations.rows(client) for client in range(10)]

@@ -91,7 +91,7 @@ bool is_narrow_shortcut(const at::Tensor& weight, at::IntArrayRef stride) {
 at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                               at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
                               std::int64_t groups) {
-  const at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
+  at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (y.defined()) return y;
   const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, stride);
   return at::conv2d(takes_any_layout ? x : channels_first(x), weight, bias, stride, padding, dilation,

@@ -138,6 +138,7 @@ nav:
   - Privacy and security:
       - privacy_guarantees.md
       - dp_sgd.md
+      - private_loops.md
       - secure_aggregation.md
       - security.md
       - joining.md

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "core/not_covered.h"
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "server/keeper/privacy_limits.h"
 
 namespace gossamer {
 
@@ -25,6 +27,7 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
   const bool at_server = loop.side != ForeignLoop::Side::client;
   const bool simulates = loop.side == ForeignLoop::Side::simulation;
   check_feature(options, "foreign_loop");
+  if (options.text("privacy.placement") == "example") check_feature(options, "foreign_loop_with_dp_sgd");
   if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // simulated peers ask the loop too
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
     check_feature(options, "foreign_loop_among_peers");
@@ -45,8 +48,17 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
   if (!options.given("data.own")) options.set("data.own", "true");
   if (!options.given("server.evaluate") && !evaluates) options.set("server.evaluate", "never");
   check_foreign_loop(options, loop);  // before the general rules, whose advice would be for built-in models
+  const bool has_lots = options.text("privacy.placement") == "example";
+  for (const std::string key : {"privacy.sampling_rate", "privacy.lot_size"}) {
+    if (has_lots && options.real(key) == 0)
+      refuse(
+          key +
+          " is missing: DP-SGD must not take it from the data; for about 5,000 examples per client, give " +
+          "privacy.sampling_rate = 0.04 and privacy.lot_size = 200, their product");
+  }
   resolve(options, place);
   check_foreign_loop(options, loop);  // presets count too
+  for (const char* promise : kLoopPromises) set_not_covered(options, promise, has_lots);
 }
 
 std::vector<std::string> advisory_keys(const Options& options) {

@@ -14,6 +14,7 @@
 #include "engine/rules/notices.h"
 #include "engine/tensor_file.h"
 #include "privacy/privacy_plan.h"
+#include "server/keeper/privacy_limits.h"
 
 namespace gossamer {
 namespace {
@@ -29,11 +30,15 @@ TensorFileForm with_guarantee(TensorFileForm form, const Options& options, Spent
   nlohmann::json guarantee;
   guarantee["mechanism"] = options.text("privacy.mechanism");
   guarantee["placement"] = options.text("privacy.placement");
-  guarantee["unit"] = "client";
+  guarantee["unit"] = plan.placement == Placement::example ? "example" : "client";
   guarantee["epsilon"] = spent.epsilon ? nlohmann::json(*spent.epsilon) : nlohmann::json();  // infinity: null
   if (spent.outsiders) guarantee["epsilon_outsiders"] = *spent.outsiders;
   guarantee["delta"] = plan.delta;
   guarantee["not_covered"] = limits;
+  for (const char* promise : kLoopPromises) {
+    if (is_not_covered(options, promise))
+      guarantee["promises"].push_back(privacy_limits(options).at(promise));
+  }
   form.metadata[kEntry] = guarantee.dump();
   return form;
 }

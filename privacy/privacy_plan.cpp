@@ -270,12 +270,12 @@ void add_privacy_options(OptionSchema& schema) {
                          "placement = example: the probability of each example to be in a step's lot; 0: "
                          "client.batch_size over the examples that a client has on average")
                  .at_least(0)
-                 .at_most(1).in(Mode::split));
+                 .at_most(1).in(Mode::federated));
   schema.add(real_option("privacy.lot_size", 0,
                          "placement = example: the nominal size of a lot (a Poisson-sampled batch), which "
                          "divides the sum of its gradients; 0: client.batch_size, or, if that is 0, the "
                          "sampling rate times the mean number of examples per client")
-                 .at_least(0).in(Mode::split));
+                 .at_least(0).in(Mode::federated));
   schema.add(
       real_option("privacy.setup_noise", 0,
                   "placement = example: the noise multiplier of a Gaussian release that was made of the same "

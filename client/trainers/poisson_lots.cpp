@@ -6,6 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "privacy/noise/poisson_sample.h"
+
 namespace gossamer {
 
 void PoissonLots::start(std::shared_ptr<const ExampleSet> examples, double q, RandomWords random) {
@@ -19,19 +21,9 @@ void PoissonLots::start(std::shared_ptr<const ExampleSet> examples, double q, Ra
 }
 
 std::int64_t PoissonLots::draw() {
-  constexpr std::int64_t kWords = 4096;
-  const std::int64_t size = examples_->size();
-  const bool everybody = q_ == 1;
-  const std::uint64_t below = everybody ? 0 : static_cast<std::uint64_t>(q_ * 0x1p64);
   lot_.clear();
   given_ = 0;
-  for (std::int64_t first = 0; first < size; first += kWords) {
-    words_.resize(static_cast<std::size_t>(std::min(kWords, size - first)));
-    random_(words_);
-    for (std::size_t i = 0; i < words_.size(); ++i) {
-      if (everybody || words_[i] < below) lot_.push_back(first + static_cast<std::int64_t>(i));
-    }
-  }
+  poisson_sample(examples_->size(), q_, random_, [this](std::int64_t example) { lot_.push_back(example); });
   return static_cast<std::int64_t>(lot_.size());
 }
 

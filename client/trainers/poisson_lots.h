@@ -44,7 +44,6 @@ class PoissonLots {
   std::shared_ptr<const ExampleSet> examples_;
   double q_ = 1;
   RandomWords random_;
-  std::vector<std::uint64_t> words_;
   std::vector<std::int64_t> lot_;  // indices
   std::size_t given_ = 0;          // of the lot
   BatchRoom room_;

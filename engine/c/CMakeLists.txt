@@ -11,7 +11,7 @@ gossamer_library(gossamer_c SHARED
     role.cpp tensors.cpp hosting_role.cpp request_queue.cpp server_role.cpp
     loop_clients.cpp loop_work.cpp simulation_role.cpp
     peer.cpp peer_options.cpp
-    called_stages.cpp pipeline.cpp loop_update.cpp loop_strategy.cpp update_parts.cpp questions.cpp
+    called_stages.cpp pipeline.cpp loop_update.cpp loop_strategy.cpp update_parts.cpp questions.cpp lots.cpp
   # A client's libraries come first, so that the inline functions that it calls lie on few pages.
   LINKS gossamer_session gossamer_comms gossamer_compression gossamer_privacy gossamer_core gossamer_engine)
 target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")

@@ -248,6 +248,10 @@ class ClientRole final : public LoopRole {
                         (has_questions_ ? ": that server trains a model; use join()"
                                         : ": that server asks questions, and has no model; use answer()"));
     check_joining(options_, evaluates_);
+    if (options_.text("privacy.placement") == "example" && !run_.tensors_only)
+      throw ConfigError(
+          "privacy.placement = example: this server's guarantee is for Gossamer's own training loop; other "
+          "loops need gossamer.serve(), gossamer_serve() or server.tensors_only = true");
     resolve(options_, RunsIn::zmq);
     check_joining(options_, evaluates_);  // presets count too
     check_agreement(options_, ParameterLayout(run_.tensors), run_);

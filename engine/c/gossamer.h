@@ -100,6 +100,22 @@ enum {
   GOSSAMER_QUESTION = 13,
 };
 
+// Since 1.6: one round's steps of DP-SGD (docs/private_loops.md), which the ledgers have counted. Only
+// gossamer_draw_lot() and gossamer_add_noise() may change it. A worker process may use one copy in its place.
+typedef struct gossamer_lots {
+  int64_t steps;
+  int64_t steps_done;
+  double clip_norm;  // of each example's whole gradient, in L2
+  double sampling_rate;
+  double lot_size;
+  double noise_multiplier;
+  // The rest is the library's.
+  uint64_t id;
+  int64_t is_seeded;
+  int64_t drawn;
+  int64_t values;
+} gossamer_lots;
+
 // A request to the loop. It belongs to the handle, and is valid until the next gossamer_next() or
 // gossamer_close(), so copy the fields that you need for longer.
 typedef struct gossamer_request {
@@ -115,7 +131,7 @@ typedef struct gossamer_request {
   // Advice for GOSSAMER_TRAIN:
   double learning_rate;  // client.lr by its schedule
   int64_t steps;         // 0: client.local_epochs passes
-  uint64_t seed;         // depends on run.seed, client and round alone
+  uint64_t seed;         // depends on run.seed, client and round alone; with `lots` it is secret instead
   // Since 1.1:
   const void* state;  // in GOSSAMER_TRAIN and _EVALUATE: the client's last state; at first empty
   size_t state_size;
@@ -133,6 +149,8 @@ typedef struct gossamer_request {
   // them.
   const void* settings;
   size_t settings_size;
+  // In GOSSAMER_TRAIN with privacy.placement = example, and otherwise null. Valid until the request's answer.
+  gossamer_lots* lots;
 } gossamer_request;
 
 // A named metric. The server records it per round in metrics.jsonl, under "metrics" for training and
@@ -177,6 +195,7 @@ typedef struct gossamer_result {
   size_t mask_count;
   const gossamer_tensor* extras;  // GOSSAMER_F32: all that the server has given to gossamer_strategy()
   size_t extra_count;
+  const gossamer_lots* lots;  // the copy that has made the steps; null: the request's own
 } gossamer_result;
 
 // Flags of gossamer_join(), gossamer_serve() and gossamer_simulate().
@@ -237,6 +256,14 @@ gossamer_status gossamer_next(gossamer_handle* handle, int32_t timeout_ms, const
 // out. After an error nothing is written.
 gossamer_status gossamer_load(gossamer_handle* handle, uint64_t request, const gossamer_tensor* tensors,
                               size_t count);
+
+// Begins a step of DP-SGD: draws each of the client's examples with the sampling rate. `indices` has room for
+// `examples` numbers, and gets *count of them, possibly none. Keep them secret. Since 1.6.
+gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t* indices, size_t* count);
+// Ends the step, also that of an empty lot. Takes the sum of the lot's clipped gradients, of all trained
+// values in any order, adds noise, and divides by the lot size. An update before the last step is not sent,
+// and gives GOSSAMER_ERROR_CONFIG. After gossamer_fail() or gossamer_skip(), zeros leave without noise.
+gossamer_status gossamer_add_noise(gossamer_lots* lots, float* sum, size_t count);
 
 // Answers a request. After GOSSAMER_ERROR_CALL, _TENSOR or _VALUE nothing is sent and the request stays open.
 // A private run does not return _VALUE for training: it logs the message and goes on as after

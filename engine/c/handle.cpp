@@ -8,6 +8,7 @@
 #include "core/strategy_rules.h"
 #include "core/tensors/mask.h"
 #include "engine/c/loop_update.h"
+#include "engine/c/lots.h"
 #include "engine/c/questions.h"
 
 namespace gossamer {
@@ -112,9 +113,13 @@ void LoopHandle::show(LoopRequest request) {
             .model_checksum = request.model_checksum,
             .batch = request.batch,
             .settings = work_settings_.data(),
-            .settings_size = work_settings_.size()};
+            .settings_size = work_settings_.size(),
+            .lots = nullptr};
   mask_ = request.mask;
-  held_[shown_.id] = {std::move(request)};
+  Held& held = held_[shown_.id] = {std::move(request)};
+  if (!held.request.lots) return;
+  held.lots = *held.request.lots;
+  shown_.lots = &held.lots;
 }
 
 void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
@@ -146,6 +151,10 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     }
     if (!held.is_loaded && held.request.model_checksum == 0)
       throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
+    if (held.request.lots) {
+      if (called_off(id)) return;  // the loop may have stopped early
+      check_steps(*held.request.lots, result.lots != nullptr ? *result.lots : held.lots);
+    }
     LoopAnswer answer = answer_of(*role_, held.request, result);
     // In EASGD, for one, a client's first update is zero.
     const bool may_be_zero = held.request.round == 1 && strategy_has(role_->options(), "update");

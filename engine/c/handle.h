@@ -39,6 +39,7 @@ class LoopHandle {
   struct Held {
     LoopRequest request;
     bool is_loaded = false;
+    gossamer_lots lots{};  // the loop's copy of the request's
   };
 
   template <class Step>

@@ -32,7 +32,9 @@ LoopWork::LoopWork(const Options& options, RequestQueue& queue, std::span<const 
 }
 
 RequestQueue::Ticket LoopWork::ask(Assignment work, const ClientStates& states) {
-  if (work.terms.task == WorkTerms::kTrain && examples_[static_cast<std::size_t>(work.client)] == 0)
+  // Under DP-SGD, only the noise of its empty lots hides that a client has no examples.
+  if (work.terms.task == WorkTerms::kTrain && examples_[static_cast<std::size_t>(work.client)] == 0 &&
+      options_.text("privacy.placement") != "example")
     return kNoExamples;
   ClientState state{states.copy_training(work.client), {}};
   work.state = &state;

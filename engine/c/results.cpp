@@ -70,7 +70,8 @@ double training_loss_of(const Options& options, const gossamer_result& result) {
 void set_update(const LoopRole& role, LoopRequest& request, const gossamer_result& result, bool is_private,
                 LoopAnswer& answer) {
   const std::int64_t examples = result.examples > 0 ? result.examples : request.examples;
-  if (examples == 0) throw wrong_call("the client's number of examples is missing; give it with the update");
+  if (examples == 0 && !request.lots)
+    throw wrong_call("the client's number of examples is missing; give it with the update");
   Update update;
   update.info.weight = static_cast<double>(examples);
   update.info.samples = result.samples > 0 ? result.samples : examples;
@@ -79,7 +80,7 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
   const UpdateParts parts(role.options(), role.tensors(), result);
   LoopUpdate trained(role.tensors(), request, array_of(result.tensors, result.tensor_count, "result.tensors"),
                      !parts.is_partial() && has_narrow_updates(role.options(), role.tensors()));
-  update.info.train_loss = training_loss_of(role.options(), result);
+  if (!request.lots) update.info.train_loss = training_loss_of(role.options(), result);
   answer.has_change = trained.write(update);
   parts.add_to(update);
   answer.content = std::move(update);

@@ -4,6 +4,7 @@
 #include "client/trainers/learning_rate.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"
+#include "engine/c/lots.h"
 
 namespace gossamer {
 
@@ -19,6 +20,12 @@ LoopRequest request_for(const Options& options, const Assignment& work) {
   request.seed = Rng(static_cast<std::uint64_t>(options.integer("run.seed")), Purpose::shuffle,
                      static_cast<std::uint64_t>(work.client), static_cast<std::uint64_t>(work.round))
                      .bits64();
+  request.lots = lots_for(options, work);
+  if (request.lots) {
+    request.steps = request.lots->steps;
+    // Dropout goes by an example's place in the lot, which other examples shift: so its masks are secret.
+    request.seed = request.lots->id;
+  }
   return request;
 }
 

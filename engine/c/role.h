@@ -44,6 +44,7 @@ struct LoopRequest {
   SharedBytes narrow{};  // in place of `model` (core/tensors/narrow_form.h)
   std::string settings{};
   const StrategyCall* call = nullptr;  // valid until the request is answered or called off
+  std::optional<gossamer_lots> lots{};
 
   bool has_model() const noexcept { return model.size() + narrow.size() > 0; }
 };

@@ -89,7 +89,7 @@ class Client:
                 elif request.task == EVALUATE and self._evaluate is not None:
                     with Work(request, handle) as work:
                         work._evaluate(self._evaluate)
-                elif request.task == TRAIN and self._examples == 0:
+                elif request.task == TRAIN and self._examples == 0 and not request.lots:
                     handle.answer(request.id, Result(is_skip=True))
                 elif request.task == TRAIN:
                     work = Work(request, handle)

@@ -12,8 +12,8 @@ from . import adapters, log
 from .config import Config, Value, app_value_of, catalogue, settings_of, value_of
 from .errors import NumberError, TensorError, UsageError
 from .layout import ROLES, TYPES, Array, Layout, Spec
-from .library import (CDecision, CMetric, COrder, CRequest, CResult, FixedArrays, TensorTable, copied, decoded, encoded,
-                      library, texts)
+from .library import (CDecision, CLots, CMetric, COrder, CRequest, CResult, FixedArrays, TensorTable, copied, decoded,
+                      encoded, library, texts)
 from .masks import Masks
 from .requests import AGGREGATE, DECLARE, TRAIN, Request, Result
 from .resources import Resource
@@ -40,7 +40,7 @@ def _table_of(arrays: Mapping[str, Array]) -> tuple[Any, int]:
 
 
 def _result_of(result: Result, tensors: Any) -> CResult:
-    arrays, examples, samples, loss, accuracy, metrics, state, _, _, weight, masks, extras, _ = result
+    arrays, examples, samples, loss, accuracy, metrics, state, _, _, weight, masks, extras, _, lots = result
     named = [CMetric(encoded(name), value) for name, value in metrics.items()]
     missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
     c = CResult(ctypes.sizeof(CResult), tensors, len(arrays), examples, samples, loss or 0.0, accuracy or 0.0,
@@ -48,6 +48,8 @@ def _result_of(result: Result, tensors: Any) -> CResult:
                 weight)
     if masks or extras:
         (c.masks, c.mask_count), (c.extras, c.extra_count) = _table_of(masks), _table_of(extras)
+    if lots:
+        c.lots = ctypes.pointer(CLots.from_buffer_copy(lots))
     return c
 
 
@@ -102,7 +104,7 @@ class Handle:
         return Request(c.id, task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
                        copied(c.state, c.state_size), decoded(c.text), c.last_round, _folder_of(c.folder),
                        c.tensor_count > 0, self._masks.of(c), c.model_checksum, c.batch,
-                       copied(c.settings, c.settings_size))
+                       copied(c.settings, c.settings_size), copied(c.lots, ctypes.sizeof(CLots)))
 
     def batch(self, size: int, open_requests: int) -> None:
         self._resource.call(self._c.gossamer_batch, size, open_requests)

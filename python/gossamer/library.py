@@ -19,13 +19,19 @@ class CTensor(ctypes.Structure):
                 ("shape", POINTER(c_int64)), ("data", c_void_p)]
 
 
+class CLots(ctypes.Structure):
+    _fields_ = [("steps", c_int64), ("steps_done", c_int64), ("clip_norm", c_double), ("sampling_rate", c_double),
+                ("lot_size", c_double), ("noise_multiplier", c_double), ("id", c_uint64), ("is_seeded", c_int64),
+                ("drawn", c_int64), ("values", c_int64)]
+
+
 class CRequest(ctypes.Structure):
     _fields_ = [("id", c_uint64), ("task", c_int32), ("client", c_int64), ("round", c_int64),
                 ("tensors", POINTER(CTensor)), ("tensor_count", c_size_t), ("text", c_char_p),
                 ("learning_rate", c_double), ("steps", c_int64), ("seed", c_uint64), ("state", c_void_p),
                 ("state_size", c_size_t), ("last_round", c_int64), ("folder", c_char_p), ("mask", c_void_p),
                 ("model_checksum", c_uint64), ("batch", c_uint64), ("settings", c_void_p),
-                ("settings_size", c_size_t)]
+                ("settings_size", c_size_t), ("lots", c_void_p)]
 
 
 class CMetric(ctypes.Structure):
@@ -37,7 +43,7 @@ class CResult(ctypes.Structure):
                 ("samples", c_int64), ("loss", c_double), ("accuracy", c_double), ("metrics", POINTER(CMetric)),
                 ("metric_count", c_size_t), ("state", c_char_p), ("state_size", c_size_t), ("missing", c_uint32),
                 ("weight", c_double), ("masks", POINTER(CTensor)), ("mask_count", c_size_t),
-                ("extras", POINTER(CTensor)), ("extra_count", c_size_t)]
+                ("extras", POINTER(CTensor)), ("extra_count", c_size_t), ("lots", POINTER(CLots))]
 
 
 class COrder(ctypes.Structure):
@@ -79,6 +85,8 @@ _CHECKED: dict[str, list[Any]] = {
     "reply": [_P, c_uint64, c_char_p, c_size_t],
     "next": [_P, c_int32, _P],
     "load": [_P, c_uint64, _P, c_size_t],
+    "draw_lot": [_P, c_size_t, _P, _P],
+    "add_noise": [_P, _P, c_size_t],
     "answer": [_P, c_uint64, _P],
     "answer_all": [_P, _P, _P, c_size_t, _P],
     "fail": [_P, c_uint64, c_char_p],

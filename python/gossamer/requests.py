@@ -33,6 +33,7 @@ class Request(NamedTuple):
     model_checksum: int = 0
     batch: int = 0
     settings: bytes = b""
+    lots: bytes = b""
 
 
 class Result(NamedTuple):
@@ -51,6 +52,7 @@ class Result(NamedTuple):
     masks: Mapping[str, Array] = {}  # dense, of bool
     extras: Mapping[str, Array] = {}  # dense, of float32
     reply: bytes = b""  # to a QUESTION
+    lots: bytes = b""
 
 
 def count_of(name: str, value: Any, least: int = 1) -> int:

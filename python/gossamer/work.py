@@ -5,7 +5,7 @@ import opcode
 import os
 import sys
 import traceback
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import MappingProxyType, TracebackType
 from typing import Any, Protocol
 
@@ -17,6 +17,7 @@ from .config import Value
 from .errors import Error, ForkError, NumberError, RunError, UsageError
 from .layout import Array, Layout, widened
 from .log import logger
+from .lots import Lots
 from .requests import EVALUATE, Request, Result, count_of, numbers_of
 
 _PERSONAL = "gossamer.personal"  # the entry of a client's stored state that has its personal tensors
@@ -87,7 +88,8 @@ class Work:
     iterator the exception of its loop.
 
     In a private run, `with work:` logs the exception at the site instead. The client sends zeros with noise and the
-    loop goes on, so the server does not learn of a failure that may depend on the data.
+    loop goes on, so the server does not learn of a failure that may depend on the data. Under DP-SGD nothing can
+    hide a failure, so zeros leave without noise and the exception is raised.
     """
 
     def __init__(self, request: Request, source: Source) -> None:
@@ -98,7 +100,7 @@ class Work:
         self.seed = request.seed
         """A seed below 2^31 that depends only on `run.seed`, client and round.
 
-        The server knows it, so draw no privacy noise from it.
+        The server knows it, so draw no privacy noise from it. Under DP-SGD it is secret instead, for dropout.
         """
         self.lr = request.lr
         """The advised learning rate: `client.lr` by its schedule."""
@@ -113,6 +115,7 @@ class Work:
         self._state: _State | None = None
         self._personal: dict[str, Array] = {}  # as they were last submitted
         self._is_loaded = False
+        self._lots = Lots(request.lots) if request.lots else None
 
     def __str__(self) -> str:
         return f"client {self.client}, round {self.round}"
@@ -206,6 +209,37 @@ class Work:
         self._fill(arrays := layout.empty())
         return layout.named(arrays)
 
+    def lots(self, examples: int) -> Iterator[Array]:
+        """Yields the lot of each of this round's `steps` steps of DP-SGD: secret indices of examples, possibly none.
+
+        Call `add_noise()` once for each. `submit()` sends nothing unless all steps were made.
+
+        Args:
+            examples: This client's number of examples, which may be 0. It is not sent.
+
+        Raises:
+            UsageError: `privacy.placement` is not `example`, a lot has got no noise, or the steps are used up.
+        """
+        lots, count = self._require_lots("lots()"), count_of("examples", examples, 0)
+        self._require_loaded()
+        return (lots.draw(count) for _ in range(self.steps))
+
+    def add_noise(self, sums: Any) -> Any:
+        """Ends a step of DP-SGD: adds noise to the lot's sum, and divides by `privacy.lot_size`.
+
+        Args:
+            sums: The sum of the examples' gradients, each clipped as a whole to the L2 norm `privacy.clip_norm`. It
+                covers all trained values, as one array or nested dicts, lists and tuples of arrays.
+
+        Returns:
+            The step's gradient, as float32 NumPy arrays in the same structure.
+
+        Raises:
+            NumberError: The sum is not finite, or longer than clipped gradients can make it.
+            UsageError: No lot was drawn since the last call.
+        """
+        return self._require_lots("add_noise()").add_noise(sums)
+
     def submit(self, model: object, examples: int | None = None, metrics: Mapping[str, Any] | None = None, *,
                samples: int | None = None, weight: float | None = None, mask: Mapping[str, Any] | None = None,
                extra: Mapping[str, Any] | None = None) -> None:
@@ -224,7 +258,8 @@ class Work:
             extra: The arrays that the server's `Strategy.extra` names. They are averaged beside the update.
 
         Raises:
-            ConfigError: The run cannot honour `weight` or `mask`. This ends the client, or the simulation.
+            ConfigError: The run cannot honour `weight` or `mask`, or steps of DP-SGD are missing. This ends the client,
+                or the simulation.
             TensorError: A name, shape or type differs from the run's, or a frozen tensor has changed. Of a frozen
                 tensor with more than 8,000 values, only a sample is compared.
             NumberError: The model or the loss has NaN or an infinity. A private client sends zeros with noise instead.
@@ -235,7 +270,7 @@ class Work:
             if self._request.task == EVALUATE:
                 raise UsageError("work.submit() in an evaluation; return the metrics instead")
             weight = numbers_of({"weight": weight}).get("weight")
-            if weight == 0 or (examples is not None and count_of("examples", examples, 0) == 0):
+            if weight == 0 or (examples is not None and count_of("examples", examples, 0) == 0 and not self._lots):
                 return self._answer(Result(state=self._pickled_state(), is_skip=True))
             self._require_loaded()
             layout = self._source.layout
@@ -279,7 +314,7 @@ class Work:
             error.add_note(f"gossamer: in {self}")
         if self.is_answered or os.getpid() != self._process:
             return None
-        if self.config["privacy.mechanism"] == "none":
+        if self.config["privacy.mechanism"] == "none" or self._lots:
             self.fail(reason_of(error))
             return None
         logger.error("%s has failed; the run is private, so the server is not told", self, exc_info=error)
@@ -304,10 +339,11 @@ class Work:
     def _update(self, arrays: Sequence[Array], examples: int | None, metrics: Mapping[str, Any] | None,
                 samples: int | None, weight: float | None, extra: object, masks: Mapping[str, Array]) -> Result:
         named = {} if metrics is None else numbers_of(metrics)
-        return Result(arrays, 0 if examples is None else count_of("examples", examples),
-                      0 if samples is None else count_of("samples", samples),
+        return Result(arrays, 0 if examples is None or self._lots else count_of("examples", examples),
+                      0 if samples is None or self._lots else count_of("samples", samples),
                       named.pop("loss", None), None, named, self._pickled_state(), weight=weight or 0.0, masks=masks,
-                      extras={} if extra is None else _extras_of(extra))
+                      extras={} if extra is None else _extras_of(extra),
+                      lots=bytes(self._lots.c) if self._lots else b"")
 
     def _fill(self, arrays: Sequence[Array]) -> None:
         layout = self._source.layout
@@ -350,6 +386,13 @@ class Work:
             raise ForkError(f"{self}: work.{name} in a fork of process {self._process}; use the work only there")
         if self.is_answered:
             raise UsageError(f"{self}: work.{name} after the work was submitted or given up; submit once, and last")
+
+    def _require_lots(self, name: str) -> Lots:
+        self._require_open(name)
+        if self._lots is None:
+            raise UsageError(f"{self}: DP-SGD needs a run with privacy.placement = example; this one has "
+                             f"{self.config['privacy.placement']}")
+        return self._lots
 
     def _require_loaded(self) -> None:
         if not self._is_loaded:

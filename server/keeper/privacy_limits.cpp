@@ -58,6 +58,11 @@ std::string limit_named(const std::string& name, const Options& options, const P
     return chosen("split.cut") +
            "the edge gets the labels and the number of examples as they are; epsilon covers only the "
            "features, and only if the layers in front of the cut were not trained on them";
+  if (name == "loop_clips")
+    return "epsilon rests on the loop's promise that it clips each example's gradient to privacy.clip_norm";
+  if (name == "loop_uses_sums")
+    return "epsilon rests on the loop's promise that data reach the model only through the noisy sums, and "
+           "never make it skip or fail";
   if (name == "records")
     return std::string("the run's records are for its operator: times and bytes are without noise") +
            (plan.placement == Placement::central

@@ -116,7 +116,7 @@ TEST(ForeignLoop, KeysOfTheProgramsClientConcernNoServer) {
   }
 }
 
-TEST(ForeignLoop, NoiseOnUpdatesHoldsAndNoiseOnExamplesDoesNot) {
+TEST(ForeignLoop, NoiseOnUpdatesAndOnExamplesHolds) {
   const auto refusal = [](const char* placement) {
     return foreign_refusal(testing::resolved_for(RunsIn::zmq, {{"privacy.mechanism", "gaussian"},
                                                                {"privacy.placement", placement},
@@ -127,10 +127,7 @@ TEST(ForeignLoop, NoiseOnUpdatesHoldsAndNoiseOnExamplesDoesNot) {
   };
   EXPECT_EQ(refusal("client"), "");
   EXPECT_EQ(refusal("central"), "");
-  EXPECT_EQ(refusal("example"),
-            "privacy.placement = example: adds its noise inside the local steps, which only Gossamer's own "
-            "training loop supports; use privacy.placement = none, client or central, or use "
-            "privacy.placement = distributed with privacy.secure_aggregation = bonawitz");
+  EXPECT_EQ(refusal("example"), "");
 }
 
 TEST(ForeignLoop, EvaluationNeedsSomebodyWhoCan) {

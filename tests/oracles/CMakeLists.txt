@@ -78,6 +78,12 @@ if(TARGET gossamer_c)
   set(package PYTHONPATH=${PROJECT_SOURCE_DIR}/python GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c>)
   add_test(NAME oracles.frameworks COMMAND /usr/bin/python3 -B ${frameworks} pytorch 2-7)
   set_tests_properties(oracles.frameworks PROPERTIES LABELS "integration;zmq" TIMEOUT 300 ENVIRONMENT "${package}")
+  set(loops ${CMAKE_CURRENT_SOURCE_DIR}/neighbours/loops.py)
+  add_test(NAME oracles.neighbours_of_loops COMMAND /usr/bin/python3 -B ${loops} 1 12)
+  add_test(NAME oracles.neighbours_of_loops_long COMMAND ${current_python} ${loops} 1 600)
+  set_tests_properties(oracles.neighbours_of_loops PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "${package}")
+  set_tests_properties(oracles.neighbours_of_loops_long PROPERTIES LABELS "integration;slow" TIMEOUT 1800
+    ENVIRONMENT "${package}" FIXTURES_REQUIRED current_python)
   foreach(name pytorch pytorch-device lightning lightning-device opacus opacus-device transformers keras-torch keras-jax
                keras-tensorflow flax scikit-learn)
     add_test(NAME oracles.frameworks_current.${name} COMMAND ${current_python} ${frameworks} ${name} 1-30)

@@ -83,8 +83,10 @@ class Draw(drawing.Draw):
         self.set("server.evaluate", "clients")
 
     def private(self):
-        self.set("privacy.placement", self.pick("placement", ["client", "central", "distributed"]))
         super().private()
+        if self.keys["privacy.placement"] == "example":
+            self.set("privacy.sampling_rate", 0.4)
+            self.set("privacy.lot_size", 5)
 
 
 def write_inputs(folder):

@@ -30,17 +30,36 @@ def forward(model, x, labels):
     return hidden, (np.exp(logs) - np.eye(3, dtype=np.float32)[labels]) / len(x), metrics
 
 
+def backward(model, x, labels):
+    hidden, error, metrics = forward(model, x, labels)
+    return {"fc1.weight": (error @ model["fc2.weight"] * (1 - hidden ** 2)).T @ x,
+            "fc2.weight": error.T @ hidden, "fc2.bias": error.sum(0)}, metrics
+
+
+def private_steps(work, model, x, labels):
+    clip = work.config["privacy.clip_norm"]
+    for lot in work.lots(len(x)):
+        sums = {name: np.zeros(array.shape) for name, array in model.items()}
+        for row in lot:
+            gradients, _ = backward(model, x[[row]], labels[[row]])
+            norm = np.sqrt(sum(np.square(part, dtype=float).sum() for part in gradients.values()))
+            for name, part in gradients.items():
+                sums[name] += part / max(1, norm / clip)
+        yield work.add_noise(sums), {"loss": 0}
+
+
 def trained(work, model):
-    """Two steps that depend on the model, the client, the seed, the learning rate and the client's momentum."""
+    """Steps that depend on the model, the client, the seed, the learning rate and the client's momentum."""
     x, labels = rows(work.client)
-    for batch in np.random.default_rng(work.seed).integers(len(x), size=(2, 5)):
-        hidden, error, metrics = forward(model, x[batch], labels[batch])
-        gradients = {"fc1.weight": (error @ model["fc2.weight"] * (1 - hidden ** 2)).T @ x[batch],
-                     "fc2.weight": error.T @ hidden, "fc2.bias": error.sum(0)}
+    batches = np.random.default_rng(work.seed).integers(len(x), size=(2, 5))
+    steps = (private_steps(work, model, x, labels) if work.config["privacy.placement"] == "example"
+             else (backward(model, x[batch], labels[batch]) for batch in batches))
+    for gradients, metrics in steps:
+        loss = metrics["loss"]
         for name, gradient in gradients.items():
             work.state[name] = np.float32(0.5) * work.state.get(name, np.float32(0)) + gradient
             model[name] -= np.float32(work.lr) * work.state[name]
-    return model, len(x), metrics["loss"]
+    return model, len(x), loss
 
 
 def train(work):

@@ -17,12 +17,7 @@ void add_loop_features(FeatureList& t) {
   t.require("algorithm.name",
             algorithms_that([](const AlgorithmRules& rules) { return rules.plain_training; }),
             "changes the local steps" + own);
-  t.require("privacy.placement", "none client central distributed",
-            "adds its noise inside the local steps" + own,
-            "privacy.placement = distributed with privacy.secure_aggregation = bonawitz");
-  t.advise("none client central");
-  t.require_default("privacy.sampling_rate privacy.lot_size privacy.setup_noise",
-                    "is for noise inside the local steps" + own);
+  t.require_default("privacy.setup_noise", "is for the data of gossamer pca" + own);
   t.require_default("topology.min_peers server.peers_timeout_s", "is for peers that may fail" + own);
   t.require_default("topology.stuck_timeout_s", "only used in data-parallel training");
   t.require("server.optimizer", kPlainServerOptimizers, "needs exact gradients and losses" + own);
@@ -41,6 +36,9 @@ void add_loop_features(FeatureList& t) {
   t.require("run.device", "cpu", "chooses the device of the local steps" + own);
   t.require_declared(Mode::loop | Mode::advice | Mode::built_in,
                      "only Gossamer's own training loop is known to honour it");
+
+  t.feature("foreign_loop_with_dp_sgd", known_to_caller("`privacy.placement` is `example`"));
+  t.require("privacy.clipping", "flat", "under DP-SGD your loop clips each example's gradient as a whole");
 
   t.feature("foreign_loop_among_peers", known_to_caller("its clients are peers"));
   t.require_default("sync.backup_workers", "cuts the local steps of late peers short" + own);

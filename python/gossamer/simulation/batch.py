@@ -11,7 +11,7 @@ from ..layout import Array, Layout
 from ..requests import Result, numbers_of
 from ..work import Work
 
-_TAKEN_FOR_WORK = "'Batch' object has no attribute '(client|seed|steps|state|mask|settings|skip|called_off)'"
+_TAKEN_FOR_WORK = "'Batch' object has no attribute '(client|seed|steps|state|mask|settings|lots|skip|called_off)'"
 _TAKEN_FOR_BATCH = "'SimulatedWork' (has no len|object (has no attribute 'clients'|is not (iterable|subscriptable)))"
 
 
@@ -93,7 +93,7 @@ class Batch:
             raise TensorError("extra: expected arrays with a first axis of clients")
 
         def result(row: int, work: Work) -> Result:
-            if examples[row] == 0 or weights[row] == 0:
+            if (examples[row] == 0 and not work._lots) or weights[row] == 0:
                 return Result(state=work._pickled_state(), is_skip=True)
             return work._update([stack[row] for stack in stacks], examples[row],
                                 {name: column[row] for name, column in columns.items()} or None, samples[row],

@@ -1,9 +1,11 @@
-"""Distributed training for PyTorch: DistributedDataParallel, data_parallel() and pipeline()."""
+"""Distributed training for PyTorch: DistributedDataParallel, data_parallel(), pipeline() and dp_sgd()."""
 
 from . import private_names  # noqa: F401 (before the modules that use them)
 from .ddp import DistributedDataParallel
 from .loader import DistributedLoader
 from .optimizer import DataParallelOptimizer, data_parallel
 from .pipelines import pipeline
+from .private_steps import dp_sgd
 
-__all__ = ["DataParallelOptimizer", "DistributedDataParallel", "DistributedLoader", "data_parallel", "pipeline"]
+__all__ = ["DataParallelOptimizer", "DistributedDataParallel", "DistributedLoader", "data_parallel", "dp_sgd",
+           "pipeline"]

@@ -34,6 +34,9 @@ def simulate(keys):
     def train(work):
         model = work.arrays()
         step(model, work.client)
+        if work.config["privacy.placement"] == "example":
+            for _ in work.lots(10):
+                model["fc1.weight"] -= 0.01 * work.add_noise(np.zeros(SHAPE))
         work.submit(model, metrics={"loss": loss_of(model)})
 
     def evaluate(model):

@@ -1,0 +1,17 @@
+#pragma once
+
+#include <optional>
+
+#include "client/journey.h"
+#include "engine/c/calls.h"
+
+// DP-SGD in a loop: the library draws lots and noise, and counts the steps in a gossamer_lots.
+namespace gossamer {
+
+// The steps that the ledgers have counted for this training. Not set without privacy.placement = example.
+std::optional<gossamer_lots> lots_for(const Options& options, const Assignment& work);
+
+// Throws ConfigError unless `made` is `granted` with all its steps done.
+void check_steps(const gossamer_lots& granted, const gossamer_lots& made);
+
+}  // namespace gossamer

@@ -1,0 +1,38 @@
+"""A gossamer_lots: the steps of DP-SGD that one round grants a loop."""
+
+import ctypes
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import numpy as np
+
+from . import adapters
+from .layout import Array
+from .library import CLots, library
+
+
+def _mapped(function: Callable[[Any], Any], tree: Any) -> Any:
+    if isinstance(tree, Mapping):
+        return {name: _mapped(function, branch) for name, branch in tree.items()}
+    if isinstance(tree, (list, tuple)):
+        return getattr(tree, "_make", type(tree))(_mapped(function, branch) for branch in tree)
+    return function(tree)
+
+
+class Lots:
+    def __init__(self, granted: bytes) -> None:
+        self.c = CLots.from_buffer_copy(granted)
+
+    def draw(self, examples: int) -> Array:
+        indices, count = np.empty(examples, np.int64), ctypes.c_size_t()
+        library().gossamer_draw_lot(ctypes.byref(self.c), examples, indices.ctypes.data, ctypes.byref(count))
+        return indices[:count.value].copy()
+
+    def add_noise(self, sums: Any) -> Any:
+        arrays: list[Array] = []
+        _mapped(lambda leaf: arrays.append(adapters.numpy_of(leaf, "the lot's sum")), sums)
+        flat = np.concatenate([array.reshape(-1) for array in arrays] or [np.empty(0)], dtype=np.float32)
+        library().gossamer_add_noise(ctypes.byref(self.c), flat.ctypes.data, flat.size)
+        parts = np.split(flat, np.cumsum([array.size for array in arrays]))
+        noisy = (part.reshape(array.shape) for part, array in zip(parts, arrays))
+        return _mapped(lambda _: next(noisy), sums)

@@ -1,0 +1,179 @@
+"""Sums of clipped gradients: of many examples in one pass with Opacus's rules, or of one example with autograd."""
+
+import collections
+import math
+from collections.abc import Callable
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+
+from ..errors import UsageError
+
+Batch = dict[Any, Tensor]  # each with a first axis of examples
+Sums = dict[Tensor, Tensor]  # by parameter; a missing one is zero
+
+_MOST_EXAMPLES, _MOST_FLOATS = 1024, 2 ** 24  # of one pass
+_PROBED = 7
+
+
+class NoBatchesError(Exception):
+    """One pass cannot give this model's gradients of single examples, for the reason in the message."""
+
+
+def forked_generators(device: torch.device) -> Any:
+    named: dict[str, Any] = {} if device.type in ("cpu", "cuda") else {"device_type": device.type}
+    return torch.random.fork_rng([] if device.type == "cpu" else [device], **named)
+
+
+def _opacus_rules() -> Any:
+    try:
+        import opacus
+    except ImportError:
+        raise NoBatchesError("Opacus is missing; pip install opacus") from None
+    return opacus.GradSampleModule.GRAD_SAMPLERS
+
+
+def _copy(batch: Batch, rows: Any = ...) -> Batch:
+    return {name: part[rows].clone() for name, part in batch.items()}
+
+
+def _norms(rows: Tensor) -> Tensor:
+    norms: Tensor = torch.linalg.vector_norm(rows.reshape(len(rows), -1), dim=1)
+    return norms
+
+
+class _Gradients:
+    """The gradient of each example. That of a linear layer's weight stays an outer product, if it is one."""
+
+    def __init__(self) -> None:
+        self.rows: dict[Tensor, Tensor] = {}
+        self.products: dict[Tensor, tuple[Tensor, Tensor]] = {}
+        self.floats = 0
+
+    def add(self, parameter: Tensor, rows: Tensor) -> None:
+        self.rows[parameter] = self.rows[parameter] + rows if parameter in self.rows else rows
+        self.floats += rows.numel()
+
+    def norms(self) -> Tensor:
+        parts = [_norms(left) * _norms(right) for left, right in self.products.values()]
+        return _norms(torch.stack([*parts, *map(_norms, self.rows.values())], 1))
+
+    def sums(self, factors: Tensor) -> Sums:
+        return ({weight: (left * factors[:, None]).T @ right for weight, (left, right) in self.products.items()}
+                | {parameter: torch.tensordot(factors, rows, 1) for parameter, rows in self.rows.items()})
+
+
+class Clipping:
+    """Raises FloatingPointError for a gradient that is not finite."""
+
+    def __init__(self, model: nn.Module, losses_of: Callable[[Batch], Tensor], clip_norm: float) -> None:
+        self.parameters = [parameter for parameter in model.parameters() if parameter.requires_grad]
+        self.most_examples = _PROBED  # for of_batch()
+        self._layers = {layer: name for name, layer in model.named_modules()
+                        if any(parameter.requires_grad for parameter in layer.parameters(False))}
+        self._model, self._losses_of, self._clip_norm = model, losses_of, clip_norm
+        self._is_probed = False
+
+    def of_example(self, example: Batch) -> Sums:
+        gradients = _Gradients()
+        for parameter, gradient in self._autograd(self._losses_of(example).mean()).items():
+            gradients.add(parameter, gradient[None])
+        return self._clipped(gradients)
+
+    def of_batch(self, batch: Batch) -> Sums:
+        if not self._is_probed:
+            # Twice, since one odd example, or an axis of the batch's length, could hide a fault.
+            floats = max(self._probe(batch), self._probe(_copy(batch, slice(1, None))))
+            self.most_examples, self._is_probed = max(1, min(_MOST_EXAMPLES, _MOST_FLOATS // floats)), True
+        return self._clipped(self._one_pass(batch, torch.sum))
+
+    def _clipped(self, gradients: _Gradients) -> Sums:
+        norms = gradients.norms()
+        if not math.isfinite(norms.sum()):
+            raise FloatingPointError("the gradient is not finite")
+        return gradients.sums((self._clip_norm / (norms * (1 + 1e-5))).clamp(max=1))  # with a margin for rounding
+
+    def _autograd(self, loss: Tensor) -> Sums:
+        gradients = torch.autograd.grad(loss, self.parameters, allow_unused=True)
+        return {parameter: gradient.to_dense().float() for parameter, gradient in zip(self.parameters, gradients)
+                if gradient is not None}
+
+    def _one_pass(self, batch: Batch, reduce: Callable[[Tensor], Tensor]) -> _Gradients:
+        rules, examples = _opacus_rules(), len(next(iter(batch.values())))
+        calls: list[tuple[Any, Tensor, Tensor]] = []
+
+        def record(layer: nn.Module, inputs: Any, output: Any) -> Any:
+            name = f"{type(layer).__name__} {self._layers[layer]}".strip()
+            if type(layer) not in rules or len(inputs) != 1:
+                raise NoBatchesError(f"Opacus has no rule for {name}")
+            if inputs[0].shape[:1] != (examples,):
+                raise NoBatchesError(f"the first axis at {name} is not that of the examples")
+            if output.requires_grad:
+                calls.append((layer, inputs[0].detach(), output))
+            return output.clone()  # the next operator may work in place
+
+        if any(isinstance(layer, torch.jit.ScriptModule) for layer in self._layers):
+            raise NoBatchesError("TorchScript hides the layers")
+        hooks = [layer.register_forward_hook(record) for layer in self._layers]
+        try:
+            losses = self._losses_of(batch)
+        finally:
+            for hook in hooks:
+                hook.remove()
+        if losses.shape[:1] != (examples,):
+            raise NoBatchesError("the loss has not one value per example; use reduction='none'")
+        loss = reduce(losses.reshape(examples, -1).mean(1))
+        outputs = [output for _, _, output in calls]
+        uses = collections.Counter(parameter for layer, _, _ in calls for parameter in layer.parameters(False))
+        gradients = _Gradients()
+        for (layer, given, _), back in zip(calls, torch.autograd.grad(loss, outputs, allow_unused=True)):
+            if back is None:
+                continue
+            given, back = given.float() if given.is_floating_point() else given, back.float()
+            gradients.floats += given.numel() + 3 * back.numel()
+            if type(layer) is nn.Linear and given.dim() == 2 and uses[layer.weight] == 1 and layer.weight.requires_grad:
+                gradients.products[layer.weight] = back, given
+                found = {} if layer.bias is None else {layer.bias: back}
+            else:
+                found = rules[type(layer)](layer, [given], back)
+            if getattr(layer, "padding_idx", None) is not None:  # Opacus would train this row
+                found[layer.weight][:, layer.padding_idx] = 0
+            for parameter, rows in found.items():
+                if parameter.requires_grad:
+                    gradients.add(parameter, rows.detach())
+        return gradients
+
+    def _probe(self, batch: Batch) -> int:
+        """Checks that the first example's gradient is autograd's, and does not depend on the other examples.
+
+        Returns the floats that a pass holds per example.
+        """
+        device, precision = self.parameters[0].device, torch.finfo(self.parameters[0].dtype).eps
+        with forked_generators(device):
+            gradients = self._one_pass(_copy(batch), lambda losses: losses[0])
+        norms = gradients.norms()
+        if not math.isfinite(norms.sum()) or norms[0] == 0 or len(norms) < 2:
+            raise FloatingPointError("this batch shows nothing")
+        with forked_generators(device):  # the same dropout
+            wanted = self._autograd(self._losses_of(_copy(batch, [0] * len(norms)))[0].mean())
+        found, tolerance = gradients.sums(torch.ones_like(norms)), max(2e-3, 2 * precision)
+        if (norms[1:].any() or found.keys() != wanted.keys() or not self._is_same_alone(batch, tolerance)
+                or not all(torch.dist(found[one], wanted[one]) <= tolerance * norms[0] for one in found)):
+            raise NoBatchesError("the model or the loss mixes examples, or a weight is used outside its layer")
+        return gradients.floats // len(norms)
+
+    def _is_same_alone(self, batch: Batch, tolerance: float) -> bool:
+        modes = {layer: layer.training for layer in self._model.modules()}
+        try:
+            for layer in modes:
+                layer.training = False
+            together = self._losses_of(_copy(batch))[0].flatten()
+            try:
+                alone = self._losses_of(_copy(batch, [0])).flatten()
+            except Exception as error:
+                raise UsageError(f"a lot may have one example, which fails, as after squeeze(): {error}") from error
+        finally:
+            for layer, mode in modes.items():
+                layer.training = mode
+        return alone.shape == together.shape and torch.allclose(alone, together, tolerance, 1e-6)

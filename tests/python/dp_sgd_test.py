@@ -1,0 +1,77 @@
+"""gossamer.torch.dp_sgd(): its inputs, its refusals and its page. tests/oracles/neighbours/loops.py has its sums."""
+
+import contextlib
+import copy
+import pathlib
+import re
+import unittest
+
+import torch
+from torch import nn
+from torch.utils.data import DataLoader, Subset, TensorDataset
+
+import gossamer.torch
+from federations import Federations
+from simulations import simulate
+
+X = torch.randn(40, 6, generator=torch.Generator().manual_seed(0))
+Y = (X.sum(1) > 0).long()
+PRIVACY = {"mechanism": "gaussian", "placement": "example", "clip_norm": 1, "noise_multiplier": 1,
+           "sampling_rate": 0.8, "lot_size": 30, "insecure_seed": 1}
+
+
+class DpSgd(Federations):
+    def trained(self, first, data=(X, Y), config=None, after=lambda work, net: None, **named):
+        def train(work):
+            net = work.load(copy.deepcopy(first))
+            gossamer.torch.dp_sgd(work, net, torch.optim.Adam(net.parameters()), data, **named)
+            after(work, net)
+            work.submit(net)
+
+        keys = {"privacy": PRIVACY, "run.overwrite": True, "run.rounds": 2}
+        return nn.utils.parameters_to_vector(simulate(self.folder, train, [keys, config], 1, first).model.parameters())
+
+    def test_each_form_of_data_gives_one_model(self):
+        net = nn.Sequential(nn.Linear(6, 8), nn.Dropout(), nn.Linear(8, 2))
+        expected = self.trained(net)
+        self.assertTrue((expected != nn.utils.parameters_to_vector(net.parameters())).all())
+        for data in ((X.numpy(), Y.numpy()), Subset(TensorDataset(X, Y), range(40)),
+                     [{"input": x, "labels": y} for x, y in zip(X, Y)]):
+            torch.testing.assert_close(self.trained(net, data), expected)
+
+    def test_what_would_break_the_guarantee_is_refused(self):
+        for line, net, data in (
+                ("batch norm mixes", nn.Sequential(nn.Linear(6, 2), nn.BatchNorm1d(2)), (X, Y)),
+                ("0.running_mean: the forward pass changes it",
+                 nn.Sequential(nn.InstanceNorm1d(1, track_running_stats=True), nn.Flatten(), nn.Linear(6, 2)),
+                 (X[:, None], Y)),
+                ("weight: the forward pass changes it", nn.Embedding(2, 2, max_norm=0.1), (Y, Y)),
+                ("loader.dataset", nn.Linear(6, 2), DataLoader(TensorDataset(X, Y)))):
+            self.refused(gossamer.ClientError, line, self.trained, net, data)
+
+    def test_a_bad_example_is_left_out_and_a_bad_loop_is_an_error(self):
+        self.trained(nn.Linear(6, 2), (X, Y.index_fill(0, torch.tensor(3), 9)), {"privacy.sampling_rate": 1})
+        self.assertIn("left out (1), such as example 3: IndexError", self.logged())
+        self.refused(gossamer.ClientError, "shapes cannot be multiplied", self.trained, nn.Linear(5, 2))
+
+    def test_pruned_weights_stay_zero_in_the_steps(self):
+        pruned = []
+        self.trained(nn.Linear(6, 80), config={"pruning.method": "magnitude", "run.rounds": 6},
+                     after=lambda work, net: pruned.extend(net.weight.detach().numpy()[~work.mask["weight"]]
+                                                           if work.mask else []))
+        self.assertEqual(set(pruned), {0})
+
+    def test_both_examples_of_the_page_learn_at_their_epsilon(self):
+        page = pathlib.Path(__file__).resolve().parents[2] / "docs/private_loops.md"
+        with_torch, with_numpy = re.findall(r"(?s)```python\n(.*?)```", page.read_text())
+        names = {}
+        for block, accuracy in ((with_torch, "run.model(x).argmax(2) == y"),
+                                (with_numpy, "(x @ torch.tensor(run.model['w']) > 0) == y")):
+            with contextlib.chdir(self.top):
+                exec(block, names)
+            self.assertGreater(eval(accuracy, names).float().mean(), 0.9)
+            self.assertAlmostEqual(names["run"].summary["epsilon"], 3, delta=0.01)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -166,7 +166,7 @@ def join(address: str | None, model: object = None, *, examples: int | None = No
         model: A model as in `serve()`, which is checked against the run's tensors. Unless it is a JAX tree or a list,
             it holds the final model after the loop. Without a model, use `Work.arrays()`.
         examples: The number of training examples, which is the default weight of this client's updates. With 0 the
-            client skips all its rounds, and only evaluates.
+            client skips all its rounds, and only evaluates; under DP-SGD it makes their steps.
         config: This site's own settings, such as `client.id` and its key files, in any form that `serve()` takes.
         roles: As in `serve()`. A site adopts the server's parameters and buffers, so it needs `roles` only to name
             frozen and personal tensors.

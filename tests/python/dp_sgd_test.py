@@ -54,6 +54,10 @@ class DpSgd(Federations):
         self.assertIn("left out (1), such as example 3: IndexError", self.logged())
         self.refused(gossamer.ClientError, "shapes cannot be multiplied", self.trained, nn.Linear(5, 2))
 
+    def test_lack_of_memory_is_not_put_down_to_an_example(self):
+        self.refused(gossamer.ClientError, "memory", self.trained, nn.Linear(6, 2), (X[:5], Y[:5]),
+                     loss=lambda *_: torch.empty(2 ** 58))
+
     def test_pruned_weights_stay_zero_in_the_steps(self):
         pruned = []
         self.trained(nn.Linear(6, 80), config={"pruning.method": "magnitude", "run.rounds": 6},

@@ -41,7 +41,8 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
         train_client: Called with a `Work`, or a `Batch`, in a worker process. It loads, trains and submits the model.
         model: The initial model, as in `serve()`. It keeps its weights, so several runs can start from it.
         examples: Each client's number of examples. It sets the client's virtual training time and the default weight of
-            its updates. A client with 0 skips its rounds without a call. The length is `data.clients`.
+            its updates. A client with 0 skips its rounds without a call, except under DP-SGD. The length is
+            `data.clients`.
         config: The run's settings, as in `serve()`.
         workers: The most worker processes; by default `run.threads`, or else one per core up to 8, and one if a
             framework sees a GPU. With 0 everything runs in this process and with its threads, which suits a debugger.

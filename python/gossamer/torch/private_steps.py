@@ -17,6 +17,7 @@ from .clipping import Batch, Clipping, NoBatchesError, Sums, forked_generators
 
 _TARGET = "labels"
 _FIRST_FAILURES = 20  # so many examples without a success are a fault of the loop
+_MACHINE_FAULTS = ("out of memory", "can't allocate memory", "CUDA error")
 
 
 def _dataset_of(data: Any) -> Any:
@@ -105,7 +106,8 @@ class _LotSums:
             return self._clipping.of_example(self._gather([row]))
         except Exception as error:
             self.failures[row] = f"{type(error).__name__}: {error}"
-            if len(self.failures) >= _FIRST_FAILURES and not self._has_success:
+            is_of_machine = isinstance(error, MemoryError) or any(text in str(error) for text in _MACHINE_FAULTS)
+            if is_of_machine or (len(self.failures) >= _FIRST_FAILURES and not self._has_success):
                 raise
             return {}
 
@@ -130,7 +132,7 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
     """Makes a round's steps of DP-SGD, in a run with `privacy.placement = example`.
 
     Call it between `work.load()` and `work.submit()`. An example that fails, or whose gradient is not finite, is left
-    out with a warning. If the first 20 all fail, their error is raised.
+    out with a warning. The error is raised if the first 20 all fail, or if memory or the GPU does.
 
     Args:
         work: The round's work, which draws the lots and the noise.

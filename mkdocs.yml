@@ -137,6 +137,7 @@ nav:
           - split_learning.md
   - Privacy and security:
       - privacy_guarantees.md
+      - privacy_limits.md
       - dp_sgd.md
       - private_loops.md
       - secure_aggregation.md

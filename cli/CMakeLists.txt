@@ -41,6 +41,8 @@ set(sources
   init/command.cpp
   init/data_settings.cpp
   init/draft.cpp
+  init/private_settings.cpp
+  init/public_columns.cpp
   init/table_profile.cpp
   init/table_settings.cpp
   init/training_settings.cpp

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "cli/commands.h"
+#include "cli/flags.h"
 #include "cli/init/settings.h"
 #include "client/datasets/data_options.h"
 #include "core/error.h"
@@ -45,11 +46,16 @@ std::string for_shell(const std::string& path) {
   return quoted + '\'';
 }
 
-void check_given(const Options& given, const std::string& place) {
-  if (given.text("privacy.mechanism") != "none")
+void check_given(const CommandLine& line, const std::string& place) {
+  const Options& given = line.options;
+  check_given_once(line, {"private", "rows"});
+  const bool is_private = line.extra.contains("private");
+  if (!is_private && line.extra.contains("rows"))
+    throw ConfigError("--rows = " + line.extra.at("rows") + ": only used with --private; leave it out");
+  if (!is_private && given.text("privacy.mechanism") != "none")
     throw ConfigError("privacy.mechanism = " + given.text("privacy.mechanism") +
-                      ": gossamer init copies classes and categories from the data without noise; run it on "
-                      "public or invented rows, and add the privacy settings to the file");
+                      ": gossamer init copies classes and categories from the data without noise; give "
+                      "--private EPSILON instead");
   if (given.given("data.path") && given.text("data.path") != place)
     throw ConfigError("data.path = " + given.text("data.path") + ": gossamer init sets it to " + place +
                       "; leave it out");
@@ -71,19 +77,58 @@ Options settled(Draft& draft, const Options& loaded) {
   }
 }
 
+void name_run(Draft& draft, const std::string& place) {
+  const std::string path = draft.options().text("data.path");
+  draft.guess("run.name", name_after(fs::is_directory(path) ? path : place));
+}
+
+Options from_data(Draft& draft, const std::string& place) {
+  choose_data(draft);
+  Options loaded = draft.options();
+  name_run(draft, place);
+  // The data is read as a run reads it, so a file that a run would refuse is refused now.
+  const std::unique_ptr<FederatedData> data = make_dataset(loaded);
+  choose_training(draft, loaded, *data);
+  return settled(draft, loaded);
+}
+
+Options from_public_facts(Draft& draft, const CommandLine& line) {
+  const double epsilon =
+      number_of_flag(line, "private", 0.01, 1000.0, "an epsilon from 0.01 to 1000, such as 4");
+  const std::int64_t rows = line.extra.contains("rows") ? count_of_flag(line, "rows", 1, 1'000'000'000) : 0;
+  name_run(draft, line.positional.at(0));
+  choose_private(draft, epsilon, rows);
+  // The settings are checked as by a server without data, so that no row decides whether the file is written.
+  Options loaded = draft.options();
+  const std::string evaluate = loaded.text("server.evaluate");
+  loaded.set("server.evaluate", "never");
+  make_dataset(loaded, DataUser::server);
+  loaded.set("server.evaluate", evaluate);
+  choose_private_rate(draft, settled(draft, loaded));
+  Options options = settled(draft, loaded);
+  note_guarantee(draft, options);
+  return options;
+}
+
 void note_training(Draft& draft, const Options& options) {
   const std::string& file = options.text("model.file");
+  const bool is_judged = options.text("server.evaluate") != "never";
   const bool weighs = options.changed("client.class_weights");
   draft.note("training", (file.empty() ? options.text("model.name") : file) + ", " +
-                             counted(options.integer("run.rounds"), "round") + ", judged by " +
-                             options.text("run.metric") + (weighs ? ", with class weights" : ""));
+                             counted(options.integer("run.rounds"), "round") +
+                             (is_judged ? ", judged by " + options.text("run.metric") : "") +
+                             (weighs ? ", with class weights" : ""));
 }
 
 void print_commands(const Options& options, const std::string& file) {
   const std::string config = for_shell(file);
   std::cout << "\nWrote " << config << ". To train on this machine:\n\n    gossamer simulate " << config
             << '\n';
-  if (!options.flag("data.own") || options.text("server.evaluate") != "clients") return;
+  const bool is_private = options.text("privacy.mechanism") != "none";
+  if (is_private && options.text("server.evaluate") == "never")
+    std::cout
+        << "\nWith --server.evaluate server it tests on held-out rows, which epsilon then does not cover.\n";
+  if (!is_private && (!options.flag("data.own") || options.text("server.evaluate") != "clients")) return;
   const std::int64_t sites = options.integer("data.clients");
   std::cout << "\nTo train across " << counted(sites, "site")
             << " that keep their data, on the server at ADDRESS:\n\n"
@@ -92,6 +137,7 @@ void print_commands(const Options& options, const std::string& file) {
                " --security.clients keys/clients\n\nand at each site K, from 0 to "
             << sites - 1 << ", with " << config
             << ", keys/server.pub and keys/secret/K.key:\n\n    gossamer client " << config
+            << (is_private ? " --client.state_dir state" : "")
             << " --client.id K --data.path DATA --server.connect tcp://ADDRESS:5555"
                " --security.key_file keys/secret/K.key --security.server_key keys/server.pub\n";
 }
@@ -115,19 +161,14 @@ namespace gossamer {
 
 int init_command(const CommandLine& line) {
   const std::string& place = line.positional.at(0);
-  init::check_given(line.options, place);
+  init::check_given(line, place);
   // The findings replace the readers' lines of information.
   if (line.verbosity == 0) set_up_logging(-1, line.options.flag("run.timestamps"));
 
   init::Draft draft(line.options);
-  init::choose_data(draft, place);
-  Options loaded = draft.options();
-  const std::string& path = loaded.text("data.path");
-  draft.guess("run.name", init::name_after(std::filesystem::is_directory(path) ? path : place));
-  // The data is read as a run reads it, so a file that a run would refuse is refused now.
-  const std::unique_ptr<FederatedData> data = make_dataset(loaded);
-  init::choose_training(draft, loaded, *data);
-  const Options options = init::settled(draft, loaded);
+  init::choose_kind(draft, place);
+  const Options options =
+      line.extra.contains("private") ? init::from_public_facts(draft, line) : init::from_data(draft, place);
   init::note_training(draft, options);
 
   const std::string text =

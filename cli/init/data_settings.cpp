@@ -222,7 +222,7 @@ void choose_for_sites(Draft& draft, bool has_sites) {
                "server");
 }
 
-void choose_data(Draft& draft, const fs::path& place) {
+void choose_kind(Draft& draft, const fs::path& place) {
   std::error_code failed;
   if (!fs::exists(place, failed))
     throw FileError(place.string() + ": " + (failed ? failed.message() : "no such file or folder"));
@@ -236,6 +236,12 @@ void choose_data(Draft& draft, const fs::path& place) {
     throw ConfigError("data.dataset = digits: these are synthetic, and have no files; leave the setting out");
   draft.guess("data.dataset", kind);
   draft.settle("data.path", whole.string());
+}
+
+void choose_data(Draft& draft) {
+  const Options drafted = draft.options();
+  const std::string& kind = drafted.text("data.dataset");
+  const fs::path whole = drafted.text("data.path");
   if (kind == "csv") {
     choose_for_tables(draft, whole);
   } else if (kind == "npy") {

@@ -1,15 +1,19 @@
 #pragma once
 
+#include <cstdint>
 #include <filesystem>
 
 #include "cli/init/draft.h"
 #include "client/datasets/dataset.h"
 
-// The steps of gossamer init, in data_settings.cpp, table_settings.cpp and training_settings.cpp.
+// The steps of gossamer init, in the files *_settings.cpp.
 namespace gossamer::init {
 
-// Finds the kind of the data at `place`, and sets the keys that read it. Throws FileError and ConfigError.
-void choose_data(Draft& draft, const std::filesystem::path& place);
+// Sets data.dataset and data.path for the data at `place`. Throws FileError and ConfigError.
+void choose_kind(Draft& draft, const std::filesystem::path& place);
+
+// Then sets the keys that read it. Throws FileError and ConfigError.
+void choose_data(Draft& draft);
 
 // The part of that for tables.
 void choose_for_tables(Draft& draft, const std::filesystem::path& place);
@@ -22,5 +26,15 @@ void choose_shared_scale(Draft& draft);
 // Sets the model, the metric and the training for this data, and the keys by which a server without data
 // knows its shape. `loaded` is the draft's configuration after make_dataset().
 void choose_training(Draft& draft, const Options& loaded, const FederatedData& data);
+
+// The rate of one optimizer ruins another, and those that the user names have defaults of their own.
+bool may_choose_optimizer(const Options& given);
+
+// In place of choose_data() and choose_training(): DP-SGD on a table, from the user's keys alone. `rows`: per
+// site, 0 if not given. Throws one ConfigError with all that is missing.
+void choose_private(Draft& draft, double epsilon, std::int64_t rows);
+// `resolved` is the draft's configuration after resolve(), which finds the noise.
+void choose_private_rate(Draft& draft, const Options& resolved);
+void note_guarantee(Draft& draft, const Options& resolved);
 
 }  // namespace gossamer::init

@@ -119,12 +119,6 @@ std::string rounds_for(const Sizes& sizes, std::int64_t budget, std::int64_t mos
   return std::to_string(std::clamp(budget / sizes.per_round() / kFewest * kFewest, kFewest, most));
 }
 
-// The rate of one optimizer ruins another, and those that the user names have defaults of their own.
-bool may_choose_optimizer(const Options& given) {
-  return given.text("client.optimizer") == "sgd" && !given.changed("client.momentum") &&
-         !given.changed("algorithm.name");
-}
-
 void choose_model(Draft& draft, const std::string& name) {
   if (draft.given().text("model.file").empty()) draft.prefer("model.name", name);
 }
@@ -181,6 +175,11 @@ void train_on_text(Draft& draft) {
 }
 
 }  // namespace
+
+bool may_choose_optimizer(const Options& given) {
+  return given.text("client.optimizer") == "sgd" && !given.changed("client.momentum") &&
+         !given.changed("algorithm.name");
+}
 
 void choose_training(Draft& draft, const Options& loaded, const FederatedData& data) {
   Sizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};

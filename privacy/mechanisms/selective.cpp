@@ -1,6 +1,6 @@
 // Shokri, Shmatikov: "Privacy-preserving deep learning", CCS 2015: of a client's update only a fraction of
 // the values leaves, chosen under noise and sent with noise. How the budget is divided, and why that keeps to
-// it: docs/privacy_guarantees.md (after Lyu, Su, Li: "Understanding the sparse vector technique for
+// it: docs/internals/privacy_accounting.md (after Lyu, Su, Li: "Understanding the sparse vector technique for
 // differential privacy", VLDB 2017).
 #include <algorithm>
 #include <array>

@@ -64,7 +64,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     gossamer_python_test(${test} ${test})
   endforeach()
   foreach(test energy hospitals init initial_weights measures methods needed_sites private_files
-               released_fleets report schedules tables tensorboard)
+               private_init released_fleets report schedules tables tensorboard)
     gossamer_python_test(${test} ${test} FORKS)
   endforeach()
   gossamer_python_test(cluster cluster FORKS CASES Quick)

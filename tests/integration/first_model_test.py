@@ -15,6 +15,7 @@ from sklearn import datasets, impute, linear_model, metrics, pipeline, preproces
 
 import hospitals_test
 import init_test
+import private_init_test
 
 SEEDS = range(1, 6)
 HEART = pathlib.Path(os.environ.get("GOSSAMER_DATA", hospitals_test.ROOT.parent / "shared/data")).resolve() / "heart"
@@ -77,6 +78,34 @@ class RealFleet(hospitals_test.Page):
         os.chmod("heart", 0o755)
         for name, site in self.follow_page()["sites"].items():
             print(f"\n{name}, simulated and in the fleet: {site}", end="")
+
+
+class PrivateModel(private_init_test.Page):
+    def mean_of(self, name, simulate, metric):
+        scores = []
+        for seed in SEEDS:
+            self.shell(f"{simulate} --run.seed {seed} --run.out out --run.overwrite --run.threads 1")
+            self.assert_private("out")
+            scores.append(self.score("gossamer evaluate out/config.ini --model out/model.safetensors", metric))
+        print(f"\n{name}, epsilon 4: {metric} {numpy.mean(scores):.3f} ({min(scores):.3f} to {max(scores):.3f})")
+        return numpy.mean(scores)
+
+    @needs_heart
+    def test_four_hospitals(self):
+        (self.top / "heart").symlink_to(HEART)
+        for name, simulate in self.commands()[0].items():
+            self.assertGreaterEqual(self.mean_of(f"heart, {name}", simulate, "auc"), .82)
+
+    def test_tables_of_scikit_learn(self):
+        for name, rows, metric, least in (("breast_cancer", 150, "auc", .95), ("digits", 500, "accuracy", .85)):
+            table = getattr(datasets, f"load_{name}")(as_frame=True)
+            table.frame.to_csv(self.top / "table.csv", index=False)
+            # In place of an expert's knowledge: from 0 to the next power of two.
+            ends = 2 ** numpy.ceil(numpy.log2(table.data.max().replace(0, 1)))
+            columns = ",".join(f"{column}=0..{end}" for column, end in ends.items())
+            self.shell(f"gossamer init table.csv --overwrite --private 4 --data.clients 4 --rows {rows} "
+                       f"--data.label target --data.classes {len(table.target_names)} --data.columns '{columns}'")
+            self.assertGreaterEqual(self.mean_of(name, "gossamer simulate table.ini", metric), least)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,75 @@
+#include "cli/init/public_columns.h"
+
+#include <charconv>
+#include <cmath>
+#include <optional>
+#include <string_view>
+
+#include "client/datasets/feature_columns.h"
+#include "core/error.h"
+#include "core/text.h"
+
+namespace gossamer::init {
+namespace {
+
+std::optional<double> finite_number(std::string_view text) {
+  while (text.starts_with(' ')) text.remove_prefix(1);
+  while (text.ends_with(' ')) text.remove_suffix(1);
+  double value = 0;
+  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const bool is_valid = status == std::errc{} && end == text.data() + text.size() && std::isfinite(value);
+  return is_valid ? std::optional(value) : std::nullopt;
+}
+
+void add_feature(PublicColumns& all, double mean, double deviation) {
+  all.mean.push_back(shortest_float(static_cast<float>(mean)));
+  all.deviation.push_back(shortest_float(static_cast<float>(deviation)));
+}
+
+// The range becomes -2 to 2, as it would for a standardized feature.
+void add_range(PublicColumns& all, const std::string& entry) {
+  const std::string_view range = std::string_view(entry).substr(entry.find('=') + 1);
+  const std::size_t dots = range.find("..");
+  // 0...5 could end at 5 or at .5.
+  const bool has_two_ends = dots != range.npos && dots == range.rfind("..");
+  const std::optional<double> low = finite_number(range.substr(0, dots));
+  const std::optional<double> high = has_two_ends ? finite_number(range.substr(dots + 2)) : std::nullopt;
+  if (!low || !high || *low >= *high)
+    throw ConfigError("data.columns: " + entry +
+                      ": expected a range from low to high, as in age=20..90, or two or more categories, as "
+                      "in sex=F|M");
+  add_feature(all, (*low + *high) / 2, (*high - *low) / 4);
+  all.has_ranges = true;
+}
+
+}  // namespace
+
+PublicColumns parse_public_columns(const std::string& text) {
+  PublicColumns all;
+  if (text.empty()) return all;
+  double last_number = -1;
+  for (const std::string& entry : split(text)) {
+    FeatureColumn column = parse_column(entry);
+    if (column.name.empty())
+      throw ConfigError("data.columns = " + text + ": a column has no name; expected its name or number");
+    // A table without a header is read in its own order, so the ranges would scale other columns.
+    if (const std::optional<double> number = finite_number(column.name)) {
+      if (*number <= last_number)
+        throw ConfigError("data.columns: " + entry + ": expected numbered columns in rising order");
+      last_number = *number;
+    }
+    const std::size_t count = column.categories.size();
+    if (count == 0) {
+      all.bare.push_back(column.name);
+    } else if (count == 1) {
+      add_range(all, entry);
+      column.categories.clear();
+    } else {
+      for (std::size_t i = 0; i < count; ++i) add_feature(all, 1 / static_cast<double>(count), 1);
+    }
+    all.columns.push_back(column_text(column));
+  }
+  return all;
+}
+
+}  // namespace gossamer::init

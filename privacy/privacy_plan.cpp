@@ -14,7 +14,6 @@
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
 #include "privacy/noise_shares.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -50,8 +49,8 @@ void check_missing(const Options& options) {
   const std::string chosen = "privacy.mechanism = " + options.text("privacy.mechanism");
   if (options.text("privacy.placement") == "none")
     refuse("privacy.placement is missing: " + chosen +
-           " needs to know who is trusted; expected example, client, central or distributed "
-           "(docs/privacy_guarantees.md)");
+           " needs to know who is trusted; expected example, client, central or distributed, "
+           "of which only example learns with few clients (docs/privacy_guarantees.md)");
   if (options.real("privacy.clip_norm") == 0)
     refuse(
         (options.given("privacy.clip_norm") ? "privacy.clip_norm = 0: " : "privacy.clip_norm is missing: ") +
@@ -77,7 +76,7 @@ void check_noise(const Options& options) {
     refuse(chosen +
            ": a client chooses which values of its update leave, so only with privacy.placement = client; "
            "here privacy.placement = " +
-           options.text("privacy.placement"));
+           options.text("privacy.placement") + "; use privacy.mechanism = gaussian");
   if (noise != NoiseKind::gaussian && options.text("privacy.clipping") != "flat")
     refuse("privacy.clipping = " + options.text("privacy.clipping") + ": for " + chosen + " " +
            (noise == NoiseKind::laplace ? "the L1 norm is clipped as a whole" : "each value is clipped") +
@@ -91,7 +90,7 @@ void check_clipping(const Options& options) {
         "privacy.clipping = adaptive: the server learns the norm from what all clients say of theirs, so "
         "only "
         "with privacy.placement = central; here privacy.placement = " +
-        options.text("privacy.placement"));
+        options.text("privacy.placement") + "; use privacy.clipping = flat");
   if (options.text("privacy.clipping") == "adaptive" && std::isinf(options.real("privacy.clip_norm")))
     refuse("privacy.clip_norm = inf: privacy.clipping = adaptive begins with it; expected a finite number");
   if (std::isinf(options.real("privacy.clip_norm")) && options.real("privacy.noise_multiplier") != 0)
@@ -127,33 +126,6 @@ void check_placement(const Options& options) {
     refuse(
         "cohort.fraction = 0: with cohort.sampler = poisson nobody would take part; expected a number above "
         "0");
-}
-
-void check_secure_sums(const Options& options) {
-  const Placement placement = placement_of(options);
-  const bool is_secure = secure_sum::is_chosen(options);
-  if (is_secure && options.text("privacy.clipping") == "adaptive")
-    refuse(
-        "privacy.clipping = adaptive: the server needs each client's report, which secure aggregation "
-        "hides; use privacy.clipping = flat or per_layer");
-  if (is_secure && placement == Placement::central)
-    refuse(
-        "privacy.placement = central: the server bounds each update, which secure aggregation hides; use "
-        "privacy.placement = distributed");
-  if (placement != Placement::distributed) return;
-  if (!is_secure)
-    refuse(
-        "privacy.secure_aggregation is missing: with privacy.placement = distributed one client's noise "
-        "does not hide its update; expected bonawitz or two_servers");
-  if (noise_of(options) != NoiseKind::gaussian)
-    refuse("privacy.mechanism = " + options.text("privacy.mechanism") +
-           ": with privacy.placement = distributed the clients' shares are discrete Gaussians; use "
-           "privacy.mechanism = gaussian");
-  if (options.text("privacy.accountant") != "rdp")
-    refuse("privacy.accountant = " + options.text("privacy.accountant") +
-           ": with privacy.placement = distributed only Renyi divergences are known; use "
-           "privacy.accountant = rdp");
-  static_cast<void>(noise_shares(options));
 }
 
 // As written in config.ini: six digits, rounded up, so that processes on different machines agree.
@@ -335,7 +307,7 @@ void settle_privacy(Options& options, std::uint64_t releases) {
     return;
   }
   check_missing(options);
-  check_secure_sums(options);
+  if (placement_of(options) == Placement::distributed) static_cast<void>(noise_shares(options));
   check_noise(options);
   check_clipping(options);
   check_placement(options);

@@ -187,7 +187,7 @@ void preset_codistillation(Options& options) {
   if (options.text("privacy.placement") == "example")
     throw ConfigError(
         "privacy.placement = example: algorithm.name = codistillation has a loss whose gradients are not "
-        "clipped for single examples; use privacy.placement = client");
+        "clipped for single examples; use algorithm.name = fedavg");
   if (options.text("topology.name") == "gossip")
     options.preset("topology.gossip.method", "codistillation", "algorithm.name = codistillation");
 }

@@ -102,7 +102,7 @@ void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
     refuse_personal("peers exchange whole models; use topology.name = parameter_server or tree");
   if (options.text("privacy.placement") == "central")
     refuse_personal(
-        "privacy.placement = central has noise for the whole model; use privacy.placement = client");
+        "privacy.placement = central has noise for the whole model; use privacy.placement = example");
   if (sends_differences(options))
     refuse_personal("compression.down = " + options.text("compression.down") +
                     " sends differences of whole models; use fp16, bf16, int8 or none");

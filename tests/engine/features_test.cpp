@@ -115,6 +115,52 @@ TEST(FeatureTable, EachRestrictedModeRefusesASettingThatDoesNotDeclareIt) {
   EXPECT_EQ(modes, 7);
 }
 
+TEST(FeatureTable, DistributedNoiseRefusesWhatVoidsItsGuarantee) {
+  const auto feature = std::ranges::find(feature_table(), "distributed_privacy", &Feature::name);
+  ASSERT_NE(feature, feature_table().end());
+  for (const auto& other : testing::GivenKeys{{"privacy.secure_aggregation", "none"},
+                                              {"privacy.placement", "central"},
+                                              {"privacy.clipping", "adaptive"},
+                                              {"privacy.mechanism", "laplace"},
+                                              {"privacy.accountant", "pld"},
+                                              {"topology.name", "tree"}}) {
+    testing::GivenKeys keys = feature->example;
+    keys.push_back(other);
+    EXPECT_THAT([&] { testing::resolved_for(RunsIn::simulation, keys); },
+                ThrowsMessage<ConfigError>(StartsWith(other.first + " = " + other.second)));
+  }
+}
+
+// It needs many thousands of clients to learn.
+TEST(FeatureTable, NoRuleAdvisesNoiseOnEachUpdate) {
+  const auto schema = full_schema();
+  for (const Feature& feature : feature_table()) {
+    SCOPED_TRACE(feature.name);
+    for (const Requirement& rule : feature.requirements) {
+      EXPECT_THAT(rule.reason + rule.otherwise, ::testing::Not(HasSubstr("placement = client")));
+      if (std::ranges::count(rule.keys, "privacy.placement") == 0) continue;
+      EXPECT_THAT(
+          rule.advised.empty() ? accepted_values(rule, *schema->find("privacy.placement")) : rule.advised,
+          ::testing::Not(::testing::Contains("client")));
+    }
+  }
+}
+
+TEST(FeatureTable, NorDoTheRulesOutsideIt) {
+  const auto refuses = [](testing::GivenKeys keys, const char* advice) {
+    keys.insert(keys.begin(), {{"privacy.mechanism", "gaussian"},
+                               {"privacy.placement", "central"},
+                               {"privacy.clip_norm", "1"},
+                               {"privacy.noise_multiplier", "1"}});
+    EXPECT_THAT([&] { testing::resolved_for(RunsIn::simulation, keys); },
+                ThrowsMessage<ConfigError>(::testing::EndsWith(advice)));
+  };
+  refuses({{"model.personal", "fc3"}}, "; use privacy.placement = example");
+  refuses({{"privacy.mechanism", "selective"}}, "; use privacy.mechanism = gaussian");
+  refuses({{"algorithm.name", "codistillation"}, {"privacy.placement", "example"}},
+          "; use algorithm.name = fedavg");
+}
+
 TEST(FeaturePairs, HaveTheVerdictOfTheRules) {
   const std::vector<FeaturePair> pairs = feature_pairs();
   const auto pair_of = [&](const std::set<std::string>& names) {

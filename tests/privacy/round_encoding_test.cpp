@@ -426,13 +426,7 @@ TEST(NoiseShares, OutsidersFaceAllSharesAndSamplingOnlyIfItIsHidden) {
 }
 
 TEST(NoiseShares, SettingsWithoutAGuaranteeAreRefusedByName) {
-  for (const auto& [key, value] : {std::pair{"privacy.secure_aggregation", "none"},
-                                   {"privacy.placement", "central"},
-                                   {"privacy.clipping", "adaptive"},
-                                   {"privacy.mechanism", "laplace"},
-                                   {"privacy.accountant", "pld"},
-                                   {"privacy.colluding", "0.7"},
-                                   {"cohort.sampler", "poisson"}}) {
+  for (const auto& [key, value] : {std::pair{"privacy.colluding", "0.7"}, {"cohort.sampler", "poisson"}}) {
     Options options = distributed_options({{key, value}, {"data.clients", "20"}, {"cohort.size", "10"}});
     const std::string refusal = refusal_of([&] { settle_privacy(options, 1); });
     EXPECT_NE(refusal.find(key), std::string::npos) << refusal;

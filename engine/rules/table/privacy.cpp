@@ -16,7 +16,7 @@ ExampleSettings example_of_noise(const char* placement) {
 void add_privacy_features(FeatureList& t) {
   const char* const placement = "privacy.placement";
   const Condition noise = has_noise_mechanism();
-  const std::string local = "privacy.placement = client";
+  const std::string per_example = "privacy.placement = example";
   t.topic = "Differential privacy";
   t.feature("no_privacy", !noise);
   t.exclude("data.split", "content", "only used with noise; here {}");
@@ -27,17 +27,21 @@ void add_privacy_features(FeatureList& t) {
 
   t.feature("central_privacy", is(placement, "central") && noise, example_of_noise("central"));
   t.require("topology.name", "parameter_server", "with {} one server bounds every update and adds the noise",
-            "privacy.placement = example");
-  t.require("sync.mode", "bsp", "with {} a client must count once in each noisy sum", local);
+            per_example);
+  t.require("sync.mode", "bsp", "with {} a client must count once in each noisy sum", per_example);
   t.require("server.shards", "1", "with {} the server needs an update's whole norm");
   t.require("server.aggregator", linear_aggregators(), "with {} the noise is for a sum");
   t.require("cohort.min_size", "1", "with {} whether a round had so many would be released without noise");
   t.exclude("compression.up", "auto", "with {} its measurements would be released without noise");
 
-  t.feature("distributed_privacy_among_peers",
-            is(placement, "distributed") && !is_topology(TopologyKind::server));
-  t.require("topology.name", "parameter_server", "with {} a server adds the masked updates",
-            "privacy.placement = example");
+  ExampleSettings distributed = example_of_noise("distributed");
+  distributed.emplace_back("privacy.secure_aggregation", "bonawitz");
+  t.feature("distributed_privacy", is(placement, "distributed") && noise, distributed);
+  t.require("topology.name", "parameter_server", "with {} one server adds the masked updates",
+            per_example + " with privacy.secure_aggregation = none");
+  t.exclude("privacy.secure_aggregation", "none", "with {} one client's noise does not hide its update");
+  t.require("privacy.mechanism", "gaussian", "with {} the clients' shares are discrete Gaussians");
+  t.require("privacy.accountant", "rdp", "with {} only Renyi divergences are known");
 
   t.feature("privacy", noise);
   t.require_default("data.shared_fraction", "with {} each example counts for one client");
@@ -46,7 +50,7 @@ void add_privacy_features(FeatureList& t) {
             "with {} clients would report gradients without noise");
   t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients),
             "with {} peers would exchange gradients without noise");
-  t.require("cohort.sampler", "uniform poisson",
+  t.require("cohort.sampler", "uniform poisson turns",
             "needs the clients' losses, which a private run does not release");
 
   t.feature("private_tree", noise && is("topology.name", "tree"));
@@ -73,9 +77,12 @@ void add_secure_sum_features(FeatureList& t) {
   t.require("server.shards", "1", "with {} one server adds the masked updates");
   t.require("server.aggregator", linear_aggregators(), "with {} the server cannot compare updates");
   t.exclude("privacy.placement", "central", "with {} the server cannot bound each update");
+  t.advise("distributed example");
+  t.exclude("privacy.clipping", "adaptive",
+            "with {} the server cannot read each client's report on its norm");
   t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
             "with {} the server cannot read each client's report on its steps");
-  t.require("cohort.sampler", "uniform poisson", "with {} the server learns no client's loss");
+  t.require("cohort.sampler", "uniform poisson turns", "with {} the server learns no client's loss");
   t.require_default("sync.backup_workers", "with {} all who share keys belong to the sum",
                     "a larger cohort with cohort.deadline_s");
   t.require("sync.late", "cancel", "with {} a client at work on an old round holds up the next one's keys");
@@ -86,8 +93,6 @@ void add_secure_sum_features(FeatureList& t) {
             "privacy.secure_aggregation = bonawitz");
 
   t.feature("secure_tree", secure && is("topology.name", "tree"));
-  t.exclude("privacy.placement", "central distributed",
-            "with {} each aggregator of a tree would read a sum of its own", kOneServer);
   t.require("server.evaluate", "server never", unsummed, kOneServer);
   t.require("data.standardize", "false true", unsummed, "data.mean and data.deviation");
 }

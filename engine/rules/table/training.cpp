@@ -59,6 +59,7 @@ void add_pruning_features(FeatureList& t) {
   t.require("sync.late", "cancel", "{} cannot read an update under an earlier mask");
   t.require("privacy.placement", "none client central example",
             "{} changes the length of updates, on which the epsilon of distributed noise depends");
+  t.advise("example");
 
   t.feature("structured_updates", is(method, "structured_updates"), {{method, "structured_updates"}});
   t.require_default("pruning.start_round pruning.end_round pruning.cuts", "not used with {}", pruning);
@@ -96,6 +97,7 @@ void add_training_features(FeatureList& t) {
   t.feature("gpu", !is("run.device", "cpu"));
   t.exclude("privacy.placement", "example", "single examples' gradients are clipped on the CPU",
             "run.device = cpu");
+  t.advise("central");
 
   t.topic = "Distillation";
   // With a checksum, the teacher's host names the missing file.

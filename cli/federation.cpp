@@ -20,6 +20,7 @@
 #include "client/trainers/federated_model.h"
 #include "core/logging.h"
 #include "engine/configuration.h"
+#include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
 
 namespace gossamer {
@@ -59,7 +60,9 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   data = make_dataset(options, user);
   has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());
-  resolve(options, place, examples_a_client(options, *data));
+  const Options given = options;
+  const auto settle = [&](Options& any) { resolve(any, place, examples_a_client(any, *data)); };
+  settle(options);
   if ((place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty())
     options.set("model.file_checksum", module_checksum(options.text("model.file"), has_own_loss(options)));
   if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
@@ -71,6 +74,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
+    if (begins_run) announce_forecast({given, options, *model->layout(), settle});
   }
   initial_scale.take_as_shared(options, *data);
   initial_scale.warn_of_differences(options, *data, has_data);

@@ -11,6 +11,7 @@
 #include "core/not_covered.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
+#include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
 #include "engine/tensor_file.h"
 #include "privacy/privacy_plan.h"
@@ -85,7 +86,9 @@ std::vector<std::pair<TensorRole, std::size_t>> roles_and_sizes(const ParameterL
 
 void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   Options& options = setup.options;
-  resolve_for_loop(options, place, static_cast<bool>(setup.evaluate));
+  const Options given = options;
+  const auto settle = [&](Options& any) { resolve_for_loop(any, place, static_cast<bool>(setup.evaluate)); };
+  settle(options);
   if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
     throw ConfigError("run.target_accuracy = " + options.raw("run.target_accuracy") +
                       ": it is not computed with server.evaluate = never; use server.evaluate = clients");
@@ -101,6 +104,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   if (!setup.extras.empty()) setup.initial = with_extras(*setup.initial, setup.extras);
   agree_on_frozen(options, form);
   announce_privacy(options, *setup.initial->layout);
+  announce_forecast({given, options, *setup.initial->layout, settle});
   // Nobody knows yet whether the loop keeps states, so the warning waits for the first one.
   if (place == RunsIn::simulation && privacy_plan(options).is_private() &&
       CheckpointSchedule(options).enabled())

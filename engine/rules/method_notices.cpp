@@ -158,17 +158,6 @@ std::optional<std::string> excessive_loss(const Options& options, const Measures
   return "a test loss of " + rounded(loss) + " is far above the " + rounded(guessing) + " of guessing";
 }
 
-std::string advice_on_noise(const Options& options) {
-  if (options.text("privacy.mechanism") == "none") return "";
-  const bool could_amplify =
-      options.text("privacy.placement") == "central" &&
-      options.text("privacy.secure_aggregation") == "none" && options.text("sync.mode") == "bsp" &&
-      options.text("cohort.sampler") == "uniform" && !options.changed("sync.backup_workers") &&
-      cohort_size(options) < options.integer("data.clients");
-  return std::string("; the noise grows with the clip norm") +
-         (could_amplify ? ", and cohort.sampler = poisson needs less of it for the same epsilon" : "");
-}
-
 std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
 
 // The default suits clients that rarely take part. These runs stand in for one process.
@@ -241,7 +230,7 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
   constexpr std::size_t kMostKeys = 3;
   keys.resize(std::min(keys.size(), kMostKeys));
   for (std::string& key : keys) key = with_value(options, key);
-  log_warning(finding + "; the likely cause is " + enumerated(keys) + advice_on_noise(options));
+  log_warning(finding + "; the likely cause is " + enumerated(keys));
 }
 
 }  // namespace gossamer

@@ -29,6 +29,8 @@ void announce_pruning(const Options& options);
 // Warns if the run has ended early, before pruning.sparsity was reached.
 void announce_unpruned(const Options& options, const RunSummary& summary);
 
+// Whether the model has batch norm that is not frozen.
+bool has_running_statistics(const ParameterLayout& layout);
 // The beginning of a line about the model: "model.name = mlp: ", or the file in its place.
 std::string chosen_model_of(const Options& options);
 

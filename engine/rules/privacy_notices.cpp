@@ -13,12 +13,6 @@
 namespace gossamer {
 namespace {
 
-bool has_running_statistics(const ParameterLayout& layout) {
-  return std::ranges::any_of(layout.tensors(), [](const TensorSpec& tensor) {
-    return tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean");
-  });
-}
-
 void announce_shares(const Options& options) {
   const NoiseShares shares = noise_shares(options);
   const double excess = std::sqrt(static_cast<double>(shares.most_clients) / shares.honest);
@@ -34,6 +28,12 @@ void announce_shares(const Options& options) {
 }
 
 }  // namespace
+
+bool has_running_statistics(const ParameterLayout& layout) {
+  return std::ranges::any_of(layout.tensors(), [](const TensorSpec& tensor) {
+    return tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean");
+  });
+}
 
 std::string chosen_model_of(const Options& options) {
   const char* key = options.text("model.file").empty() ? "model.name" : "model.file";

@@ -141,7 +141,13 @@ class Outcome(Runs):
         said = self.simulate("--data.clients 20 --cohort.fraction 0.5 --run.rounds 30 --run.eval_every 30 "
                              "--client.lr 3 --privacy.mechanism gaussian --privacy.placement central "
                              "--privacy.clip_norm 10 --privacy.noise_multiplier 0.5 --privacy.insecure_seed 1").stderr
-        self.assertRegex(said, "far above the 2.3 of guessing.*privacy.clip_norm = 10.*cohort.sampler = poisson")
+        self.assertRegex(said, "far above the 2.3 of guessing.*privacy.clip_norm = 10")
+        self.assertRegex(said, "unlikely to learn: its noise is .*; use .*privacy.clip_norm = 0")
+
+    def test_a_dry_run_has_the_forecast(self):
+        said = self.simulate(f"{TEN} --privacy.mechanism gaussian --privacy.placement client --privacy.clip_norm 1 "
+                             "--privacy.target_epsilon 8 --dry-run").stderr
+        self.assertEqual(said.count("unlikely to learn"), 1)
 
     def test_an_excessive_loss_without_noise_names_the_learning_rate(self):
         self.assertIn("of guessing; the likely cause is client.lr = 100\n",

@@ -1,0 +1,97 @@
+#include "engine/rules/forecast.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "core/cohort_size.h"
+#include "engine/rules/configuration_checks.h"
+#include "privacy/noise_shares.h"
+#include "server/run_privacy.h"
+
+namespace gossamer {
+namespace {
+
+// Fitted to a logistic model on MNIST (experiments/forecast.py).
+constexpr double kMostDirections = 7850;  // a larger model ignores the noise in most directions
+constexpr double kAgreement = 0.2;        // norm of the mean of examples' gradients, in clip norms
+constexpr double kUsefulDistance = 4;     // beyond it, updates cancel, or do not fill the clip norm
+constexpr double kFirstNorm = 1.5;        // of random weights
+constexpr double kSparseness = 3;         // L2 norm of an update, over that of an even one with its L1 norm
+
+// The updates that reach the model in one of run.rounds, at most.
+double updates_per_round(const Options& options) {
+  const std::string& mode = options.text("sync.mode");
+  if (options.text("topology.name") != "parameter_server")
+    return static_cast<double>(options.integer("data.clients")) *
+           static_cast<double>(counting_plan(options).releases_a_round);
+  if (mode == "async") return 1;
+  return static_cast<double>(mode == "buffered" ? options.integer("sync.buffer") : cohort_size(options));
+}
+
+// With a given multiplier, the target may end the run early.
+double affordable_rounds(const Options& options, const PrivacyPlan& plan) {
+  const auto rounds = static_cast<double>(options.integer("run.rounds"));
+  if (!plan.target_epsilon || !options.changed("privacy.noise_multiplier")) return rounds;
+  const auto steps = steps_for(make_accountants(options), plan.event(), plan.delta, *plan.target_epsilon);
+  const auto planned = counting_plan(options).planned * plan.steps;
+  return rounds * std::min(1.0, static_cast<double>(steps) / static_cast<double>(planned));
+}
+
+// The deviation of the noise on each weight in the mean of one step, in clip norms.
+double noise_per_step(const Options& options, const PrivacyPlan& plan) {
+  const double updates = updates_per_round(options);
+  const double deviation = plan.noise_multiplier * (plan.noise == NoiseKind::gaussian ? 1 : std::sqrt(2));
+  if (plan.placement == Placement::example) return deviation / plan.nominal_lot / std::sqrt(updates);
+  if (plan.placement == Placement::client) return 2 * deviation / std::sqrt(updates);
+  if (plan.placement == Placement::central) return deviation / updates;
+  const NoiseShares shares = noise_shares(options);
+  return deviation / updates * std::sqrt(static_cast<double>(shares.most_clients) / shares.honest);
+}
+
+// The L2 norm of the signal in that mean, in clip norms.
+double signal_per_step(const Options& options, const PrivacyPlan& plan, double weights) {
+  if (plan.placement == Placement::example) return kAgreement;
+  if (plan.noise == NoiseKind::laplace) return std::min(1.0, kSparseness / std::sqrt(weights));
+  if (plan.noise == NoiseKind::gaussian) return 1;
+  // Each value that is sent may reach the clip norm, but they share the budget.
+  return std::sqrt(weights) / std::max(1.0, options.real("privacy.selective.fraction") * weights);
+}
+
+// How far one clip norm moves a classifier, if the settings say so. A regression's weights have any scale.
+std::optional<double> known_step_length(const Options& options, const PrivacyPlan& plan,
+                                        std::size_t weights) {
+  const auto is = [&](const char* key, auto... values) { return ((options.raw(key) == values) || ...); };
+  const bool adds_means = is("algorithm.name", "fedavg", "fedsgd", "fedprox", "local_sgd") &&
+                          is("sync.mode", "bsp") && is("server.optimizer", "sgd") &&
+                          is("topology.tree.rounds", "1") && is("privacy.total_weight", "0");
+  if (!adds_means || plan.adaptive || plan.noise == NoiseKind::pure ||
+      !is("model.loss", "cross_entropy", "nll", "binary_cross_entropy"))
+    return std::nullopt;
+  const bool is_loop = options.flag("server.tensors_only");
+  if (is_loop && weights < 1000) return std::nullopt;  // it may be a regression
+  const double length = plan.clip_norm * options.real("server.lr");
+  if (plan.placement != Placement::example) return length;
+  if (is_loop || !is("client.optimizer", "sgd")) return std::nullopt;
+  return length * options.real("client.lr") / (1 - options.real("client.momentum"));
+}
+
+}  // namespace
+
+Forecast forecast_of(const Options& options, std::size_t weights) {
+  const PrivacyPlan plan = privacy_plan(options);
+  const double directions = std::min(static_cast<double>(weights), kMostDirections);
+  const double steps = affordable_rounds(options, plan) * static_cast<double>(plan.steps);
+  const double signal = steps * signal_per_step(options, plan, directions);
+  Forecast forecast{.noise = noise_per_step(options, plan) * std::sqrt(steps * directions) / signal};
+  const auto length = known_step_length(options, plan, weights);
+  if (!length) return forecast;
+  const double reach = signal * *length;
+  if (plan.placement != Placement::example) {
+    const double update = plan.clip_norm * signal / steps;
+    forecast.noise *= std::sqrt((1 + reach / kUsefulDistance) * (1 + update / kUsefulDistance));
+  }
+  forecast.first_weights = kFirstNorm / reach;
+  return forecast;
+}
+
+}  // namespace gossamer

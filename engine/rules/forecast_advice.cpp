@@ -1,0 +1,157 @@
+#include <algorithm>
+#include <cmath>
+#include <vector>
+
+#include "core/cohort_size.h"
+#include "core/logging.h"
+#include "core/text.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/features.h"
+#include "engine/rules/forecast.h"
+#include "engine/rules/notices.h"
+#include "privacy/privacy_plan.h"
+
+namespace gossamer {
+namespace {
+
+// Of ratio_of().
+constexpr double kWarnedRatio = 5, kLearningRatio = 2.5, kAmpleRatio = 0.2;
+
+double ratio_of(const Forecast& forecast) { return std::hypot(forecast.noise, forecast.first_weights); }
+
+struct ForecastAdvice {
+  ExampleSettings settings;
+  std::string price{};  // empty if the guarantee stays
+  double ratio = INFINITY;
+};
+
+// Those that keep the guarantee come first.
+std::vector<ForecastAdvice> possible_changes(const Options& options, const ParameterLayout& layout) {
+  const PrivacyPlan plan = privacy_plan(options);
+  const std::string epsilon = plan.target_epsilon ? "" : "changes epsilon";
+  std::vector<ForecastAdvice> changes{{}};
+  const std::int64_t clients = options.integer("data.clients"), cohort = cohort_size(options);
+  if (cohort < clients) {
+    // A round should stay affordable among millions of clients.
+    const ExampleSettings::value_type larger =
+        options.integer("cohort.size") > 0
+            ? std::pair("cohort.size", std::to_string(std::min(clients, 10 * cohort)))
+            : std::pair(
+                  "cohort.fraction",
+                  shortest_float(static_cast<float>(std::min(1.0, 10 * options.real("cohort.fraction")))));
+    changes.push_back({{{"cohort.sampler", "poisson"}}, epsilon});
+    changes.push_back({{{"cohort.sampler", "turns"}}, epsilon});
+    changes.push_back({{larger}, epsilon});
+  }
+  const auto add_gaussian = [&](ExampleSettings settings, const std::string& price) {
+    if (plan.noise != NoiseKind::gaussian) settings.emplace_back("privacy.mechanism", "gaussian");
+    if (!settings.empty()) changes.push_back({std::move(settings), price});
+  };
+  add_gaussian({}, epsilon);
+  if (plan.placement == Placement::client)
+    add_gaussian({{"privacy.placement", "central"}}, "trusts the server");
+  // The trainer refuses these, later than resolve().
+  const bool mixes_examples =
+      has_running_statistics(layout) || options.text("client.class_weights") == "balanced";
+  if (plan.placement != Placement::example && !mixes_examples) {
+    ExampleSettings settings{{"privacy.placement", "example"}};
+    std::string price = "protects examples, not clients";
+    const bool is_loop = options.flag("server.tensors_only");
+    if (is_loop || options.flag("data.own")) {
+      settings.insert(settings.end(), {{"privacy.sampling_rate", "0.04"}, {"privacy.lot_size", "200"}});
+      price += ", and is for about 5,000 examples per client";
+    }
+    add_gaussian(settings, price + (is_loop ? " and a loop as in docs/private_loops.md" : ""));
+  }
+  const bool has_multiplier = options.changed("privacy.noise_multiplier");
+  const char* const key = has_multiplier ? "privacy.noise_multiplier" : "privacy.target_epsilon";
+  for (const double factor : {2, 4, 10}) {
+    const auto value = static_cast<float>(options.real(key) * (has_multiplier ? 1 / factor : factor));
+    // Beyond these, the guarantee would mean little.
+    if (has_multiplier ? value >= 0.5 : value <= 16)
+      changes.push_back({{{key, shortest_float(value)}}, "protects less"});
+  }
+  return changes;
+}
+
+// Adds the best length of steps, if the change needs another. No rule or accountant depends on it.
+void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_t weights) {
+  const ForecastAdvice alone = advice;
+  const auto consider = [&](const char* key, const char* value) {
+    Options tuned = options;
+    tuned.set(key, value);
+    const double ratio = std::max(ratio_of(forecast_of(tuned, weights)), kAmpleRatio);
+    if (ratio > 0.7 * alone.ratio || ratio > 0.85 * advice.ratio) return;
+    advice = alone;
+    advice.settings.emplace_back(key, value);
+    advice.ratio = ratio;
+  };
+  for (const char* norm : {"1", "0.3", "3", "0.1", "10", "0.03"}) consider("privacy.clip_norm", norm);
+  for (const char* rate : {"0.1", "0.3", "1", "3"}) consider("client.lr", rate);
+}
+
+ForecastAdvice best_change(const PlannedRun& run) {
+  ForecastAdvice best;
+  for (ForecastAdvice& change : possible_changes(run.resolved, run.layout)) {
+    if (best.ratio <= kLearningRatio && change.price != best.price) break;
+    Options options = run.given;
+    try {
+      for (const auto& [key, value] : change.settings) options.set(key, value);
+      options.set("privacy.accountant", "rdp");  // quick, and never more hopeful
+      run.resolve(options);
+    } catch (const ConfigError&) {
+      continue;
+    }
+    change.ratio = ratio_of(forecast_of(options, run.layout.parameter_count()));
+    tune_step_length(change, options, run.layout.parameter_count());
+    if (change.ratio < 0.8 * best.ratio) best = change;
+  }
+  return best;
+}
+
+std::string ratio_text(double ratio) {
+  if (ratio >= 10) return std::to_string(std::llround(std::min(ratio, 1e15)));
+  return shortest(std::ceil(ratio * 10) / 10);
+}
+
+// The default lot size says nothing about the lots that a given rate draws.
+bool has_unknown_lots(const Options& given) {
+  return given.real("privacy.sampling_rate") > 0 && given.real("privacy.lot_size") == 0 &&
+         given.integer("client.batch_size") > 0;
+}
+
+}  // namespace
+
+std::optional<std::string> forecast_warning(const PlannedRun& run) {
+  const Options& options = run.resolved;
+  // A resumed run cannot follow advice, personal layers learn without noise, and so does a split model's
+  // edge.
+  if (privacy_plan(options).noise_multiplier == 0 || options.integer("run.rounds") == 0 ||
+      options.flag("run.resume") || !options.text("model.personal").empty() ||
+      !options.text("split.cut").empty() || has_unknown_lots(run.given))
+    return std::nullopt;
+  Forecast forecast = forecast_of(options, run.layout.parameter_count());
+  if (options.flag("server.tensors_only") || options.changed("model.initial") ||
+      options.changed("model.file"))
+    forecast.first_weights = 0;  // they may be trained, or zero
+  const double ratio = ratio_of(forecast);
+  if (!(ratio > kWarnedRatio)) return std::nullopt;
+  const std::string finding =
+      std::string("this private run is unlikely to learn: its ") +
+      (forecast.noise > forecast.first_weights ? "noise is" : "random first weights are") + " about " +
+      ratio_text(ratio) + " times the clipped signal of all rounds; ";
+  const ForecastAdvice best = best_change(run);
+  if (best.settings.empty() || best.ratio > kWarnedRatio)
+    return finding + "no single change is enough (docs/privacy_guarantees.md has settings that learn)";
+  std::vector<std::string> settings;
+  settings.reserve(best.settings.size());
+  for (const auto& [key, value] : best.settings) settings.push_back(joined({key, value}, " = "));
+  return finding + "use " + enumerated(settings, "and") + ", which lowers that to " + ratio_text(best.ratio) +
+         (best.price.empty() ? "" : " but " + best.price);
+}
+
+void announce_forecast(const PlannedRun& run) {
+  if (const auto warning = forecast_warning(run)) log_warning(*warning);
+}
+
+}  // namespace gossamer

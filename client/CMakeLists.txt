@@ -31,6 +31,7 @@ gossamer_library(gossamer_session
     saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
     site_sums.cpp sum_folder.cpp update_encoder.cpp model_decoder.cpp copy_routes.cpp
     attacks/alie.cpp attacks/forgery.cpp attacks/gaussian.cpp attacks/ipm.cpp attacks/sign_flip.cpp
+    turn_guard.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/site_sums.h"
+#include "client/turn_guard.h"
 #include "core/logging.h"
 #include "core/memory.h"
 #include "core/processors.h"
@@ -21,7 +22,8 @@ ClientHost::ClientHost(const Options& options, Journey& journey, HostedData data
       processors_(usable_threads()),
       memory_bytes_(usable_memory()),
       answers_(options),
-      states_(options, journey.keeps_state()) {}
+      states_(options, journey.keeps_state()),
+      turns_(takes_turns(options) ? std::make_shared<TurnGuard>(options) : nullptr) {}
 
 Result<Opened> ClientHost::open(const Parcel& models) {
   const ClientId client = models.header().client;
@@ -30,6 +32,7 @@ Result<Opened> ClientHost::open(const Parcel& models) {
   if (const auto given = answers_.find(models)) return Opened(*given);
   const std::int64_t task = models.header().notes.get_or_default<WorkTerms>().task;
   if (task != WorkTerms::kTrain) return open_phase(models, task);
+  if (auto fault = turns_ ? turns_->objection_to(client, round) : std::nullopt) return *fault;
 
   const bool went_back = answers_.last_round(client) >= round;
   SiteSums* const sums = journey_.sums();
@@ -72,6 +75,8 @@ Result<Parcel> ClientHost::reply(const Assignment& question, Result<CompressedUp
 void ClientHost::record(const Parcel& answer) {
   const auto reason =
       journey_.sums() != nullptr ? reason_of_decline(answer.first.payload.bytes) : std::nullopt;
+  if (turns_ && !reason && !answer.header().notes.get<AnswerNote>())
+    turns_->note_update(answer.header().client, answer.header().round);
   if (!reason) return answers_.record(answer);
   log_warning("round " + std::to_string(answer.header().round) + ": client " +
               std::to_string(answer.header().client) + " stays out of a secure sum: " + *reason);
@@ -80,6 +85,7 @@ void ClientHost::record(const Parcel& answer) {
 void ClientHost::expect_returns() {
   states_.expect_returns();
   answers_.keep_in(options_.text("client.state_dir"));
+  if (turns_) turns_->keep_in(options_.text("client.state_dir"));
   if (SiteSums* const sums = journey_.sums()) sums->keep_in(options_.text("client.state_dir"));
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <set>
 
 #include "client/answer_book.h"
@@ -10,6 +11,8 @@
 #include "comms/codec.h"
 
 namespace gossamer {
+
+class TurnGuard;
 
 // The host's only knowledge of the clients' data. Both functions may be empty.
 struct HostedData {
@@ -28,7 +31,8 @@ class ClientHost {
 
   // As Journey's, with the client's state. A request that has been answered gets the same bytes again, and a
   // coordinator that went back to its checkpoint is followed there. A request beyond privacy.target_epsilon
-  // is the coordinator's fault. An assignment that is called off is simply not closed.
+  // or out of turn is the coordinator's fault; one for a used turn gives skipped(). An assignment that is
+  // called off is simply not closed.
   Result<Opened> open(const Parcel& models);
   Result<Parcel> close(const Assignment& work, Result<Update> update);
   Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
@@ -46,6 +50,8 @@ class ClientHost {
   AnswerBook& answers() noexcept { return answers_; }
   const AnswerBook& answers() const noexcept { return answers_; }
   StateKeeper& states() noexcept { return states_; }
+  // Null unless cohort.sampler = turns.
+  TurnGuard* turns() noexcept { return turns_.get(); }
   // sync.pull = on_request: clients train between their exchanges, and ask for each model.
   bool on_request() const noexcept { return on_request_; }
 
@@ -62,6 +68,7 @@ class ClientHost {
   std::uint64_t memory_bytes_;
   AnswerBook answers_;
   StateKeeper states_;
+  std::shared_ptr<TurnGuard> turns_;
   std::set<ClientId> checked_;
 };
 

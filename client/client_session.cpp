@@ -6,6 +6,7 @@
 #include "client/intervals.h"
 #include "client/model_decoder.h"
 #include "client/site_sums.h"
+#include "client/turn_guard.h"
 #include "comms/final_model.h"
 #include "comms/peer_codec.h"
 #include "core/logging.h"
@@ -43,8 +44,9 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       patience_(settings.patience) {
   // Under mpirun no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.expect_returns();
-  // A job of mpirun goes back to its checkpoint as a whole, and repeats the sums since then.
+  // A job of mpirun goes back to its checkpoint as a whole, and repeats the sums and turns since then.
   if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->keep_in({});
+  if (host.turns() != nullptr && takes_folders_) host.turns()->keep_in({});
 }
 
 std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
@@ -168,7 +170,9 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
   const ClientId client = models.header().client;
   auto opened = host_.open(models);
   handshake_.renew_patience(Clock::now());  // a phase's handler may have taken its time
-  if (!opened) {
+  if (!opened && is_skip(opened.fault())) {
+    send(encode_signal(FrameType::cancel, 0, client, models.header().round));
+  } else if (!opened) {
     // After a delta that makes no model here the client comes back, and is given a whole one.
     const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
     give_up(client, opened.fault(), lacks_base || opened.fault().code == FailureCode::missing_mask);

@@ -1,5 +1,6 @@
 #include "client/sum_folder.h"
 
+#include <charconv>
 #include <chrono>
 #include <string>
 
@@ -12,7 +13,8 @@ namespace gossamer {
 SumFolder::SumFolder(const std::filesystem::path& state_dir, ClientId client, std::uint64_t run,
                      const std::string& kind)
     : folder_(state_dir / (kind + '-' + std::to_string(client))),
-      state_(folder_ / ("run-" + std::to_string(run) + ".sums")) {
+      state_(folder_ / ("run-" + std::to_string(run) + ".sums")),
+      turn_(folder_ / ("run-" + std::to_string(run) + ".turn")) {
   make_folder(folder_);
   std::error_code error;
   std::filesystem::permissions(folder_, std::filesystem::perms::owner_all, error);
@@ -72,5 +74,17 @@ void SumFolder::note_release(std::string_view line) {
   ledger_->append(line);
   ledger_->sync();
 }
+
+Round SumFolder::last_turn() const {
+  if (!std::filesystem::exists(turn_)) return 0;
+  const std::string text = read_text(turn_);
+  Round round = 0;
+  std::from_chars(text.data(), text.data() + text.size(), round);
+  if (round < 1 || text != std::to_string(round) + '\n')
+    throw FileError(turn_.string() + ": not a round; delete it to go on without the record of used turns");
+  return round;
+}
+
+void SumFolder::note_turn(Round round) const { write_atomically(turn_, std::to_string(round) + '\n'); }
 
 }  // namespace gossamer

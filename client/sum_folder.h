@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-// One client's record of its secure sums or of its releases, in client.state_dir. No checkpoint rewinds it. A
+// One client's record of its secure sums, releases or turns, in client.state_dir. No checkpoint rewinds it. A
 // write returns once it is on disk, and throws RunError. Not thread-safe.
 class SumFolder {
  public:
@@ -30,8 +30,12 @@ class SumFolder {
   // Requires restore() of the ledger whose line this is.
   void note_release(std::string_view line);
 
+  // The round of this run's last update; 0 if there is none. Throws FileError if the file is damaged.
+  Round last_turn() const;
+  void note_turn(Round round) const;
+
  private:
-  std::filesystem::path folder_, state_;
+  std::filesystem::path folder_, state_, turn_;
   std::shared_ptr<const Descriptor> lock_;
   std::optional<AppendFile> ledger_;
 };

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "core/straggler.h"
+#include "core/turn_list.h"
+#include "privacy/privacy_plan.h"
 #include "server/phases/append.h"
 #include "server/sums/secure_sums.h"
 
@@ -15,6 +17,13 @@ double dropped_stragglers(const Options& options) {
   const bool slow = options.real("devices.straggler_slowdown") > 1;
   const bool kept = options.text("devices.partial_work") == "keep";
   return slow || kept ? 0 : options.real("devices.straggler_fraction");
+}
+
+// If clients add noise of their own, each request is a release. A budget for the exact number of turns has
+// none to spare, and one more would end the run for everybody.
+bool has_no_spare_request(const Options& options) {
+  const PrivacyPlan plan = privacy_plan(options);
+  return takes_turns(options) && plan.target_epsilon && !has_noisy_sums(plan.placement);
 }
 
 }  // namespace
@@ -33,6 +42,7 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
                                          std::unique_ptr<SecureSums> sums)
     : ServerCoordinator(options, std::move(initial), children),
       sampler_(cohort_samplers().make(options)),
+      asks_once_(has_no_spare_request(options)),
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
       chosen_(make_round_terms_with_pruning(options, server_)),
@@ -94,6 +104,7 @@ Actions LockstepCoordinator::hear(const Joined& event, Seconds now) {
   // A participant of the open round that comes back is given its model again.
   const auto found = participants_.find(client);
   if (found == participants_.end() || found->second.slot == Slot::answered) return {};
+  if (asks_once_) return hear(Dropped{client, progress_.round}, now);
   if (found->second.slot == Slot::lost) {
     found->second.slot = Slot::waiting;
     --progress_.lost;
@@ -179,6 +190,8 @@ Actions LockstepCoordinator::start_round(Seconds now) {
   since_ = now;
 
   std::vector<ClientId> cohort = sample_cohort();
+  metrics_.dropped += static_cast<std::int64_t>(
+      std::erase_if(cohort, [&](ClientId client) { return !members_.is_present(client); }));
   if (planner_ != nullptr) plan_.make(*planner_, progress_.round, cohort);
   if (straggler_fraction_ > 0) {
     metrics_.dropped += static_cast<std::int64_t>(std::erase_if(cohort, [&](ClientId client) {
@@ -386,7 +399,7 @@ std::vector<ClientId> LockstepCoordinator::sample_cohort() const {
   };
   std::vector<ClientId> cohort;
   const bool busy = !sync_->cancels_late_work() && !late_.empty();
-  if (members_.complete() && !busy) {
+  if (!sampler_->replaces_absent() || (members_.complete() && !busy)) {
     cohort = sample(population());
     for (ClientId& chosen : cohort) chosen = members_.at(static_cast<std::size_t>(chosen));
   } else {

@@ -73,6 +73,7 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   std::vector<ClientId> sample_cohort() const;
 
   const std::unique_ptr<CohortSampler> sampler_;
+  const bool asks_once_;  // per round, also if a participant comes back
   const Seconds deadline_s_;
   const double straggler_fraction_;                        // whose partial work is dropped
   const std::vector<std::unique_ptr<RoundTerms>> chosen_;  // anew for each round

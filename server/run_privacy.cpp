@@ -7,6 +7,7 @@
 #include "comms/topologies/topology.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
+#include "core/turn_list.h"
 #include "privacy/noise_shares.h"
 #include "privacy/secure_sum/settings.h"
 
@@ -38,10 +39,11 @@ std::uint64_t participations_in_flow(const Options& options, std::uint64_t round
 }
 
 // Whether each round of the run has a line in its ledger. Clients with clocks of their own have other rounds,
-// and a Poisson cohort, or one of stragglers, may be empty. A secure sum may be given up before its release.
+// and a cohort may be empty unless it is uniform and without stragglers. A secure sum may be given up before
+// its release.
 bool has_every_round(const Options& options, Counting counting) {
   return counting != Counting::participations ||
-         (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") != "poisson" &&
+         (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") == "uniform" &&
           options.real("devices.straggler_fraction") == 0 && !secure_sum::is_chosen(options));
 }
 
@@ -73,6 +75,9 @@ CountingPlan counting_plan(const Options& options) {
              privacy_plan(options).placement == Placement::central) {
     plan.by = Counting::rounds;
     plan.planned = rounds;
+  } else if (takes_turns(options)) {
+    plan.planned =
+        static_cast<std::uint64_t>(TurnList::Terms::of(options).most_turns(options.integer("run.rounds")));
   } else if (lockstep) {
     plan.planned =
         likely_participations(options, rounds, cohort_size(options) + options.integer("sync.backup_workers"));

@@ -33,6 +33,8 @@ class CohortSampler {
   virtual void use_key(const NoiseKey& key) { static_cast<void>(key); }
   // Whether cohorts are of that size.
   virtual bool fixed_size() const noexcept { return true; }
+  // Whether it draws among those who are present. Otherwise an absent client's place stays empty.
+  virtual bool replaces_absent() const noexcept { return true; }
 
   // Whether it goes by what clients say, which private runs do not tell.
   virtual bool listens() const noexcept { return false; }

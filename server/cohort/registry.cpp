@@ -15,6 +15,11 @@ const Registry<CohortSampler>& cohort_samplers() {
          "McMahan, Ramage, Talwar, Zhang: Learning differentially private recurrent language models, 2018",
          {}},
         make_poisson_sampler},
+       {{"turns",
+         "in a public order that each client enforces; the lowest epsilon without secret cohorts",
+         "Kairouz et al.: Practical and private (deep) learning without sampling or shuffling, 2021",
+         {}},
+        make_turn_sampler},
        {{"power_of_choice",
          "the clients with the largest losses among uniformly drawn candidates; those without a known loss "
          "first",

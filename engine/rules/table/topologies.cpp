@@ -156,6 +156,10 @@ void add_round_features(FeatureList& t) {
   t.feature("poisson_cohorts", is("cohort.sampler", "poisson"));
   t.require_default("sync.backup_workers", "with {} everybody who was drawn counts", uniform);
 
+  t.feature("private_turns", is("cohort.sampler", "turns") && has_noise_mechanism());
+  t.require_default("split.cut", "with {} a turn is one release, and a device may send its activations again",
+                    uniform);
+
   // The rules of these three need the methods' traits or the rounds' phases.
   t.feature("robust_aggregation", is_set("server.aggregator"), {{"server.aggregator", "median"}});
 

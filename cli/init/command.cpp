@@ -129,13 +129,14 @@ void print_commands(const Options& options, const std::string& file) {
     std::cout
         << "\nWith --server.evaluate server it tests on held-out rows, which epsilon then does not cover.\n";
   if (!is_private && (!options.flag("data.own") || options.text("server.evaluate") != "clients")) return;
+  const std::string& test = options.text("data.test_path");
   const std::int64_t sites = options.integer("data.clients");
   std::cout << "\nTo train across " << counted(sites, "site")
             << " that keep their data, on the server at ADDRESS:\n\n"
             << "    gossamer keygen keys --clients " << sites << "\n    gossamer server " << config
             << " --server.listen tcp://ADDRESS:5555 --security.key_file keys/secret/server.key"
                " --security.clients keys/clients\n\nand at each site K, from 0 to "
-            << sites - 1 << ", with " << config
+            << sites - 1 << ", with " << config << (is_private && !test.empty() ? ", " + for_shell(test) : "")
             << ", keys/server.pub and keys/secret/K.key:\n\n    gossamer client " << config
             << (is_private ? " --client.state_dir state" : "")
             << " --client.id K --data.path DATA --server.connect tcp://ADDRESS:5555"

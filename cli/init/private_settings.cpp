@@ -11,6 +11,7 @@
 #include "cli/init/settings.h"
 #include "client/datasets/data_options.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/text.h"
 
 namespace gossamer::init {
@@ -127,7 +128,11 @@ void choose_private(Draft& draft, double epsilon, std::int64_t rows) {
 }
 
 void choose_private_rate(Draft& draft, const Options& resolved) {
-  if (!may_choose_optimizer(draft.given())) return;
+  if (!may_choose_optimizer(draft.given())) {
+    if (!draft.given().given("client.lr"))
+      log_warning("client.lr is fitted to the noise only for fedavg with plain SGD; give your own");
+    return;
+  }
   // The noise of all steps adds up to this deviation per weight. With more it hides the weights, and with
   // less the steps are too short to reach them.
   constexpr double kNoisePerWeight = 0.25;

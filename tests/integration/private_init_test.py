@@ -62,6 +62,7 @@ class Facts(init_test.Init):
         self.write(self.rows[100:])
         self.write(self.rows[:100], "public.csv")
         self.init("rows.csv", *flags({"data.test_path": "public.csv"}))
+        self.assertIn("with it.ini, public.csv, keys", self.said)
         summary = self.trained()
         self.assertEqual(list(summary["not_covered"]), ["records"])
         self.assertGreater(summary["final_test_auc"], .9)

@@ -180,6 +180,7 @@ nav:
       - internals/memberships.md
       - internals/privacy_accounting.md
       - internals/distributed_noise.md
+      - internals/forecast.md
       - internals/secure_sum.md
       - internals/batched_pass.md
       - internals/benchmarks.md

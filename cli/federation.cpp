@@ -19,6 +19,7 @@
 #include "client/models/torchscript/module_checksum.h"
 #include "client/trainers/federated_model.h"
 #include "core/logging.h"
+#include "core/system/launcher.h"
 #include "engine/configuration.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
@@ -74,7 +75,8 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
-    if (begins_run) announce_forecast({given, options, *model->layout(), settle});
+    const bool is_first = place != RunsIn::mpi || find_launch().value_or(Launch{}).rank == 0;
+    if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});
   }
   initial_scale.take_as_shared(options, *data);
   initial_scale.warn_of_differences(options, *data, has_data);

@@ -6,6 +6,7 @@ Fails unless nine in ten of the runs below 30% were warned, none above 70% was, 
 import argparse
 import json
 import math
+import os
 import random
 import re
 import subprocess
@@ -62,11 +63,14 @@ def run(program: str, mnist: str, settings: Settings) -> tuple[float, str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program")
-    parser.add_argument("mnist", help="the folder of its IDX files")
+    parser.add_argument("--mnist", default=os.environ.get("GOSSAMER_DATA", "data") + "/mnist", help="its folder")
     parser.add_argument("--first", type=int, default=1, help="seed; those from 1000 on have set the thresholds")
     parser.add_argument("--runs", type=int, default=60)
     parser.add_argument("--follow", action="store_true", help="repeat each warned run with the advised settings")
     arguments = parser.parse_args()
+    if not Path(arguments.mnist).exists():
+        print(f"skipped: {arguments.mnist} is missing; scripts/get_data.sh fetches it")
+        sys.exit(77)
     bad: list[bool] = []
     middle: list[bool] = []
     good: list[bool] = []

@@ -17,6 +17,8 @@ constexpr double kAgreement = 0.2;        // norm of the mean of examples' gradi
 constexpr double kUsefulDistance = 4;     // beyond it, updates cancel, or do not fill the clip norm
 constexpr double kFirstNorm = 1.5;        // of random weights
 constexpr double kSparseness = 3;         // L2 norm of an update, over that of an even one with its L1 norm
+// Smaller models, such as those of tables, learn with far shorter steps too.
+constexpr std::size_t kFewWeights = 1000;
 
 // The updates that reach the model in one of run.rounds, at most.
 double updates_per_round(const Options& options) {
@@ -67,11 +69,10 @@ std::optional<double> known_step_length(const Options& options, const PrivacyPla
   if (!adds_means || plan.adaptive || plan.noise == NoiseKind::pure ||
       !is("model.loss", "cross_entropy", "nll", "binary_cross_entropy"))
     return std::nullopt;
-  const bool is_loop = options.flag("server.tensors_only");
-  if (is_loop && weights < 1000) return std::nullopt;  // it may be a regression
+  if (weights < kFewWeights) return std::nullopt;
   const double length = plan.clip_norm * options.real("server.lr");
   if (plan.placement != Placement::example) return length;
-  if (is_loop || !is("client.optimizer", "sgd")) return std::nullopt;
+  if (options.flag("server.tensors_only") || !is("client.optimizer", "sgd")) return std::nullopt;
   return length * options.real("client.lr") / (1 - options.real("client.momentum"));
 }
 

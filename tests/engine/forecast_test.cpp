@@ -79,6 +79,7 @@ TEST(Forecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
 TEST(Forecast, IsSilentIfTheRunMayLearn) {
   EXPECT_EQ(warning_of("central", {{"cohort.fraction", "1"}}), "");
   EXPECT_EQ(warning_of("central", {}, 14), "");
+  EXPECT_EQ(warning_of("example", {{"privacy.clip_norm", "0.001"}}, 14), "");
   EXPECT_EQ(warning_of("example", {}, 100'000'000), "");
   EXPECT_EQ(warning_of(
                 "central",

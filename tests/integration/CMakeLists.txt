@@ -161,6 +161,7 @@ gossamer_reproduction(fedsgd_vs_fedavg experiments/fedsgd_vs_fedavg.sh ${out}/fe
 gossamer_reproduction(stragglers experiments/stragglers.sh ${out}/stragglers)
 gossamer_reproduction(sync_grid experiments/run.sh sync_grid ${out}/sync_grid)
 gossamer_reproduction(dp_fedavg_mnist experiments/dp_fedavg_mnist.sh ${out}/dp_fedavg_mnist)
+gossamer_reproduction(dp_forecast experiments/forecast.py $<TARGET_FILE:gossamer>)
 gossamer_reproduction(compression_papers experiments/compression_papers.sh ${out}/compression_papers)
 gossamer_reproduction(codistillation experiments/codistillation.sh ${out}/codistillation)
 gossamer_reproduction(dp_sgd_mnist experiments/dp_sgd_mnist.sh --slow ${out}/dp_sgd_mnist)

@@ -140,6 +140,12 @@ class Results(Federations):
         """))
         self.assertEqual(out, "started\n[9.0, 12.0] runs/run\n")
 
+    def test_a_private_run_that_cannot_learn_is_warned_of(self):
+        noise = {"privacy.mechanism": "gaussian", "privacy.placement": "client", "privacy.clip_norm": 1,
+                 "privacy.target_epsilon": 8, "run.rounds": 1}
+        simulate(self.folder, lambda work: work.submit(work.arrays()), noise, 2, {"w": np.zeros(5000, np.float32)})
+        self.assertRegex(self.log.text, "WARNING .*unlikely to learn.*; use privacy.placement = example")
+
     def test_a_model_that_is_too_small_to_compress_is_named(self):
         config = {"compression.up": "one_bit", "run.rounds": 1}
         with self.assertLogs("gossamer", "WARNING") as log:

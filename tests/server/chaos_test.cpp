@@ -11,6 +11,7 @@
 #include <numeric>
 
 #include "core/rng.h"
+#include "core/turn_list.h"
 #include "server/replay.h"
 #include "tests/server/coordinator_support.h"
 
@@ -198,6 +199,9 @@ class Story {
       if (lockstep_ && values_of(*send) != std::vector<float>(model.begin(), model.end()))
         fault_ = "a client is sent another model than the newest";
       for (const ClientId client : send->clients) messages_.push_back({client, send->round, true});
+      if (takes_turns(options_) &&
+          !std::ranges::includes(TurnList(TurnList::Terms::of(options_)).cohort(send->round), send->clients))
+        fault_ = "a client is asked out of turn";
     }
     if (const auto* commit = std::get_if<Commit>(&action)) {
       check_round(*commit);
@@ -271,6 +275,7 @@ const std::map<std::string, std::map<std::string, std::string>> kModes{
     {"bsp", {}},
     {"bsp_with_deadlines", {{"cohort.deadline_s", "3"}}},
     {"backups", {{"cohort.size", "3"}, {"cohort.fraction", "0.1"}, {"sync.backup_workers", "1"}}},
+    {"turns", {{"cohort.sampler", "turns"}, {"cohort.fraction", "0.2"}, {"sync.backup_workers", "1"}}},
     {"ssp", {{"sync.mode", "ssp"}}},
     {"async", {{"sync.mode", "async"}}},
     {"buffered", {{"sync.mode", "buffered"}, {"sync.buffer", "2"}}}};
@@ -289,7 +294,7 @@ TEST_P(Chaos, NothingIsLostCountedTwiceOrStuck) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Modes, Chaos,
-                         ::testing::Values("bsp", "bsp_with_deadlines", "backups", "ssp", "async",
+                         ::testing::Values("bsp", "bsp_with_deadlines", "backups", "turns", "ssp", "async",
                                            "buffered"),
                          [](const auto& mode) { return mode.param; });
 

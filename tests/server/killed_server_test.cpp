@@ -174,7 +174,7 @@ class KilledPrivateServer : public ::testing::TestWithParam<std::string> {
                         {"privacy.accountant", "rdp"},
                         {"run.rounds", std::to_string(rounds_)},
                         {"cohort.sampler", GetParam()},
-                        {"cohort.fraction", GetParam() == "poisson" ? "0.4" : "1"}});
+                        {"cohort.fraction", GetParam() == "uniform" ? "1" : "0.4"}});
   }
   double epsilon(const std::string& name) const {
     const std::string lines = read_text(RunFolder(folder_ / name).metrics());
@@ -237,7 +237,7 @@ TEST_P(KilledPrivateServer, RefusesAJournalThatIsBehindTheLedger) {
   EXPECT_EQ(run(name, kNever), 1);
 }
 
-INSTANTIATE_TEST_SUITE_P(Cohorts, KilledPrivateServer, ::testing::Values("poisson", "uniform"),
+INSTANTIATE_TEST_SUITE_P(Cohorts, KilledPrivateServer, ::testing::Values("poisson", "turns", "uniform"),
                          [](const auto& sampler) { return sampler.param; });
 
 TEST(KilledServer, NoticesThatItsJournalGivesAnotherModel) {

@@ -7,9 +7,11 @@
 #include <array>
 #include <cstdlib>
 
+#include "core/cohort_size.h"
 #include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"
+#include "core/turn_list.h"
 #include "tests/server/summed_fleet.h"
 
 namespace gossamer {
@@ -57,6 +59,9 @@ class SummedStory {
       if (++steps_ > 20'000) return "the run is stuck";
       trouble();
     }
+    // By turns, a round with too many empty places ends at once, so the last one may have begun.
+    const bool come_too_late =
+        takes_turns(fleet_.sites.options) && !away_.empty() && std::ssize(fleet_.commits) >= kStoryRounds - 1;
     while (!away_.empty()) come_back(*away_.begin());
     fleet_.run();
     if (!fault_.empty()) return fault_;
@@ -66,7 +71,8 @@ class SummedStory {
     if (fleet_.end->success == (2 * lost > kStoryRounds))
       return "the run ends wrongly: " + fleet_.end->reason;
     if (std::ssize(fleet_.commits) != kStoryRounds) return "the run has other rounds";
-    if (fleet_.commits.back().metrics.clients != kStoryClients) return "who came back does not take part";
+    if (!come_too_late && fleet_.commits.back().metrics.clients != cohort_size(fleet_.sites.options))
+      return "who came back does not take part";
     for (Round round = 1; round <= kStoryRounds && fault_.empty(); ++round) check(round);
     return fault_;
   }
@@ -156,6 +162,7 @@ const std::map<std::string, SumKeys> kSummedModes{
     {"roster_with_deadlines", {{"privacy.signed", "true"}, {"cohort.deadline_s", "3"}}},
     {"evaluated", {{"server.evaluate", "clients"}, {"run.eval_every", "2"}, {"cohort.deadline_s", "3"}}},
     {"scaled", {{"data.dataset", "csv"}, {"data.standardize", "shared"}}},
+    {"turns", {{"cohort.sampler", "turns"}, {"cohort.fraction", "0.8"}}},
     {"two_servers",
      {{"privacy.secure_aggregation", "two_servers"},
       {"server.evaluate", "clients"},
@@ -186,7 +193,7 @@ TEST_P(SummedChaos, EachRoundIsExactOrGivenUp) {
 
 INSTANTIATE_TEST_SUITE_P(Sums, SummedChaos,
                          ::testing::Values("bonawitz", "roster_with_deadlines", "evaluated", "scaled",
-                                           "two_servers"),
+                                           "turns", "two_servers"),
                          [](const auto& mode) { return mode.param; });
 
 }  // namespace

@@ -202,6 +202,8 @@ class Draw:
     def partial_cohort(self):
         self.set("data.clients", self.pick("clients", [4, 5, 6]))
         self.set("cohort.fraction", self.pick("cohort", [0.25, 0.5, 0.7]))
+        if "turns" in self.schema.values("cohort.sampler") and self.rng("turns").random() < 0.3:
+            self.set("cohort.sampler", "turns")
 
     def tree(self):
         self.set("topology.name", "tree")

@@ -71,6 +71,16 @@ def may_give_up_sums(plan, clients_stay, has_state_dir):
     return not (keep_their_part and plan.keys["server.journal"] == "true" and plan.number("server.checkpoint_every"))
 
 
+def may_lose_turns(plan, clients_stay, has_state_dir):
+    """A private fleet's clients send one update per turn, and with a target their own noise is asked for once."""
+    if plan.keys["cohort.sampler"] != "turns" or plan.keys["privacy.mechanism"] == "none":
+        return False
+    if plan.keys["privacy.target_epsilon"] != "inf" and plan.keys["privacy.placement"] in ("client", "example"):
+        return True
+    has_journal = plan.keys["server.journal"] == "true" and plan.number("server.checkpoint_every")
+    return not has_journal if clients_stay else has_state_dir
+
+
 def has_virtual_absences(plan):
     return plan.number("devices.dropout") > 0 or plan.number("devices.availability") < 1
 
@@ -205,6 +215,10 @@ class Trial:
             self.note(f"{way.name} warned of lost states")
         elif out_of_budget:
             self.note(f"{way.name} resumed until its budget was spent")
+        elif way is Fleet and may_lose_turns(self.plan, clients_stay, self.draw.has_state_dir):
+            if "has used its turns" not in end.error:  # a run without a checkpoint starts again
+                compare(end, expected, (), excused=True)
+            self.note(f"{way.name} resumed without its used turns")
         elif not resumes_exactly(self.plan, way) or (
                 way is Fleet and may_give_up_sums(self.plan, clients_stay, self.draw.has_state_dir)):
             compare(end, expected, (), excused=True)

@@ -53,6 +53,8 @@ class PairDraw:
                 [method for method in schema.values("pruning.method") if fits.get(method, True)])
             if self.keys["pruning.method"] != "structured_updates":
                 self.keys["pruning.end_round"] = 0
+        if "turns" in schema.values("cohort.sampler") and random.Random(f"{seed} turns").random() < 0.25:
+            self.keys["cohort.sampler"] = "turns"
         if form in ("images", "pictures") and rng.random() < 0.5:
             self.keys.update(rng.choice([{"client.random_crop": 1}, {"client.random_flip": "true"}]))
 
@@ -111,10 +113,12 @@ class PairDraw:
         self.keys = {key: value for key, value in self.keys.items() if schema.applies(key, self.keys)}
 
     def follow(self, refusal):
-        """Gives up the partial cohort, or takes an advised method. Returns whether a key has changed."""
+        """Gives up the partial cohort or the turns, or takes an advised method. Returns whether a key has changed."""
         before = dict(self.keys)
         if refusal.startswith("gossamer: cohort.fraction = "):
             self.keys["cohort.fraction"] = 1
+        elif "cohort.sampler = turns" in refusal:
+            del self.keys["cohort.sampler"]
         elif advice := re.search(r"not linear.* one of none, (.*), or fewer", refusal):
             self.keys["compression.up"] = self.rng.choice(advice[1].split(", "))
         elif self.has_any_topology and (advice := re.search(r"use topology\.name = (\w+)", refusal)):

@@ -58,7 +58,12 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
   }
   resolve(options, place);
   check_foreign_loop(options, loop);  // presets count too
-  for (const char* promise : kLoopPromises) set_not_covered(options, promise, has_lots);
+  list_loop_promises(options);
+}
+
+void list_loop_promises(Options& options) {
+  for (const char* promise : kLoopPromises)
+    set_not_covered(options, promise, options.text("privacy.placement") == "example");
 }
 
 std::vector<std::string> advisory_keys(const Options& options) {

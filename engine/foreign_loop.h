@@ -44,4 +44,7 @@ enum class ForeignUse : std::uint8_t {
 // Not set for a key that nobody has classified, which is refused unless it has its default.
 std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSpec& spec);
 
+// Under DP-SGD, adds to privacy.not_covered what only the loop can keep.
+void list_loop_promises(Options& options);
+
 }  // namespace gossamer

@@ -7,6 +7,7 @@
 
 #include "core/error.h"
 #include "core/key_scope.h"
+#include "core/not_covered.h"
 #include "core/split_learning.h"
 #include "privacy/secure_sum/settings.h"
 
@@ -59,6 +60,9 @@ std::string accepted_noise(const Options& options) {
   return epsilon + " at delta " + options.raw("privacy.delta") + " for " + unit + " (" +
          options.text("privacy.mechanism") + ", noise multiplier " + options.raw("privacy.noise_multiplier") +
          ", clip norm " + options.raw("privacy.clip_norm") + ")" +
+         (is_not_covered(options, "loop_clips")
+              ? ", provided that the loop clips, and uses its data only for the noisy sums"
+              : "") +
          (forgets ? "; without client.id and client.state_dir a restart forgets the epsilon spent so far"
                   : "");
 }

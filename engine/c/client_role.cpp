@@ -255,6 +255,7 @@ class ClientRole final : public LoopRole {
     resolve(options_, RunsIn::zmq);
     check_joining(options_, evaluates_);  // presets count too
     check_agreement(options_, ParameterLayout(run_.tensors), run_);
+    list_loop_promises(options_);
     site_.admit(options_, run_, columns_named_in(options_));
     announce_preparation(options_);
     if (options_.text("attack.name") != "none") attackers_.emplace(options_, make_update_attack(options_));

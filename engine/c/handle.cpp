@@ -151,11 +151,14 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     }
     if (!held.is_loaded && held.request.model_checksum == 0)
       throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
+    const gossamer_lots& made = result.lots != nullptr ? *result.lots : held.lots;
     if (held.request.lots) {
       if (called_off(id)) return;  // the loop may have stopped early
-      check_steps(*held.request.lots, result.lots != nullptr ? *result.lots : held.lots);
+      check_steps(*held.request.lots, made);
     }
     LoopAnswer answer = answer_of(*role_, held.request, result);
+    if (const auto* update = std::get_if<Update>(&answer.content); update != nullptr && held.request.lots)
+      check_covered(made, role_->tensors(), update->values);
     // In EASGD, for one, a client's first update is zero.
     const bool may_be_zero = held.request.round == 1 && strategy_has(role_->options(), "update");
     if (std::holds_alternative<Update>(answer.content) && !may_be_zero) {

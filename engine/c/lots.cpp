@@ -116,6 +116,19 @@ void check_steps(const gossamer_lots& granted, const gossamer_lots& made) {
                       "gossamer_draw_lot() (docs/private_loops.md)");
 }
 
+void check_covered(const gossamer_lots& made, RunTensors run, std::span<const float> update) {
+  std::int64_t changed = 0;
+  for (const TensorSpec& tensor : run) {
+    if (tensor.role != TensorRole::parameter) continue;
+    changed +=
+        std::ranges::count_if(update.subspan(tensor.offset, tensor.size), [](float x) { return x != 0; });
+  }
+  if (changed > made.values)
+    throw ConfigError("privacy.placement = example: the loop has changed more parameters than the " +
+                      std::to_string(made.values) +
+                      " that got noise, so its update is not sent; give the sums of all of them");
+}
+
 }  // namespace gossamer
 
 gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t* indices, size_t* count) {

@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "client/journey.h"
-#include "engine/c/calls.h"
+#include "engine/c/tensors.h"
 
 // DP-SGD in a loop: the library draws lots and noise, and counts the steps in a gossamer_lots.
 namespace gossamer {
@@ -13,5 +13,7 @@ std::optional<gossamer_lots> lots_for(const Options& options, const Assignment& 
 
 // Throws ConfigError unless `made` is `granted` with all its steps done.
 void check_steps(const gossamer_lots& granted, const gossamer_lots& made);
+// Throws ConfigError if the update changes more parameters than have got noise.
+void check_covered(const gossamer_lots& made, RunTensors run, std::span<const float> update);
 
 }  // namespace gossamer

@@ -42,10 +42,10 @@ def reason_of(error: BaseException) -> str:
     return f"{type(error).__name__}: {error} (at {', from '.join(reversed(frames))})"
 
 
-def _is_result_dropped() -> bool:
-    """Returns whether the call of load() is a whole statement. Such a loop would never train the global model."""
+def _is_result_dropped(method: str) -> bool:
+    """Returns whether the call of this method is a whole statement. Such a loop would go on with its old values."""
     frame = sys._getframe(1)
-    while frame.f_back and frame.f_code.co_name == "load" and frame.f_globals["__name__"].startswith("gossamer."):
+    while frame.f_back and frame.f_code.co_name == method and frame.f_globals["__name__"].startswith("gossamer."):
         frame = frame.f_back
     following = (opcode.opname[code] for code in frame.f_code.co_code[frame.f_lasti + 2::2])
     return next((name for name in following if name != "CACHE"), "") == "POP_TOP"
@@ -190,7 +190,7 @@ class Work:
             layout = self._source.layout.whole
             smaller = adapters.smaller_layout(model, layout) if sliced else None
             loaded = adapters.write(model, smaller or layout, self._fill_slices if smaller else self._fill)
-            if loaded is not model and _is_result_dropped():
+            if loaded is not model and _is_result_dropped("load"):
                 self._is_loaded = False
                 raise UsageError("a JAX tree or a list is not changed in place; write params = work.load(params)")
             if not sliced:
@@ -236,8 +236,10 @@ class Work:
 
         Raises:
             NumberError: The sum is not finite, or longer than clipped gradients can make it.
-            UsageError: No lot was drawn since the last call.
+            UsageError: No lot was drawn since the last call, or the result is not used.
         """
+        if _is_result_dropped("add_noise"):
+            raise UsageError(f"{self}: the sums are not changed in place; write gradient = work.add_noise(sums)")
         return self._require_lots("add_noise()").add_noise(sums)
 
     def submit(self, model: object, examples: int | None = None, metrics: Mapping[str, Any] | None = None, *,

@@ -72,7 +72,8 @@ void check_scaling(const Options& options) {
   if (options.text("privacy.mechanism") != "none")
     throw ConfigError(
         "data.standardize = shared: sends sums over each client's features without noise, which a private "
-        "run must not; with data.own = true use data.standardize = true, by which they stay at their sites");
+        "run must not; with data.own = true use data.standardize = true, by which they stay at their sites, "
+        "or under DP-SGD give public values in data.mean and data.deviation");
   check_round_phase(options, "data.standardize");
 }
 

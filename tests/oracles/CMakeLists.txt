@@ -79,7 +79,7 @@ if(TARGET gossamer_c)
   add_test(NAME oracles.frameworks COMMAND /usr/bin/python3 -B ${frameworks} pytorch 2-7)
   set_tests_properties(oracles.frameworks PROPERTIES LABELS "integration;zmq" TIMEOUT 300 ENVIRONMENT "${package}")
   set(loops ${CMAKE_CURRENT_SOURCE_DIR}/neighbours/loops.py)
-  add_test(NAME oracles.neighbours_of_loops COMMAND /usr/bin/python3 -B ${loops} 1 12)
+  add_test(NAME oracles.neighbours_of_loops COMMAND /usr/bin/python3 -B ${loops} 1 13)
   add_test(NAME oracles.neighbours_of_loops_long COMMAND ${current_python} ${loops} 1 600)
   set_tests_properties(oracles.neighbours_of_loops PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "${package}")
   set_tests_properties(oracles.neighbours_of_loops_long PROPERTIES LABELS "integration;slow" TIMEOUT 1800

@@ -36,7 +36,7 @@ class DpSgd(Federations):
         expected = self.trained(net)
         self.assertTrue((expected != nn.utils.parameters_to_vector(net.parameters())).all())
         for data in ((X.numpy(), Y.numpy()), Subset(TensorDataset(X, Y), range(40)),
-                     [{"input": x, "labels": y} for x, y in zip(X, Y)]):
+                     [{"input": x.tolist(), "label": int(y)} for x, y in zip(X, Y)]):
             torch.testing.assert_close(self.trained(net, data), expected)
 
     def test_what_would_break_the_guarantee_is_refused(self):
@@ -53,6 +53,12 @@ class DpSgd(Federations):
         self.trained(nn.Linear(6, 2), (X, Y.index_fill(0, torch.tensor(3), 9)), {"privacy.sampling_rate": 1})
         self.assertIn("left out (1), such as example 3: IndexError", self.logged())
         self.refused(gossamer.ClientError, "shapes cannot be multiplied", self.trained, nn.Linear(5, 2))
+
+    def test_the_default_loss_is_only_for_classes_and_ignored_targets_do_not_count(self):
+        self.refused(gossamer.ClientError, "give loss=", self.trained, nn.Linear(6, 1), (X, Y[:, None].float()))
+        net, padded = nn.Conv1d(2, 2, 1), torch.stack([Y, -100 * Y, -100 + 0 * Y], 1)
+        torch.testing.assert_close(*(self.trained(net, (X.view(40, 2, 3), padded), loss=loss) for loss in (
+            nn.CrossEntropyLoss(), lambda out, y: nn.functional.cross_entropy(out, y))))
 
     def test_lack_of_memory_is_not_put_down_to_an_example(self):
         self.refused(gossamer.ClientError, "memory", self.trained, nn.Linear(6, 2), (X[:5], Y[:5]),

@@ -92,15 +92,20 @@ class Simulated(Federations):
 
     def test_steps_out_of_order_and_unclipped_sums_are_refused(self):
         def train(work):
+            def add_noise(sums):
+                return work.add_noise(sums)
+
             w = work.arrays()["w"]
-            self.refused(gossamer.UsageError, "no lot is drawn", work.add_noise, w)
+            self.refused(gossamer.UsageError, "no lot is drawn", add_noise, w)
             for step, lot in enumerate(work.lots(1000)):
                 self.refused(gossamer.UsageError, "has got no noise", next, work.lots(1000))
-                self.refused(gossamer.NumberError, "clip each example", work.add_noise, w + len(lot))
-                self.refused(gossamer.NumberError, "NaN", work.add_noise, w * np.nan)
+                self.refused(gossamer.NumberError, "clip each example", add_noise, w + len(lot))
+                self.refused(gossamer.NumberError, "NaN", add_noise, w * np.nan)
                 if step:
-                    self.refused(gossamer.UsageError, "the last had 8", work.add_noise, w[:3])
-                work.add_noise(w)
+                    self.refused(gossamer.UsageError, "the last had 8", add_noise, w[:3])
+                with self.assertRaisesRegex(gossamer.UsageError, "not changed in place"):
+                    work.add_noise(w)
+                w = 0 * work.add_noise(w)
             self.refused(gossamer.UsageError, "all 4 steps", next, work.lots(1000))
             work.submit({"w": w})
 
@@ -112,6 +117,12 @@ class Simulated(Federations):
             next(work.lots(5))
             work.submit(work.add_noise(model))
 
+        def covers_a_part(work):
+            w = work.arrays()["w"] + 1
+            for _ in work.lots(0):
+                w[:7] += work.add_noise(w[:7])
+            work.submit({"w": w})
+
         def lowers_the_noise(work):
             work._lots.c.noise_multiplier = 0.1
             only_noise(work)
@@ -119,6 +130,7 @@ class Simulated(Federations):
         self.refused(gossamer.ConfigError, "in 0 of 4 steps", self.once, lambda work: work.submit(work.arrays()))
         self.refused(gossamer.ConfigError, "in 1 of 4 steps", self.once, stops_early)
         self.refused(gossamer.ConfigError, "the lots were changed", self.once, lowers_the_noise)
+        self.refused(gossamer.ConfigError, "than the 7 that got noise", self.once, covers_a_part)
 
     def test_settings_that_a_loop_cannot_honour_are_refused(self):
         for key, value in (("privacy.lot_size", 0), ("privacy.sampling_rate", 0), ("privacy.clipping", "per_layer")):
@@ -145,6 +157,7 @@ class AtSites(Federations):
         self.site(only_noise)
         self.refused(gossamer.ConfigError, "in 0 of 4 steps", self.site(plain).result, LIMIT_S)
         self.assertLess(abs(server.result(LIMIT_S).model["w"]).max(), 20)
+        self.assertIn("provided that the loop clips", self.logged())
 
     def test_a_loop_in_c_uses_the_lots_of_its_request(self):
         server = self.serve(zeros(), DP_SGD, rounds=1)

@@ -15,6 +15,7 @@ Sums = dict[Tensor, Tensor]  # by parameter; a missing one is zero
 
 _MOST_EXAMPLES, _MOST_FLOATS = 1024, 2 ** 24  # of one pass
 _PROBED = 7
+_MIXES = "the model or the loss mixes examples"
 
 
 class NoBatchesError(Exception):
@@ -46,7 +47,8 @@ def _norms(rows: Tensor) -> Tensor:
 class _Gradients:
     """The gradient of each example. That of a linear layer's weight stays an outer product, if it is one."""
 
-    def __init__(self) -> None:
+    def __init__(self, losses: Tensor) -> None:
+        self.losses = losses
         self.rows: dict[Tensor, Tensor] = {}
         self.products: dict[Tensor, tuple[Tensor, Tensor]] = {}
         self.floats = 0
@@ -73,11 +75,12 @@ class Clipping:
         self._layers = {layer: name for name, layer in model.named_modules()
                         if any(parameter.requires_grad for parameter in layer.parameters(False))}
         self._model, self._losses_of, self._clip_norm = model, losses_of, clip_norm
+        self._tolerance = max(2e-3, 2 * torch.finfo(self.parameters[0].dtype).eps)
         self._is_probed = False
 
     def of_example(self, example: Batch) -> Sums:
-        gradients = _Gradients()
-        for parameter, gradient in self._autograd(self._losses_of(example).mean()).items():
+        gradients = _Gradients(self._losses_of(example))
+        for parameter, gradient in self._autograd(gradients.losses.mean()).items():
             gradients.add(parameter, gradient[None])
         return self._clipped(gradients)
 
@@ -86,7 +89,11 @@ class Clipping:
             # Twice, since one odd example, or an axis of the batch's length, could hide a fault.
             floats = max(self._probe(batch), self._probe(_copy(batch, slice(1, None))))
             self.most_examples, self._is_probed = max(1, min(_MOST_EXAMPLES, _MOST_FLOATS // floats)), True
-        return self._clipped(self._one_pass(batch, torch.sum))
+        gradients = self._one_pass(batch, torch.sum)
+        sums = self._clipped(gradients)
+        with torch.no_grad():
+            self._check_alone(batch, gradients.losses)
+        return sums
 
     def _clipped(self, gradients: _Gradients) -> Sums:
         norms = gradients.norms()
@@ -117,7 +124,7 @@ class Clipping:
             raise NoBatchesError("TorchScript hides the layers")
         hooks = [layer.register_forward_hook(record) for layer in self._layers]
         try:
-            losses = self._losses_of(batch)
+            losses = self._losses_of(_copy(batch))  # the model may change its inputs
         finally:
             for hook in hooks:
                 hook.remove()
@@ -126,7 +133,7 @@ class Clipping:
         loss = reduce(losses.reshape(examples, -1).mean(1))
         outputs = [output for _, _, output in calls]
         uses = collections.Counter(parameter for layer, _, _ in calls for parameter in layer.parameters(False))
-        gradients = _Gradients()
+        gradients = _Gradients(losses)
         for (layer, given, _), back in zip(calls, torch.autograd.grad(loss, outputs, allow_unused=True)):
             if back is None:
                 continue
@@ -149,31 +156,37 @@ class Clipping:
 
         Returns the floats that a pass holds per example.
         """
-        device, precision = self.parameters[0].device, torch.finfo(self.parameters[0].dtype).eps
+        device = self.parameters[0].device
         with forked_generators(device):
-            gradients = self._one_pass(_copy(batch), lambda losses: losses[0])
+            gradients = self._one_pass(batch, lambda losses: losses[0])
         norms = gradients.norms()
         if not math.isfinite(norms.sum()) or norms[0] == 0 or len(norms) < 2:
             raise FloatingPointError("this batch shows nothing")
         with forked_generators(device):  # the same dropout
             wanted = self._autograd(self._losses_of(_copy(batch, [0] * len(norms)))[0].mean())
-        found, tolerance = gradients.sums(torch.ones_like(norms)), max(2e-3, 2 * precision)
-        if (norms[1:].any() or found.keys() != wanted.keys() or not self._is_same_alone(batch, tolerance)
-                or not all(torch.dist(found[one], wanted[one]) <= tolerance * norms[0] for one in found)):
-            raise NoBatchesError("the model or the loss mixes examples, or a weight is used outside its layer")
+        found = gradients.sums(torch.ones_like(norms))
+        if (norms[1:].any() or found.keys() != wanted.keys()
+                or not all(torch.dist(found[one], wanted[one]) <= self._tolerance * norms[0] for one in found)):
+            raise NoBatchesError(f"{_MIXES}, or a weight is used outside its layer")
         return gradients.floats // len(norms)
 
-    def _is_same_alone(self, batch: Batch, tolerance: float) -> bool:
+    def _check_alone(self, batch: Batch, losses: Tensor) -> None:
+        """Checks that two losses are the same without the other examples. Only a rare example may show mixing."""
+        def agrees(together: Tensor) -> bool:
+            return all(loss.numel() == together[row].numel()
+                       and torch.allclose(loss.flatten(), together[row].flatten(), self._tolerance, 1e-6)
+                       for row, loss in alone.items())
+
         modes = {layer: layer.training for layer in self._model.modules()}
         try:
             for layer in modes:
                 layer.training = False
-            together = self._losses_of(_copy(batch))[0].flatten()
             try:
-                alone = self._losses_of(_copy(batch, [0])).flatten()
+                alone = {row: self._losses_of(_copy(batch, [row])) for row in (0, -1)}
             except Exception as error:
                 raise UsageError(f"a lot may have one example, which fails, as after squeeze(): {error}") from error
+            if not agrees(losses) and not agrees(self._losses_of(batch)):  # once more, without dropout
+                raise NoBatchesError(_MIXES)
         finally:
             for layer, mode in modes.items():
                 layer.training = mode
-        return alone.shape == together.shape and torch.allclose(alone, together, tolerance, 1e-6)

@@ -17,7 +17,7 @@ from .clipping import Batch, Clipping, NoBatchesError, Sums, forked_generators
 
 _TARGET = "labels"
 _FIRST_FAILURES = 20  # so many examples without a success are a fault of the loop
-_MACHINE_FAULTS = ("out of memory", "can't allocate memory", "CUDA error")
+_FATAL = ("out of memory", "can't allocate memory", "CUDA error")
 
 
 def _dataset_of(data: Any) -> Any:
@@ -29,6 +29,19 @@ def _dataset_of(data: Any) -> Any:
         raise UsageError(f"data has type {type(data).__name__}; Gossamer draws the lots, so give (inputs, targets), or "
                          "a Dataset with indices, such as loader.dataset")
     return data
+
+
+def _with_tensors(item: Any) -> Any:
+    if isinstance(item, Mapping):
+        return {_TARGET if name == "label" else name: torch.as_tensor(part) for name, part in item.items()}
+    return [torch.as_tensor(part) for part in item]
+
+
+def _loss_of_classes(outputs: Tensor, targets: Tensor) -> Tensor:
+    if targets.is_floating_point() or outputs.dim() != 2 or outputs.shape[1] < 2:
+        raise UsageError("the default loss needs an output per class, and one class number per example; give loss=, "
+                         "such as nn.BCEWithLogitsLoss() or nn.MSELoss()")
+    return nn.functional.cross_entropy(outputs, targets.long(), reduction="none")
 
 
 def _unreduced(loss: Any) -> Any:
@@ -106,8 +119,8 @@ class _LotSums:
             return self._clipping.of_example(self._gather([row]))
         except Exception as error:
             self.failures[row] = f"{type(error).__name__}: {error}"
-            is_of_machine = isinstance(error, MemoryError) or any(text in str(error) for text in _MACHINE_FAULTS)
-            if is_of_machine or (len(self.failures) >= _FIRST_FAILURES and not self._has_success):
+            is_fatal = isinstance(error, (MemoryError, UsageError)) or any(text in str(error) for text in _FATAL)
+            if is_fatal or (len(self.failures) >= _FIRST_FAILURES and not self._has_success):
                 raise
             return {}
 
@@ -116,19 +129,23 @@ class _LotSums:
             index = torch.tensor(rows)
             parts: Any = [part.index_select(0, index.to(part.device)) for part in self._data.tensors]
         else:
-            parts = default_collate([self._data[row] for row in rows])
+            parts = default_collate([_with_tensors(self._data[row]) for row in rows])
         named = parts if isinstance(parts, Mapping) else dict(zip([*range(len(parts) - 1), _TARGET], parts))
         return {name: part.to(self.parameters[0].device) for name, part in named.items()}
 
     def _losses_of(self, batch: Batch) -> Tensor:
         inputs = {name: part for name, part in batch.items() if name != _TARGET}
         outputs = self._model(*inputs.values()) if 0 in inputs else self._model(**inputs)
-        losses: Tensor = self._loss(getattr(outputs, "logits", outputs), batch[_TARGET])
+        targets = batch[_TARGET]
+        losses: Tensor = self._loss(getattr(outputs, "logits", outputs), targets)
+        if targets.dim() > 1 and targets.dtype == torch.int64 and losses.shape == targets.shape:
+            counted = targets != getattr(self._loss, "ignore_index", -100)
+            return losses.flatten(1).sum(1) / counted.flatten(1).sum(1).clamp(min=1)
         return losses
 
 
 def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data: Any,
-           loss: Callable[[Any, Tensor], Tensor] = nn.functional.cross_entropy) -> None:
+           loss: Callable[[Any, Tensor], Tensor] | None = None) -> None:
     """Makes a round's steps of DP-SGD, in a run with `privacy.placement = example`.
 
     Call it between `work.load()` and `work.submit()`. An example that fails, or whose gradient is not finite, is left
@@ -141,7 +158,8 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
         data: A tuple of tensors whose last has the targets, or a `Dataset` of such tuples. Its items may also be dicts
             of the model's keyword arguments and `labels`.
         loss: Takes the outputs, or their `logits`, and the targets, and returns each example's loss; further axes are
-            averaged. PyTorch's own losses are called with `reduction="none"`.
+            averaged, without ignored targets. PyTorch's own losses are called with `reduction="none"`. By default
+            cross-entropy; a loss inside the model is not used.
 
     Raises:
         UsageError: The run has another placement, or the model has batch norm or changes itself in its forward pass.
@@ -149,7 +167,7 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
     data = _dataset_of(data)
     lots = work.lots(len(data))
     _check_model(model, optimizer)
-    sums = _LotSums(model, data, _unreduced(loss), work.config["privacy.clip_norm"])
+    sums = _LotSums(model, data, _unreduced(loss or _loss_of_classes), work.config["privacy.clip_norm"])
     tensors = adapters.named(model) if work.mask else {}
     masks = {tensors[name]: kept for name, kept in work.mask.items()}
     with forked_generators(sums.parameters[0].device), torch.enable_grad():

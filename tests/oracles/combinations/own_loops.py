@@ -36,7 +36,7 @@ def simulate(keys):
         step(model, work.client)
         if work.config["privacy.placement"] == "example":
             for _ in work.lots(10):
-                model["fc1.weight"] -= 0.01 * work.add_noise(np.zeros(SHAPE))
+                model["fc1.weight"] -= 0.01 * work.add_noise(np.zeros((2, *SHAPE)))[0]
         work.submit(model, metrics={"loss": loss_of(model)})
 
     def evaluate(model):

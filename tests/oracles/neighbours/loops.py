@@ -57,6 +57,7 @@ ONE_PASS = {
 BLOCKS = ONE_PASS | {
     "outside": lambda: Wired(lambda x, f: f(x) + linear(x, f.weight.T), dense()),
     "mixing": lambda: Wired(lambda x, f: f(x + x.mean(0).detach()), dense()),
+    "rare mixing": lambda: Wired(lambda x, f: f(x / 255 if x.abs().max() > 100 else x), dense()),
     "time first": lambda: Wired(lambda x, f: f(spread(x).transpose(0, 1)).mean(0), dense()),
     "recurrent": lambda: Wired(lambda x, f: f(spread(x))[0][:, -1], nn.LSTM(WIDTH, WIDTH, batch_first=True)),
 }

@@ -144,6 +144,7 @@ void settle_target(Options& options, const PrivacyPlan& plan, bool wants_noise, 
     event.steps *= std::max<std::uint64_t>(1, releases);
     const double noise = noise_multiplier_for(make, event, plan.delta, *plan.target_epsilon);
     options.set_default("privacy.noise_multiplier", six_digits_up(noise));
+    if (!has_noise(options)) options.set("privacy.noise_multiplier", six_digits_up(noise));  // -1 was given
     return;
   }
   if (plan.noise_multiplier == 0 || steps_for(make, event, plan.delta, *plan.target_epsilon) < plan.steps)

@@ -138,8 +138,9 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
   if (!(ratio > kWarnedRatio)) return std::nullopt;
   const std::string finding =
       std::string("this private run is unlikely to learn: its ") +
-      (forecast.noise > forecast.first_weights ? "noise is" : "random first weights are") + " about " +
-      ratio_text(ratio) + " times the clipped signal of all rounds; ";
+      (forecast.noise > forecast.first_weights ? "noise is"
+                                               : "steps are so short that its random first weights are") +
+      " about " + ratio_text(ratio) + " times the clipped signal of all rounds; ";
   const ForecastAdvice best = best_change(run);
   if (best.settings.empty() || best.ratio > kWarnedRatio)
     return finding + "no single change is enough (docs/privacy_guarantees.md has settings that learn)";

@@ -54,8 +54,8 @@ void announce_privacy(const Options& options, const ParameterLayout& layout, std
   if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
   if (plan.placement == Placement::distributed && plan.noise_multiplier > 0) announce_shares(options);
   for (const auto& [name, line] : privacy_limits(options)) {
-    // Every private run has records, and no key changes that.
-    (name == "records" ? log_info : log_warning)(line);
+    // Every private run has records, every loop its promises, and no key changes that.
+    (name == "records" || name.starts_with("loop_") ? log_info : log_warning)(line);
   }
   if (has_running_statistics(layout) && plan.placement != Placement::example)
     log_warning(chosen_model_of(options) +

@@ -96,11 +96,15 @@ TEST(ForeignLoop, SixAlgorithmsRemain) {
 }
 
 TEST(ForeignLoop, FalseClaimsAreRefusedOnBothSides) {
-  const testing::GivenKeys claims{{"privacy.placement", "example"}, {"sync.correction", "delay_compensation"},
-                                  {"sync.local_steps", "adaptive"}, {"sync.pull", "on_request"},
-                                  {"devices.partial_work", "keep"}, {"attack.name", "label_flip"},
-                                  {"data.standardize", "shared"},   {"model.personal", "fc3"},
-                                  {"run.device", "cuda"},           {"privacy.setup_noise", "2"},
+  const testing::GivenKeys claims{{"sync.correction", "delay_compensation"},
+                                  {"sync.local_steps", "adaptive"},
+                                  {"sync.pull", "on_request"},
+                                  {"devices.partial_work", "keep"},
+                                  {"attack.name", "label_flip"},
+                                  {"data.standardize", "shared"},
+                                  {"model.personal", "fc3"},
+                                  {"run.device", "cuda"},
+                                  {"privacy.setup_noise", "2"},
                                   {"topology.name", "ring"}};
   for (const auto& claim : claims) {
     for (const ForeignLoop loop : {kAtClient, kAtServer})

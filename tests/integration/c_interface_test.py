@@ -373,7 +373,7 @@ class Calls(Loops):
     def test_keys_are_refused_by_name(self):
         for setting, status, line in [("client.lr", c.CONFIG, "client.lr: expected NAME=VALUE"),
                                       ("client.lrr=1", c.CONFIG, "client.lr"),
-                                      ("privacy.placement=example", c.CONFIG, "privacy.placement = example: "),
+                                      ("privacy.setup_noise=2", c.CONFIG, "privacy.setup_noise = 2: "),
                                       ("algorithm.name=scaffold", c.CONFIG, "algorithm.name = scaffold: "),
                                       ("server.evaluate=clients data.target=number", c.CONFIG, "data.target = number"),
                                       ("client.state_dir=states", c.CONFIG, "client.id = -1: "),

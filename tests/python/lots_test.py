@@ -90,6 +90,10 @@ class Simulated(Federations):
         limits = run.summary["not_covered"]
         self.assertEqual(in_file["promises"], [limits["loop_clips"], limits["loop_uses_sums"]])
 
+    def test_a_multiplier_of_minus_one_is_chosen_for_the_target(self):
+        run = self.once(only_noise, {"privacy.noise_multiplier": -1, "privacy.target_epsilon": 2})
+        self.assertAlmostEqual(run.summary["epsilon"], 2, delta=0.01)
+
     def test_steps_out_of_order_and_unclipped_sums_are_refused(self):
         def train(work):
             def add_noise(sums):

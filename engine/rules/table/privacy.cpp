@@ -23,7 +23,9 @@ void add_privacy_features(FeatureList& t) {
 
   t.feature("client_privacy", is(placement, "client") && noise, example_of_noise("client"));
 
-  t.feature("example_privacy", is(placement, "example") && noise, example_of_noise("example"));
+  ExampleSettings with_lots = example_of_noise("example");
+  with_lots.insert(with_lots.end(), {{"privacy.sampling_rate", "1"}, {"privacy.lot_size", "1"}});
+  t.feature("example_privacy", is(placement, "example") && noise, with_lots);
 
   t.feature("central_privacy", is(placement, "central") && noise, example_of_noise("central"));
   t.require("topology.name", "parameter_server", "with {} one server bounds every update and adds the noise",

@@ -21,7 +21,7 @@ constexpr double kSparseness = 3;         // L2 norm of an update, over that of 
 constexpr std::size_t kFewWeights = 1000;
 
 // The updates that reach the model in one of run.rounds, at most.
-double updates_per_round(const Options& options) {
+double averaged_updates(const Options& options) {
   const std::string& mode = options.text("sync.mode");
   if (options.text("topology.name") != "parameter_server")
     return static_cast<double>(options.integer("data.clients")) *
@@ -41,7 +41,7 @@ double affordable_rounds(const Options& options, const PrivacyPlan& plan) {
 
 // The deviation of the noise on each weight in the mean of one step, in clip norms.
 double noise_per_step(const Options& options, const PrivacyPlan& plan) {
-  const double updates = updates_per_round(options);
+  const double updates = averaged_updates(options);
   const double deviation = plan.noise_multiplier * (plan.noise == NoiseKind::gaussian ? 1 : std::sqrt(2));
   if (plan.placement == Placement::example) return deviation / plan.nominal_lot / std::sqrt(updates);
   if (plan.placement == Placement::client) return 2 * deviation / std::sqrt(updates);

@@ -14,7 +14,7 @@
 namespace gossamer {
 namespace {
 
-// Of ratio_of().
+// Thresholds for ratio_of().
 constexpr double kWarnedRatio = 5, kLearningRatio = 2.5, kAmpleRatio = 0.2;
 
 double ratio_of(const Forecast& forecast) { return std::hypot(forecast.noise, forecast.first_weights); }

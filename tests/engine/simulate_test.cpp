@@ -190,7 +190,7 @@ TEST_F(LoopSimulation, ACloseInsideARoundLeavesTheLastRegularCheckpoint) {
 
 TEST_F(LoopSimulation, FalseClaimsAndWrongExamplesAreRefusedByName) {
   for (const std::string setting :
-       {"algorithm.name=scaffold", "privacy.placement=example", "sync.pull=on_request", "run.seeds=2",
+       {"algorithm.name=scaffold", "privacy.setup_noise=2", "sync.pull=on_request", "run.seeds=2",
         "model.name=cnn", "data.partition=shards", "data.clients=9", "topology.name=mpi_allreduce"}) {
     std::string named = setting;
     EXPECT_THAT(refusal({setting}), StartsWith(named.replace(named.find('='), 1, " = ") + ": "));

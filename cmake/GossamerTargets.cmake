@@ -157,6 +157,9 @@ macro(gossamer_compile_as kind file)
   elseif("${kind}" STREQUAL "highway")
     set_property(SOURCE ${file} APPEND PROPERTY COMPILE_OPTIONS ${GOSSAMER_HWY_OPTIONS})
     set_property(SOURCE ${file} APPEND PROPERTY COMPILE_DEFINITIONS ${GOSSAMER_HWY_TARGETS})
+  elseif("${kind}" STREQUAL "torch" AND GOSSAMER_SANITIZE MATCHES "undefined")
+    # This check needs the type information of classes in libtorch's inline code, and c10::DynamicType's is not exported.
+    set_property(SOURCE ${file} APPEND PROPERTY COMPILE_OPTIONS -fno-sanitize=vptr)
   endif()
   # Reading the precompiled torch header takes longer than compiling most groups without it. gossamer_model writes it.
   if(name IN_LIST GOSSAMER_TORCH_TARGETS AND NOT "${kind}" STREQUAL "torch" AND NOT name STREQUAL "gossamer_model")

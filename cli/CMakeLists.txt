@@ -96,6 +96,9 @@ gossamer_library(gossamer_cli SHARED SETUP
   PACKAGES Boost::program_options gossamer_page_files)
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
 set_source_files_properties(bench.cpp fleet/status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(GOSSAMER_SANITIZE MATCHES thread)  # as in comms/web
+  set_source_files_properties(fleet/status_server.cpp PROPERTIES COMPILE_DEFINITIONS BOOST_ASIO_DISABLE_FENCED_BLOCK)
+endif()
 if(NOT GOSSAMER_SANITIZE)
   target_link_options(gossamer_cli PRIVATE -Wl,-Bsymbolic-functions)  # its calls of itself go past the linker's table
   target_link_options(gossamer_cli PRIVATE -Wl,--no-undefined)

@@ -77,8 +77,11 @@ def main() -> None:
     if len(sys.argv) != 2 or not (report := pathlib.Path(sys.argv[1])).joinpath("index.html").exists():
         sys.exit("usage: experiments/publish.py DIR, a folder that gossamer experiment report has written")
     page = ROOT / "docs" / "results.md"
-    text = BLOCK.sub(lambda block: replaced(block, report), page.read_text(encoding="utf-8"))
-    page.write_text(text, encoding="utf-8")
+    text = page.read_text(encoding="utf-8")
+    if not any((report / block[2] / "results.md").exists() for block in BLOCK.finditer(text)):
+        sys.exit(f"{report} has no folder of an experiment that docs/results.md shows; "
+                 "give a folder that gossamer experiment report has written")
+    page.write_text(BLOCK.sub(lambda block: replaced(block, report), text), encoding="utf-8")
 
 
 if __name__ == "__main__":

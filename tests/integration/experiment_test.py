@@ -119,6 +119,11 @@ class Quick(Experiments):
         self.assertIn("| some |  | 2 of 3 cases | holds |\n"
                       "| some (tau = 8) |  |  | not run |\n"
                       "| none |  |  | not run |\n", page.read_text())
+        self.table("--seeds", "1", "--only", "other", "--out", "single")
+        refused = subprocess.run([sys.executable, script, self.top / "single"], capture_output=True, text=True,
+                                 timeout=LIMIT_S)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("no folder of an experiment", refused.stderr)
 
     def test_search_verdicts_and_nothing_twice(self):
         claims = {

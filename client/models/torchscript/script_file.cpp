@@ -43,7 +43,7 @@ std::string operator_behind(std::string_view message, std::string_view lead) {
 }
 
 std::string why_module_fails(const std::string& path, const std::exception& error) {
-  const std::string_view message = error.what();
+  const std::string message = error.what();  // a copy: the compiler's errors free it at the next what()
   if (archive_has_record(path, "/data.pkl") && !is_module_file(path))
     return "is a file of torch.save(), not of torch.export.save() or TorchScript; a state_dict belongs in "
            "model.initial";

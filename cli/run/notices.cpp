@@ -66,15 +66,19 @@ void warn_of_unpooled_rows(const Options& options, const FederatedData& data, bo
   const auto warn = [](const std::string& cause, const std::string& remedy) {
     log_warning(cause + ", so the result is not that of the pooled rows; for that, give " + remedy);
   };
+  if (options.real("client.weight_decay") > 0)
+    log_info("client.weight_decay = " + options.raw("client.weight_decay") +
+             ": an L2 penalty shrinks the coefficients; give 0 for a regression without one");
   if (data.source().held_out && data.test()->size() > 0)
-    warn("some rows are held out for tests", "each process a data.test_path");
+    warn("some rows are held out for tests", "each process a copy of its data as data.test_path");
   const bool by_site = options.text("data.split") == "site";
   if ((!by_site && !options.flag("data.own")) || options.integer("data.clients") == 1) return;
   const std::string& scale = options.raw("data.standardize");
   if (scale == "true")
-    warn("data.standardize = true: each site has its own scale", "data.mean and data.deviation instead");
+    warn("data.standardize = true: each site has its own scale",
+         "false, and the pooled data.mean and data.deviation");
   if (options.text("data.missing") == "mean" && !is_fill_given && !(scale == "shared" && by_site))
-    warn("data.missing = mean: each site has its own means", "each site the same data.fill");
+    warn("data.missing = mean: each site has its own means", "each site the pooled means as data.fill");
 }
 
 void warn_of_overfitting(const Options& options, const RunFolder& folder, bool has_images) {

@@ -116,7 +116,10 @@ target_link_libraries(gossamer PRIVATE gossamer_comms ${CMAKE_DL_LIBS})
 set_target_properties(gossamer PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
                                           BUILD_RPATH "$ORIGIN" INSTALL_RPATH "$ORIGIN/../lib")
 add_dependencies(gossamer gossamer_cli)
-if(NOT GOSSAMER_SANITIZE)
+if(GOSSAMER_SANITIZE)
+  # The sanitizer calls dlopen() in the program's place, and then only DT_RPATH is searched, not DT_RUNPATH.
+  target_link_options(gossamer PRIVATE -Wl,--disable-new-dtags)
+else()
   include(GossamerEmptyLibraries)
 endif()
 

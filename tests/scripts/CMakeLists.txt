@@ -14,6 +14,10 @@ add_test(NAME scripts.needs_data
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/needs_data_test.sh ${PROJECT_SOURCE_DIR} $<TARGET_FILE:gossamer>)
 set_tests_properties(scripts.needs_data PROPERTIES LABELS integration TIMEOUT 300)
 
+if(GOSSAMER_SANITIZE)  # the rest installs the libraries for programs that have no sanitizer
+  return()
+endif()
+
 # The example of a project that uses the library. The second builds Gossamer once more.
 foreach(how installed fetched)
   add_test(NAME scripts.own_compressor.${how} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_compressor_test.sh ${how}

@@ -118,7 +118,8 @@ if [[ " ${missing[*]} " == *" libtorch-dev "* && -z $(apt-cache search --names-o
   missing=("${kept[@]}")
 fi
 
-apt install --yes --no-install-recommends "${missing[@]}"
+# A machine that has just started often installs updates, and holds the lock meanwhile.
+apt install --yes --no-install-recommends "${missing[@]}" -o DPkg::Lock::Timeout=600
 
 if $fetch_libtorch; then
   echo "Fetching: $libtorch_url"

@@ -36,14 +36,14 @@ pretend apt-get "echo \"\$*\" >>$work/calls"
 
 pretend apt-cache 'echo "clang-tidy-22 - a linter"'
 "$script" --ci >"$work/out"
-grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev clang-tidy-22' "$work/calls" ||
+grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev clang-tidy-22 -o DPkg::Lock::Timeout=600' "$work/calls" ||
   fail "an older linter keeps the faster one away: $(cat "$work/calls")"
 echo "installed clang-tidy-22, " >>"$work/packages"
 rm "$work/calls"
 
 "$script" --tests >"$work/out"
 grep -qx -- '-q update' "$work/calls" || fail "no apt-get update: $(cat "$work/calls")"
-grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev' "$work/calls" ||
+grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev -o DPkg::Lock::Timeout=600' "$work/calls" ||
   fail "expected exactly libxxhash-dev to be installed: $(cat "$work/calls")"
 
 [[ $("$script" --tests --list) == libxxhash-dev ]] || fail "--list names something else"

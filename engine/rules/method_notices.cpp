@@ -10,6 +10,7 @@
 #include "core/line_search.h"
 #include "core/logging.h"
 #include "core/metrics/measures.h"
+#include "core/search_report.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
@@ -179,6 +180,12 @@ void announce_wait(const Options& options) {
                 "cohort.wait_for = each");
 }
 
+void announce_unconverged(const Options& options, const RunSummary& summary) {
+  if (!has_line_search(options) || summary.stopped_by == name_of(SearchEnd::converged)) return;
+  log_warning(options.text("algorithm.name") + " has not converged on all clients' data (stopped_by = " +
+              summary.stopped_by + "), so the model may differ from that of the pooled rows");
+}
+
 }  // namespace
 
 void announce_choices(const Options& options) {
@@ -203,7 +210,9 @@ void announce_choices(const Options& options) {
 }
 
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes) {
-  if (summary.rounds == 0 || !summary.final_test_accuracy || summary.stopped_by == "signal") return;
+  if (summary.rounds == 0 || summary.stopped_by == "signal") return;
+  announce_unconverged(options, summary);
+  if (!summary.final_test_accuracy) return;
   const Measures measures = measures_of(summary);
   std::vector<std::string> keys = suspects(options, summary.rounds);
   std::string finding;

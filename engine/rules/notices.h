@@ -14,7 +14,7 @@ namespace gossamer {
 void announce_choices(const Options& options);
 
 // Warns if a run has ended no better than guessing among so many classes, or than always predicting the
-// commonest class or the mean, and names the likely keys.
+// commonest class or the mean, and names the likely keys. Also warns if a line search has not converged.
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes);
 
 // Whether an update is one step of the client's optimizer, whatever the client's data.

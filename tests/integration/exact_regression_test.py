@@ -22,6 +22,7 @@ SITES = (("a", 90, -1), ("b", 1100, 0), ("c", 25, 2))  # name, rows, shift of th
 TABLE = ("--data.dataset csv --data.path sites --data.test_path copy --data.clients 3 --data.split site "
          "--data.standardize shared --server.evaluate clients --model.name logistic --algorithm.name lbfgs")
 LOGISTIC = f"{TABLE} --model.loss binary_cross_entropy"
+UNCONVERGED = "warn.* has not converged on all clients' data"
 
 
 def coefficients_in(folder):
@@ -93,6 +94,7 @@ class Regressions(Runs):
         said = self.simulate(keys, folder)
         self.assertEqual(end_of(folder), "converged", said)
         self.assertIn("converged: the largest element of the gradient", said)
+        self.assertNotRegex(said, UNCONVERGED)
         return folder
 
     def assert_near(self, folder, expected):
@@ -124,8 +126,11 @@ class Quick(Regressions):
         keys = f"{LOGISTIC} --algorithm.name conjugate_gradient --client.weight_decay 0.01 --client.decay_all false"
         straight, resumed = self.converged(keys), self.new_path()
         self.assert_near(straight, newton(x, y, 0.01))
-        self.assertIn("not converged", self.simulate(f"{keys} --run.rounds 3 --server.checkpoint_every 3", resumed))
-        self.simulate(f"{keys} --run.resume", resumed)
+        said = self.simulate(f"{keys} --run.rounds 3 --server.checkpoint_every 3", resumed)
+        self.assertIn("not converged: the largest", said)
+        self.assertRegex(said, UNCONVERGED)
+        for _ in range(2):
+            self.assertNotRegex(self.simulate(f"{keys} --run.resume", resumed), UNCONVERGED)
         self.assertEqual(model_in(resumed), model_in(straight))
         self.assertEqual(len(rounds_in(resumed)), len(rounds_in(straight)))
 
@@ -160,8 +165,9 @@ class Long(Regressions):
                             ("--data.missing mean", "own means"), ("--data.missing mean --data.fill 0", None)):
             said = self.simulate(f"{keys} {more}", self.new_path())
             self.assertEqual(said.count("not that of the pooled rows"), bool(cause), said)
-            self.assertIn(cause or "converged", said)
+            self.assertIn(cause or ": converged", said)
             self.assertNotIn("penalty", said)
+        self.assertRegex(self.simulate(f"{keys} --run.rounds 2", self.new_path()), UNCONVERGED)
         self.assertIn("L2 penalty", self.simulate(f"{keys} --client.weight_decay 0.005", self.new_path()))
         server, sites = self.fleet(f"{keys} --data.missing mean", self.new_path())
         self.finish(server, *sites)
@@ -218,7 +224,9 @@ class Long(Regressions):
     def test_a_tolerance_below_the_precision_stalls_at_the_minimum(self):
         x, y = self.write_sites()
         folder = self.new_path()
-        self.assertIn("stalled", self.simulate(f"{LOGISTIC} --algorithm.lbfgs.tolerance 0", folder))
+        said = self.simulate(f"{LOGISTIC} --algorithm.lbfgs.tolerance 0", folder)
+        self.assertIn("stalled: the largest", said)
+        self.assertRegex(said, UNCONVERGED)
         self.assertEqual(end_of(folder), "stalled")
         self.assert_near(folder, newton(x, y))
 
@@ -228,7 +236,9 @@ class Long(Regressions):
         server, sites = self.fleet(f"{LOGISTIC} --network.emulated_latency_ms 100 --cohort.wait_s 0", folder)
         self.wait_until(lambda: rounds_in(folder), server)
         sites.pop().kill()
-        self.assertIn("converged on the data of only 2 of 3 clients", self.finish(server, *sites))
+        said = self.finish(server, *sites)
+        self.assertIn("converged on the data of only 2 of 3 clients", said)
+        self.assertRegex(said, UNCONVERGED)
         self.assertEqual(end_of(folder), "converged_on_fewer_clients")
         self.assert_near(folder, newton(x[:-SITES[-1][1]], y[:-SITES[-1][1]]))
 

@@ -35,6 +35,7 @@ class Test:
     output: list[str] = field(default_factory=list)  # its end, if the test has failed or is flaky
     flaky: bool = False
     command: str = ""  # repeats it, if not the suite's
+    cpu_seconds: float | None = None  # with its processes; None for a script, which writes no report
 
 
 @dataclass
@@ -80,8 +81,9 @@ def read_file(suite: Suite, whole: Test, report: Path, output: str) -> None:
     """Adds the tests in a report, and the whole as a test if the report is empty or does not explain its result."""
     lines = report.read_text(encoding="utf-8", errors="replace").splitlines() if report.exists() else []
     # Each failed subtest has a line.
-    cases = {(words[0], words[3]): float(words[1]) for words in map(str.split, lines)}
-    tests = [Test(result, seconds, f"{whole.name}:{case}") for (result, case), seconds in cases.items()]
+    cases = {(words[0], words[3]): (float(words[1]), float(words[2])) for words in map(str.split, lines)}
+    tests = [Test(result, seconds, f"{whole.name}:{case}", cpu_seconds=cpu_seconds)
+             for (result, case), (seconds, cpu_seconds) in cases.items()]
     if not tests or (whole.result != "passed" and all(test.result != whole.result for test in tests)):
         tests.append(whole)
     for test in tests:
@@ -176,6 +178,10 @@ def summarise(_: argparse.Namespace) -> int:
     print("\n== The slowest tests")
     for suite, test in sorted(tests, key=lambda pair: -pair[1].seconds)[:20]:
         print(f"{test.seconds:7.1f} s  {suite.name}: {test.name}")
+    if costs := [(test.cpu_seconds, f"{suite.name}: {test.name}") for suite, test in tests if test.cpu_seconds]:
+        print(f"\n== The cases with the most CPU time, of {sum(seconds for seconds, _ in costs):.0f} s in all cases")
+        for seconds, name in sorted(costs, reverse=True)[:20]:
+            print(f"{seconds:7.1f} s  {name}")
     if skipped := Counter(test.name.partition(":")[0] for _, test in tests if test.result == "skipped"):
         print("\n== Skipped tests; ctest's reasons are in build/*/Testing/Temporary/LastTest.log")
         for file, count in skipped.most_common():

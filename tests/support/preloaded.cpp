@@ -24,17 +24,22 @@ int main(int argc, char** argv) {
   const std::string socket = (folder / "socket").string();
   const int listener = listen_at(socket);
   if (argc < 2 || listener < 0) return 2;
-  if (fork() == 0) serve_ranks(listener);
+  const pid_t server = fork();
+  if (server == 0) serve_ranks(listener);
+  if (server < 0) return 1;
   const pid_t test = fork();
   if (test == 0) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     setenv(kRankSocket, socket.c_str(), 1);
     setenv("GOSSAMER", kRank.c_str(), 1);
+    setenv("GOSSAMER_FORK_SERVER", std::to_string(server).c_str(), 1);
     execvp(argv[1], argv + 1);
     std::perror(argv[1]);
     _exit(127);
   }
   int status = 0;
   if (test < 0 || waitpid(test, &status, 0) < 0) return 1;
+  kill(server, SIGKILL);
+  waitpid(server, nullptr, 0);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

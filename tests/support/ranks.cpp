@@ -60,13 +60,18 @@ std::vector<std::string> strings_of(pid_t process, const char* name) {
   _exit(0);
 }
 
+// With SIG_IGN the ranks' CPU time would count for no process.
+void reap(int) {
+  while (waitpid(-1, nullptr, WNOHANG) > 0) continue;
+}
+
 }  // namespace
 
 const std::string kRank = GOSSAMER_RANK;
 
 void serve_ranks(int listener) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  std::signal(SIGCHLD, SIG_IGN);  // nobody waits for those who serve
+  std::signal(SIGCHLD, reap);
   while (true) {
     const int connection = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
     if (connection < 0) _exit(1);

@@ -22,6 +22,15 @@ def seed():
         torch.manual_seed(0)
 
 
+def cpu_seconds():
+    """Returns the CPU time of this process, of its ended children, and of the program's forks (preloaded.cpp)."""
+    seconds = sum(os.times()[:4])
+    if server := os.environ.get("GOSSAMER_FORK_SERVER"):
+        with open(f"/proc/{server}/stat", encoding="utf-8") as stat:
+            seconds += sum(map(int, stat.read().rpartition(")")[2].split()[11:15])) / os.sysconf("SC_CLK_TCK")
+    return seconds
+
+
 class SeededSuite(unittest.TestSuite):
     def run(self, result, debug=False):
         seed()  # for setUpClass() and setUpModule()
@@ -29,12 +38,17 @@ class SeededSuite(unittest.TestSuite):
 
 
 class ReportedResult(unittest.TextTestResult):
+    """A case's times begin where the last case's end, so imports and setUpClass() count for the next case."""
     began = time.monotonic()
+    used = 0
 
     def startTest(self, test):
         super().startTest(test)
         seed()
-        self.began = time.monotonic()
+
+    def stopTest(self, test):
+        super().stopTest(test)
+        self.began, self.used = time.monotonic(), cpu_seconds()
 
     def stopTestRun(self):
         super().stopTestRun()
@@ -66,7 +80,7 @@ class ReportedResult(unittest.TextTestResult):
     def report(self, result, test):
         name = test.id().replace("__main__.", "").replace(" ", "")
         with open(os.environ["GOSSAMER_TEST_REPORT"], "a", encoding="utf-8") as report:
-            print(f"{result} {time.monotonic() - self.began:.3f} 0 {name}", file=report)
+            print(f"{result} {time.monotonic() - self.began:.3f} {cpu_seconds() - self.used:.3f} {name}", file=report)
 
 
 if __name__ == "__main__":

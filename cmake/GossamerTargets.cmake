@@ -29,8 +29,7 @@ set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_proc
 set(GOSSAMER_MAY_LINK_gossamer_pipeline ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_virtual_time)
 set(GOSSAMER_MAY_LINK_gossamer_split ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
 set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
-set(GOSSAMER_MAY_LINK_gossamer_c gossamer_session gossamer_engine gossamer_comms gossamer_compression gossamer_privacy
-                                 gossamer_core)
+set(GOSSAMER_MAY_LINK_gossamer_c gossamer_engine)
 set(GOSSAMER_MAY_LINK_gossamer_compat gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_bench
     gossamer_simulation gossamer_engine gossamer_compression_bench gossamer_secure_sum)

@@ -21,8 +21,6 @@ gossamer_library(gossamer_engine SETUP
   SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_session
         gossamer_server gossamer_peers gossamer_virtual_time gossamer_pipeline)
-# As at -O2, the code for errors lies apart, and takes no memory at a client.
-target_compile_options(gossamer_engine PRIVATE "$<$<CXX_COMPILER_ID:GNU>:-freorder-blocks-and-partition;-freorder-functions>")
 
 if(GOSSAMER_HAVE_ZMQ)
   add_subdirectory(c)

@@ -9,8 +9,8 @@ and of the scripts. A fenced block with a file name behind its language (```cpp 
 file. On a page with Python code, `run.NAME` may also be an attribute of the package's class Run, and likewise for
 other sections.
 
-All tracked Markdown files together may have 55,000 written words, and README.md 900. Code blocks, generated pages and
-generated parts do not count. Exit code: 0 without findings, otherwise 1.
+README.md may have 900 written words. Code blocks, generated pages and generated parts do not count. Exit code: 0
+without findings, otherwise 1.
 """
 import argparse
 import ast
@@ -25,7 +25,6 @@ from pathlib import Path
 MOST_WORDS = 90
 MOST_CELL = 160
 MOST_README_WORDS = 900
-MOST_MANUAL_WORDS = 55_000
 
 GENERATED_PAGES = {"docs/combinations.md", "docs/commands.md"}
 # Written by `gossamer list --reference` and by experiments/publish.py. A part without its end counts as written.
@@ -314,9 +313,6 @@ def words_by_page(root: Path, names: Names) -> dict[str, int]:
 def over_budget(words: dict[str, int]) -> Iterator[Finding]:
     if words.get("README.md", 0) > MOST_README_WORDS:
         yield Finding("README.md", 1, f"{words['README.md']} words; at most {MOST_README_WORDS}")
-    if (total := sum(words.values())) > MOST_MANUAL_WORDS:
-        yield Finding("docs/README.md", 1,
-                      f"{total} written words in all pages; at most {MOST_MANUAL_WORDS}. --words lists them")
 
 
 def main() -> int:

@@ -12,22 +12,16 @@ gossamer_library(gossamer_c SHARED
     loop_clients.cpp loop_work.cpp simulation_role.cpp
     peer.cpp peer_options.cpp
     called_stages.cpp pipeline.cpp loop_update.cpp loop_strategy.cpp update_parts.cpp questions.cpp lots.cpp
-  # A client's libraries come first, so that the inline functions that it calls lie on few pages.
-  LINKS gossamer_session gossamer_comms gossamer_compression gossamer_privacy gossamer_core gossamer_engine)
+  LINKS gossamer_engine)
 target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
 set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c
   VERSION ${interface_version} SOVERSION ${interface_major} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
-  LINK_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map;${CMAKE_CURRENT_SOURCE_DIR}/startup.ld")
+  LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map)
 # Only the functions of the header are exported, so that nothing clashes with the host's libraries. MPI is not needed.
 target_link_options(gossamer_c PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map
                                        LINKER:--as-needed LINKER:--gc-sections)
 if(NOT GOSSAMER_SANITIZE)
   target_link_options(gossamer_c PRIVATE LINKER:--no-undefined)
-endif()
-include(CheckLinkerFlag)
-check_linker_flag(CXX LINKER:-T,${CMAKE_CURRENT_SOURCE_DIR}/startup.ld GOSSAMER_LINKER_INSERTS)  # gold does not
-if(GOSSAMER_LINKER_INSERTS)
-  target_link_options(gossamer_c PRIVATE LINKER:-T,${CMAKE_CURRENT_SOURCE_DIR}/startup.ld)
 endif()
 
 # As other projects see it: <gossamer.h>, with Gossamer::c or pkg-config. It is installed without libtorch too.

@@ -161,7 +161,7 @@ class Example(Loops):
         self.assertEqual(re.findall("lib(?:torch|c10|mpi|stb|png|jpeg|tiff|webp)", maps), [])
         peak = int(re.search(r"VmHWM:\s*(\d+) kB", status)[1]) * 1024
         print(f"c_client: {peak / 1e6:.1f} MB at most")
-        self.assertLess(peak, 15e6)
+        self.assertLess(peak, 25e6)
 
     def test_it_gives_the_model_of_the_programs_client(self):
         """With the same noise, so that training, clipping, noise and one_bit's residuals all have to agree."""

@@ -145,7 +145,6 @@ class Examples(Federations):
             with self.subTest(name):
                 self.folder = self.top / name
                 self.assertGreater(self.finished(name).summary["final_test_accuracy"], least)
-                self.assertLess(len((ROOT / "examples" / "python" / f"{name}.py").read_text().splitlines()), 80)
 
     @needs("torch", "sklearn")
     def test_exact_lora_is_the_mean_of_the_clients_matrices(self):

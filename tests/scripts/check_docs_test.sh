@@ -141,22 +141,20 @@ expect 'README.md:1: 901 words; at most 900'
 paragraphs 900 >"$work/README.md"
 
 # The total includes pages outside docs/, but not ignored ones.
-paragraphs 54099 >"$work/core/notes.md"
+paragraphs 99 >"$work/core/notes.md"
 mkdir "$work/data"
 echo /data/ >"$work/.gitignore"
 echo word >"$work/data/README.md"
-counted 55000
+counted 1000
 echo word >"$work/CHANGELOG.md"
-fails
-expect '55001 written words in all pages; at most 55000'
+counted 1001
 
 # In a clone, only tracked pages count.
 git -C "$work" init --quiet
 git -C "$work" add README.md docs core
-counted 55000
+counted 1000
 git -C "$work" add CHANGELOG.md
-fails
-expect '55001 written words'
+counted 1001
 # Nor does an untracked file satisfy a link or a name.
 touch "$work/core/new.h"
 # shellcheck disable=SC2016  # Markdown

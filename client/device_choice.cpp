@@ -1,19 +1,17 @@
-#include <charconv>
 #include <cstdlib>
 #include <string>
 #include <string_view>
 
 #include "client/descriptions.h"
 #include "core/error.h"
+#include "core/parsing.h"
 
 namespace gossamer {
 namespace {
 
 std::optional<std::int64_t> gpu_number_in(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || stop != text.data() + text.size() || number < 0) return std::nullopt;
-  return number;
+  const auto number = parse_number<std::int64_t>(text);
+  return number >= 0 ? number : std::nullopt;
 }
 
 // A script that Slurm starts has SLURM_LOCALID = 0 and passes it on to all that it starts, so it comes last.

@@ -3,13 +3,13 @@
 #include <sys/stat.h>
 
 #include <cerrno>
-#include <charconv>
 #include <system_error>
 #include <utility>
 
 #include "comms/curve_keys.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/parsing.h"
 
 namespace gossamer {
 namespace {
@@ -25,10 +25,8 @@ std::int64_t nanoseconds(const timespec& time) {
 
 // From a file's name without its extension.
 std::optional<ClientId> number_in(const std::string& name) {
-  ClientId client = 0;
-  const auto [end, fault] = std::from_chars(name.data(), name.data() + name.size(), client);
-  const bool is_number = fault == std::errc() && end == name.data() + name.size() && client >= 0;
-  if (!is_number || std::to_string(client) != name) return std::nullopt;  // 03 would be a second 3
+  const ClientId client = parse_number<ClientId>(name).value_or(-1);
+  if (client < 0 || std::to_string(client) != name) return std::nullopt;  // 03 would be a second 3
   return client;
 }
 

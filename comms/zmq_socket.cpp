@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "comms/curve_keys.h"
+#include "comms/web/address.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -50,15 +51,10 @@ ZmqAddress parse_zmq_address(const std::string& key, const std::string& text) {
                       (text.starts_with("http") ? ", or wss:// in place of https://" : ""));
   };
   if (text.starts_with("ipc://")) return text.size() > 6 ? ZmqAddress{text, true, false} : refuse();
-  if (!text.starts_with("tcp://")) return refuse();
-  const std::size_t colon = text.rfind(':');
-  if (colon <= 6 || colon + 1 == text.size()) return refuse();
-  std::string host = text.substr(6, colon - 6);
-  const std::string port = text.substr(colon + 1);
-  if (port != "*" && (port.size() > 5 || port.find_first_not_of("0123456789") != std::string::npos ||
-                      std::stoi(port) > 65535)) {
-    return refuse();
-  }
+  auto parts = text.starts_with("tcp://") ? split_host_and_port(text.substr(6)) : std::nullopt;
+  if (!parts) return refuse();
+  auto& [host, port, has_brackets] = *parts;
+  if (has_brackets) host = '[' + host + ']';
   // libzmq binds to addresses and interfaces, not to names.
   if (host == "localhost") host = "127.0.0.1";
   in_addr ipv4{};

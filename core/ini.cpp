@@ -8,6 +8,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
+#include "core/parsing.h"
 #include "core/plain_text.h"
 #include "core/printable.h"
 #include "core/settings/pasted_text.h"
@@ -18,11 +19,7 @@ namespace {
 
 constexpr std::string_view kSpace = " \t\r\f\v";
 
-std::string_view trim(std::string_view text) {
-  const std::size_t begin = text.find_first_not_of(kSpace);
-  if (begin == std::string_view::npos) return {};
-  return text.substr(begin, text.find_last_not_of(kSpace) - begin + 1);
-}
+std::string_view trim(std::string_view text) { return trimmed(text, kSpace); }
 
 bool is_comment(char c) { return c == '#' || c == ';'; }
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <cmath>
 #include <stdexcept>
 
@@ -11,18 +10,11 @@
 #include "core/ini.h"
 #include "core/key_hint.h"
 #include "core/key_scope.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
-
-template <class T>
-std::optional<T> parse(std::string_view text) {
-  T value{};
-  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (status != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
 
 std::optional<bool> parse_flag(std::string_view value) {
   std::string text(value);  // Python writes True
@@ -58,13 +50,13 @@ void check_range(const OptionSpec& spec, std::string_view value, double number) 
 std::string canonical(const OptionSpec& spec, std::string_view value) {
   switch (spec.kind) {
     case OptionKind::integer: {
-      const auto number = parse<std::int64_t>(value);
+      const auto number = parse_number<std::int64_t>(value);
       if (!number) refuse(spec, value, range_of(spec));
       check_range(spec, value, static_cast<double>(*number));
       return std::to_string(*number);
     }
     case OptionKind::real: {
-      const auto number = parse<double>(value);
+      const auto number = parse_number<double>(value);
       if (!number) refuse(spec, value, range_of(spec));
       check_range(spec, value, *number);
       return shortest(*number);
@@ -253,11 +245,11 @@ const std::string& Options::text(std::string_view key) const {
 }
 std::int64_t Options::integer(std::string_view key) const {
   spec_of(key, OptionKind::integer);
-  return *parse<std::int64_t>(raw(key));
+  return *parse_number<std::int64_t>(raw(key));
 }
 double Options::real(std::string_view key) const {
   spec_of(key, OptionKind::real);
-  return *parse<double>(raw(key));
+  return *parse_number<double>(raw(key));
 }
 bool Options::flag(std::string_view key) const {
   spec_of(key, OptionKind::flag);

@@ -7,6 +7,7 @@
 
 #include "cli/experiment/results.h"
 #include "cli/experiment/words.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer::experiment {

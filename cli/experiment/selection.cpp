@@ -4,6 +4,7 @@
 #include <map>
 
 #include "cli/experiment/words.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer::experiment {

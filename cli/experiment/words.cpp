@@ -1,19 +1,13 @@
 #include "cli/experiment/words.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
 #include "core/key_hint.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer::experiment {
-
-std::string_view trimmed(std::string_view text) {
-  const std::size_t begin = text.find_first_not_of(" \t");
-  if (begin == std::string_view::npos) return {};
-  return text.substr(begin, text.find_last_not_of(" \t") - begin + 1);
-}
 
 std::vector<std::string> parts_of(std::string_view text, std::string_view separators) {
   std::vector<std::string> parts;
@@ -29,11 +23,9 @@ std::optional<double> number_in(std::string_view text) {
   text = trimmed(text);
   const bool percent = text.ends_with('%');
   if (percent) text.remove_suffix(1);
-  if (text.empty()) return std::nullopt;
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(value)) return std::nullopt;
-  return percent ? value / 100 : value;
+  const auto value = parse_number<double>(text);
+  if (!value || !std::isfinite(*value)) return std::nullopt;
+  return percent ? *value / 100 : *value;
 }
 
 std::string expected_one_of(std::string_view word, const std::vector<std::string>& known) {

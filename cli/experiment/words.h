@@ -10,8 +10,6 @@ namespace gossamer::experiment {
 // The parts between any of the separators, without blanks at their ends. Empty parts are left out.
 std::vector<std::string> parts_of(std::string_view text, std::string_view separators = ", \t");
 
-std::string_view trimmed(std::string_view text);
-
 // A finite number; "5%" is 0.05.
 std::optional<double> number_in(std::string_view text);
 

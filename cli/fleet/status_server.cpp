@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "comms/web/address.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -122,17 +123,10 @@ Tcp::endpoint endpoint_of(const std::string& address, bool insecure) {
   const auto refuse = [&](const std::string& why) {
     throw ConfigError("server.status_listen = " + address + ": " + why);
   };
-  const std::size_t colon = address.rfind(':');
-  if (colon == std::string::npos) refuse("expected HOST:PORT, such as 127.0.0.1:8080");
-  std::string host = address.substr(0, colon);
-  if (host == "localhost") host = "127.0.0.1";
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const auto [host, port, has_brackets] = split_host_and_port(address).value_or(HostAndPort{});
   boost::system::error_code error;
-  const auto ip = asio::ip::make_address(host, error);
-  const std::string port = address.substr(colon + 1);
-  if (error || port.empty() || port.size() > 5 || port.find_first_not_of("0123456789") != std::string::npos ||
-      std::stoi(port) > 65535)
-    refuse("expected HOST:PORT, such as 127.0.0.1:8080");
+  const auto ip = asio::ip::make_address(host == "localhost" ? "127.0.0.1" : host, error);
+  if (error || port == "*") refuse("expected HOST:PORT, such as 127.0.0.1:8080");
   if (!ip.is_loopback() && !insecure)
     refuse(
         "anyone who can connect can read the page; use 127.0.0.1 and a tunnel, or security.insecure = true");

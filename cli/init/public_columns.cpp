@@ -1,24 +1,20 @@
 #include "cli/init/public_columns.h"
 
-#include <charconv>
 #include <cmath>
 #include <optional>
 #include <string_view>
 
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer::init {
 namespace {
 
 std::optional<double> finite_number(std::string_view text) {
-  while (text.starts_with(' ')) text.remove_prefix(1);
-  while (text.ends_with(' ')) text.remove_suffix(1);
-  double value = 0;
-  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), value);
-  const bool is_valid = status == std::errc{} && end == text.data() + text.size() && std::isfinite(value);
-  return is_valid ? std::optional(value) : std::nullopt;
+  const auto value = parse_number<double>(trimmed(text));
+  return value && std::isfinite(*value) ? value : std::nullopt;
 }
 
 void add_feature(PublicColumns& all, double mean, double deviation) {

@@ -4,20 +4,15 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
+#include <cstdint>
 #include <cstdlib>
 
 #include "core/error.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
-
-std::optional<unsigned> whole_number(std::string_view text, int base = 10) {
-  unsigned number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
-}
 
 // The 4 or 16 bytes of an IP number; empty for a name.
 std::string ip_bytes(const std::string& host) {
@@ -29,30 +24,25 @@ std::string ip_bytes(const std::string& host) {
 // `rest` follows "SCHEME://".
 std::optional<WebAddress> read_address(std::string scheme, std::string_view rest, const char* default_port) {
   const std::size_t slash = std::min(rest.find('/'), rest.size());
-  WebAddress address{std::move(scheme), in_lower_case(rest.substr(0, slash)), default_port,
-                     slash < rest.size() ? std::string(rest.substr(slash)) : "/"};
-  std::string& host = address.host;
-  if (const std::size_t colon = host.rfind(':'); colon != std::string::npos && !host.ends_with(']')) {
-    address.port = host.substr(colon + 1);
-    host.erase(colon);
-  }
-  const bool has_brackets = host.starts_with('[') && host.ends_with(']');
-  if (has_brackets) host = host.substr(1, host.size() - 2);
+  const auto parts = split_host_and_port(in_lower_case(rest.substr(0, slash)), default_port);
+  if (!parts) return std::nullopt;
+  const auto& [host, port, has_brackets] = *parts;
+  const WebAddress address{std::move(scheme), host, port,
+                           slash < rest.size() ? std::string(rest.substr(slash)) : "/"};
   const bool is_host =
       has_brackets
           ? ip_bytes(host).size() == sizeof(in6_addr)
-          : host == "*" || (!host.empty() &&
-                            host.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_") == host.npos);
-  const bool is_port = address.port == "*" || whole_number(address.port).value_or(65536) < 65536;
+          : host == "*" || host.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_") == host.npos;
   const bool is_path = std::ranges::all_of(address.target, [](char c) { return c > ' ' && c < '\x7f'; });
-  return is_host && is_port && is_path ? std::optional(address) : std::nullopt;
+  return is_host && is_path ? std::optional(address) : std::nullopt;
 }
 
 std::string percent_decoded(std::string_view text) {
   std::string plain;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte =
-        text[i] == '%' && i + 2 < text.size() ? whole_number(text.substr(i + 1, 2), 16) : std::nullopt;
+    const auto byte = text[i] == '%' && i + 2 < text.size()
+                          ? parse_number<unsigned>(text.substr(i + 1, 2), 16)
+                          : std::nullopt;
     plain += byte ? static_cast<char>(*byte) : text[i];
     if (byte) i += 2;
   }
@@ -65,7 +55,7 @@ bool is_in_network(const std::string& host, const std::string& network) {
   const std::string ours = ip_bytes(host), theirs = ip_bytes(network.substr(0, slash));
   const std::size_t all = 8 * theirs.size();
   const std::size_t bits =
-      slash == network.npos ? all : whole_number(network.substr(slash + 1)).value_or(129);
+      slash == network.npos ? all : parse_number<unsigned>(network.substr(slash + 1)).value_or(129);
   if (ours.empty() || ours.size() != theirs.size() || bits > all) return false;
   for (std::size_t bit = 0; bit < bits; ++bit) {
     if (((ours[bit / 8] ^ theirs[bit / 8]) & (0x80 >> (bit % 8))) != 0) return false;
@@ -88,6 +78,16 @@ std::string_view variable(const char* lower, const char* upper) {
 }
 
 }  // namespace
+
+std::optional<HostAndPort> split_host_and_port(std::string_view text, std::string_view default_port) {
+  const std::size_t colon = text.ends_with(']') ? text.npos : text.rfind(':');
+  const std::string_view port = colon == text.npos ? default_port : text.substr(colon + 1);
+  std::string_view host = text.substr(0, colon);
+  const bool has_brackets = host.starts_with('[') && host.ends_with(']');
+  if (has_brackets) host = host.substr(1, host.size() - 2);
+  if (host.empty() || (port != "*" && !parse_number<std::uint16_t>(port))) return std::nullopt;
+  return HostAndPort{std::string(host), std::string(port), has_brackets};
+}
 
 std::string WebAddress::authority() const {
   return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;

@@ -6,6 +6,15 @@
 
 namespace gossamer {
 
+struct HostAndPort {
+  std::string host;  // not empty, and without brackets
+  std::string port;  // 0 to 65535, or *
+  bool has_brackets = false;
+};
+
+// Reads HOST:PORT or [HOST]:PORT. The port may be missing if there is a default.
+std::optional<HostAndPort> split_host_and_port(std::string_view text, std::string_view default_port = {});
+
 struct WebAddress {
   std::string scheme;  // ws or wss; tcp only for try_link()
   std::string host;    // an IPv6 number without its brackets

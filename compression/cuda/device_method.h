@@ -27,7 +27,6 @@ class EncodeScratch {
   // Of the last encode(), whose stream this waits for: the payload's length, or none where a value, or one
   // plus what is kept of it, is NaN or infinite. Payload and state are then of no use.
   std::optional<std::size_t> finish(const Stream& stream);
-  bool was_finite(const Stream& stream) { return finish(stream).has_value(); }
 
  private:
   friend class DeviceMethod;

@@ -7,6 +7,7 @@
 #include <array>
 #include <memory>
 
+#include "comms/web/address.h"
 #include "core/text.h"
 #include "engine/limits.h"
 #include "engine/rules/configuration_checks.h"
@@ -34,27 +35,20 @@ std::string own_host_towards(const addrinfo& target) {
   return has_route ? numeric_host(own, size) : "";
 }
 
-// Both are empty unless the address is tcp://HOST:PORT or tcp://[HOST]:PORT.
-std::pair<std::string, std::string> host_and_port(const std::string& address) {
-  const std::string scheme = "tcp://";
-  const std::size_t colon = address.rfind(':');
-  if (!address.starts_with(scheme) || colon < scheme.size()) return {};
-  std::string host = address.substr(scheme.size(), colon - scheme.size());
-  const std::string port = address.substr(colon + 1);
-  if (host.starts_with('[')) host.erase(0, 1);
-  if (host.ends_with(']')) host.pop_back();
-  const bool valid = host.size() <= 255 && host.find_first_of("[]*") == std::string::npos && !port.empty() &&
-                     port.size() <= 5 && port.find_first_not_of("0123456789") == std::string::npos &&
-                     port[0] != '0' && std::stoi(port) <= 65'535;
-  if (!valid) return {};
-  return {host, port};
+// Its host is empty unless the address is tcp://HOST:PORT, with one host and one port.
+HostAndPort host_and_port(const std::string& address) {
+  const auto parts = address.starts_with("tcp://") ? split_host_and_port(address.substr(6)) : std::nullopt;
+  const bool valid = parts && parts->host.size() <= 255 &&
+                     parts->host.find_first_of("[]*") == std::string::npos && parts->port != "*" &&
+                     !parts->port.starts_with('0');
+  return valid ? *parts : HostAndPort{};
 }
 
 // libzmq binds to no names, and a second process that binds ipc:// takes the path from the first. Returns
 // own_host_towards() that address.
 std::string settle_address(Options& options, const std::string& key) {
   const std::string chosen = key + " = " + options.text(key) + ": ";
-  const auto [name, port] = host_and_port(options.text(key));
+  const auto [name, port, has_brackets] = host_and_port(options.text(key));
   if (name.empty()) refuse(chosen + "expected tcp://HOST:PORT, such as tcp://127.0.0.1:5555");
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;

@@ -15,6 +15,18 @@
 namespace gossamer {
 namespace {
 
+TEST(HostAndPort, IsSplitAtTheLastColonOutsideBrackets) {
+  const auto parts = [](const char* text, const char* default_port = "") {
+    const auto [host, port, has_brackets] = split_host_and_port(text, default_port).value_or(HostAndPort{});
+    return host + (has_brackets ? "] " : " ") + port;
+  };
+  EXPECT_EQ(parts("a:65535"), "a 65535");
+  EXPECT_EQ(parts("[::1]:*"), "::1] *");
+  EXPECT_EQ(parts("[::1]", "80"), "::1] 80");
+  for (const char* text : {"", "a", "a:", ":1", "[]:1", "[::1]", "a:65536", "a:-0", "a:+1", "a: 1", "a:1x"})
+    EXPECT_EQ(parts(text), " ") << text;
+}
+
 TEST(WebAddress, HasDefaultsAndRefusesOtherText) {
   EXPECT_EQ(parse_web_address("key", "wss://Study.org").text(), "wss://study.org:443");
   EXPECT_EQ(parse_web_address("key", "ws://[::1]/a/b?c").text(), "ws://[::1]:80/a/b?c");

@@ -2,29 +2,16 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <span>
 #include <utility>
 
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
-
-std::string_view without_outer_spaces(std::string_view text) {
-  while (text.starts_with(' ')) text.remove_prefix(1);
-  while (text.ends_with(' ')) text.remove_suffix(1);
-  return text;
-}
-
-std::optional<double> number_in(std::string_view text) {
-  double value = 0;
-  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), value);
-  const bool whole = status == std::errc{} && end == text.data() + text.size();
-  return whole ? std::optional(value) : std::nullopt;
-}
 
 // Without the marks that separate entries of data.columns.
 std::string without_marks(std::string_view text, std::string_view marks) {
@@ -88,8 +75,9 @@ FeatureColumn parse_column(std::string_view text) {
   FeatureColumn column{plain_column_name(text.substr(0, equals))};
   for (std::string_view rest = text.substr(std::min(equals + 1, text.size())); !rest.empty();) {
     const std::size_t end = std::min(rest.find('|'), rest.size());
-    const std::string_view category = without_outer_spaces(rest.substr(0, end));
-    if (!category.empty()) column.categories.push_back(plain_category(category, number_in(category)));
+    const std::string_view category = trimmed(rest.substr(0, end), " ");
+    if (!category.empty())
+      column.categories.push_back(plain_category(category, parse_number<double>(category)));
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
   return column;
@@ -100,7 +88,7 @@ std::string column_text(const FeatureColumn& column) {
 }
 
 std::string plain_column_name(std::string_view name) {
-  std::string plain(without_outer_spaces(without_marks(name, ",=|")));
+  std::string plain(trimmed(without_marks(name, ",=|"), " "));
   std::ranges::transform(plain, plain.begin(),
                          [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   return plain;
@@ -110,7 +98,7 @@ std::string plain_category(std::string_view text, std::optional<double> number) 
   constexpr double kMostWhole = 1e15;
   if (!number || !std::isfinite(*number)) {
     const std::string plain = without_marks(text, ",|");
-    const std::string_view name = without_outer_spaces(plain);
+    const std::string_view name = trimmed(plain, " ");
     return name.empty() ? "_" : std::string(name);  // a text of nothing but marks
   }
   const bool whole = std::abs(*number) < kMostWhole && *number == std::floor(*number);

@@ -4,16 +4,12 @@
 #include <charconv>
 #include <cmath>
 
+#include "core/parsing.h"
+
 namespace gossamer {
 namespace {
 
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
-
-std::string_view trimmed(std::string_view field) {
-  while (!field.empty() && is_blank(field.front())) field.remove_prefix(1);
-  while (!field.empty() && is_blank(field.back())) field.remove_suffix(1);
-  return field;
-}
 
 // Outside of quotes.
 bool has(std::string_view line, char wanted) {

@@ -6,6 +6,7 @@
 #include "client/datasets/digit_strokes.h"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 #include <initializer_list>
 
@@ -468,11 +469,11 @@ void draw_digit(int digit, const WriterStyle& style, Rng& rng, std::span<std::ui
   // Ink over distance, then the grain of paper and scanner.
   const float ink = 255.0F * style.ink;
   const float edge = pen / (2 * kSoftPx);
-  std::uint32_t grain = 0;
+  std::array<std::uint32_t, kDigitPixels / 4> words;
+  for (std::uint32_t& word : words) word = rng();
+  const auto grain = std::bit_cast<std::array<std::uint8_t, kDigitPixels>>(words);
   for (std::size_t i = 0; i < kDigitPixels; ++i) {
-    if (i % 4 == 0) grain = rng();
-    const float noise = static_cast<float>(grain & 0xFFU) - 127.5F;
-    grain >>= 8U;
+    const float noise = static_cast<float>(grain[i]) - 127.5F;
     const float cover = std::clamp(0.5F + (1 - std::sqrt(canvas[i])) * edge, 0.0F, 1.0F);
     const float value = cover * (ink + 0.25F * noise) + (0.14F * noise - 6.0F);
     image[i] = static_cast<std::uint8_t>(std::clamp(value, 0.0F, 255.0F));

@@ -54,6 +54,10 @@ std::vector<StoredRun> stored_runs() {
     runs.push_back({"e41dd70c", name});
   for (const char* name : {"backup", "ring_chunks", "shards_one_bit"})
     runs.push_back({"e41dd70c", name, true});
+  for (const char* name :
+       {"backup", "filters", "gossip_async", "lbfgs", "pipeline", "pipeline_reset", "pruned", "ring_chunks",
+        "ring_ssp", "secure", "shards_one_bit", "split", "table", "tree_of_peers", "turns", "two_servers"})
+    runs.push_back({"ba1adabc", name});
   return runs;
 }
 
@@ -105,7 +109,9 @@ void copy_folder(const std::filesystem::path& from, const std::filesystem::path&
 
 // The program with the kernels that the models were made with, started in the folder of the stored runs.
 Words program(const std::filesystem::path& stored) {
-  return {"env", "-C", stored.string(), "OPENBLAS_CORETYPE=Haswell", kProgram};
+  const char* const loaded = std::getenv("OPENBLAS_CORETYPE");
+  const bool can_fork = loaded != nullptr && std::string(loaded) == "Haswell";
+  return {"env", "-C", stored.string(), "OPENBLAS_CORETYPE=Haswell", can_fork ? kRank : kProgram};
 }
 
 class Released : public ::testing::Test {
@@ -169,7 +175,7 @@ INSTANTIATE_TEST_SUITE_P(Stored, ReleasedRun, ::testing::ValuesIn(stored_runs())
 
 TEST_F(Released, NoStoredRunIsLeftOut) {
   const std::vector<StoredRun> runs = stored_runs();
-  for (const char* commit : {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c"}) {
+  for (const char* commit : {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc"}) {
     const std::string table = read_file(released(commit) / "expected.tsv");
     EXPECT_EQ(std::ranges::count(runs, std::string(commit), &StoredRun::commit),
               std::ranges::count(table, '\n') - 1)
@@ -208,7 +214,7 @@ TEST_F(Released, ModelOfATablePredictsTheSame) {
 }
 
 TEST_F(Released, ModelFileAlonePredictsTheSame) {
-  for (const char* commit : {"1b86fe9", "e41dd70c"}) {
+  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc"}) {
     SCOPED_TRACE(commit);
     std::filesystem::remove(out);
     const std::filesystem::path stored = released(commit);

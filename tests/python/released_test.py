@@ -42,9 +42,11 @@ class Release:
         return script.stdout.splitlines()
 
     def test_the_script_resumes_its_run(self):
-        run = self.stored / "python"
+        self.assert_resumes(RELEASED / "loop.py", self.stored / "python")
+
+    def assert_resumes(self, script, run):
         stored = [json.loads(line) for line in lines_of(run / "metrics.jsonl")]
-        self.assertEqual(self.run_script(RELEASED / "loop.py", run, "8", "resume"), lines_of(run / "after-8.txt"))
+        self.assertEqual(self.run_script(script, run, "8", "resume"), lines_of(run / "after-8.txt"))
         # A run that began anew would print the same, but its rounds would have other times.
         for old, new in zip(stored, gossamer.Run(run).records):
             self.assertEqual(old, {field: new.get(field) for field in old})
@@ -97,6 +99,13 @@ class CommitE41dd70c(Release, unittest.TestCase):
     @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
     def test_data_parallel_training_goes_on_from_its_checkpoint(self):
         self.assertEqual(self.run_script("ddp.py"), lines_of(self.stored / "ddp.txt"))
+
+
+class CommitBa1adabc(Release, unittest.TestCase):
+    commit = "ba1adabc"
+
+    def test_a_strategy_goes_on_with_its_state(self):
+        self.assert_resumes("strategy.py", self.stored / "strategy")
 
 
 if __name__ == "__main__":

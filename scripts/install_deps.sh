@@ -8,8 +8,8 @@
 #   scripts/install_deps.sh            what the build and the program need
 #   scripts/install_deps.sh --python   only what `pip install .` needs
 #   scripts/install_deps.sh --tests    and what scripts/test.sh needs
-#   scripts/install_deps.sh --ci       and what scripts/test.sh --ci needs: linters and clang
-#   scripts/install_deps.sh --slow     and what its slow tests need: hosts on one machine, a Slurm cluster on them, arm64
+#   scripts/install_deps.sh --ci       and what scripts/test.sh --ci needs: linters, clang, Dask and mpi4py
+#   scripts/install_deps.sh --slow     and what its slow tests need: a Slurm cluster on one machine, arm64
 #   scripts/install_deps.sh --list     only print the packages that are missing
 set -euo pipefail
 
@@ -26,9 +26,9 @@ test_packages=(
   python3-matplotlib python3-onnx python3-nbclient python3-ipykernel libboost-context-dev
 )
 # Clang brings libFuzzer; Gloo is what all-reduce is compared with.
-ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellcheck flake8 mypy python3-venv)
-slow_packages=(debootstrap iproute2 hostname slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium
-  nginx-light tinyproxy-bin)
+ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellcheck flake8 mypy python3-venv
+  python3-distributed python3-mpi4py iproute2 hostname)
+slow_packages=(debootstrap slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium nginx-light tinyproxy-bin)
 # One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.
 wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libssl-dev libboost-dev libxxhash-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
 

@@ -5,6 +5,7 @@ import copy
 import pathlib
 import re
 import unittest
+from unittest import mock
 
 import torch
 from torch import nn
@@ -12,6 +13,7 @@ from torch.utils.data import DataLoader, Subset, TensorDataset
 
 import gossamer.torch
 from federations import Federations
+from gossamer.torch import clipping
 from simulations import simulate
 
 X = torch.randn(40, 6, generator=torch.Generator().manual_seed(0))
@@ -38,6 +40,24 @@ class DpSgd(Federations):
         for data in ((X.numpy(), Y.numpy()), Subset(TensorDataset(X, Y), range(40)),
                      [{"input": x.tolist(), "label": int(y)} for x, y in zip(X, Y)]):
             torch.testing.assert_close(self.trained(net, data), expected)
+
+    def test_one_pass_clips_each_example_as_autograd_does(self):
+        """The rule for linear layers is ours, so this needs no Opacus."""
+        def losses_of(batch):
+            return nn.functional.cross_entropy(net(batch["x"]), batch["y"], reduction="none")
+
+        flat = nn.utils.parameters_to_vector
+        net, batch = nn.Sequential(nn.Linear(6, 8), nn.Tanh(), nn.Linear(8, 2, bias=False)), {"x": X, "y": Y}
+        rows = torch.stack([flat(torch.autograd.grad(loss, net.parameters(), retain_graph=True))
+                            for loss in losses_of(batch)])
+        norms = rows.norm(dim=1)
+        clip_norm = norms.median().item()
+        with mock.patch.object(clipping, "_opacus_rules", lambda: {nn.Linear: None}):
+            sums = clipping.Clipping(net, losses_of, clip_norm).of_batch(batch)
+            with self.assertRaisesRegex(clipping.NoBatchesError, "mixes examples"):
+                clipping.Clipping(net, lambda rows: losses_of(rows).cumsum(0), clip_norm).of_batch(batch)
+        torch.testing.assert_close(flat(map(sums.get, net.parameters())), (clip_norm / norms).clamp(max=1) @ rows,
+                                   rtol=0, atol=1e-4)
 
     def test_what_would_break_the_guarantee_is_refused(self):
         for line, net, data in (

@@ -1,6 +1,6 @@
 #include "cli/bench_clipping.h"
 
-#include <torch/torch.h>
+#include <ATen/ops/empty.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,7 @@
 #include "cli/bench_compression.h"
 
-#include <torch/torch.h>
+#include <torch/types.h>
+#include <torch/utils.h>
 
 #include <iostream>
 #include <nlohmann/json.hpp>

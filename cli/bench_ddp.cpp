@@ -3,7 +3,9 @@
 
 #include <mpi.h>
 #include <sched.h>
-#include <torch/torch.h>
+#include <ATen/Parallel.h>
+#include <ATen/ops/linear.h>
+#include <ATen/ops/relu.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,7 @@
 #include "cli/stages/program_stages.h"
 
-#include <torch/torch.h>
+#include <ATen/ops/cat.h>
+#include <ATen/ops/from_blob.h>
 
 #include <stdexcept>
 #include <utility>

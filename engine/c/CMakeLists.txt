@@ -29,6 +29,9 @@ configure_file(gossamer.h include/gossamer.h COPYONLY)
 configure_file(gossamer.pc.in gossamer.pc @ONLY)
 target_include_directories(gossamer_c INTERFACE $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/include>)
 add_library(Gossamer::c ALIAS gossamer_c)
+# The program does not load it, so a build of the program alone lacks it.
+install(CODE "execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${CMAKE_BINARY_DIR}\" --target gossamer_c
+                              COMMAND_ERROR_IS_FATAL ANY)" COMPONENT c)
 install(TARGETS gossamer_c EXPORT GossamerCTargets LIBRARY DESTINATION lib COMPONENT c INCLUDES DESTINATION include)
 install(FILES gossamer.h DESTINATION include COMPONENT c)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/gossamer.pc DESTINATION lib/pkgconfig COMPONENT c)

@@ -38,6 +38,14 @@ set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation} goss
 set(GOSSAMER_TORCH_TARGETS
     gossamer_model gossamer_client gossamer_peer_process gossamer_simulation gossamer_bench gossamer_cli)
 
+# Nearly every group reads these. Not with clang, whose precompiled headers name their clone.
+if(GOSSAMER_BUILD_ONCE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  add_library(gossamer_standard_headers OBJECT EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/cli/empty.cpp)
+  target_link_libraries(gossamer_standard_headers PRIVATE gossamer_flags Threads::Threads)
+  target_precompile_headers(gossamer_standard_headers PRIVATE <algorithm> <chrono> <cmath> <deque> <filesystem> <functional>
+                            <map> <memory> <mutex> <numeric> <optional> <set> <span> <variant> <vector>)
+endif()
+
 # gossamer_library(NAME [SHARED] [SETUP] SOURCES ... [LINKS our targets ...] [PACKAGES imported targets ...])
 # SETUP: it sets runs up and computes little, so it is optimised less.
 function(gossamer_library name)
@@ -74,11 +82,14 @@ function(gossamer_library name)
   else()
     # So that libgossamer.so, which small devices load, has only the functions that it calls.
     target_compile_options(${name} PRIVATE -ffunction-sections)
+    if(TARGET gossamer_standard_headers)
+      target_precompile_headers(${name} REUSE_FROM gossamer_standard_headers)
+    endif()
   endif()
 endfunction()
 
-# Most of a file's time goes into headers and their inline code: the files of a target are compiled eight at a time, and a
-# library's 32 at a time with GOSSAMER_BUILD_ONCE. So two files of one target must not use one name for different things, not even in
+# Most of a file's time goes into headers and their inline code: the files of a target are compiled eight at a time, or
+# 32 with GOSSAMER_BUILD_ONCE. So two files of one target must not use one name for different things, not even in
 # anonymous namespaces. At the end of the folder, when it has said which files are compiled alone.
 function(gossamer_compile_in_groups name)
   cmake_language(EVAL CODE "cmake_language(DEFER CALL gossamer_write_groups ${name})")
@@ -91,7 +102,7 @@ function(gossamer_write_groups name)
   get_target_property(type ${name} TYPE)
   set(most 8)
   set(most_in_last 8)
-  if(GOSSAMER_BUILD_ONCE AND NOT type STREQUAL "EXECUTABLE")
+  if(GOSSAMER_BUILD_ONCE)
     set(most 32)
     set(most_in_last 40)  # a few more files cost less than another group
   endif()
@@ -156,6 +167,7 @@ macro(gossamer_compile_as kind file)
   elseif("${kind}" STREQUAL "highway")
     set_property(SOURCE ${file} APPEND PROPERTY COMPILE_OPTIONS ${GOSSAMER_HWY_OPTIONS})
     set_property(SOURCE ${file} APPEND PROPERTY COMPILE_DEFINITIONS ${GOSSAMER_HWY_TARGETS})
+    set_property(SOURCE ${file} PROPERTY SKIP_PRECOMPILE_HEADERS ON)  # they may have another -march
   elseif("${kind}" STREQUAL "torch" AND GOSSAMER_SANITIZE MATCHES "undefined")
     # This check needs the type information of classes in libtorch's inline code, and c10::DynamicType's is not exported.
     set_property(SOURCE ${file} APPEND PROPERTY COMPILE_OPTIONS -fno-sanitize=vptr)

@@ -41,14 +41,21 @@ function(gossamer_test_header name)
 endfunction()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   gossamer_test_header(test_header)
-  if(GOSSAMER_WITH_TORCH)
+  if(GOSSAMER_WITH_TORCH AND NOT GOSSAMER_BUILD_ONCE)  # as in gossamer_precompile_torch()
     gossamer_test_header(test_header_torch <torch/torch.h>)
     target_link_libraries(test_header_torch PRIVATE gossamer_torch)
   endif()
 endif()
 
+# The processes of these tests load libtorch without OpenCV and FFmpeg, as the program does (GossamerEmptyLibraries.cmake),
+# and Open MPI looks for no special network.
+function(gossamer_start_quickly)
+  set_tests_properties(${ARGN} PROPERTIES ENVIRONMENT_MODIFICATION
+    "LD_LIBRARY_PATH=path_list_prepend:${PROJECT_BINARY_DIR}/empty;OMPI_MCA_pml=set:ob1")
+endfunction()
+
 # gossamer_test(NAME LABELS labels... SOURCES ... LINKS ... [TORCH] [THREADS] [OPTIMISED] [JOBS number]
-#               [TIMEOUT seconds] [ENVIRONMENT ...] [UNSANITIZED patterns...] [SLOW patterns...])
+#               [TIMEOUT seconds] [ENVIRONMENT ...] [UNSANITIZED patterns...] [SLOW patterns...] [IN binary])
 # A GoogleTest binary, whose tests run in a process each, under sanitizers in one for up to 25, since a process is dear
 # there (tests/support/main.cpp): JOBS processes at a time, or as many as there are cores, and each test for TIMEOUT
 # seconds at most. THREADS: it needs no libtorch and starts threads, so that scripts/test.sh
@@ -56,22 +63,36 @@ endif()
 # computes much. UNSANITIZED: tests that
 # only repeat, with more draws or ranks, code that others of the binary run; under sanitizers they are skipped.
 # SLOW: long tests, which run as NAME.slow with the label `slow`.
+# IN: the sources join that binary, which this folder has declared before, and so share its templates' code. NAME still
+# is a target, and a test with the cases of its sources.
 function(gossamer_test name)
-  cmake_parse_arguments(ARG "TORCH;THREADS;OPTIMISED" "JOBS;TIMEOUT" "LABELS;SOURCES;LINKS;ENVIRONMENT;UNSANITIZED;SLOW" ${ARGN})
+  cmake_parse_arguments(ARG "TORCH;THREADS;OPTIMISED" "JOBS;TIMEOUT;IN" "LABELS;SOURCES;LINKS;ENVIRONMENT;UNSANITIZED;SLOW" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
   if(GOSSAMER_SANITIZE)
     math(EXPR ARG_TIMEOUT "5 * ${ARG_TIMEOUT}")
   endif()
-  add_executable(${name} ${ARG_SOURCES})
-  target_link_libraries(${name} PRIVATE test_flags ${ARG_LINKS} test_main test_folders)
-  if(ARG_OPTIMISED)
-    target_compile_options(${name} PRIVATE ${GOSSAMER_OPTIMISE})
+  if(ARG_IN)
+    target_sources(${ARG_IN} PRIVATE ${ARG_SOURCES})
+    target_link_libraries(${ARG_IN} PRIVATE ${ARG_LINKS})
+    add_custom_target(${name})
+    add_dependencies(${name} ${ARG_IN})
+    list(TRANSFORM ARG_SOURCES REPLACE "^(.*/)?([^/]+)$" "*/\\2" OUTPUT_VARIABLE files)
+    list(JOIN files : files)
+    set_property(TARGET ${ARG_IN} APPEND_STRING PROPERTY GOSSAMER_JOINED_FILES :${files})
+    set(command ${ARG_IN} --files=${files})
   else()
-    gossamer_compile_as_test(${name} ${ARG_TORCH})
+    add_executable(${name} ${ARG_SOURCES})
+    target_link_libraries(${name} PRIVATE test_flags ${ARG_LINKS} test_main test_folders)
+    if(ARG_OPTIMISED)
+      target_compile_options(${name} PRIVATE ${GOSSAMER_OPTIMISE})
+    else()
+      gossamer_compile_as_test(${name} ${ARG_TORCH})
+    endif()
+    gossamer_compile_in_groups(${name})
+    set(command ${name} --except_files=$<TARGET_PROPERTY:${name},GOSSAMER_JOINED_FILES>)
   endif()
-  gossamer_compile_in_groups(${name})
   if(ARG_THREADS)
     list(APPEND ARG_LABELS threads)
     if(NOT TARGET thread_tests)
@@ -89,7 +110,7 @@ function(gossamer_test name)
     set(jobs --jobs=${ARG_JOBS})
   endif()
   list(TRANSFORM ARG_SLOW PREPEND --slow=)
-  set(command ${name} --each_apart --limit=${ARG_TIMEOUT} ${jobs} ${ARG_SLOW})
+  list(APPEND command --each_apart --limit=${ARG_TIMEOUT} ${jobs} ${ARG_SLOW})
   if(ARG_SLOW)
     gossamer_add_binary(${name}.slow slow ${command} --only_slow)
   endif()
@@ -105,6 +126,7 @@ function(gossamer_add_binary name labels)
   add_test(NAME ${name} COMMAND ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 7200 PROCESSORS ${GOSSAMER_CORES} COST 10000
     ENVIRONMENT "GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/${name};${ARG_ENVIRONMENT}")
+  gossamer_start_quickly(${name})
 endfunction()
 
 # gossamer_mpi_test(NAME SOURCES ... LINKS ... RANKS numbers... [TORCH])
@@ -121,6 +143,7 @@ function(gossamer_mpi_test name)
       COMMAND ${MPIEXEC_EXECUTABLE} --oversubscribe -n ${ranks} $<TARGET_FILE:${name}>)
     set_tests_properties(${name}.${ranks}_ranks PROPERTIES LABELS mpi TIMEOUT 180 RUN_SERIAL ON
       ENVIRONMENT "OMPI_ALLOW_RUN_AS_ROOT=1;OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1;ASAN_OPTIONS=detect_leaks=0")
+    gossamer_start_quickly(${name}.${ranks}_ranks)
   endforeach()
 endfunction()
 

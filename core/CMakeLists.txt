@@ -52,7 +52,7 @@ set(sources
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"
-                                                           SKIP_UNITY_BUILD_INCLUSION ON)
+                                                           SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
   set_source_files_properties(checksum.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_CHECKSUM_AVX2
                                                       SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

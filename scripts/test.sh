@@ -3,7 +3,8 @@
 # The last line is "N passed, N failed, N skipped" over all suites; the exit code is 0 if nothing failed.
 #
 #   scripts/test.sh                  the tests of the program, the libraries and the Python package
-#   scripts/test.sh --ci             linters, the manual, a build without warnings and those tests, until a step fails
+#   scripts/test.sh --ci             linters, the manual, a build without warnings, those tests and some with PyPI's
+#                                    frameworks, until a step fails
 #   scripts/test.sh --only REGEX[:CASES] [--repeat N]
 #                                    builds and runs the tests with such names; CASES is a pattern like 'Rng.*'
 #   scripts/test.sh --all [PART...]  these parts, or all of them, which takes many hours
@@ -58,11 +59,12 @@ export UBSAN_OPTIONS=print_stacktrace=1 PYTHONHASHSEED=0
 # These choose cases and seeds, and the gate's are always the same.
 [[ $tier != --ci ]] || unset SEED SEEDS GOSSAMER_{ALL_BITS,ATTEMPTS,CHAOS_SEED,CHAOS_SEEDS,SUM_SEEDS,TRANSFER_BYTES} \
   "${!GOSSAMER_TEST_@}" "${!GTEST_@}"
-# The environment with PyPI's current packages, which outlives the clone.
+# The environments with PyPI's packages, which outlive the clone.
 current_python=${XDG_CACHE_HOME:-$HOME/.cache}/gossamer/current_python
+pinned_python=${current_python%/*}/pinned_python
 
 # One set of flags for all but the plain command, which keeps those that the build has.
-release_options=(-DGOSSAMER_BUILD_TESTS=ON "-DGOSSAMER_CURRENT_PYTHON=$current_python")
+release_options=(-DGOSSAMER_BUILD_TESTS=ON "-DGOSSAMER_CURRENT_PYTHON=$current_python" "-DGOSSAMER_PINNED_PYTHON=$pinned_python")
 strict=(-DGOSSAMER_WARNINGS=ON -DCMAKE_COMPILE_WARNING_AS_ERROR=ON)
 [[ -z $tier ]] || release_options+=("${strict[@]}" -DGOSSAMER_WITH_{BENCHMARKS,MPI,ZMQ}=ON -DGOSSAMER_CUDA=OFF)
 
@@ -264,6 +266,6 @@ case $tier in
     ;;
   --ci) ci ;;
   --only) command+=" ${2@Q}" && only "$2" "${4:-1}" ;;
-  *) part_quick 'slow|linters' ;;
+  *) part_quick 'slow|linters|pinned' ;;
 esac
 scripts/test_report.py summary && exit $status

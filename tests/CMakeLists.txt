@@ -1,6 +1,8 @@
 # Mirrors the tree. A folder's tests link that folder's library and what lies below it.
 set(GOSSAMER_CURRENT_PYTHON ${PROJECT_BINARY_DIR}/current_python CACHE PATH
     "Folder for a Python environment with the current packages of PyPI, which slow tests make")
+set(GOSSAMER_PINNED_PYTHON ${PROJECT_BINARY_DIR}/pinned_python CACHE PATH
+    "Folder for a Python environment with the versions of tests/python/pinned.txt, which the tests labelled `pinned` make")
 # What is preloaded for libtorch's device on a CPU (gpu/CMakeLists.txt).
 set(GOSSAMER_STAND_IN $<TARGET_FILE:c10_stand_in>:$<TARGET_FILE:torch_stand_in>)
 add_subdirectory(support)
@@ -11,7 +13,6 @@ add_subdirectory(comms)
 add_subdirectory(client)
 add_subdirectory(server)
 add_subdirectory(peers)
-add_subdirectory(pipeline/split)
 add_subdirectory(pipeline)
 add_subdirectory(engine)
 if(GOSSAMER_WITH_TORCH)

@@ -12,9 +12,9 @@ namespace gossamer {
 namespace {
 
 using ::testing::ElementsAre;
-using Keys = std::map<std::string, std::string>;
+using AttackKeys = std::map<std::string, std::string>;
 
-constexpr std::int64_t kClients = 20;
+constexpr std::int64_t kAllClients = 20;
 
 // One example, whose label is the client's number modulo the classes.
 class OneExample final : public ExampleSet {
@@ -37,7 +37,7 @@ class OneExample final : public ExampleSet {
 class Data final : public FederatedData {
  public:
   const ExampleShape& shape() const override { return shape_; }
-  std::int64_t clients() const override { return kClients; }
+  std::int64_t clients() const override { return kAllClients; }
   std::int64_t examples(ClientId) const override { return 1; }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
     return std::make_shared<OneExample>(client);
@@ -70,10 +70,10 @@ class CountingTrainer final : public LocalTrainer {
 
 class Attacked {
  public:
-  explicit Attacked(const std::string& name, const Keys& keys = {}) {
+  explicit Attacked(const std::string& name, const AttackKeys& keys = {}) {
     auto schema = std::make_shared<OptionSchema>();
     schema->add(integer_option("run.seed", 1, ""));
-    schema->add(integer_option("data.clients", kClients, ""));
+    schema->add(integer_option("data.clients", kAllClients, ""));
     add_attack_options(*schema);
     Options options(schema);
     options.set("attack.name", name);
@@ -89,7 +89,7 @@ class Attacked {
   // Those whose update is not the honest one.
   std::set<ClientId> bad() {
     std::set<ClientId> bad;
-    for (ClientId client = 0; client < kClients; ++client) {
+    for (ClientId client = 0; client < kAllClients; ++client) {
       const auto number = static_cast<float>(client + 1);
       if (train(client).values != FloatBuffer{number, number * number, static_cast<float>(client % 10)})
         bad.insert(client);

@@ -23,6 +23,7 @@
 #include "comms/topologies/topology.h"
 #include "core/buffers.h"
 #include "core/options.h"
+#include "tests/comms/rank_vectors.h"
 
 namespace gossamer {
 
@@ -48,37 +49,14 @@ inline std::unique_ptr<Topology> make_topology(const std::string& name,
   return topologies().make(options);
 }
 
-// Element i of a rank's vector: both signs, magnitudes over five orders, different in every rank and round.
-[[gnu::always_inline]] inline float element(Rank rank, std::size_t i, int round) {
-  std::uint64_t bits = (i + 1) * 0x9E3779B97F4A7C15U +
-                       static_cast<std::uint64_t>(rank + 1) * 0xD1B54A32D192ED03U +
-                       static_cast<std::uint64_t>(round) * 0x8CB92BA72F3D8DD7U;
-  bits = (bits ^ (bits >> 29U)) * 0xBF58476D1CE4E5B9U;
-  bits ^= bits >> 32U;
-  const float mantissa = static_cast<float>(bits >> 40U) * 0x1p-24F - 0.5F;
-  return mantissa * static_cast<float>(1U << (bits & 15U));
-}
-
 inline FloatBuffer vector_of(Rank rank, std::size_t count, int round) {
   FloatBuffer values(count);
-  for (std::size_t i = 0; i < count; ++i) values[i] = element(rank, i, round);
+  fill_vector_of(rank, 0, round, values);
   return values;
 }
 
-// Each element is within p * u * sum |x| of the sum in float64, u = 2^-24.
 inline void expect_sum(std::span<const float> sum, int world_size, int round) {
-  const double unit = world_size * 0x1p-24;
-  for (std::size_t i = 0; i < sum.size(); ++i) {
-    double exact = 0, magnitude = 0;
-    for (Rank rank = 0; rank < world_size; ++rank) {
-      const double x = element(rank, i, round);
-      exact += x;
-      magnitude += std::fabs(x);
-    }
-    if (!(std::fabs(sum[i] - exact) <= unit * magnitude)) {
-      FAIL() << "element " << i << " of " << sum.size() << " is " << sum[i] << " instead of " << exact;
-    }
-  }
+  EXPECT_EQ(first_wrong_sum(sum, world_size, round), sum.size());
 }
 
 // The sum of all ranks' vectors as the routes give it in one process. Computed once for all threads.
@@ -135,20 +113,20 @@ inline void gather_awkward_sizes(AllReduce& all_reduce) {
     for (const std::size_t share : {(size + ranks - 1) / ranks, size / ranks + 7, size}) {
       // Each rank knows its own share, and what holds anything elsewhere is overwritten.
       FloatBuffer values(size, std::numeric_limits<float>::quiet_NaN());
-      const auto owner = [&](std::size_t i) { return static_cast<Rank>(i / share); };
-      for (std::size_t i = 0; i < size; ++i) {
-        if (owner(i) == all_reduce.self()) values[i] = element(owner(i), i, 0);
+      FloatBuffer expected(size);
+      for (std::size_t first = 0; first < size; first += share) {
+        const auto owner = static_cast<Rank>(first / share);
+        const auto part = std::span(expected).subspan(first, std::min(share, size - first));
+        fill_vector_of(owner, first, 0, part);
+        if (owner == all_reduce.self()) std::copy_n(part.data(), part.size(), values.data() + first);
       }
       FloatBuffer sum = vector_of(all_reduce.self(), 5000, 1);
       all_reduce.start_gather(values, share);
       all_reduce.start(sum);
       const auto done = all_reduce.finish(all_reduce_deadline());
       ASSERT_TRUE(done.ok()) << done.fault().reason;
-      for (std::size_t i = 0; i < size; ++i) {
-        const float expected = element(owner(i), i, 0);
-        if (values[i] != expected)
-          FAIL() << i << " of " << size << " is " << values[i] << ", not " << expected;
-      }
+      ASSERT_TRUE(size == 0 || std::memcmp(values.data(), expected.data(), size * sizeof(float)) == 0)
+          << size << " elements in shares of " << share;
       expect_sum(sum, all_reduce.world_size(), 1);
     }
   }

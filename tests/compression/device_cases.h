@@ -5,6 +5,7 @@
 #include <limits>
 #include <memory>
 #include <span>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -170,10 +171,13 @@ inline std::span<const Content> device_contents(std::size_t length, std::size_t 
 }
 
 inline FloatBuffer device_values(std::size_t count, Content content, std::uint64_t seed) {
-  Rng rng(seed, Purpose::test);
+  // Drawing takes longer than encoding, and the contents share their seeds.
+  static std::map<std::uint64_t, std::pair<Rng, std::vector<float>>> streams;
+  auto& [rng, normals] = streams.try_emplace(seed, Rng(seed, Purpose::test), 0).first->second;
+  while (normals.size() < count) normals.push_back(static_cast<float>(rng.normal()));
   FloatBuffer floats(count);
   for (std::size_t i = 0; i < count; ++i) {
-    float x = static_cast<float>(rng.normal());
+    float x = normals[i];
     if (content == Content::tiny) x *= i % 3 == 0 ? 1e-44F : 1e-38F;
     if (content == Content::huge) x = std::copysign(i % 2 == 0 ? 3e34F : 1e30F, x);
     if (content == Content::equal) x = std::copysign(0.25F, x);

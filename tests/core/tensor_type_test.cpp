@@ -85,18 +85,19 @@ TEST(TensorTypes, IntegersAreRoundedIntoTheirRange) {
   EXPECT_EQ(element_of<std::int16_t>(TensorType::i16, std::numeric_limits<float>::quiet_NaN()), 0);
   std::vector<float> values{0.75F, 1.001F};
   round_to(TensorType::bf16, values);
-  EXPECT_THAT(values, testing::ElementsAre(0.75F, 1));
+  EXPECT_THAT(values, ::testing::ElementsAre(0.75F, 1));
   round_to(TensorType::i64, values);
-  EXPECT_THAT(values, testing::ElementsAre(1, 1));
+  EXPECT_THAT(values, ::testing::ElementsAre(1, 1));
 }
 
 TEST(TensorTypes, RefuseValuesThatAFloatCannotHold) {
   EXPECT_EQ(refusal_of_element<std::int64_t>(TensorType::i64, -16'777'215), "");
   EXPECT_THAT(refusal_of_element<std::int64_t>(TensorType::i64, -16'777'216),
-              testing::HasSubstr("-16777216"));
-  EXPECT_THAT(refusal_of_element<std::uint32_t>(TensorType::u32, 16'777'216), testing::HasSubstr("16777216"));
+              ::testing::HasSubstr("-16777216"));
+  EXPECT_THAT(refusal_of_element<std::uint32_t>(TensorType::u32, 16'777'216),
+              ::testing::HasSubstr("16777216"));
   EXPECT_EQ(refusal_of_element(TensorType::f64, 0.1), "");
-  EXPECT_THAT(refusal_of_element(TensorType::f64, 1e39), testing::HasSubstr("beyond float32"));
+  EXPECT_THAT(refusal_of_element(TensorType::f64, 1e39), ::testing::HasSubstr("beyond float32"));
   EXPECT_THROW(refusal_of_element(TensorType::f16, 0.1), std::invalid_argument);
 }
 

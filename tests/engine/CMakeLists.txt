@@ -2,18 +2,13 @@ gossamer_test(configuration_tests LABELS unit
   SOURCES adoption_test.cpp configuration_test.cpp foreign_loop_test.cpp secure_rules_test.cpp tensor_file_test.cpp
           calibration_test.cpp features_test.cpp forecast_test.cpp sizes_test.cpp
   LINKS gossamer_engine gossamer_session)
-if(GOSSAMER_WITH_TORCH)
-  gossamer_test(descriptions_tests TORCH LABELS unit
-    SOURCES descriptions_test.cpp
-    LINKS gossamer_engine gossamer_client)
-endif()
 if(TARGET gossamer_c)
   set(libzmq "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
              "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
   gossamer_test(serve_tests THREADS LABELS zmq SOURCES serve_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
-  gossamer_test(second_server_tests THREADS LABELS zmq
+  gossamer_test(second_server_tests IN serve_tests THREADS LABELS zmq
     SOURCES second_server_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
-  gossamer_test(peer_sums_tests THREADS LABELS zmq
+  gossamer_test(peer_sums_tests IN serve_tests THREADS LABELS zmq
     SOURCES ../peers/data_parallel/peer_sums_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
   gossamer_test(c_interface_tests THREADS LABELS zmq
     SOURCES c_interface_test.cpp c_runs_test.cpp c_tools_test.cpp c_peers_test.cpp

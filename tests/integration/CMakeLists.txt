@@ -6,7 +6,8 @@ target_link_libraries(integration_support PUBLIC gossamer_flags gossamer_core nl
                                                  ${CMAKE_DL_LIBS})
 target_include_directories(integration_support PUBLIC ${PROJECT_SOURCE_DIR}/tests)
 gossamer_compile_as_test(integration_support OFF)
-set_source_files_properties(${support}/program.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_PROGRAM="$<TARGET_FILE:gossamer>")
+set_source_files_properties(${support}/program.cpp ${support}/rank.cpp
+  PROPERTIES COMPILE_DEFINITIONS GOSSAMER_PROGRAM="$<TARGET_FILE:gossamer>")
 set_source_files_properties(${support}/ranks.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_RANK="$<TARGET_FILE:test_rank>")
 
 add_executable(test_rank ${support}/rank.cpp ${support}/rank_socket.cpp)
@@ -14,28 +15,29 @@ target_link_libraries(test_rank PRIVATE gossamer_flags)
 target_include_directories(test_rank PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 add_dependencies(integration_support test_rank gossamer)
 
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/no_gnuplot/gnuplot CONTENT "#!/bin/sh\necho '<svg/>'\n")
+file(CHMOD ${PROJECT_BINARY_DIR}/no_gnuplot/gnuplot PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+
 add_executable(preloaded ${support}/preloaded.cpp)
 target_link_libraries(preloaded PRIVATE integration_support)
 
 # All that tests start, for scripts/test.sh --only.
 add_custom_target(test_programs)
-foreach(program gossamer preloaded c_client gossamer-bench-compression gossamer-bench-reference)
+foreach(program gossamer gossamer_c preloaded c_client gossamer-bench-compression gossamer-bench-reference)
   if(TARGET ${program})
     add_dependencies(test_programs ${program})
   endif()
 endforeach()
 
-# gossamer_python_test(NAME FILE [SLOW] [FORKS] [CASES classes...]): FILE_test.py, which is told the program.
-# FORKS: its runs are forks of a process that has loaded the program (tests/support/preloaded.cpp).
+# gossamer_python_test(NAME FILE [SLOW] [CASES classes...]): FILE_test.py, which is told the program.
+# Unless it is slow, its runs are forks of a process that has loaded the program (tests/support/preloaded.cpp).
 function(gossamer_python_test name file)
-  cmake_parse_arguments(ARG "SLOW;FORKS" "" "CASES" ${ARGN})
+  cmake_parse_arguments(ARG "SLOW" "" "CASES" ${ARGN})
   set(labels integration mpi zmq)
+  set(launcher preloaded)
   if(ARG_SLOW)
     list(APPEND labels slow)
-  endif()
-  set(launcher "")
-  if(ARG_FORKS)
-    set(launcher preloaded)
+    set(launcher "")
   endif()
   set(sessions OMPI_MCA_orte_tmpdir_base=${PROJECT_BINARY_DIR}/mpi/${name})  # as in tests/support/process.cpp
   set(report GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/integration.${name})
@@ -43,44 +45,51 @@ function(gossamer_python_test name file)
     COMMAND ${launcher} /usr/bin/python3 ${support}/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file}_test.py ${ARG_CASES})
   set_tests_properties(integration.${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1;${sessions};${report}")
+  if(NOT ARG_SLOW)
+    gossamer_start_quickly(integration.${name})
+    set_property(TEST integration.${name} APPEND PROPERTY ENVIRONMENT OMP_NUM_THREADS=1 OPENBLAS_NUM_THREADS=1)
+  endif()
 endfunction()
 
 if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
+  gossamer_test(program_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
+    SOURCES program_test.cpp LINKS integration_support gossamer_engine
+    SLOW OverZmq.ABackupWorkerStandsInForAClientThatHangs Resume.AfterSigkill*)
+  set(in_program IN program_tests)
   # These mostly wait for a peer's time limit.
-  gossamer_test(failures_tests JOBS 6 LABELS integration mpi zmq TIMEOUT 600
-    SOURCES failures_test.cpp LINKS integration_support gossamer_core)
-  set(slow_in_program OverZmq.ABackupWorkerStandsInForAClientThatHangs Resume.AfterSigkill*)
+  gossamer_test(failures_tests ${in_program} JOBS 6 LABELS integration mpi zmq TIMEOUT 600 SOURCES failures_test.cpp)
   set(slow_in_restarts */AtTheRootOfATree */WithAdam */WithoutJournal)
-  foreach(test faults keys many_clients three_ways peers private_examples program released restarts shards sites standby surviving_peers tree)
-    gossamer_test(${test}_tests JOBS 3 LABELS integration mpi zmq TIMEOUT 600
-      SOURCES ${test}_test.cpp LINKS integration_support gossamer_core SLOW ${slow_in_${test}})
+  set(slow_in_kills Others*)
+  set(slow_in_matrix Others*)
+  foreach(test faults keys kills many_clients matrix three_ways peers private_examples released restarts shards sites standby
+               surviving_peers tree)
+    gossamer_test(${test}_tests ${in_program} JOBS 3 LABELS integration mpi zmq TIMEOUT 600
+      SOURCES ${test}_test.cpp SLOW ${slow_in_${test}})
   endforeach()
   set(as_released false)
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND Torch_VERSION MATCHES "^1\\.13")
     set(as_released true)
   endif()
-  target_compile_definitions(released_tests PRIVATE GOSSAMER_ROUNDS_AS_RELEASED=${as_released})
-  foreach(test continued_runs damaged_lines resumed_states tensor_server)
+  target_compile_definitions(program_tests PRIVATE GOSSAMER_ROUNDS_AS_RELEASED=${as_released})
+  set_property(TEST released_tests APPEND PROPERTY ENVIRONMENT OPENBLAS_CORETYPE=Haswell)
+  foreach(test continued_runs damaged_lines energy hospitals init initial_weights measures methods needed_sites private_files
+               private_init released_fleets report resumed_states schedules tables tensor_server tensorboard)
     gossamer_python_test(${test} ${test})
   endforeach()
-  foreach(test energy hospitals init initial_weights measures methods needed_sites private_files
-               private_init released_fleets report schedules tables tensorboard)
-    gossamer_python_test(${test} ${test} FORKS)
-  endforeach()
-  gossamer_python_test(cluster cluster FORKS CASES Quick)
+  gossamer_python_test(cluster cluster CASES Quick)
   gossamer_python_test(cluster_slow cluster SLOW CASES Slow)
-  gossamer_python_test(exported exported FORKS CASES Training Refusals)
+  gossamer_python_test(exported exported CASES Training Refusals)
   gossamer_python_test(experiment experiment CASES Quick)
-  gossamer_python_test(model_file model_file FORKS CASES Quick)
+  gossamer_python_test(model_file model_file CASES Quick)
   gossamer_python_test(described_runs described_runs CASES Sites)
   gossamer_python_test(readme_uses readme_uses SLOW)
   gossamer_python_test(exact_regression exact_regression CASES Quick)
   gossamer_python_test(phases phases CASES Quick)
   gossamer_python_test(pipelines pipelines CASES Quick)
   gossamer_python_test(pipelines_slow pipelines SLOW CASES Slow)
-  gossamer_python_test(pruning pruning FORKS CASES Quick)
+  gossamer_python_test(pruning pruning CASES Quick)
   gossamer_python_test(pruning_slow pruning SLOW CASES Slow)
-  gossamer_python_test(secure_ways secure_ways FORKS CASES Quick)
+  gossamer_python_test(secure_ways secure_ways CASES Quick)
   gossamer_python_test(secure_ways_slow secure_ways SLOW CASES Slow)
   gossamer_python_test(described_runs_slow described_runs SLOW CASES EveryRole)
   gossamer_python_test(exact_regression_slow exact_regression SLOW CASES Long Heart)
@@ -103,29 +112,15 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})
   endif()
   if(GOSSAMER_WITH_BENCHMARKS)
-    gossamer_test(bench_tests LABELS integration mpi zmq TIMEOUT 600 SOURCES bench_test.cpp LINKS integration_support)
+    gossamer_test(bench_tests ${in_program} LABELS integration mpi zmq TIMEOUT 600 SOURCES bench_test.cpp)
   endif()
   add_test(NAME scripts.commands_page
     COMMAND ${PROJECT_SOURCE_DIR}/scripts/manual/write_commands.py $<TARGET_FILE:gossamer> --check)
   add_test(NAME scripts.signatures_page COMMAND ${PROJECT_SOURCE_DIR}/scripts/manual/write_signatures.py --check)
   set_tests_properties(scripts.commands_page scripts.signatures_page PROPERTIES LABELS "integration;pages" TIMEOUT 60)
-  # Walks over many combinations: some of them always, all the others where slow tests are run too.
-  foreach(walk kills matrix)
-    foreach(others false true)
-      set(name ${walk}_tests)
-      set(labels integration mpi zmq)
-      if(others)
-        set(name ${walk}_other_tests)
-        list(APPEND labels slow)
-      endif()
-      gossamer_test(${name} JOBS 3 LABELS ${labels} TIMEOUT 600
-        SOURCES ${walk}_test.cpp LINKS integration_support gossamer_engine)
-      target_compile_definitions(${name} PRIVATE GOSSAMER_OTHERS=${others})
-    endforeach()
-  endforeach()
 endif()
 if(NOT GOSSAMER_SANITIZE)  # sanitizers hold freed memory back, and do not start under a limit on it
-  gossamer_test(memory_tests JOBS 1 LABELS integration slow TIMEOUT 300
+  gossamer_test(memory_tests ${in_program} JOBS 1 LABELS integration slow TIMEOUT 300
     SOURCES memory_test.cpp LINKS integration_support)
   gossamer_python_test(exported_limits exported CASES Limits)
   gossamer_python_test(inputs inputs)

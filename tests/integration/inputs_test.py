@@ -22,7 +22,8 @@ def table(classes=("no", "yes")):
 
 class Inputs(Runs):
     def gossamer(self, *words, code=0, **more):
-        done = subprocess.run([PROGRAM, *map(str, words)], cwd=self.top, text=True, timeout=LIMIT_S, env={"PATH": ""},
+        done = subprocess.run([PROGRAM, *map(str, words)], cwd=self.top, text=True, timeout=LIMIT_S,
+                              env={"PATH": ""} if "preexec_fn" in more else None,
                               stderr=subprocess.PIPE, **{"stdout": subprocess.PIPE, **more})
         self.assertEqual(done.returncode, code, done.stderr)
         return done

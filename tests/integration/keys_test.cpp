@@ -16,7 +16,7 @@ using ::testing::Not;
 
 constexpr int kClients = 3;
 
-struct Case {
+struct KeyedCase {
   std::string name;
   Words keys;
   // Server processes beside the first: their ids, to which they connect, and of each client its server.
@@ -63,7 +63,7 @@ void make_keys(const TemporaryFolder& folder) {
   EXPECT_THAT(keygen.output(), HasSubstr("made 4 key pairs"));
 }
 
-class Keys : public ::testing::TestWithParam<Case> {};
+class Keys : public ::testing::TestWithParam<KeyedCase> {};
 
 // The bytes that count are those before encryption, so they are the simulation's too.
 TEST_P(Keys, ChangeNothingOfARun) {
@@ -109,9 +109,10 @@ TEST_P(Keys, ChangeNothingOfARun) {
 INSTANTIATE_TEST_SUITE_P(
     Of, Keys,
     ::testing::Values(
-        Case{"OneServer", {}, {}}, Case{"Shards", {"--server.shards", "2"}, {1}},
-        Case{"Tree", {"--topology.name", "tree", "--topology.tree.fanout", "2"}, {0, 1}, {0, 1, 1}},
-        Case{"Ring", {"--topology.name", "ring"}, {}}, Case{"Gossip", {"--topology.name", "gossip"}, {}}),
+        KeyedCase{"OneServer", {}, {}}, KeyedCase{"Shards", {"--server.shards", "2"}, {1}},
+        KeyedCase{"Tree", {"--topology.name", "tree", "--topology.tree.fanout", "2"}, {0, 1}, {0, 1, 1}},
+        KeyedCase{"Ring", {"--topology.name", "ring"}, {}},
+        KeyedCase{"Gossip", {"--topology.name", "gossip"}, {}}),
     [](const auto& tested) { return tested.param.name; });
 
 TEST(Keygen, WritesNothingTwice) {

@@ -19,24 +19,14 @@ namespace {
 using ::testing::HasSubstr;
 
 // Short training and a model of 0.8 MB: most of a round is exchange.
-const Words kEndless{"--data.clients",
-                     "4",
-                     "--model.name",
-                     "mlp",
-                     "--run.rounds",
-                     "1000000",
-                     "--run.eval_every",
-                     "1000000",
-                     "--run.seed",
-                     "5",
-                     "--server.client_timeout_s",
-                     "3",
-                     "--client.server_timeout_s",
-                     "6",
-                     "-q"};
+const Words kEndless =
+    kFewTestDigits +
+    Words{"--data.clients", "4", "--model.name", "mlp", "--run.rounds", "1000000",
+          "--run.eval_every", "1000000", "--run.seed", "5", "--server.client_timeout_s", "3",
+          "--client.server_timeout_s", "6", "-q"};
 const Words kPlain{"--cohort.fraction", "1"};
-const Words kTree{"--topology.name", "tree", "--cohort.fraction", "1"};
-const Words kTwoLevels = kTree + Words{"--topology.tree.fanout", "2,2"};
+const Words kWholeTree{"--topology.name", "tree", "--cohort.fraction", "1"};
+const Words kTwoLevels = kWholeTree + Words{"--topology.tree.fanout", "2,2"};
 const Words kGossip{"--topology.name", "gossip", "--topology.graph", "complete"};
 const FleetShape kBelowTwo{4, {-1, -1}, {0, 0, 1, 1}};
 // Aggregators 0 and 1 below the root, 2 to 5 below them, each with a client.
@@ -124,7 +114,7 @@ std::vector<Loss> losses() {
     Words with{"--sync.mode", mode};
     if (mode == "buffered") with = with + Words{"--sync.buffer", "2"};
     all.push_back({"ServerClient_" + mode, kPlain + with, {}, "client 2", {}, "", in_lockstep(mode, 3)});
-    const Words tree = kTree + with + Words{"--topology.tree.sync", mode};
+    const Words tree = kWholeTree + with + Words{"--topology.tree.sync", mode};
     all.push_back({"TreeClient_" + mode, tree, kBelowTwo, "client 3", {}, "", in_lockstep(mode, 3)});
     all.push_back({"TreeAggregator_" + mode,
                    tree,
@@ -135,7 +125,7 @@ std::vector<Loss> losses() {
                    in_lockstep(mode, 2)});
   }
   all.push_back({"ServerRoot", kPlain, {}, "root", {}, "no message from the server at tcp://", {}});
-  all.push_back({"TreeRoot", kTree, kBelowTwo, "root", {}, "no message from the parent at tcp://", {}});
+  all.push_back({"TreeRoot", kWholeTree, kBelowTwo, "root", {}, "no message from the parent at tcp://", {}});
   all.push_back({"TwoLevelsUpper",
                  kTwoLevels,
                  kBelowFour,
@@ -182,7 +172,7 @@ std::vector<Loss> losses() {
   // The connection stands, and nobody answers.
   all.push_back({"ServerClientHangs", kPlain, {}, "client 2", {}, "", 3, SIGSTOP});
   all.push_back(
-      {"TreeAggregatorHangs", kTree, kBelowTwo, "aggregator 0", {"client 0", "client 1"}, "", 2, SIGSTOP});
+      {"TreeAggregatorHangs", kWholeTree, kBelowTwo, "aggregator 0", {"client 0", "client 1"}, "", 2, SIGSTOP});
   all.push_back(
       {"ServerRootHangs", kPlain, {}, "root", {}, "no message from the server at tcp://", {}, SIGSTOP});
   for (const auto& [name, keys] : sums)
@@ -202,18 +192,19 @@ const std::set<std::string> kAlways{
     "TreeRank2",          "RingRank3",           "DPsgdRank1",  "ServerSsp"};
 
 template <class Case>
-std::vector<Case> chosen(std::vector<Case> cases) {
-  std::erase_if(cases, [](const Case& one) { return kAlways.contains(one.name) == GOSSAMER_OTHERS; });
+std::vector<Case> chosen(std::vector<Case> cases, bool others) {
+  std::erase_if(cases, [&](const Case& one) { return kAlways.contains(one.name) == others; });
   return cases;
 }
 
-INSTANTIATE_TEST_SUITE_P(OverZmq, Killed, ::testing::ValuesIn(chosen(losses())),
+INSTANTIATE_TEST_SUITE_P(OverZmq, Killed, ::testing::ValuesIn(chosen(losses(), false)),
+                         [](const auto& tested) { return tested.param.name; });
+INSTANTIATE_TEST_SUITE_P(OthersOverZmq, Killed, ::testing::ValuesIn(chosen(losses(), true)),
                          [](const auto& tested) { return tested.param.name; });
 
-#if !GOSSAMER_OTHERS
 TEST(KilledAggregator, TakesItsPlaceAgainWhereItIsStartedAnew) {
   const TemporaryFolder folder;
-  Fleet fleet(kEndless + kTree + Words{"--client.server_timeout_s", "120"}, folder, kBelowTwo);
+  Fleet fleet(kEndless + kWholeTree + Words{"--client.server_timeout_s", "120"}, folder, kBelowTwo);
   ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
   fleet.aggregator(0).signal(SIGKILL);
   ASSERT_TRUE(fleet.wait_for_clients(2)) << fleet.root().output();
@@ -241,7 +232,6 @@ TEST(KilledClient, IsGivenTheModelWhereTheOthersGetDifferences) {
   EXPECT_EQ(fleet.finish().at("stopped_by"), "signal");
   fleet.expect_others_end(0);
 }
-#endif
 
 // The newest of the coordinator's checkpoints, whole or not.
 Round newest_round(const std::filesystem::path& folder) {
@@ -319,11 +309,11 @@ std::vector<LostRank> lost_ranks() {
       {"ServerSsp", flow("ssp"), 3, 1, ends},
       {"ServerAsync", flow("async"), 3, 2, ends},
       {"ServerBuffered", flow("buffered") + Words{"--sync.buffer", "2"}, 3, 1, ends},
-      {"TreeRank0", kTree, 3, 0, as_simulated},
-      {"TreeRank2", kTree, 3, 2, as_simulated},
+      {"TreeRank0", kWholeTree, 3, 0, as_simulated},
+      {"TreeRank2", kWholeTree, 3, 2, as_simulated},
       {"TreeTwoLevels", kTwoLevels, 3, 1, as_simulated},
-      {"TreeAggregator", kTree + Words{"--train.aggregator_ranks"}, 5, 2, as_simulated},
-      {"TreeAsync", kTree + Words{"--sync.mode", "async", "--topology.tree.sync", "async"}, 3, 1, refused},
+      {"TreeAggregator", kWholeTree + Words{"--train.aggregator_ranks"}, 5, 2, as_simulated},
+      {"TreeAsync", kWholeTree + Words{"--sync.mode", "async", "--topology.tree.sync", "async"}, 3, 1, refused},
       {"RingRank0", {"--topology.name", "ring"}, 4, 0, as_simulated},
       {"RingRank3", {"--topology.name", "ring"}, 4, 3, as_simulated},
       {"RingSteps", {"--topology.name", "ring", "--algorithm.name", "sync_sgd"}, 4, 2, as_simulated},
@@ -336,7 +326,9 @@ std::vector<LostRank> lost_ranks() {
       {"GoSgd", kGossip + Words{"--sync.mode", "async", "--topology.gossip.method", "go_sgd"}, 4, 2, ends}};
 }
 
-INSTANTIATE_TEST_SUITE_P(OverMpi, KilledRank, ::testing::ValuesIn(chosen(lost_ranks())),
+INSTANTIATE_TEST_SUITE_P(OverMpi, KilledRank, ::testing::ValuesIn(chosen(lost_ranks(), false)),
+                         [](const auto& tested) { return tested.param.name; });
+INSTANTIATE_TEST_SUITE_P(OthersOverMpi, KilledRank, ::testing::ValuesIn(chosen(lost_ranks(), true)),
                          [](const auto& tested) { return tested.param.name; });
 
 }  // namespace

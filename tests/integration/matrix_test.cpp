@@ -86,11 +86,14 @@ TEST_P(Matrix, Trains) {
   EXPECT_GE(best, real ? 0.88 : 0.5);
 }
 
-INSTANTIATE_TEST_SUITE_P(Every, Matrix, ::testing::ValuesIn(pairs(GOSSAMER_OTHERS)), [](const auto& tested) {
+std::string name_of_pair(const ::testing::TestParamInfo<Pair>& tested) {
   const Pair& pair = tested.param;
   return std::string(pair.place == RunsIn::mpi ? "mpi_" : "zmq_") + pair.topology + '_' + pair.mode +
          (pair.method.empty() ? "" : '_' + pair.method);
-});
+}
+
+INSTANTIATE_TEST_SUITE_P(Every, Matrix, ::testing::ValuesIn(pairs(false)), name_of_pair);
+INSTANTIATE_TEST_SUITE_P(Others, Matrix, ::testing::ValuesIn(pairs(true)), name_of_pair);
 
 }  // namespace
 }  // namespace gossamer::testing

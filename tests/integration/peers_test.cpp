@@ -15,7 +15,7 @@ using ::testing::HasSubstr;
 const Words kPeers{
     "--data.clients", "4", "--model.name", "mlp", "--run.rounds", "4", "--run.seed", "5", "-q"};
 
-Outcome over_zmq(const Words& keys, const TemporaryFolder& folder) {
+Outcome peers_over_zmq(const Words& keys, const TemporaryFolder& folder) {
   Fleet fleet(keys, folder);
   const Outcome outcome = outcome_of(fleet.finish());
   fleet.expect_others_end(0);
@@ -32,7 +32,7 @@ class ThreePlaces : public ::testing::TestWithParam<Lockstep> {};
 
 TEST_P(ThreePlaces, GiveTheSameModelAndTheSameBytes) {
   const TemporaryFolder folder;
-  const Words keys = kPeers + GetParam().keys;
+  const Words keys = kPeers + kFewTestDigits + GetParam().keys;
   const Outcome simulated = outcome_of(run_to_end({kProgram, "simulate"}, keys, folder / "simulate"));
   EXPECT_GT(simulated.up, 0U);
   EXPECT_EQ(simulated.up, simulated.down);
@@ -40,7 +40,7 @@ TEST_P(ThreePlaces, GiveTheSameModelAndTheSameBytes) {
   if (GetParam().any_ranks) {
     EXPECT_EQ(outcome_of(run_to_end(mpirun(3), keys, folder / "mpi3")), simulated);
   }
-  EXPECT_EQ(over_zmq(keys, folder), simulated);
+  EXPECT_EQ(peers_over_zmq(keys, folder), simulated);
 }
 
 INSTANTIATE_TEST_SUITE_P(
@@ -103,8 +103,9 @@ INSTANTIATE_TEST_SUITE_P(
 // From a checkpoint each peer has the copy of itself alone, and sends it to its neighbours first.
 TEST(Peers, DifferencesGoOnFromACheckpoint) {
   const TemporaryFolder folder;
-  const Words keys = kPeers + Words{"--topology.name",           "gossip", "--compression.down", "one_bit",
-                                    "--server.checkpoint_every", "2"};
+  const Words keys = kPeers + kFewTestDigits +
+                     Words{"--topology.name", "gossip", "--compression.down", "one_bit",
+                           "--server.checkpoint_every", "2"};
   const auto in_two = [&](const Words& command, const std::filesystem::path& out) {
     run_to_end(command, keys + Words{"--run.rounds", "2"}, out);
     return outcome_of(run_to_end(command, keys + Words{"--run.rounds", "5", "--run.resume"}, out));
@@ -191,12 +192,12 @@ INSTANTIATE_TEST_SUITE_P(
                "--privacy.placement", "client", "--privacy.clip_norm", "1", "--privacy.noise_multiplier", "0.001"}}),
     [](const auto& tested) { return tested.param.name; });
 
-const Words kLong{
+const Words kLongPeers{
     "--data.clients", "4", "--model.name", "mlp", "--run.rounds", "100000", "--run.seed", "5", "-q"};
 
 TEST(Peers, TooFewPeersEndTheRunAndAreNamed) {
   const TemporaryFolder folder;
-  Fleet fleet(kLong + Words{"--topology.name", "gossip", "--cohort.min_size", "4", "--server.client_timeout_s", "3"},
+  Fleet fleet(kLongPeers + Words{"--topology.name", "gossip", "--cohort.min_size", "4", "--server.client_timeout_s", "3"},
               folder);
   ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
   fleet.client(1).signal(SIGKILL);
@@ -208,7 +209,7 @@ TEST(Peers, TooFewPeersEndTheRunAndAreNamed) {
 TEST(Peers, ASignalToTheServerEndsTheRunCleanly) {
   for (const char* topology : {"ring", "gossip"}) {
     const TemporaryFolder folder;
-    Fleet fleet(kLong + Words{"--topology.name", topology}, folder);
+    Fleet fleet(kLongPeers + Words{"--topology.name", topology}, folder);
     ASSERT_TRUE(fleet.wait_for_rounds(3)) << fleet.root().output();
     fleet.root().signal(SIGTERM);
     EXPECT_EQ(fleet.finish().at("stopped_by"), "signal");

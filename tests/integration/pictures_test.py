@@ -25,7 +25,7 @@ class Pictures(Runs):
         done = subprocess.run(
             [PROGRAM, "simulate", *f"--data.dataset {dataset} --data.path {path} --data.clients 1 --run.out {out} "
              f"--model.name logistic --run.rounds 1 --run.threads 1 {keys}".split()],
-            capture_output=True, text=True, timeout=LIMIT_S, env={"PATH": ""})  # without gnuplot
+            capture_output=True, text=True, timeout=LIMIT_S)
         self.assertEqual(done.returncode, code, done.stderr)
         return out, done.stderr
 

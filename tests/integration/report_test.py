@@ -104,6 +104,12 @@ class Plots(made_runs.MadeRuns):
         error = self.plot("a.svg", run, self.make_run("plain", [0.5]), "--x", "energy", code=2)
         self.assertRegex(error, r"\A.*--x = energy: .*plain .*energy\.modelled = true\n\Z")
 
+    def test_a_run_draws_its_curve(self):
+        """The forks of other tests draw none."""
+        self.finish(self.start("simulate", f"--run.rounds 2 --run.out {self.top}/run",
+                               ("env", "-u", "GOSSAMER_RANK_SOCKET")))
+        self.assertIn("loss", texts_in(self.top / "run/curve.svg"))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -13,6 +13,9 @@
 
 namespace gossamer::testing {
 
+// Before the cases are forked.
+inline const bool kIsPreloaded = (preload_program(), true);
+
 using Words = std::vector<std::string>;
 // By then a run hangs, also on a machine that is busy with other things.
 constexpr std::chrono::seconds kLimit{240};
@@ -21,6 +24,9 @@ inline Words operator+(Words left, const Words& right) {
   left.insert(left.end(), right.begin(), right.end());
   return left;
 }
+
+// For runs whose accuracy nobody looks at: evaluating the default's 2,000 takes longer than training.
+inline const Words kFewTestDigits{"--data.digits.test_samples", "100"};
 
 // The start of a command line under mpirun, also on a machine with fewer cores than ranks and as root.
 inline Words mpirun(int ranks, const std::string& program = kRank) {

@@ -15,19 +15,10 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const Words kKeys{"--data.clients",
-                  "4",
-                  "--cohort.fraction",
-                  "1",
-                  "--model.name",
-                  "mlp",
-                  "--run.rounds",
-                  "4",
-                  "--server.optimizer",
-                  "yogi",
-                  "--run.seed",
-                  "5",
-                  "-q"};
+const Words kKeys =
+    kFewTestDigits +
+    Words{"--data.clients", "4", "--cohort.fraction", "1", "--model.name", "mlp", "--run.rounds", "4",
+          "--server.optimizer", "yogi", "--run.seed", "5", "-q"};
 
 Words shards(int count) { return {"--server.shards", std::to_string(count)}; }
 
@@ -133,14 +124,14 @@ INSTANTIATE_TEST_SUITE_P(
                            "--server.optimizer", "sgd"}}),
     [](const auto& tested) { return tested.param.name; });
 
-const Words kLong{
+const Words kLongShards{
     "--run.rounds",     "100000", "--server.client_timeout_s", "2", "--client.server_timeout_s", "10",
     "--run.eval_every", "1",      "--client.local_epochs",     "1"};
 
 TEST(ShardsOverZmq, EndWithTheNameOfAShardThatIsKilled) {
   for (const char* mode : {"bsp", "async"}) {
     const TemporaryFolder folder;
-    Sharded fleet(kKeys + kLong + Words{"--sync.mode", mode, "--run.eval_every", "1"}, folder, 3);
+    Sharded fleet(kKeys + kLongShards + Words{"--sync.mode", mode, "--run.eval_every", "1"}, folder, 3);
     ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.shard(0).output();
     fleet.shard(1).signal(SIGKILL);
     EXPECT_THAT(fleet.finish(3).at("stopped_by"), HasSubstr("shard 1 at tcp://"));
@@ -153,7 +144,7 @@ TEST(ShardsOverZmq, EndWithTheNameOfAShardThatIsKilled) {
 
 TEST(ShardsOverZmq, EndWhereTheFirstIsKilled) {
   const TemporaryFolder folder;
-  Sharded fleet(kKeys + kLong, folder, 2);
+  Sharded fleet(kKeys + kLongShards, folder, 2);
   ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.shard(0).output();
   fleet.shard(0).signal(SIGKILL);
   Fleet::expect_end(fleet.shard(1), 3);
@@ -163,7 +154,7 @@ TEST(ShardsOverZmq, EndWhereTheFirstIsKilled) {
 TEST(ShardsOverZmq, GoOnWithoutClientsThatAreKilled) {
   for (const char* mode : {"bsp", "ssp", "async"}) {
     const TemporaryFolder folder;
-    const Words keys = kKeys + kLong + Words{"--sync.mode", mode};
+    const Words keys = kKeys + kLongShards + Words{"--sync.mode", mode};
     Sharded fleet(keys, folder, 3);
     ASSERT_TRUE(fleet.wait_for_rounds(3)) << fleet.shard(0).output();
     fleet.client(1).signal(SIGKILL);
@@ -218,10 +209,10 @@ TEST(ShardsOverMpi, TooFewRanksAreRefused) {
 
 TEST(ShardsOverZmq, AClientThatExpectsAnotherNumberIsRefused) {
   const TemporaryFolder folder;
-  Sharded fleet(kKeys + kLong, folder, 2);
+  Sharded fleet(kKeys + kLongShards, folder, 2);
   const Words words{"--client.id", "0", "--server.shards", "3", "--server.connect"};
   ASSERT_TRUE(fleet.wait_for_rounds(1)) << fleet.shard(0).output();
-  Process other(Words{kProgram, "client"} + kKeys + kLong + words + Words{fleet.address()},
+  Process other(Words{kProgram, "client"} + kKeys + kLongShards + words + Words{fleet.address()},
                 folder / "other.log");
   EXPECT_EQ(other.wait(kLimit), 2) << other.output();
   EXPECT_THAT(other.output(), HasSubstr("server.shards = 3 here, 2 at the server"));

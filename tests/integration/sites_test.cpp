@@ -10,9 +10,9 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const Words kKeys{"--data.dataset", "csv",      "--data.clients", "3", "--cohort.fraction", "1",
-                  "--model.name",   "logistic", "--run.rounds",   "3", "--client.lr",       "0.5",
-                  "--data.own",     "true"};
+const Words kSiteKeys{"--data.dataset", "csv",      "--data.clients", "3", "--cohort.fraction", "1",
+                      "--model.name",   "logistic", "--run.rounds",   "3", "--client.lr",       "0.5",
+                      "--data.own",     "true"};
 
 // Class 0, 1 or 2, by which third of the range `a` is in.
 void write_site(const std::filesystem::path& file, int rows, int classes, bool other_order) {
@@ -35,7 +35,7 @@ class Sites : public ::testing::Test {
   }
   std::unique_ptr<Process> start(const std::string& command, const std::string& file, const Words& keys) {
     return std::make_unique<Process>(
-        Words{kProgram, command} + kKeys + Words{"--data.path", (folder_ / file).string()} + keys,
+        Words{kProgram, command} + kSiteKeys + Words{"--data.path", (folder_ / file).string()} + keys,
         folder_ / (command + file + ".log"));
   }
 
@@ -64,7 +64,7 @@ TEST_F(Sites, EachTrainsOnAllOfItsFileButTheHeldOutPart) {
 TEST_F(Sites, TheServerNeedsNoData) {
   const Words common{"--server.evaluate", "clients", "--data.classes", "3", "--data.columns", "a,b"};
   const Words to_server{"--server.listen", address_, "--run.out", (folder_ / "run").string()};
-  const auto server = std::make_unique<Process>(Words{kProgram, "server"} + kKeys + common + to_server,
+  const auto server = std::make_unique<Process>(Words{kProgram, "server"} + kSiteKeys + common + to_server,
                                                 folder_ / "server.log");
   std::vector<std::unique_ptr<Process>> clients;
   for (const std::string id : {"0", "1", "2"})

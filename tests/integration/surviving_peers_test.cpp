@@ -12,7 +12,7 @@ namespace {
 using ::testing::HasSubstr;
 
 const Words kThreePeers{"--data.clients", "3", "--model.name", "logistic", "--run.seed", "5", "-q"};
-const Words kEndless = kThreePeers + Words{"--run.rounds", "100000", "--topology.min_peers", "2"};
+const Words kEndlessPeers = kThreePeers + Words{"--run.rounds", "100000", "--topology.min_peers", "2"};
 const FleetShape kThree{3, {}, {}};
 
 TEST(SurvivingPeers, WithoutALossTheModelAndTheBytesAreThoseOfASimulation) {
@@ -28,7 +28,7 @@ TEST(SurvivingPeers, WithoutALossTheModelAndTheBytesAreThoseOfASimulation) {
 // Client 0 shows the models. After it has come back it is the only witness of the model that it was sent.
 TEST(SurvivingPeers, AKilledPeerIsLeftOutAndJoinsAgainWithTheModel) {
   const TemporaryFolder folder;
-  Fleet fleet(kEndless + Words{"--topology.name", "ring"}, folder, kThree);
+  Fleet fleet(kEndlessPeers + Words{"--topology.name", "ring"}, folder, kThree);
   ASSERT_TRUE(fleet.wait_for_rounds(5)) << fleet.root().output();
   fleet.client(0).signal(SIGKILL);
   Fleet::expect_end(fleet.client(0), 128 + SIGKILL);
@@ -101,9 +101,10 @@ TEST(SurvivingPeers, APeerOfCommonStepsComesBackWithTheOptimizersState) {
 // The second checkpoint lacks the momentum of client 2.
 TEST(SurvivingPeers, ARunIsResumedWithFewerPeersAndThenWithAll) {
   const TemporaryFolder folder;
-  Fleet fleet(kEndless + Words{"--topology.name", "ring", "--algorithm.name", "sync_sgd", "--client.momentum",
-                               "0.9", "--client.local_steps", "3", "--compression.up", "one_bit"},
-              folder, kThree);
+  Fleet fleet(
+      kEndlessPeers + Words{"--topology.name", "ring", "--algorithm.name", "sync_sgd", "--client.momentum",
+                            "0.9", "--client.local_steps", "3", "--compression.up", "one_bit"},
+      folder, kThree);
   for (const int peers : {3, 2, 3}) {
     if (fleet.rounds() > 0) {
       fleet.restart_root({"--run.resume", "--server.peers_timeout_s", peers == 2 ? "0" : "1000"});
@@ -119,8 +120,8 @@ TEST(SurvivingPeers, ARunIsResumedWithFewerPeersAndThenWithAll) {
 
 TEST(SurvivingPeers, AHangingPeerIsLeftOutAndTooFewEndTheRun) {
   const TemporaryFolder folder;
-  Fleet fleet(kEndless + Words{"--topology.name", "all_to_all", "--server.client_timeout_s", "5",
-                               "--server.peers_timeout_s", "0"},
+  Fleet fleet(kEndlessPeers + Words{"--topology.name", "all_to_all", "--server.client_timeout_s", "5",
+                                    "--server.peers_timeout_s", "0"},
               folder, kThree);
   ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
   fleet.client(1).signal(SIGSTOP);

@@ -8,23 +8,11 @@
 namespace gossamer::testing {
 namespace {
 
-const Words kFederation{"--data.clients",
-                        "4",
-                        "--cohort.fraction",
-                        "1",
-                        "--model.name",
-                        "mlp",
-                        "--run.rounds",
-                        "4",
-                        "--client.local_epochs",
-                        "2",
-                        "--run.seed",
-                        "5",
-                        "--server.optimizer",
-                        "momentum",
-                        "--compression.up",
-                        "none",
-                        "-q"};
+const Words kFederation =
+    kFewTestDigits +
+    Words{"--data.clients", "4", "--cohort.fraction", "1", "--model.name", "mlp", "--run.rounds", "4",
+          "--client.local_epochs", "2", "--run.seed", "5", "--server.optimizer", "momentum",
+          "--compression.up", "none", "-q"};
 
 Outcome over_zmq(const Words& keys, const TemporaryFolder& folder) {
   Fleet fleet(keys, folder);
@@ -159,7 +147,7 @@ TEST(ThreeWays, AnEmulatedLatencyTakesTimeAndChangesNothing) {
                                 {"gossip", {"--topology.name", "gossip", "--model.name", "logistic"}, 1}};
   for (const auto& [name, keys, ways] : cases) {
     const TemporaryFolder folder;
-    const Words all = short_ones + keys;
+    const Words all = short_ones + kFewTestDigits + keys;
     const Outcome simulated = outcome_of(run_to_end({kProgram, "simulate"}, all, folder / "simulate"));
     const auto expect = [&](const nlohmann::json& summary) {
       EXPECT_EQ(outcome_of(summary), simulated) << name;
@@ -237,7 +225,7 @@ TEST(ThreeWays, Compression) {
   };
   for (const Words& way : ways) {
     const TemporaryFolder folder;
-    const Words keys = common + way;
+    const Words keys = common + kFewTestDigits + way;
     const Outcome simulated = outcome_of(run_to_end({kProgram, "simulate"}, keys, folder / "simulate"));
     EXPECT_EQ(outcome_of(run_to_end(mpirun(3), keys, folder / "mpi")), simulated) << way[1];
     const bool has_one_server = way.back() != "2";
@@ -273,7 +261,7 @@ TEST(ThreeWays, Privacy) {
   };
   for (const Words& way : ways) {
     const TemporaryFolder folder;
-    const Words keys = common + way;
+    const Words keys = common + kFewTestDigits + way;
     const nlohmann::json simulated = run_to_end({kProgram, "simulate"}, keys, folder / "simulate");
     const nlohmann::json ranks = run_to_end(mpirun(4), keys, folder / "mpi");
     Fleet fleet(keys, folder);

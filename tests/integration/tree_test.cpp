@@ -10,19 +10,10 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const Words kTree{"--topology.name",
-                  "tree",
-                  "--data.clients",
-                  "4",
-                  "--cohort.fraction",
-                  "1",
-                  "--model.name",
-                  "mlp",
-                  "--run.rounds",
-                  "4",
-                  "--run.seed",
-                  "5",
-                  "-q"};
+const Words kTree =
+    kFewTestDigits +
+    Words{"--topology.name", "tree", "--data.clients", "4", "--cohort.fraction", "1", "--model.name", "mlp",
+          "--run.rounds", "4", "--run.seed", "5", "-q"};
 
 struct Case {
   std::string name, fanout;

@@ -82,6 +82,7 @@ if(TARGET gossamer_c)
   add_test(NAME oracles.neighbours_of_loops COMMAND /usr/bin/python3 -B ${loops} 1 13)
   add_test(NAME oracles.neighbours_of_loops_long COMMAND ${current_python} ${loops} 1 600)
   set_tests_properties(oracles.neighbours_of_loops PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "${package}")
+  gossamer_start_quickly(oracles.frameworks oracles.neighbours_of_loops)
   set_tests_properties(oracles.neighbours_of_loops_long PROPERTIES LABELS "integration;slow" TIMEOUT 1800
     ENVIRONMENT "${package}" FIXTURES_REQUIRED current_python)
   foreach(name pytorch pytorch-device lightning lightning-device opacus opacus-device transformers keras-torch keras-jax

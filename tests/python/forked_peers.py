@@ -8,7 +8,7 @@ import traceback
 
 import torch
 
-import gossamer
+import gossamer.torch
 from federations import LIMIT_S
 from groups import PATIENT, Groups
 

@@ -4,7 +4,7 @@ gossamer_test(server_tests LABELS unit TIMEOUT 600
           transport_driver_test.cpp tree_coordinator_test.cpp roll_call_test.cpp ${PROJECT_SOURCE_DIR}/tests/support/crashing_files.cpp
           effective_steps_test.cpp round_outcome_test.cpp value_staleness_test.cpp site_wait_test.cpp stale_statistics_test.cpp
   LINKS gossamer_server gossamer_compat SLOW Ssp.TheBoundHoldsUnderEverySchedule)
-gossamer_test(driver_parts_tests LABELS unit
+gossamer_test(driver_parts_tests IN server_tests LABELS unit
   SOURCES client_traffic_test.cpp connections_test.cpp journaled_run_test.cpp shard_registry_test.cpp shard_relay_test.cpp
           update_store_test.cpp
   LINKS gossamer_server)
@@ -13,13 +13,13 @@ if(GOSSAMER_HAVE_ZMQ)
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"
                 "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
 endif()
-gossamer_test(phases_tests LABELS unit
+gossamer_test(phases_tests IN server_tests LABELS unit
   SOURCES line_search_test.cpp named_metrics_rounds_test.cpp phases_test.cpp search_directions_test.cpp
   LINKS gossamer_server gossamer_compat)
 gossamer_test(summed_tests LABELS unit TIMEOUT 600
   SOURCES round_sum_test.cpp summed_chaos_test.cpp summed_fleet.cpp summed_phases_test.cpp summed_restart_test.cpp summed_rounds_test.cpp
   LINKS gossamer_engine)
-gossamer_test(pruning_tests LABELS unit SOURCES pruned_rounds_test.cpp pruning_masks_test.cpp LINKS gossamer_engine)
-gossamer_test(copies_tests LABELS unit TIMEOUT 600
+gossamer_test(pruning_tests IN summed_tests LABELS unit SOURCES pruned_rounds_test.cpp pruning_masks_test.cpp LINKS gossamer_engine)
+gossamer_test(copies_tests IN summed_tests LABELS unit TIMEOUT 600
   SOURCES copies_fleet.cpp copies_network.cpp copies_test.cpp
   LINKS gossamer_engine)

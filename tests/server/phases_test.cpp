@@ -60,9 +60,9 @@ std::unique_ptr<Coordinator> with_both_phases(const Options& options) {
 }
 
 // Clients that answer in any order, leave, and are started again without the scale.
-class Fleet {
+class PhasedFleet {
  public:
-  Fleet(std::unique_ptr<Coordinator> driven, std::uint64_t seed)
+  PhasedFleet(std::unique_ptr<Coordinator> driven, std::uint64_t seed)
       : coordinator(std::move(driven)), rng_(seed, Purpose::test) {
     for (ClientId client = 0; client < kSites; ++client) tell(Joined{client});
   }
@@ -175,7 +175,7 @@ TEST(Phases, NobodyWorksWithoutTheScaleAndNoRoundHangs) {
     const Options options = fleet_options(keys);
     std::size_t rounds = 0;
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
-      Fleet fleet(with_both_phases(options), seed);
+      PhasedFleet fleet(with_both_phases(options), seed);
       for (int step = 0; step < 300; ++step) {
         fleet.step();
         ASSERT_FALSE(fleet.is_idle()) << ::testing::PrintToString(keys) << ", seed " << seed << fleet.story();
@@ -190,7 +190,7 @@ TEST(Phases, NobodyWorksWithoutTheScaleAndNoRoundHangs) {
 TEST(Phases, ATreeGetsTheScaleAndTheEvaluationOfAllClients) {
   for (Keys keys : {kFlat, kTree, kDeepTree}) {
     keys.insert({"run.rounds", "2"});
-    Fleet fleet(with_both_phases(fleet_options(keys)), 1);
+    PhasedFleet fleet(with_both_phases(fleet_options(keys)), 1);
     for (ClientId turn = 0; !fleet.is_idle(); ++turn) fleet.answer(turn % kSites);
     EXPECT_THAT(fleet.scale, ElementsAre(1.5, ::testing::FloatEq(std::sqrt(1.25F))));
     ASSERT_EQ(fleet.rounds.size(), 2U);
@@ -207,7 +207,8 @@ TEST(Phases, ReplayTheJournalsOfTheWrappingCoordinators) {
     std::size_t rounds = 0;
     for (std::uint64_t seed = 1; seed <= 200; ++seed) {
       auto trains = with_evaluation(options, make_server_coordinator(options, model_of({0})));
-      Fleet fleet(std::make_unique<ScalingCoordinator>(1, std::vector<float>(), std::move(trains)), seed);
+      PhasedFleet fleet(std::make_unique<ScalingCoordinator>(1, std::vector<float>(), std::move(trains)),
+                        seed);
       fleet.evaluates_between_briefs = true;  // the wrappers would lose such an answer
       for (int step = 0; step < 200; ++step) fleet.step();
       EXPECT_EQ(replayed(*with_both_phases(options), fleet.journal), fleet.models)
@@ -221,7 +222,7 @@ TEST(Phases, ReplayTheJournalsOfTheWrappingCoordinators) {
 TEST(Phases, ACheckpointAndItsRollCallReplayTheRestOfTheJournal) {
   const Options options = fleet_options({});
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    Fleet fleet(with_both_phases(options), seed);
+    PhasedFleet fleet(with_both_phases(options), seed);
     const auto twin = with_both_phases(options);
     const std::size_t saved = 1 + seed % 3;
     std::vector<Event> rest;

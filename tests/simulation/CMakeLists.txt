@@ -3,6 +3,7 @@ gossamer_test(simulation_tests TORCH LABELS unit TIMEOUT 600
           ${PROJECT_SOURCE_DIR}/tests/client/trainers/support.cpp
           ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
   LINKS gossamer_engine gossamer_simulation SLOW BackupWorkers.ARoundTakesAsLongAsTheOrderStatisticSays)
-gossamer_test(combinations_tests TORCH LABELS unit TIMEOUT 300
-  SOURCES combinations_test.cpp
-  LINKS gossamer_engine gossamer_simulation)
+gossamer_test(combinations_tests IN simulation_tests TORCH LABELS unit TIMEOUT 300 SOURCES combinations_test.cpp)
+gossamer_test(descriptions_tests IN simulation_tests TORCH LABELS unit SOURCES ../engine/descriptions_test.cpp)
+gossamer_test(peer_process_tests IN simulation_tests TORCH LABELS unit
+  SOURCES ../peers/peer_process_test.cpp LINKS gossamer_peer_process)

@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 std::string mnist() {
   const std::filesystem::path folder = real_data() / "mnist";
@@ -43,7 +43,7 @@ std::string resolved(const Keys& keys, RunsIn place) {
   return {};
 }
 
-class Combinations : public testing::TestWithParam<std::tuple<std::string, std::string>> {};
+class Combinations : public ::testing::TestWithParam<std::tuple<std::string, std::string>> {};
 
 TEST_P(Combinations, TrainOrAreRefused) {
   const auto& [topology, mode] = GetParam();
@@ -52,7 +52,7 @@ TEST_P(Combinations, TrainOrAreRefused) {
   EXPECT_EQ(resolved(keys, RunsIn::simulation), refusal.value_or(""));
   if (refusal) {
     EXPECT_THAT(*refusal, HasSubstr("use "));
-    EXPECT_THAT(*refusal, testing::Not(HasSubstr("\n")));
+    EXPECT_THAT(*refusal, ::testing::Not(HasSubstr("\n")));
     EXPECT_THAT(*refusal, HasSubstr(topology));
     return;
   }
@@ -70,8 +70,8 @@ TEST_P(Combinations, TrainOrAreRefused) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Every, Combinations,
-                         testing::Combine(testing::ValuesIn(topologies().names()),
-                                          testing::ValuesIn(sync_policies().names())),
+                         ::testing::Combine(::testing::ValuesIn(topologies().names()),
+                                          ::testing::ValuesIn(sync_policies().names())),
                          [](const auto& tested) {
                            return std::get<0>(tested.param) + "_" + std::get<1>(tested.param);
                          });
@@ -113,11 +113,11 @@ TEST(ConfigurationOfEveryRun, IsAcceptedAgainAsItWasWritten) {
     }
     ++accepted;
     const Keys written = written_by(options);
-    EXPECT_EQ(resolved(written, RunsIn::anywhere), "") << testing::PrintToString(keys);
+    EXPECT_EQ(resolved(written, RunsIn::anywhere), "") << ::testing::PrintToString(keys);
     Options again(full_schema());
     for (const auto& [key, value] : written) again.set(key, value);
     resolve(again);
-    EXPECT_EQ(again.digest(), options.digest()) << testing::PrintToString(keys);
+    EXPECT_EQ(again.digest(), options.digest()) << ::testing::PrintToString(keys);
   }
   EXPECT_GT(accepted, 150);
 }
@@ -138,7 +138,7 @@ TEST(AggregatorsOfWholeRounds, AreRefusedWhereTheyCannotHold) {
             "changes the model by itself; use sync.mode = bsp or buffered, or server.aggregator = mean");
   }
   EXPECT_THAT(said({{"topology.name", "tree"}, {"topology.tree.sync", "async"}}),
-              testing::StartsWith("topology.tree.sync = async: server.aggregator = median compares"));
+              ::testing::StartsWith("topology.tree.sync = async: server.aggregator = median compares"));
   for (const char* peers : {"ring", "gossip", "all_to_all"}) {
     EXPECT_THAT(said({{"topology.name", peers}}),
                 HasSubstr("use server.aggregator = mean, or use topology.name = parameter_server"));
@@ -151,7 +151,7 @@ TEST(AggregatorsOfWholeRounds, AreRefusedWhereTheyCannotHold) {
   EXPECT_THAT(said({{"server.weighting", "examples"}}),
               HasSubstr("server.aggregator = median means server.weighting = uniform"));
   EXPECT_THAT(said({{"server.aggregator", "krum"}, {"cohort.size", "6"}}),
-              testing::AllOf(HasSubstr("server.aggregator = krum: needs 7 updates in a round"),
+              ::testing::AllOf(HasSubstr("server.aggregator = krum: needs 7 updates in a round"),
                              HasSubstr("has 6 here"),
                              HasSubstr("use cohort.size = 7, server.krum.bad_clients = 1 or "),
                              HasSubstr("server.aggregator = median, trimmed_mean")));
@@ -197,7 +197,7 @@ TEST(CombinationsOfEveryAlgorithm, AreAcceptedOrRefusedAsTheTableSays) {
           const std::string said = resolved(
               {{"topology.name", topology}, {"sync.mode", mode}, {"algorithm.name", algorithm}}, place);
           EXPECT_EQ(said.empty(), !refusal) << topology << ' ' << mode << ' ' << algorithm << ": " << said;
-          EXPECT_THAT(said, testing::Not(HasSubstr("\n")));
+          EXPECT_THAT(said, ::testing::Not(HasSubstr("\n")));
           ++(refusal ? refused : accepted);
         }
       }

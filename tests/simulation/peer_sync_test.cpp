@@ -131,7 +131,7 @@ class Quadratics final : public VirtualPeers {
   std::map<ClientId, std::size_t> latest_;
 };
 
-const Keys kThirty{{"run.rounds", "30"}}, kResume{{"run.overwrite", "false"}, {"run.resume", "true"}};
+const Keys kThirty{{"run.rounds", "30"}}, kResumedPeers{{"run.overwrite", "false"}, {"run.resume", "true"}};
 
 TEST(StaleGossip, FastPeersLeadTheSlowestByTheStalenessAndNoMore) {
   for (const Round staleness : {0, 1, 3}) {
@@ -191,7 +191,7 @@ TEST(StaleGossip, CompressedPeersResumeAndAgree) {
   straight.run();
   EXPECT_EQ(stopped.run(20), "signal");
   EXPECT_EQ(stopped.version(), 24) << "the rounds that were granted";
-  Quadratics resumed(folder, keys + kResume);
+  Quadratics resumed(folder, keys + kResumedPeers);
   EXPECT_EQ(resumed.run(), "rounds");
   for (const auto& work : std::span(resumed.works).first(4))
     EXPECT_TRUE(std::ranges::equal(work.start, stopped.model_of(work.client)));
@@ -203,7 +203,7 @@ TEST(PrivatePeers, NobodyReleasesMoreThanTheLedgerHas) {
        {kGossip + kAsync, kGossip + kSsp, kGossip + kBackup, kRing + kSsp, kRing + kBackup}) {
     const TemporaryFolder folder;
     const Keys keys = way + kThirty + kNoise + with_straggler(folder) + Keys{{"privacy.target_epsilon", "8"}};
-    Quadratics first(folder, keys), second(folder, keys + kResume);
+    Quadratics first(folder, keys), second(folder, keys + kResumedPeers);
     EXPECT_EQ(first.run(12), "signal");
     EXPECT_EQ(second.run(), "rounds");
     for (ClientId client = 0; client < 8; ++client)
@@ -229,7 +229,7 @@ TEST(PrivatePeers, ASpentBudgetEndsTheRunWithItsLastModel) {
   for (const Keys& way : {kRing, kGossip, kRing + kSsp, kGossip + kSsp, kGossip + kAsync}) {
     const TemporaryFolder folder;
     const Keys keys = way + kThirty + kNoise + budget;
-    Quadratics peers(folder, keys), again(folder, keys + kResume);
+    Quadratics peers(folder, keys), again(folder, keys + kResumedPeers);
     EXPECT_EQ(peers.run(), "target_epsilon");
     EXPECT_EQ(peers.paid, 8);
     EXPECT_NEAR(*peers.rounds.back().epsilon, 1.45, 0.05);
@@ -348,7 +348,7 @@ TEST(BackupPeers, ResumeToTheSameModelWithAnyThreads) {
     const PeerOutcome straight = trained(way + slow + kBackup, 1);
     EXPECT_NE(straight.model, trained(way + slow).model);
     EXPECT_EQ(simulate_peers_in(folder, way + slow + kBackup, 3, 3).stopped_by, "signal");
-    EXPECT_EQ(simulate_peers_in(folder, way + slow + kBackup + kResume).models, straight.models);
+    EXPECT_EQ(simulate_peers_in(folder, way + slow + kBackup + kResumedPeers).models, straight.models);
   }
 }
 

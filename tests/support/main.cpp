@@ -2,7 +2,7 @@
 // forked from one that has loaded the libraries. Loading libtorch's takes longer than most tests.
 //
 //   TESTS --each_apart [--together=N] [--jobs=N] [--limit=SECONDS] [--without=PATTERN]...
-//                      [--slow=PATTERN]... [--only_slow]
+//                      [--slow=PATTERN]... [--only_slow] [--files=PATTERNS] [--except_files=PATTERNS]
 //
 // GOSSAMER_TEST_CASES  only these tests: patterns with colons between them
 // GOSSAMER_TEST_JOBS   as many at a time, whatever --jobs says
@@ -54,6 +54,7 @@ struct Settings {
   std::vector<std::string> without;  // patterns of the names of tests that are reported as skipped
   std::vector<std::string> slow;     // likewise of those that run with --only_slow, and only then
   bool only_slow = false;
+  std::vector<std::string> files{"*"}, except_files;  // patterns of the tests' source files
 };
 
 bool matches_any(const std::vector<std::string>& patterns, const std::string& name) {
@@ -61,16 +62,23 @@ bool matches_any(const std::vector<std::string>& patterns, const std::string& na
       patterns, [&](const std::string& pattern) { return fnmatch(pattern.c_str(), name.c_str(), 0) == 0; });
 }
 
-std::deque<std::string> chosen_cases() {
+std::vector<std::string> patterns_in(const std::string& text) {
+  std::vector<std::string> patterns;
+  std::istringstream all(text);
+  for (std::string pattern; std::getline(all, pattern, ':');) patterns.push_back(pattern);
+  return patterns;
+}
+
+std::deque<std::string> chosen_cases(const Settings& settings) {
   const char* const only = std::getenv("GOSSAMER_TEST_CASES");
-  std::vector<std::string> wanted;
-  std::istringstream patterns(only == nullptr ? "*" : only);
-  for (std::string pattern; std::getline(patterns, pattern, ':');) wanted.push_back(pattern);
+  const std::vector<std::string> wanted = patterns_in(only == nullptr ? "*" : only);
   std::deque<std::string> cases;
   const auto& all = *testing::UnitTest::GetInstance();
   for (int s = 0; s < all.total_test_suite_count(); ++s) {
     const auto& suite = *all.GetTestSuite(s);
     for (int t = 0; t < suite.total_test_count(); ++t) {
+      const std::string file = suite.GetTestInfo(t)->file();
+      if (!matches_any(settings.files, file) || matches_any(settings.except_files, file)) continue;
       const std::string name = std::string(suite.name()) + '.' + suite.GetTestInfo(t)->name();
       if (matches_any(wanted, name)) cases.push_back(name);
     }
@@ -204,7 +212,7 @@ bool leave_out(const std::string& pattern, std::deque<std::string>& cases, std::
 int run_each_apart(const Settings& settings) {
   std::ofstream report;
   if (const char* const path = std::getenv("GOSSAMER_TEST_REPORT")) report.open(path);
-  std::deque<std::string> waiting = chosen_cases();
+  std::deque<std::string> waiting = chosen_cases(settings);
   std::erase_if(waiting, [&](const std::string& name) {
     return matches_any(settings.slow, name) != settings.only_slow;
   });
@@ -267,6 +275,10 @@ int main(int argc, char** argv) {
       settings.without.push_back(word.substr(value));
     } else if (word.starts_with("--slow=")) {
       settings.slow.push_back(word.substr(value));
+    } else if (word.starts_with("--files=")) {
+      settings.files = patterns_in(word.substr(value));
+    } else if (word.starts_with("--except_files=")) {
+      settings.except_files = patterns_in(word.substr(value));
     } else if (word == "--only_slow") {
       settings.only_slow = true;
     } else {

@@ -3,8 +3,8 @@
 //
 //   preloaded COMMAND...
 //
-// SIGKILL reaches such a fork a moment late, and /proc/self/exe is not the program: tests that depend on
-// either start the program itself.
+// The program is loaded at the first start. rank.cpp says which starts are real ones. A test that stops or
+// inspects the process needs one too, and unsets GOSSAMER_RANK_SOCKET.
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -19,7 +19,6 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "core/end_process.h"
 #include "support/program.h"
 #include "support/rank_socket.h"
 #include "support/ranks.h"
@@ -54,7 +53,7 @@ Process::Process(const std::vector<std::string>& argv, const std::filesystem::pa
     setenv("OMPI_MCA_orte_tmpdir_base", log.parent_path().c_str(), 1);
     for (const auto& [name, value] : environment) setenv(name.c_str(), value.c_str(), 1);
     if (!rank_socket.empty()) setenv(kRankSocket, rank_socket.c_str(), 1);
-    if (argv[0] == kProgram) end_process(kProgramMain(static_cast<int>(argv.size()), words.data()));
+    if (argv[0] == kProgram) become_program(static_cast<int>(argv.size()), words.data());
     execvp(words[0], words.data());
     _exit(127);
   }

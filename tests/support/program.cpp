@@ -3,12 +3,19 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "cli/load.h"
+#include "core/end_process.h"
+#include "core/tuning.h"
+
 namespace gossamer::testing {
 namespace {
 
-ProgramMain load() {
-  const auto library = std::filesystem::path(GOSSAMER_PROGRAM).parent_path() / "libgossamer_cli.so";
-  const ProgramMain program = load_program(library.c_str());
+std::string in_build(const char* name) {
+  return std::filesystem::path(GOSSAMER_PROGRAM).parent_path() / name;
+}
+
+ProgramMain program_main() {
+  static const ProgramMain program = load_program(in_build("libgossamer_cli.so").c_str());
   if (program == nullptr) std::exit(1);
   return program;
 }
@@ -16,6 +23,15 @@ ProgramMain load() {
 }  // namespace
 
 const std::string kProgram = GOSSAMER_PROGRAM;
-const ProgramMain kProgramMain = load();
+
+void preload_program() { program_main(); }
+
+void become_program(int argc, char** argv) {
+  settle_environment();
+  const char* const path = std::getenv("PATH");
+  if (path != nullptr && argc > 1 && std::string(argv[1]) != "plot")
+    setenv("PATH", (in_build("no_gnuplot") + ':' + path).c_str(), 1);
+  end_process(program_main()(argc, argv));
+}
 
 }  // namespace gossamer::testing

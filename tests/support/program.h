@@ -2,14 +2,16 @@
 
 #include <string>
 
-#include "cli/load.h"
-
 namespace gossamer::testing {
 
 // The program under test, as the build made it.
 extern const std::string kProgram;
 
-// Its main(), in this process: a fork that calls it is a run of the program that need not load libtorch.
-extern const ProgramMain kProgramMain;
+// Loads it into this process, once, so that forks need not load libtorch.
+void preload_program();
+
+// Turns a fork into a run of the program. Only `plot` gets the real gnuplot: a run's curve takes longer than
+// a small run.
+[[noreturn]] void become_program(int argc, char** argv);
 
 }  // namespace gossamer::testing

@@ -1,9 +1,13 @@
 // What mpirun starts in the place of the program (ranks.h): it hands its outputs over to a process that has
 // loaded the program, passes signals on to the fork that is the rank, and ends as that does.
+#include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <cstdlib>
+#include <string_view>
 
 #include "support/rank_socket.h"
 
@@ -13,16 +17,36 @@ volatile std::sig_atomic_t rank = 0;
 
 void pass_on(int signal) { kill(static_cast<pid_t>(rank), signal); }
 
+// SIGKILL has no handler. But it closes this pipe, and the kernel then signals the pipe's owner.
+void pass_on_sigkill() {
+  int ends[2];
+  if (pipe(ends) != 0) return;
+  for (const int end : ends) {
+    fcntl(end, F_SETOWN, static_cast<pid_t>(rank));
+    fcntl(end, F_SETSIG, SIGKILL);
+    fcntl(end, F_SETFL, O_ASYNC);
+  }
+}
+
+// A fork has neither this process's limits nor its preloaded libraries, and cannot start itself.
+bool needs_real_start(std::string_view command) {
+  for (const auto resource : {RLIMIT_AS, RLIMIT_CPU, RLIMIT_DATA, RLIMIT_FSIZE}) {
+    if (rlimit limit{}; getrlimit(resource, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY) return true;
+  }
+  return std::getenv("LD_PRELOAD") != nullptr || command == "experiment" || command == "bench";
+}
+
 }  // namespace
 
-int main() {
+int main(int argc, char** argv) {
   using namespace gossamer::testing;
   const char* const path = std::getenv(kRankSocket);
-  if (path == nullptr) return 2;
+  if (path == nullptr || needs_real_start(argc > 1 ? argv[1] : "")) return execv(GOSSAMER_PROGRAM, argv);
   const int connection = connect_to(path);
   int id = 0, status = 0;
   if (connection < 0 || !send_outputs(connection) || !receive_number(connection, id)) return 3;
   rank = id;
+  pass_on_sigkill();
   for (const int signal : {SIGINT, SIGTERM, SIGUSR1, SIGUSR2}) std::signal(signal, pass_on);
   if (!receive_number(connection, status)) return 3;
   if (WIFEXITED(status)) return WEXITSTATUS(status);

@@ -13,7 +13,6 @@
 #include <sstream>
 #include <vector>
 
-#include "core/end_process.h"
 #include "support/process.h"
 #include "support/program.h"
 #include "support/rank_socket.h"
@@ -31,6 +30,8 @@ std::vector<std::string> strings_of(pid_t process, const char* name) {
 // With the words, the environment and the working directory of `asking`.
 [[noreturn]] void be_rank(int connection, pid_t asking) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (!take_outputs(connection)) _exit(1);
+  closefrom(STDERR_FILENO + 1);
   std::vector<std::string> words = strings_of(asking, "cmdline");
   std::vector<std::string> variables = strings_of(asking, "environ");
   std::filesystem::current_path(std::filesystem::path("/proc") / std::to_string(asking) / "cwd");
@@ -40,29 +41,26 @@ std::vector<std::string> strings_of(pid_t process, const char* name) {
   arguments.reserve(words.size() + 1);
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
-  close(connection);
-  end_process(kProgramMain(static_cast<int>(words.size()), arguments.data()));
+  become_program(static_cast<int>(words.size()), arguments.data());
 }
 
-// Until the rank has ended, or who asked for it: then it is killed.
-[[noreturn]] void serve(int connection) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (!take_outputs(connection)) _exit(1);
-  const pid_t rank = fork();
-  if (rank == 0) be_rank(connection, peer_of(connection));
-  send_number(connection, rank);
-  pollfd ends[] = {{static_cast<int>(syscall(SYS_pidfd_open, rank, 0)), POLLIN, 0}, {connection, POLLIN, 0}};
-  poll(ends, 2, -1);
-  if (ends[0].revents == 0) kill(rank, SIGKILL);
+struct ServedRank {
+  int connection;
+  pid_t id;
+  int ended;  // readable once the rank has ended
+};
+
+// Returns whether the rank has ended. It is killed if the process that asked for it has ended.
+bool reap(const ServedRank& rank) {
+  pollfd ends[] = {{rank.ended, POLLIN, 0}, {rank.connection, POLLRDHUP, 0}};
+  if (poll(ends, 2, 0) <= 0) return false;
+  kill(rank.id, SIGKILL);
   int status = 0;
-  waitpid(rank, &status, 0);
-  send_number(connection, status);
-  _exit(0);
-}
-
-// With SIG_IGN the ranks' CPU time would count for no process.
-void reap(int) {
-  while (waitpid(-1, nullptr, WNOHANG) > 0) continue;
+  waitpid(rank.id, &status, 0);
+  send_number(rank.connection, status);
+  close(rank.connection);
+  close(rank.ended);
+  return true;
 }
 
 }  // namespace
@@ -71,16 +69,22 @@ const std::string kRank = GOSSAMER_RANK;
 
 void serve_ranks(int listener) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  std::signal(SIGCHLD, reap);
+  std::vector<ServedRank> ranks;
   while (true) {
+    std::vector<pollfd> events{{listener, POLLIN, 0}};
+    for (const ServedRank& rank : ranks)
+      events.insert(events.end(), {{rank.ended, POLLIN, 0}, {rank.connection, POLLRDHUP, 0}});
+    poll(events.data(), events.size(), -1);
+    // First, so that a killed rank has freed its ports and locks before its successor starts.
+    std::erase_if(ranks, reap);
+    if (events[0].revents == 0) continue;
+    preload_program();
     const int connection = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
-    if (connection < 0) _exit(1);
-    if (fork() == 0) {
-      std::signal(SIGCHLD, SIG_DFL);
-      close(listener);
-      serve(connection);
-    }
-    close(connection);
+    const pid_t rank = connection < 0 ? -1 : fork();
+    if (rank < 0) _exit(1);
+    if (rank == 0) be_rank(connection, peer_of(connection));
+    send_number(connection, rank);
+    ranks.push_back({connection, rank, static_cast<int>(syscall(SYS_pidfd_open, rank, 0))});
   }
 }
 

@@ -5,6 +5,7 @@ tests/support/main.cpp. ctest alone would count a file of skipped tests as passe
 
 GOSSAMER_TEST_CASES  only these tests: patterns for CLASS.METHOD, with colons between them
 """
+import gc
 import os
 import random
 import runpy
@@ -89,6 +90,7 @@ if __name__ == "__main__":
     unittest.TestLoader.suiteClass = SeededSuite
     if cases := os.environ.get("GOSSAMER_TEST_CASES"):
         unittest.TestLoader.testNamePatterns = [f"__main__.{pattern}" for pattern in cases.split(":")]
+    os.register_at_fork(after_in_child=gc.freeze)  # a collection would copy every page
     del sys.argv[0]
     sys.path[0] = os.path.dirname(os.path.abspath(sys.argv[0]))
     runpy.run_path(sys.argv[0], run_name="__main__")

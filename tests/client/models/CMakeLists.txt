@@ -6,5 +6,5 @@ gossamer_test(model_tests LABELS unit TORCH TIMEOUT 300
   SLOW *.GradientsReachEveryParameterAndDescend/resnet18 *.IsAStateDictForPython/*
   LINKS gossamer_client gossamer_datasets
   ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
-gossamer_test(stage_tests LABELS unit TORCH SOURCES stages_test.cpp LINKS gossamer_client gossamer_datasets
+gossamer_test(stage_tests IN model_tests LABELS unit TORCH SOURCES stages_test.cpp LINKS gossamer_client gossamer_datasets
   ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")

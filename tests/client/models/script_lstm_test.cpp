@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-struct LstmCase {
+struct ScriptLstmCase {
   std::int64_t steps, width, layers;
   bool has_biases, bidirectional, batch_first;
   double dropout = 0;
@@ -16,7 +16,7 @@ struct LstmCase {
 };
 
 // The three results of an LSTM, then the gradients of its input, states and weights.
-std::vector<at::Tensor> lstm_results(const LstmCase& given, bool replaced) {
+std::vector<at::Tensor> lstm_results(const ScriptLstmCase& given, bool replaced) {
   const auto unit = torch::jit::compile(
       "def f(x, h: List[Tensor], w: List[Tensor], b: bool, layers: int, p: float, both: bool, first: bool):\n"
       "  y, hidden, cell = torch.lstm(x, h, w, b, layers, p, True, both, first)\n"
@@ -51,12 +51,12 @@ std::vector<at::Tensor> lstm_results(const LstmCase& given, bool replaced) {
 }
 
 TEST(ScriptLstm, EqualsLibtorchs) {
-  for (const LstmCase& given : {LstmCase{7, 32, 1, true, false, false},
-                                {1, 64, 2, true, false, true},
-                                {6, 5, 2, false, true, true},
-                                {4, 40, 3, true, true, false, 0.4},
-                                {4, 32, 2, true, false, true, 0.4},
-                                {4, 32, 2, true, false, true, 0, 8}}) {
+  for (const ScriptLstmCase& given : {ScriptLstmCase{7, 32, 1, true, false, false},
+                                      {1, 64, 2, true, false, true},
+                                      {6, 5, 2, false, true, true},
+                                      {4, 40, 3, true, true, false, 0.4},
+                                      {4, 32, 2, true, false, true, 0.4},
+                                      {4, 32, 2, true, false, true, 0, 8}}) {
     SCOPED_TRACE(given.width);
     const auto ours = lstm_results(given, true), expected = lstm_results(given, false);
     for (std::size_t i = 0; i < ours.size(); ++i) {

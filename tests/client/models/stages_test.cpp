@@ -32,7 +32,7 @@ at::Tensor tensor_of(std::span<const float> values) {
   return at::tensor(at::ArrayRef<float>(values.data(), values.size()));
 }
 
-void expect_close(const at::Tensor& found, const at::Tensor& expected, const std::string& what) {
+void expect_tensor_close(const at::Tensor& found, const at::Tensor& expected, const std::string& what) {
   EXPECT_LE((found.flatten() - expected.flatten()).norm().item<float>(),
             1e-5F * expected.norm().item<float>() + 1e-7F)
       << what;
@@ -119,11 +119,12 @@ void expect_equal_passes(Model& whole, CutModel& cut, const ExampleShape& shape,
     for (std::uint64_t id = 0; id < parts.size(); ++id) cut.backward(id);
     EXPECT_NEAR(sum, loss.item<float>(), 1e-5);
   }
-  expect_close(cut.gathered(layout, true), gradient_of(whole), "gradient");
-  expect_close(cut.gathered(layout, false), tensor_of(whole.values()), "values");
+  expect_tensor_close(cut.gathered(layout, true), gradient_of(whole), "gradient");
+  expect_tensor_close(cut.gathered(layout, false), tensor_of(whole.values()), "values");
   whole.set_training(false);
   const at::NoGradGuard no_grad;
-  expect_close(tensor_of(cut.forward(batch.features, std::nullopt)), whole.forward(batch.features), "logits");
+  expect_tensor_close(tensor_of(cut.forward(batch.features, std::nullopt)), whole.forward(batch.features),
+                      "logits");
 }
 
 // The stages' values go into the two files, and from each of them into a whole model and into new stages.
@@ -183,7 +184,7 @@ TEST_P(EveryModelCut, ComputesItsDescriptionWithoutFusing) {
     ++seen;
     return output;
   }});
-  expect_close(model->forward(features), fused, "logits");
+  expect_tensor_close(model->forward(features), fused, "logits");
   for (const Block& block : network.network().blocks) operations += block.operations.size();
   EXPECT_EQ(seen, operations);
 }
@@ -218,7 +219,7 @@ TEST(Stages, GoBackwardWithTheStashedWeights) {
   cut.stages.back()->loss(7, span_of<std::int64_t>(batch.labels), 1);
   for (const auto& stage : cut.stages) std::ranges::fill(stage->values(), 3.0F);
   cut.backward(7);
-  expect_close(cut.gathered(*whole->layout(), true), gradient_of(*whole), "gradient");
+  expect_tensor_close(cut.gathered(*whole->layout(), true), gradient_of(*whole), "gradient");
   EXPECT_TRUE(cut.gathered(*whole->layout(), false).eq(3).all().item<bool>());
   EXPECT_THROW(cut.backward(7), std::invalid_argument);
 }

@@ -223,13 +223,13 @@ TEST_P(ClippedModel, AnExampleWithoutAFiniteGradientAddsNothing) {
 TEST_P(ClippedModel, OfNothingIsZero) {
   const testing::Batch none = part_of(batch(1), 0, 0);
   const Sum sum = clipped_sum(*fast_, *model_, none, {1.0});
-  EXPECT_THAT(sum.values, ::testing::Each(0.0F));
+  EXPECT_EQ(std::ranges::count(sum.values, 0.0F), std::ssize(sum.values));
   EXPECT_EQ(sum.info.not_finite, 0);
   EXPECT_EQ(sum.info.loss, 0);
 
   std::ranges::fill(model_->values(), std::numeric_limits<float>::quiet_NaN());
   const Sum spoilt = clipped_sum(*fast_, *model_, batch(3), {1.0});
-  EXPECT_THAT(spoilt.values, ::testing::Each(0.0F));
+  EXPECT_EQ(std::ranges::count(spoilt.values, 0.0F), std::ssize(spoilt.values));
   EXPECT_EQ(spoilt.info.not_finite, 3);
   EXPECT_EQ(spoilt.info.loss, 0);
 }

@@ -13,13 +13,13 @@ namespace {
 using testing::make_options;
 using testing::patterns;
 
-struct Batch {
+struct GradientBatch {
   at::Tensor features, labels;
 };
 
-Batch batch_of(std::int64_t size, std::uint64_t seed) {
+GradientBatch batch_of(std::int64_t size, std::uint64_t seed) {
   const auto examples = patterns(size, seed);
-  Batch batch{at::empty({size, 1, 28, 28}), at::empty({size}, at::kLong)};
+  GradientBatch batch{at::empty({size, 1, 28, 28}), at::empty({size}, at::kLong)};
   std::vector<std::int64_t> indices(static_cast<std::size_t>(size));
   std::iota(indices.begin(), indices.end(), 0);
   examples->gather(indices, batch.features.data_ptr<float>(), batch.labels.data_ptr<std::int64_t>());
@@ -39,7 +39,7 @@ std::vector<float> gradient_of(Gradients& gradients, Model& model) {
   return flat;
 }
 
-void expect_near(const std::vector<float>& a, const std::vector<float>& b) {
+void expect_same_gradient(const std::vector<float>& a, const std::vector<float>& b) {
   ASSERT_EQ(a.size(), b.size());
   float worst = 0, largest = 0;
   for (std::size_t i = 0; i < a.size(); ++i) {
@@ -63,17 +63,17 @@ TEST_P(PlainStacks, HaveAutogradsGradients) {
   std::uint64_t seed = 0;
   for (const auto& [size, share, add] :
        {std::tuple{12, 1.0F, false}, {5, 1.0F, false}, {30, 0.6F, false}, {20, 0.4F, true}}) {
-    const Batch batch = batch_of(size, ++seed);
+    const GradientBatch batch = batch_of(size, ++seed);
     const float expected = autograd->compute(batch.features, batch.labels, share, add);
     EXPECT_NEAR(stack->compute(batch.features, batch.labels, share, add), expected, 1e-5);
-    expect_near(gradient_of(*stack, *model), gradient_of(*autograd, *model));
+    expect_same_gradient(gradient_of(*stack, *model), gradient_of(*autograd, *model));
   }
 }
 
 TEST_P(PlainStacks, LearnFromOthersAsAutogradDoes) {
   const auto model = model_of(GetParam());
   const auto stack = make_stack_gradients(*model), autograd = make_autograd_gradients(*model);
-  const Batch batch = batch_of(12, 1);
+  const GradientBatch batch = batch_of(12, 1);
   const float loss = stack->compute(batch.features, batch.labels, 0.6F, false);
   const std::vector<float> alone = gradient_of(*stack, *model);
   const at::Tensor others = at::softmax(model->forward(batch.features).detach() + at::eye(12, 10), 1);
@@ -83,7 +83,7 @@ TEST_P(PlainStacks, LearnFromOthersAsAutogradDoes) {
   }
   const std::vector<float> taught = gradient_of(*stack, *model);
   EXPECT_NE(taught, alone);
-  expect_near(taught, gradient_of(*autograd, *model));
+  expect_same_gradient(taught, gradient_of(*autograd, *model));
   stack->learn_from({}, 0);
   stack->compute(batch.features, batch.labels, 0.6F, false);
   EXPECT_EQ(gradient_of(*stack, *model), alone);
@@ -120,14 +120,14 @@ TEST_P(PlainStacks, LetTheirGradientsGoAsTheyAreReady) {
   const auto model = model_of(GetParam());
   const std::size_t count = model->layout()->parameter_count();
   const auto stack = make_stack_gradients(*model), autograd = make_autograd_gradients(*model);
-  const Batch batch = batch_of(12, 3);
+  const GradientBatch batch = batch_of(12, 3);
   autograd->compute(batch.features, batch.labels, 0.6F, false);
   const std::vector<float> expected = gradient_of(*autograd, *model);
   for (const std::size_t longest : {100U, 5000U, 10'000'000U}) {  // less than a row, some rows, all
     RecordedFlow of_stack(count, longest), of_autograd(count, longest);
     stack->compute_through(batch.features, batch.labels, 0.6F, of_stack);
     autograd->compute_through(batch.features, batch.labels, 0.6F, of_autograd);
-    expect_near(of_stack.flat, expected);
+    expect_same_gradient(of_stack.flat, expected);
     EXPECT_EQ(of_autograd.flat, expected);
     for (const RecordedFlow& flow : {of_stack, of_autograd}) {
       EXPECT_EQ(flow.used, count);
@@ -140,19 +140,19 @@ TEST_P(PlainStacks, DescendByTheGradient) {
   const auto model = model_of(GetParam());
   const auto stack = make_stack_gradients(*model);
   const std::vector<float> before(model->values().begin(), model->values().end());
-  const Batch batch = batch_of(10, 7);
+  const GradientBatch batch = batch_of(10, 7);
   const float loss = stack->compute(batch.features, batch.labels, 1, false);
   const std::vector<float> gradient = gradient_of(*stack, *model);
   std::vector<float> expected;
   for (std::size_t i = 0; i < before.size(); ++i) expected.push_back(0.9F * before[i] - 0.5F * gradient[i]);
   EXPECT_EQ(stack->descend(batch.features, batch.labels, {.keep = 0.9F, .rate = 0.5F}), loss);
-  expect_near({model->values().begin(), model->values().end()}, expected);
+  expect_same_gradient({model->values().begin(), model->values().end()}, expected);
 }
 
 TEST_P(PlainStacks, RefuseALabelThatIsNoClass) {
   const auto model = model_of(GetParam());
   const auto stack = make_stack_gradients(*model);
-  const Batch batch = batch_of(4, 8);
+  const GradientBatch batch = batch_of(4, 8);
   for (std::int64_t label : {-1, 10}) {
     batch.labels[2] = label;
     EXPECT_THROW(stack->compute(batch.features, batch.labels, 1, false), std::out_of_range);
@@ -168,7 +168,7 @@ TEST(PlainStack, IsNotAModelWithAnotherLoss) {
 TEST(PlainStack, ShowsADivergedModel) {
   const auto model = model_of("mlp");
   std::ranges::fill(model->values(), std::numeric_limits<float>::quiet_NaN());
-  const Batch batch = batch_of(4, 9);
+  const GradientBatch batch = batch_of(4, 9);
   EXPECT_TRUE(std::isnan(make_stack_gradients(*model)->compute(batch.features, batch.labels, 1, false)));
 }
 

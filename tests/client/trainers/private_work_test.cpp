@@ -92,7 +92,7 @@ Examples choose(const Examples& from, const std::vector<std::int64_t>& indices) 
   return std::make_shared<MemorySet>(kShape, features, labels);
 }
 
-double norm_of(std::span<const float> values) { return norm_for(NoiseKind::gaussian, values); }
+double l2_norm(std::span<const float> values) { return norm_for(NoiseKind::gaussian, values); }
 
 std::vector<float> minus(const std::vector<float>& a, const std::vector<float>& b, float factor = 1) {
   std::vector<float> difference(a);
@@ -116,8 +116,8 @@ TEST(PrivateWork, WithoutNoiseAndBoundIsFullBatchSgd) {
       move(plain, a);
       move(lots, b);
     }
-    EXPECT_LE(norm_of(minus(a, b)), 1e-6 * norm_of(a)) << model;
-    EXPECT_GE(norm_of(minus(a, plain.start)), 0.01 * norm_of(a)) << model;
+    EXPECT_LE(l2_norm(minus(a, b)), 1e-6 * l2_norm(a)) << model;
+    EXPECT_GE(l2_norm(minus(a, plain.start)), 0.01 * l2_norm(a)) << model;
   }
 }
 
@@ -156,12 +156,12 @@ TEST(PrivateWork, OneExampleMovesALotByTheClipNormAtMost) {
                     {"privacy.clipping", clipping},    {"model.name", "mlp"}};
     Site site(private_options(keys, 20));
     const std::vector<float> moved = minus(site.train(with), site.train(quiet));
-    EXPECT_LE(norm_of(moved), 2 * (1 + 1e-5)) << clipping;
-    EXPECT_GE(norm_of(moved), clipping == std::string("flat") ? 1.999 : 0.5) << clipping;
+    EXPECT_LE(l2_norm(moved), 2 * (1 + 1e-5)) << clipping;
+    EXPECT_GE(l2_norm(moved), clipping == std::string("flat") ? 1.999 : 0.5) << clipping;
     if (clipping == std::string("flat")) continue;
     std::size_t begin = 0;
     for (const std::size_t end : site.layers) {
-      EXPECT_LE(norm_of(std::span(moved).subspan(begin, end - begin)),
+      EXPECT_LE(l2_norm(std::span(moved).subspan(begin, end - begin)),
                 2 / std::sqrt(static_cast<double>(site.layers.size())) * (1 + 1e-5));
       begin = end;
     }
@@ -178,8 +178,8 @@ TEST(PrivateWork, TheSumIsDividedByTheNominalSizeWhateverTheLotHas) {
                                   {"privacy.sampling_rate", "1"}};
   Site site(private_options(keys, 15));
   const std::vector<float> half = site.train(once), whole = site.train(choose(once, indices));
-  EXPECT_LE(norm_of(minus(whole, half, 2)), 1e-6 * norm_of(site.start));  // what is released are differences
-  EXPECT_GE(norm_of(half), 1e-3 * norm_of(site.start));
+  EXPECT_LE(l2_norm(minus(whole, half, 2)), 1e-6 * l2_norm(site.start));  // what is released are differences
+  EXPECT_GE(l2_norm(half), 1e-3 * l2_norm(site.start));
 }
 
 TEST(PrivateWork, EveryClientMakesTheSteps) {
@@ -218,25 +218,25 @@ TEST(PrivateWork, EveryAlgorithmStepsByTheNoisyGradient) {
   };
   const std::vector<float> one = moved_by({{"client.local_steps", "1"}});
   const std::vector<float> two = moved_by({{"client.local_steps", "2"}});
-  ASSERT_GT(norm_of(one), 0);
-  ASSERT_GT(norm_of(minus(two, one)), 0.5 * norm_of(one));
+  ASSERT_GT(l2_norm(one), 0);
+  ASSERT_GT(l2_norm(minus(two, one)), 0.5 * l2_norm(one));
   const Keys steps{{"client.local_steps", "2"}};
   for (const char* name : {"fedasync", "fedbuff", "local_sgd", "downpour"}) {
     const std::vector<float> moved = moved_by(steps + Keys{{"algorithm.name", name}});
-    EXPECT_LE(norm_of(minus(moved, two)), 1e-6 * norm_of(two)) << name;
+    EXPECT_LE(l2_norm(minus(moved, two)), 1e-6 * l2_norm(two)) << name;
   }
-  EXPECT_LE(norm_of(minus(moved_by({{"algorithm.name", "dc_asgd"}}), one)), 1e-6 * norm_of(one));
+  EXPECT_LE(l2_norm(minus(moved_by({{"algorithm.name", "dc_asgd"}}), one)), 1e-6 * l2_norm(one));
   // The proximal term comes after the noise: -lr mu (w1 - w0).
   const std::vector<float> proximal =
       moved_by(steps + Keys{{"algorithm.name", "fedprox"}, {"algorithm.fedprox.mu", "0.3"}});
-  EXPECT_LE(norm_of(minus(minus(proximal, two), one, -0.5F * 0.3F)), 1e-6 * norm_of(two));
+  EXPECT_LE(l2_norm(minus(minus(proximal, two), one, -0.5F * 0.3F)), 1e-6 * l2_norm(two));
 
   for (const char* name : {"easgd", "eamsgd"}) {
     Keys keys = steps + Keys{{"algorithm.name", name}, {"client.lr", "0.5"}, {"client.batch_size", "4"}};
     if (name == std::string("eamsgd")) keys.push_back({"algorithm.eamsgd.momentum", "0"});
     Site site(private_options(keys, 8));
-    EXPECT_EQ(norm_of(site.train(nobody(), 0)), 0) << name;  // still at the centre
-    EXPECT_LE(norm_of(minus(site.train(nobody(), 1), two)), 1e-6 * norm_of(two)) << name;
+    EXPECT_EQ(l2_norm(site.train(nobody(), 0)), 0) << name;  // still at the centre
+    EXPECT_LE(l2_norm(minus(site.train(nobody(), 1), two)), 1e-6 * l2_norm(two)) << name;
   }
 }
 
@@ -268,7 +268,7 @@ TEST(PrivateWork, AnExampleThatIsNotFiniteCountsAsNothingAndIsLogged) {
   ::testing::internal::CaptureStderr();
   const std::vector<float> update = site.train(std::make_shared<MemorySet>(kShape, features, labels), 0, 4);
   const std::string said = ::testing::internal::GetCapturedStderr();
-  EXPECT_LE(norm_of(minus(update, expected)), 1e-6 * norm_of(expected));
+  EXPECT_LE(l2_norm(minus(update, expected)), 1e-6 * l2_norm(expected));
   EXPECT_THAT(said,
               ::testing::HasSubstr("client 4, round 0: 3 gradients of single examples failed or were not"));
   EXPECT_EQ(std::ranges::count(said, '\n'), 1);

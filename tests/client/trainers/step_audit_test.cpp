@@ -14,7 +14,7 @@ namespace {
 
 constexpr double kStepDelta = 1e-5, kStepNorm = 0.7;
 constexpr std::uint64_t kStepTrials = 15'000;  // of each kind, and each half
-constexpr std::int64_t kOthers = 5, kFeatures = 8;
+constexpr std::int64_t kOthers = 5, kAuditedFeatures = 8;
 
 double noise_for(double epsilon) {
   return noise_multiplier_for([] { return make_accountant("pld"); }, {NoiseKind::gaussian, 1, 1, 1},
@@ -26,9 +26,9 @@ class Lot {
  public:
   Lot()
       : model_(
-            make_model(make_options({{"model.name", "logistic"}}), {FeatureKind::reals, {kFeatures}, 1, 4})),
+            make_model(make_options({{"model.name", "logistic"}}), {FeatureKind::reals, {kAuditedFeatures}, 1, 4})),
         gradients_(make_clipped_gradients(*model_)) {
-    const at::Tensor canary = torch::arange(1, kFeatures + 1, torch::kFloat).view({1, -1}) * 10;
+    const at::Tensor canary = torch::arange(1, kAuditedFeatures + 1, torch::kFloat).view({1, -1}) * 10;
     features_ = torch::cat({canary, (-canary).expand({kOthers, -1})}).contiguous();
     labels_ = torch::zeros({kOthers + 1}, torch::kLong);
     direction_.resize(gradients_->parameters());

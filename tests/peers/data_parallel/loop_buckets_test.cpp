@@ -12,10 +12,10 @@
 namespace gossamer {
 namespace {
 
-using testing::Each;
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::ThrowsMessage;
+using ::testing::Each;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::ThrowsMessage;
 
 Options options_of_buckets(const mean_ring::Keys& keys) {
   auto schema = std::make_shared<OptionSchema>();
@@ -156,7 +156,7 @@ TEST(LoopBuckets, AnOverflowBypassesTheCompressorAndReachesAllPeers) {
   const auto sums = sum_of_steps(first.step({.scale = 2}), second.step({.scale = 2}));
   EXPECT_THAT(sums[0], ElementsAre(1, 1, 1, 2));
   first.apply(sums);
-  EXPECT_THAT(first.tensors.values, ElementsAre(Each(10.0F), Each(testing::IsNan())));
+  EXPECT_THAT(first.tensors.values, ElementsAre(Each(10.0F), Each(::testing::IsNan())));
   second.apply(sums);
   std::ranges::fill(second.tensors.values[0], 1.0F);
   std::ranges::fill(second.tensors.values[1], 1.0F);

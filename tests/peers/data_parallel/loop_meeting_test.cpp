@@ -11,12 +11,12 @@ namespace {
 using namespace std::chrono_literals;
 using membership::Quorum;
 using membership::StateId;
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 // Peer K has rank K + 1, in a group of three.
-class LoopMeetings : public testing::Test {
+class LoopMeetings : public ::testing::Test {
  protected:
   void say(ClientId peer, const Frame& frame) { meeting_.take(Message{rank_of(peer), frame}, now_); }
   void lose(ClientId peer) { meeting_.take(Fault{FaultKind::disconnected, "gone", rank_of(peer)}, now_); }

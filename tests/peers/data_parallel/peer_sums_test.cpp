@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Peer 0 has sent its state, and peer 1 has its link but has not read from it.
-class LeavingPeers : public testing::Test {
+class LeavingPeers : public ::testing::Test {
  protected:
   void send_state(std::chrono::milliseconds timeout) {
     open(0, timeout);
@@ -65,7 +65,7 @@ TEST_F(LeavingPeers, TheSenderOfAStateStaysUntilItHasArrived) {
   ASSERT_EQ(left.wait_for(1200ms), std::future_status::timeout);
   ElasticAllReduce::Outcome outcome;
   while (outcome.index() == 0) outcome = peers_[1]->advance();
-  EXPECT_THAT(std::get<ElasticAllReduce::Adopted>(outcome).state, testing::ElementsAre(4, 2));
+  EXPECT_THAT(std::get<ElasticAllReduce::Adopted>(outcome).state, ::testing::ElementsAre(4, 2));
   EXPECT_EQ(left.wait_for(60s), std::future_status::ready);
 }
 

@@ -67,7 +67,7 @@ def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
     if file not in builds:
         sys.exit(f"{file}: no target of {folder} compiles it")
     build = builds[file]
-    if re.search(r"^#include <torch/", (ROOT / file).read_text(), re.M):
+    if re.search(r"^#include <(torch|ATen/ops)/", (ROOT / file).read_text(), re.M):
         # Clang 14 cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
         return Build(build.group, build.flags + ("-include", "ATen/core/ivalue.h"))
     return build

@@ -12,11 +12,25 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const Words kPrivate =
-    kFewTestDigits +
-    Words{"--data.clients", "4", "--cohort.fraction", "1", "--model.name", "mlp", "--run.seed", "5",
-          "--client.batch_size", "40", "--privacy.mechanism", "gaussian", "--privacy.placement", "example",
-          "--privacy.clip_norm", "1", "--privacy.noise_multiplier", "0.8", "-q"};
+const Words kPrivate{"--data.clients",
+                     "4",
+                     "--cohort.fraction",
+                     "1",
+                     "--model.name",
+                     "mlp",
+                     "--run.seed",
+                     "5",
+                     "--client.batch_size",
+                     "40",
+                     "--privacy.mechanism",
+                     "gaussian",
+                     "--privacy.placement",
+                     "example",
+                     "--privacy.clip_norm",
+                     "1",
+                     "--privacy.noise_multiplier",
+                     "0.8",
+                     "-q"};
 const Words kSeeded{"--privacy.insecure_seed", "3"};
 
 Outcome simulated(const Words& keys, const std::filesystem::path& out) {

@@ -8,7 +8,8 @@ set(current ${GOSSAMER_CURRENT_PYTHON})
 add_test(NAME python.current_packages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/current_packages.sh ${current})
 set_tests_properties(python.current_packages PROPERTIES LABELS slow TIMEOUT 3600 FIXTURES_SETUP current_python)
 
-set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/python GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c>
+# Without bytecode, each of hundreds of processes would compile the package.
+set(environment PYTHONPATH=${PROJECT_SOURCE_DIR}/python PYTHONDONTWRITEBYTECODE= GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c>
     GOSSAMER=$<TARGET_FILE:gossamer> GOSSAMER_C_CLIENT=$<TARGET_FILE:c_client>
     OMP_NUM_THREADS=1 OPENBLAS_NUM_THREADS=1 FLWR_TELEMETRY_ENABLED=0)
 set(runner ${PROJECT_SOURCE_DIR}/tests/support/runner.py)

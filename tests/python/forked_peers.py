@@ -15,6 +15,7 @@ from groups import PATIENT, Groups
 FORK = multiprocessing.get_context("fork")  # PyTorch is imported once
 torch.set_num_threads(1)
 torch.optim.SGD([torch.zeros(1, requires_grad=True)], lr=1).step()  # its lazy imports, once
+gossamer.library.library()
 
 
 def die():

@@ -32,6 +32,7 @@ class Enrolled(Studies):
         self.reserve_address()
 
     def test_its_line_admits_the_same_keys(self):
+        self.command("admit", "other")
         self.command("admit", "other", (self.top / "line.txt").read_text())
         for name in ("roster.txt", "clients/0.pub"):
             self.assertEqual((self.top / "other" / name).read_text(), (self.keys / name).read_text())
@@ -57,7 +58,7 @@ class Enrolled(Studies):
 class Study(Studies):
     def test_the_programs_record_passes_the_audit(self):
         said = self.command("audit", STORED / "study/run", STORED / "study/site/record.jsonl")
-        self.assertRegex(said, "(?s)2 x update.*is the final model.*no fault found")
+        self.assertRegex(said, "(?s)2 x update.*with the records of sites: 0.*no fault found")
 
     @unittest.skipUnless(PROGRAM[0], "GOSSAMER is not set")
     def test_its_policy_still_limits_the_columns(self):

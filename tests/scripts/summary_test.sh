@@ -32,7 +32,7 @@ program scripts/configure.sh true
   program bin/cases 'for name in ${GOSSAMER_TEST_CASES:-A.a A.b A.c A.d}; do
       echo "[ RUN      ] $name"
       outcome "$name" && result=passed || result=failed
-      echo "$result 1 1 $name" | tee -a results/link_tests
+      echo "$result 1 7 $name" | tee -a results/link_tests
     done
     ! grep -q failed results/link_tests && outcome end'
 }
@@ -65,6 +65,7 @@ set_tests_properties(python.file PROPERTIES LABELS integration ENVIRONMENT GOSSA
 declare(oracles.a integration)
 declare(ranks mpi)
 declare(reference pages)
+declare(framework pinned)
 foreach(name python.current.a python.installed_from_a oracles.a_long network.hosts experiments.fed
              experiments.dp_a experiments.easgd a_on_fibres_tests unforeseen)
   declare(\${name} slow)
@@ -93,13 +94,13 @@ expect() {
 }
 called() { has "$(cat "$CALLS")"$'\n' "$@"; }
 
-expect "" "" 0 "10 passed, 0 failed, 0 skipped" '!FLAKY'
-called '!WARNING_AS_ERROR'
+expect "" "" 0 "10 passed, 0 failed, 0 skipped" '!FLAKY' $'in all cases\n    7.0 s  quick: link_tests:A.d'
+called '!WARNING_AS_ERROR' '!framework'
 expect SKIPPED=unit_release "" 0 "1 in unit_release" "9 passed, 0 failed, 1 skipped"
 expect FAILING=end "" 1 "failed: quick: link_tests" "10 passed, 1 failed"
 
 # The gate ends with its first failed step.
-expect GOSSAMER_TEST_CASES=A.a --ci 0 "14 passed, 0 failed, 0 skipped"
+expect GOSSAMER_TEST_CASES=A.a --ci 0 "15 passed, 0 failed, 0 skipped"
 called -DCMAKE_COMPILE_WARNING_AS_ERROR=ON '!asan' '!tsan' '!current.a'
 flags=$(grep ^configure "$CALLS")
 expect FAILING=lint--quick --ci 1 "the last words of lint" "repeat: scripts/lint.sh --quick" "0 passed, 1 failed"
@@ -111,7 +112,7 @@ expect FAILING=reference --ci 1 "3 passed, 1 failed"
 expect FAILING=lint--tidy --ci 1 "4 passed, 1 failed"
 
 # Second tries.
-expect FAILING=A.c@1 --ci 0 $'\nFLAKY link_tests:A.c' "the last words of A.c in run 1" '!] A.d' "14 passed, 0 failed"
+expect FAILING=A.c@1 --ci 0 $'\nFLAKY link_tests:A.c' "the last words of A.c in run 1" '!] A.d' "15 passed, 0 failed"
 expect FAILING=A.c "" 1 "repeat: scripts/test.sh --only '^link_tests\$:A.c'"$'\n'"9 passed, 1 failed" '!FLAKY'
 expect FAILING=A.c@1,A.c@3 "" 1 "9 passed, 1 failed" '!FLAKY'
 expect FAILING=A.a@1,A.b@1,ranks@1 "" 0 "FLAKY ranks" "10 passed, 0 failed"

@@ -5,8 +5,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <span>
 #include <string_view>
 
 #include "support/rank_socket.h"
@@ -29,11 +31,13 @@ void pass_on_sigkill() {
 }
 
 // A fork has neither this process's limits nor its preloaded libraries, and cannot start itself.
-bool needs_real_start(std::string_view command) {
+bool needs_real_start(std::span<char*> words) {
   for (const auto resource : {RLIMIT_AS, RLIMIT_CPU, RLIMIT_DATA, RLIMIT_FSIZE}) {
     if (rlimit limit{}; getrlimit(resource, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY) return true;
   }
-  return std::getenv("LD_PRELOAD") != nullptr || command == "experiment" || command == "bench";
+  return std::getenv("LD_PRELOAD") != nullptr || std::ranges::any_of(words, [](std::string_view word) {
+           return word == "experiment" || word == "bench" || word.starts_with("--client.standby");
+         });
 }
 
 }  // namespace
@@ -41,7 +45,7 @@ bool needs_real_start(std::string_view command) {
 int main(int argc, char** argv) {
   using namespace gossamer::testing;
   const char* const path = std::getenv(kRankSocket);
-  if (path == nullptr || needs_real_start(argc > 1 ? argv[1] : "")) return execv(GOSSAMER_PROGRAM, argv);
+  if (path == nullptr || needs_real_start({argv, argv + argc})) return execv(GOSSAMER_PROGRAM, argv);
   const int connection = connect_to(path);
   int id = 0, status = 0;
   if (connection < 0 || !send_outputs(connection) || !receive_number(connection, id)) return 3;

@@ -5,6 +5,8 @@ tests/support/main.cpp. ctest alone would count a file of skipped tests as passe
 
 GOSSAMER_TEST_CASES  only these tests: patterns for CLASS.METHOD, with colons between them
 """
+import atexit
+import ctypes
 import gc
 import os
 import random
@@ -30,6 +32,13 @@ def cpu_seconds():
         with open(f"/proc/{server}/stat", encoding="utf-8") as stat:
             seconds += sum(map(int, stat.read().rpartition(")")[2].split()[11:15])) / os.sysconf("SC_CLK_TCK")
     return seconds
+
+
+def skip_destructors_of_torch():
+    """They take a third of the time of its import. Python itself still ends as usual."""
+    if "torch" in sys.modules:
+        libc = ctypes.CDLL(None)
+        libc.on_exit(libc._exit, None)
 
 
 class SeededSuite(unittest.TestSuite):
@@ -90,6 +99,7 @@ if __name__ == "__main__":
     unittest.TestLoader.suiteClass = SeededSuite
     if cases := os.environ.get("GOSSAMER_TEST_CASES"):
         unittest.TestLoader.testNamePatterns = [f"__main__.{pattern}" for pattern in cases.split(":")]
+    atexit.register(skip_destructors_of_torch)
     os.register_at_fork(after_in_child=gc.freeze)  # a collection would copy every page
     del sys.argv[0]
     sys.path[0] = os.path.dirname(os.path.abspath(sys.argv[0]))

@@ -1,13 +1,14 @@
 """Sequential, functional and subclassed models of Keras 3, on the back end that KERAS_BACKEND names."""
+import importlib.util
 import random
 
 import keras
 import numpy as np
-import tensorflow  # on any back end, Keras would import it in each worker
 
 import cases
 
-tensorflow.get_logger().setLevel("ERROR")
+if importlib.util.find_spec("tensorflow"):  # on any back end, Keras would import it in each worker
+    importlib.import_module("tensorflow").get_logger().setLevel("ERROR")
 
 
 def layers_of(stack):

@@ -57,7 +57,7 @@ TEST(CompressedMean, WhatLosesNothingGivesTheMeanInATree) {
                 weights);
       const auto vectors = random_updates(ranks, ranks);
       EXPECT_THAT(tree.mean_of(vectors, 1),
-                  testing::Pointwise(testing::FloatNear(2e-6F), exact_mean(vectors, weights)))
+                  ::testing::Pointwise(::testing::FloatNear(2e-6F), exact_mean(vectors, weights)))
           << form << ' ' << ranks;
     }
   }
@@ -263,7 +263,7 @@ TEST(CompressedMean, AStoredResidualOfAGatherCountsWithItsRanksWeight) {
     ASSERT_TRUE(ring.rank(rank).restore(std::span(stored[rank]).first(1000)));
   }
   EXPECT_THAT(ring.mean_of(std::vector(8, FloatBuffer(kUpdateFloats, 0.0F)), 1),
-              testing::Pointwise(testing::FloatNear(2e-6F), exact_mean(stored, weights_of(8))));
+              ::testing::Pointwise(::testing::FloatNear(2e-6F), exact_mean(stored, weights_of(8))));
 }
 
 TEST(CompressedMean, DoesNotCompressAgainIfTheErrorWouldGrow) {

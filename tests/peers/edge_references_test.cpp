@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-class Edge : public testing::Test {
+class Edge : public ::testing::Test {
  protected:
   static constexpr std::size_t kFloats = 512;
   struct End {

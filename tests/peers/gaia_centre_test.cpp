@@ -152,7 +152,7 @@ TEST(GaiaCentres, NobodyWaitsForALostCentre) {
 }
 
 // Two of the centres, with models of ones.
-struct TwoCentres : testing::Test {
+struct TwoCentres : ::testing::Test {
   const Options options = centre_options(1, "0.25");
   GaiaCentre sender{options, centre_layout(), 0}, receiver{options, centre_layout(), 1};
   PeerModel own{FloatBuffer(kCentreFloats, 1.0F)}, mirror{FloatBuffer(kCentreFloats, 1.0F)};

@@ -11,8 +11,8 @@
 namespace gossamer {
 namespace {
 
-using testing::ElementsAre;
-using testing::HasSubstr;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using Keys = std::map<std::string, std::string>;
 
 constexpr std::size_t kModelFloats = 3;
@@ -25,7 +25,7 @@ std::shared_ptr<const Parameters> initial() {
   return model;
 }
 
-class Peers : public testing::Test {
+class Peers : public ::testing::Test {
  protected:
   void begin(const Keys& keys) {
     Options options = server_options({});

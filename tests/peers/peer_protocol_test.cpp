@@ -12,10 +12,10 @@
 namespace gossamer {
 namespace {
 
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
-using testing::SizeIs;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::SizeIs;
 using Keys = std::map<std::string, std::string>;
 
 constexpr std::size_t kWidth = 40;
@@ -277,7 +277,7 @@ TEST(PeerProtocol, WhoAsksInPairwiseGossipWaitsForTheAnswerOrTheLoss) {
     ASSERT_THAT(question, SizeIs(1));
     EXPECT_EQ(question[0].type, FrameType::share);
     const ClientId asked = question[0].share.to;
-    const auto is_dropped = ElementsAre(testing::VariantWith<PeerProtocol::Warn>(testing::_));
+    const auto is_dropped = ElementsAre(::testing::VariantWith<PeerProtocol::Warn>(::testing::_));
     EXPECT_THAT(place.hear_from(3 - asked, round, 2, 0, FrameType::difference), is_dropped)
         << "from another peer";
     EXPECT_THAT(place.hear_from(asked, round - 1, 2, 0, FrameType::difference), is_dropped) << "a replay";

@@ -11,9 +11,9 @@
 namespace gossamer {
 namespace {
 
-using testing::ElementsAre;
-using testing::FloatNear;
-using testing::HasSubstr;
+using ::testing::ElementsAre;
+using ::testing::FloatNear;
+using ::testing::HasSubstr;
 using Keys = std::map<std::string, std::string>;
 
 // Client k has k + 1 examples, and the loss (w0 - k)^2 / 2 + 10 (w1 + 2 k)^2.

@@ -28,7 +28,6 @@ MPIRUN_FLAGS = "--allow-run-as-root --oversubscribe --bind-to none".split() + MP
 ARM64, FRESH, PACKAGE, WHEEL = (f"tests/scripts/{name}_test.sh"
                                 for name in ("arm64", "fresh_machine", "package", "wheel"))
 USES = "tests/integration/readme_uses_test.py"
-CONFIGURE = "cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WITH_BENCHMARKS=OFF"
 # Commands that install, build, download or take long: the file that runs each, and its text there.
 LONGER_TESTS = {
     "scripts/quickstart.sh": (FRESH, "step scripts/quickstart.sh"),
@@ -45,7 +44,7 @@ LONGER_TESTS = {
     "scripts/install_deps.sh --python": ("scripts/build_wheel.sh", "scripts/install_deps.sh --python"),
     "python3 -m venv .venv": (WHEEL, "python3 -m venv .venv"),
     "pip install dist/gossamer-*.whl": (WHEEL, 'pip install --quiet "$wheel"'),
-    CONFIGURE: (PACKAGE, CONFIGURE),
+    "scripts/configure.sh": (PACKAGE, "scripts/configure.sh"),
     "cmake --build --preset release --target gossamer": (PACKAGE, "cmake --build --preset release --target gossamer"),
     "cpack --config build/release/CPackConfig.cmake -B dist":
         (PACKAGE, "cpack --config build/release/CPackConfig.cmake -B"),

@@ -49,8 +49,7 @@ else
   git clone --quiet . "$work/gossamer"
   docker run --detach --init --network=host --name "$container-build" "$image" sleep infinity >/dev/null
   docker cp "$work/gossamer" "$container-build:/gossamer"
-  for step in scripts/install_deps.sh \
-    'cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WITH_BENCHMARKS=OFF' \
+  for step in scripts/install_deps.sh scripts/configure.sh \
     'cmake --build --preset release --target gossamer' \
     'cpack --config build/release/CPackConfig.cmake -B /made'; do
     quietly docker exec -w /gossamer "$container-build" bash -ec "$step"

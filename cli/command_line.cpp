@@ -298,7 +298,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
       for (std::string& warning : read_config_file(configs[i], options))
         line.warnings.push_back(std::move(warning));
     }
-    for (const auto& [key, value] : keys) options.set(key, value);
+    for (const auto& [key, value] : keys) options.set_by_user(key, value);
     const bool keeps_run = line.command == "simulate" || line.command == "train" || line.command == "server";
     const bool names_run = std::ranges::any_of(keys, [](const auto& key) { return key.first == "run.name"; });
     if (i < configs.size() && keeps_run && !names_run && schema->find("run.resume") != nullptr)

@@ -55,7 +55,7 @@ void plan_compressed_mean(const Options& options, const ParameterLayout& layout,
 
 }  // namespace
 
-PeerPlan plan_of_peers(const Options& options, const Model& model) {
+PeerPlan plan_of_peers(const Options& options, const Model& model, const FederatedData& data) {
   const auto topology = topologies().make(options);
   const int peers = static_cast<int>(options.integer("data.clients"));
   const DeviceModel devices(options);
@@ -80,7 +80,7 @@ PeerPlan plan_of_peers(const Options& options, const Model& model) {
   } else if (options.text("compression.up") != "none" && !every_step) {
     plan_compressed_mean(options, *model.layout(), *topology, wires, at, plan);
   } else {
-    const std::int64_t steps = every_step ? options.integer("client.local_steps") : 1;
+    const std::int64_t steps = every_step ? common_steps_per_round(options, data) : 1;
     const auto shares = static_cast<std::size_t>(peers);
     for (Rank peer = 0; peer < peers; ++peer) {
       ExchangeBytes bytes = all_reduce_bytes(*topology, peer, peers, floats.summed + 1);

@@ -21,6 +21,6 @@ struct PeerPlan {
   std::string form;   // of compressed sums; empty: there are none
   Seconds exchange = 0;
 };
-PeerPlan plan_of_peers(const Options& options, const Model& model);
+PeerPlan plan_of_peers(const Options& options, const Model& model, const FederatedData& data);
 
 }  // namespace gossamer

@@ -26,6 +26,7 @@
 #include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/resumed_folder.h"
 #include "core/run_ended.h"
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
@@ -79,6 +80,7 @@ class Seats {
     if (!plan_ || rank < 1 || rank > plan_->aggregators()) return std::nullopt;
     return plan_->aggregator(rank - 1);
   }
+  std::uint64_t ranks_with_clients() const { return std::min(std::ssize(trainers_), clients_); }
   bool is_shard(Rank rank) const noexcept { return rank > 0 && rank < shards_; }
   std::vector<ClientId> clients_on(Rank rank) const {
     std::vector<ClientId> clients;
@@ -166,6 +168,16 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
     driving.services.save_clients = [&](CheckpointWriter&) {
       participant.save_states(coordinator->version(), own);
     };
+  const bool has_state_dir = saves_client_state(options, false) && !options.text("client.state_dir").empty();
+  // Aggregators on ranks of their own pass an announcement on only for a shared folder.
+  if (has_state_dir && seats.plan() != nullptr) federation.may_be_killed = false;
+  driving.services.announce = [&](Round version) -> std::uint64_t {
+    // The driver has waited for the files of a scheduled checkpoint.
+    const bool needs_files = !checkpoints.empty() && !CheckpointSchedule(options).due(version);
+    if (needs_files || has_state_dir) driver.announce_checkpoint(version);
+    if (has_state_dir) participant.save_states(version, own);
+    return needs_files ? seats.ranks_with_clients() : 0;
+  };
   driving.drive = [&](RunKeeper& keeper) {
     participant.resume(coordinator->version(), own, checkpoints);
     return driver.run(*coordinator, keeper, federation.stop_requested);
@@ -213,8 +225,13 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
 
 // Each rank of an all-reduce is one peer, and in gossip without backup workers it has at least one.
 void fit_peers_to_ranks(Options& options, int ranks) {
-  if (options.given("data.clients") || ranks == 1 || is_pipelined(options)) return;
+  if (is_pipelined(options)) return;
   const TopologyKind kind = topologies().make(options)->kind();
+  // The number in a resumed run's configuration is that of its last job.
+  if (kind != TopologyKind::server && kind != TopologyKind::gossip && options.text("privacy.mechanism") == "none" &&
+      stored_setting(options, "data.clients", ""))
+    options.set("data.clients", std::to_string(ranks));
+  if (options.given("data.clients") || ranks == 1) return;
   const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0;
   if (shares_ranks ? ranks > options.integer("data.clients") : kind != TopologyKind::server)
     options.set("data.clients", std::to_string(ranks));

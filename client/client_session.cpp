@@ -206,7 +206,7 @@ void ClientSession::take_notice(const Message& message) {
       if (const auto update = host_.answers().update_of(client, round)) return send(update->first);
       return handshake_.start_anew(client);
     case FrameType::show:
-      host_.states().save(round, clients());
+      if (round != kProbeRound) host_.states().save(round, clients());
       return send(encode_saved(0, client, round));
     case FrameType::rejected:
       log_error((round > 0 ? "round " + std::to_string(round) + ": " : std::string()) +

@@ -2,10 +2,16 @@
 
 #include <utility>
 
+#include "comms/codec.h"
+
 namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kLookInterval{10};
+
+bool is_show(const Result<Message>& message) {
+  return message && message.value().frame.header.type == FrameType::show;
+}
 
 }  // namespace
 
@@ -26,9 +32,14 @@ bool Mailbox::calls_off(ClientId client, Round round) {
   for (;;) {
     auto message = transport_.receive(last_look_);
     if (!message && message.fault().kind == FaultKind::timeout) return false;
+    if (is_show(message) && message.value().frame.header.round == kProbeRound) {
+      static_cast<void>(transport_.send(0, encode_saved(0, client, kProbeRound)));
+      continue;
+    }
     if (!message || message.value().frame.header.type != FrameType::cancel) {
       const bool run_is_over = message && message.value().frame.header.type == FrameType::finish;
-      if (run_is_over) set_aside_.clear();
+      // A checkpoint that was announced still needs this process's states.
+      if (run_is_over) std::erase_if(set_aside_, [](const auto& waiting) { return !is_show(waiting); });
       set_aside_.push_back(std::move(message));
       if (run_is_over) return true;
       continue;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <numeric>
 #include <set>
-#include <system_error>
 
 #include "client/trainers/training_rules.h"
 #include "compression/compressor.h"
@@ -18,19 +17,6 @@ constexpr const char* kResidentSection = "resident clients";
 
 std::filesystem::path rank_file(const std::filesystem::path& folder, Round round, ClientId first) {
   return client_checkpoint_path(folder, round, "of-" + std::to_string(first));
-}
-
-std::vector<std::filesystem::path> rank_files(const std::filesystem::path& folder, Round round) {
-  const std::filesystem::path pattern = client_checkpoint_path(folder, round, "");
-  std::vector<std::filesystem::path> files;
-  std::error_code ignored;  // the states are then reported as lost
-  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
-    const std::filesystem::path& file = entry.path();
-    if (file.extension() == pattern.extension() && file.stem().string().starts_with(pattern.stem().string()))
-      files.push_back(file);
-  }
-  std::ranges::sort(files);
-  return files;
 }
 
 void take_states(const CheckpointReader& file, std::set<ClientId>& missing, ClientStates& states) {
@@ -61,7 +47,7 @@ void save_rank_states(const std::filesystem::path& folder, Round round, std::spa
 std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
                                      std::span<const ClientId> clients, ClientStates& states) {
   if (clients.empty()) return {};
-  std::vector<std::filesystem::path> files = rank_files(folder, round);
+  std::vector<std::filesystem::path> files = client_checkpoint_files(folder, round);
   // With as many ranks as before, no other file is read.
   const auto own = std::ranges::find(files, rank_file(folder, round, clients.front()));
   if (own != files.end()) std::iter_swap(files.begin(), own);
@@ -76,7 +62,7 @@ std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round 
 void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
                               const std::filesystem::path& folder, Round round, ClientStates& states) {
   const auto count = static_cast<std::size_t>(options.integer("data.clients"));
-  if (rank_files(folder, round).empty()) {
+  if (client_checkpoint_files(folder, round).empty()) {
     if (checkpoint.has(kWorkedSection)) return states.load(checkpoint);
     return warn_of_lost_states(options, 0, count - 1);
   }

@@ -90,6 +90,12 @@ std::vector<ClientId> StateFolder::clients() const {
   return found;
 }
 
+void StateFolder::keep_for_checkpoint(ClientId client, Round round) {
+  std::vector<Round>& rounds = announced_[client];
+  if (rounds.size() == kKeptCheckpoints) rounds.erase(rounds.begin());
+  rounds.push_back(round);
+}
+
 void StateFolder::save(ClientId client, Round round, const ClientState& state) const {
   const std::filesystem::path folder = folder_of(client);
   const std::vector<Round> stored = checkpoint_rounds(folder);
@@ -97,6 +103,9 @@ void StateFolder::save(ClientId client, Round round, const ClientState& state) c
   const auto resumed = resumed_.find(client);
   if (resumed != resumed_.end() && resumed->second > points.back()) points.push_back(resumed->second);
   points.push_back(round - 1);  // the update of this round may not arrive
+  if (const auto announced = announced_.find(client); announced != announced_.end()) {
+    for (const Round at : announced->second) points.insert(points.end(), {at, at - 1});
+  }
 
   std::vector<Round> staying, going, gaps = gaps_in(folder, stored, run_);
   for (const Round old : stored) {

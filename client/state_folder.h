@@ -35,6 +35,9 @@ class StateFolder {
   std::vector<ClientId> clients() const;
   // The run goes on from a checkpoint that may be outside the schedule; the state of that round stays too.
   void resumes_after(ClientId client, Round round) { resumed_[client] = round; }
+  // The coordinator has announced a checkpoint, which may be outside the schedule. It goes on after `round` of
+  // this client, or repeats that round if its update was under way.
+  void keep_for_checkpoint(ClientId client, Round round);
 
   // What the client keeps after `round`; what was there of that round and later is void. Throws RunError
   // where it cannot be written, and then what was there before is whole.
@@ -52,6 +55,7 @@ class StateFolder {
   CheckpointSchedule schedule_;
   Round rounds_per_version_;
   std::map<ClientId, Round> resumed_;
+  std::map<ClientId, std::vector<Round>> announced_;  // the oldest first
 };
 
 }  // namespace gossamer

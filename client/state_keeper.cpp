@@ -93,6 +93,7 @@ void StateKeeper::note_use() {
 }
 
 void StateKeeper::save(Round version, std::span<const ClientId> clients) {
+  for (const auto& [client, round] : looked_back_) folder_->keep_for_checkpoint(client, round);
   // In a tree, several aggregators may ask one rank.
   if (checkpoint_dir_.empty() || clients.empty() || std::exchange(saved_, version) == version) return;
   save_rank_states(checkpoint_dir_, version, clients, states_);

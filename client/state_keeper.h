@@ -32,7 +32,7 @@ class StateKeeper {
   // The run goes on from `version`. `checkpoints`, if not empty, is the coordinator's folder of them. Warns
   // if states are lost.
   void resume(Round version, std::span<const ClientId> clients, const std::filesystem::path& checkpoints);
-  // Writes this process's file of a checkpoint into that folder.
+  // Writes this process's file of a checkpoint into that folder, or keeps its states in client.state_dir.
   void save(Round version, std::span<const ClientId> clients);
   // The coordinator may be started again and go back: the states of its checkpoints stay in memory.
   void expect_returns();

@@ -20,7 +20,7 @@ set(GOSSAMER_MAY_LINK_gossamer_session
 set(GOSSAMER_MAY_LINK_gossamer_client
     ${GOSSAMER_MAY_LINK_gossamer_session} gossamer_session gossamer_model gossamer_datasets)
 set(GOSSAMER_MAY_LINK_gossamer_server gossamer_core gossamer_compression gossamer_privacy gossamer_comms)
-set(GOSSAMER_MAY_LINK_gossamer_peers ${GOSSAMER_MAY_LINK_gossamer_server} gossamer_server)
+set(GOSSAMER_MAY_LINK_gossamer_peers ${GOSSAMER_MAY_LINK_gossamer_server} gossamer_descriptions gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_peer_process
     ${GOSSAMER_MAY_LINK_gossamer_client} gossamer_client gossamer_server gossamer_peers)
 set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} gossamer_descriptions

@@ -18,7 +18,7 @@ namespace gossamer {
 
 // What is said over frames, in which order: the next number where an older program would not understand. The
 // layout of frames (kWireVersion) stays, so that such a one can be told.
-inline constexpr std::uint32_t kProtocolVersion = 11;
+inline constexpr std::uint32_t kProtocolVersion = 12;
 
 // What a client says first. Two sides that differ in the first two would train different models.
 struct Hello {
@@ -82,6 +82,8 @@ inline bool is_out(const Frame& rejection) noexcept { return rejection.header.se
 inline constexpr std::uint64_t kPreliminaryWelcome = 1;
 // The answer to a server's show: the states of this process's clients are in the checkpoint of `version`.
 Frame encode_saved(std::uint64_t run_id, ClientId client, Round version);
+// A show frame of this round saves nothing: its answer only tells that the process runs.
+inline constexpr Round kProbeRound = 0;
 inline bool is_saved(const FrameHeader& header) noexcept {
   return header.type == FrameType::ready && header.sequence == 1;
 }

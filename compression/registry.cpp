@@ -437,7 +437,8 @@ void add_compression_options(OptionSchema& schema) {
           .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
                          "apply momentum before compression instead of after it; auto: on for dgc; the "
-                         "default is off if an update of dgc is more than one local step")
+                         "default is off if an update of dgc is more than one local step, or if clients "
+                         "keep their optimizer's momentum")
                  .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
       real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1)

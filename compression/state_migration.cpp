@@ -25,6 +25,14 @@ std::unique_ptr<Compressor> old_compressor(const Options& options, const Paramet
 
 }  // namespace
 
+StateMigration::StateMigration(std::span<const StatePiece> before, std::span<const StatePiece> now,
+                               std::size_t floats) {
+  for (const StatePiece& from : before) {
+    for (const StatePiece& to : now) copy_overlap(from, to);
+  }
+  new_floats_ = floats;
+}
+
 void StateMigration::add(const Options& options, const ParameterLayout& part, const Compressor& compressor) {
   const std::size_t floats = compressor.state_floats();
   if (floats == 0) return;

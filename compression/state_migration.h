@@ -12,6 +12,10 @@ namespace gossamer {
 // residual. This converts such a stored state of several compressors, which lie one after another.
 class StateMigration {
  public:
+  StateMigration() = default;
+  // Instead of add(): between any two cuts of one vector, into a state of `floats`.
+  StateMigration(std::span<const StatePiece> before, std::span<const StatePiece> now, std::size_t floats);
+
   // `compressor` is that of compression.up for `part`.
   void add(const Options& options, const ParameterLayout& part, const Compressor& compressor);
 

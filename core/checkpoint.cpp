@@ -319,6 +319,15 @@ fs::path client_checkpoint_path(const fs::path& folder, Round round, std::string
   return folder / (round_name(round) + ".clients-" + std::string(owner) + std::string(kSuffix));
 }
 
+std::vector<fs::path> client_checkpoint_files(const fs::path& folder, Round round) {
+  std::vector<fs::path> paths;
+  for (const CheckpointFile& file : files_in(folder)) {
+    if (file.round == round && !file.coordinator && !file.temporary) paths.push_back(file.path);
+  }
+  std::ranges::sort(paths);
+  return paths;
+}
+
 std::vector<Round> checkpoint_rounds(const fs::path& folder) {
   std::set<Round, std::greater<>> rounds;
   for (const CheckpointFile& file : files_in(folder)) {
@@ -333,16 +342,20 @@ std::optional<Round> latest_checkpoint(const fs::path& folder) {
   std::string newest_fault;
   for (const Round round : rounds) {
     try {
+      std::uint64_t found = 0, expected = 0;
       for (const CheckpointFile& file : files) {
-        if (file.round == round && !file.temporary) CheckpointReader{file.path};
+        if (file.round != round || file.temporary) continue;
+        const CheckpointReader reader(file.path);
+        found += file.coordinator ? 0 : 1;
+        if (reader.has(kClientFilesSection)) expected = reader.pod<std::uint64_t>(kClientFilesSection);
       }
-      return round;
+      if (found >= expected) return round;
     } catch (const FileError& e) {
       log_warning("checkpoint of round " + std::to_string(round) + " skipped: " + e.what());
       if (newest_fault.empty()) newest_fault = e.what();
     }
   }
-  if (!rounds.empty()) throw FileError(newest_fault + "; no other checkpoint is valid");
+  if (!newest_fault.empty()) throw FileError(newest_fault + "; no other checkpoint is valid");
   return std::nullopt;
 }
 

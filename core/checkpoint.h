@@ -140,6 +140,11 @@ std::filesystem::path checkpoint_path(const std::filesystem::path& folder, Round
 std::filesystem::path client_checkpoint_path(const std::filesystem::path& folder, Round round,
                                              std::string_view owner);
 
+// A coordinator that does not wait for the owners has the number of their files in this section. Its round
+// counts once they are all there.
+inline constexpr const char* kClientFilesSection = "client files";
+std::vector<std::filesystem::path> client_checkpoint_files(const std::filesystem::path& folder, Round round);
+
 // The rounds whose coordinator's file is there, the newest first; none where there is no folder.
 std::vector<Round> checkpoint_rounds(const std::filesystem::path& folder);
 

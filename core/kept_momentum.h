@@ -14,4 +14,9 @@ inline bool keeps_momentum(const Options& options) {
   return options.text("client.optimizer_state") == "keep" && has_momentum(options);
 }
 
+// Whether it is made of gradients that a private run has to protect. Those of DP-SGD have their noise.
+inline bool is_momentum_secret(const Options& options) {
+  return options.text("privacy.mechanism") != "none" && options.text("privacy.placement") != "example";
+}
+
 }  // namespace gossamer

@@ -206,6 +206,12 @@ void Options::set(std::string_view key, std::string_view value) {
   set.given = true;
 }
 
+void Options::set_by_user(std::string_view key, std::string_view value) {
+  set(key, value);
+  if (const OptionSpec* spec = schema_->find(key))
+    values_[static_cast<std::size_t>(spec - schema_->specs().data())].by_user = true;
+}
+
 void Options::preset(std::string_view key, std::string_view value, std::string_view reason) {
   const std::string before = raw(key);
   const bool was_given = given(key);
@@ -220,7 +226,8 @@ void Options::preset(std::string_view key, std::string_view value, std::string_v
 void Options::set_default(std::string_view key, std::string_view value) {
   const OptionSpec& spec = *schema_->find(key);
   Value& current = values_[static_cast<std::size_t>(&spec - schema_->specs().data())];
-  if (current.given && !spec.is_new) return;
+  const bool is_stored_default = !current.by_user && current.text == canonical(spec, value);
+  if (current.given && !spec.is_new && !is_stored_default) return;
   current.default_text = canonical(spec, value);
   if (!current.given) current.text = current.default_text;
 }
@@ -264,6 +271,9 @@ bool Options::changed(std::string_view key) const {
   return given(key) &&
          raw(key) !=
              values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())].default_text;
+}
+bool Options::chosen(std::string_view key) const {
+  return changed(key) || values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())].by_user;
 }
 
 std::string Options::to_ini() const {

@@ -124,6 +124,8 @@ class Options {
 
   // Throws ConfigError on an unknown key, a value of the wrong type, out of range or not among the choices.
   void set(std::string_view key, std::string_view value);
+  // Like set() for a value that the user has written, unlike those of a run's config.ini or of a server.
+  void set_by_user(std::string_view key, std::string_view value);
   // Like set() for a preset (an algorithm that fixes other keys). Throws ConfigError where the user gave the
   // key a different value; `reason` says who asks.
   void preset(std::string_view key, std::string_view value, std::string_view reason);
@@ -140,6 +142,8 @@ class Options {
   // Given a value other than its default. A run's own config.ini gives every key, most of them at their
   // defaults.
   bool changed(std::string_view key) const;
+  // Changed, or written by the user at its default.
+  bool chosen(std::string_view key) const;
   // The value as text, whatever its type: for messages.
   const std::string& raw(std::string_view key) const;
 
@@ -161,6 +165,7 @@ class Options {
     std::string text;
     std::string default_text;
     bool given = false;
+    bool by_user = false;
   };
   const OptionSpec& spec_of(std::string_view key, OptionKind kind) const;
   bool applies(const OptionSpec& spec) const;

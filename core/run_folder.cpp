@@ -121,6 +121,13 @@ std::string repeatable_ini(Options options) {
   return options.to_ini();
 }
 
+std::string value_in(const RunFolder& folder, std::string_view key, std::string fallback) {
+  for (const IniEntry& entry : read_ini(folder.config().string())) {
+    if (entry.key == key) return entry.value;
+  }
+  return fallback;
+}
+
 }  // namespace
 
 RunFolder RunFolder::create(const Options& options) {
@@ -154,10 +161,15 @@ std::optional<std::string> stored_setting(const Options& options, std::string_vi
   if (!options.flag("run.resume")) return std::nullopt;
   const RunFolder folder(resumed_folder(options));
   if (!fs::exists(folder.config()) || !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
-  for (const IniEntry& entry : read_ini(folder.config().string())) {
-    if (entry.key == key) return entry.value;
-  }
-  return fallback;
+  return value_in(folder, key, std::move(fallback));
+}
+
+void keep_stored_value(Options& options, std::string_view key) {
+  if (options.given(key) || options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return;
+  const RunFolder folder(resumed_folder(options));
+  if (!fs::exists(folder.config())) return;
+  if (!checkpoint_rounds(folder.checkpoint_dir()).empty() || fs::exists(folder.journal()))
+    options.set(key, value_in(folder, key, options.schema().find(key)->default_value));
 }
 
 fs::path new_run_folder(const std::string& name) { return named_folder(name, false); }

@@ -8,16 +8,27 @@
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
+namespace {
 
-void follow_change_of_sites(Options& options) {
+bool can_regroup_peers(const Options& options) {
+  const TopologyKind kind = kind_of_topology(options.text("topology.name"));
+  return kind != TopologyKind::server && kind != TopologyKind::gossip && options.given("data.clients") &&
+         options.text("privacy.mechanism") == "none" && options.integer("topology.min_peers") == 0 &&
+         options.integer("pipeline.stages") == 1 && !options.flag("server.tensors_only");
+}
+
+}  // namespace
+
+void follow_change_of_clients(Options& options, RunsIn place) {
   options.set("data.first_clients", "0");
-  if (!options.flag("data.own")) return;
+  const bool has_sites = options.flag("data.own");
+  if (has_sites ? place != RunsIn::zmq : !can_regroup_peers(options)) return;
   const std::string& now = options.raw("data.clients");
   const std::string before = stored_setting(options, "data.clients", now).value_or(now);
   std::string first = stored_setting(options, "data.first_clients", "0").value_or("0");
   if (first == "0") first = before;
   if (first != now) options.set("data.first_clients", first);
-  if (before == now) return;
+  if (before == now || !has_sites) return;
 
   // The others have the number in their epsilon, their rule or their stored state.
   const std::vector<std::pair<std::string, std::vector<std::string>>> independent{

@@ -6,9 +6,13 @@
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/training_rules.h"
+#include "core/kept_momentum.h"
 #include "core/metrics/followed_metric.h"
+#include "core/resumed_folder.h"
+#include "engine/changed_sites.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/phases/evaluation.h"
@@ -73,6 +77,18 @@ void set_client_rate(Options& options) {
     options.set_default("client.lr", "0.001");
 }
 
+// A single step of a new optimizer has no momentum. A server's clients may take part too rarely for one.
+void set_optimizer_state(Options& options) {
+  const char* const key = "client.optimizer_state";
+  if (!is_one_step(options) || !has_momentum(options) || keeps_momentum(options)) return;
+  keep_stored_value(options, key);
+  const bool may_keep = kind_of_topology(options.text("topology.name")) != TopologyKind::server &&
+                        !is_momentum_secret(options) && !options.flag("server.tensors_only") &&
+                        !is_pipelined(options) && options.text("sync.late") != "finish";
+  // set_default() would change the digest of stored runs that give the key.
+  if (may_keep && !options.given(key)) options.set(key, "keep");
+}
+
 // Before presets, which count as given.
 void check_given_settings(const Options& options, RunsIn place) {
   // The config.ini of an algorithm that trains all clients may have both.
@@ -100,6 +116,7 @@ AlgorithmTraits apply_presets(Options& options) {
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
   set_client_rate(options);
   algorithm.preset(options);
+  set_optimizer_state(options);
   AlgorithmTraits traits = algorithm.traits;
   traits.client_state = trainer_keeps_state(options);
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
@@ -159,7 +176,9 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_attack(options, traits, place);
   check_energy(options, place);
   check_links(options, *topology, place);
-  refuse_if(traits.client_state && options.real("cohort.deadline_s") > 0, options, "cohort.deadline_s",
+  if (place == RunsIn::simulation || place == RunsIn::mpi) follow_change_of_clients(options, place);
+  refuse_if(needs_every_update(options) && options.real("cohort.deadline_s") > 0, options,
+            "cohort.deadline_s",
             key_of_client_state(options) + " needs every client in every round; leave the deadline out");
   // A client without a module keeps the one that it has adopted from its server.
   if (place != RunsIn::zmq || !options.text("model.file").empty()) options.set("model.file_checksum", "");

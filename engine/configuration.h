@@ -22,6 +22,9 @@ std::shared_ptr<const OptionSchema> full_schema();
 // of a run. A caller that has a model.file sets model.file_checksum afterwards. Throws ConfigError.
 void resolve(Options& options, RunsIn place = RunsIn::anywhere, double examples_a_client = 0);
 
+// Returns whether resolve() would take run.resume for a run with these resolved options.
+bool can_resume(const Options& options);
+
 // The defaults of a run of pipelines. They include data.clients, so this comes before the data is read, too.
 void set_pipeline_defaults(Options& options);
 

@@ -13,7 +13,7 @@
 #include "core/strategy_rules.h"
 #include "engine/coordinators.h"
 #include "peers/elastic/membership.h"
-#include "peers/peer_coordinator.h"
+#include "peers/peer_state.h"
 #include "privacy/privacy_plan.h"
 #include "server/driver/update_store.h"
 #include "server/phases/registry.h"
@@ -42,7 +42,7 @@ std::uint64_t max_payload_bytes(const RunSetup& setup) {
   // With every float sent by its index, too: two bits a float at most (compression/sparse_indices.h). Peers
   // show more than their models.
   const std::uint64_t floats = setup.initial->values.size();
-  const std::uint64_t shown = are_peers(options) ? most_peer_floats(options, floats) : floats;
+  const std::uint64_t shown = are_peers(options) ? most_peer_floats(options, *setup.initial->layout) : floats;
   // A membership has an id and a length per peer.
   const auto members =
       static_cast<std::uint64_t>(membership::min_peers(options) > 0 ? options.integer("data.clients") : 0);

@@ -8,6 +8,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "engine/configuration.h"
 #include "engine/rules/notices.h"
 #include "engine/second_link.h"
 #include "engine/tensor_server.h"
@@ -85,6 +86,12 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     if (driving.restore_clients) driving.restore_clients(*checkpoint);
   }
   if (options.flag("run.resume")) announce_resumption(keeper.folder(), resumed, driving.journaled);
+  if (options.integer("data.first_clients") > 0 && !options.flag("data.own"))
+    log_info("run.resume: the run began with " + options.raw("data.first_clients") +
+             " peers and goes on with " + options.raw("data.clients") +
+             ", each with client.batch_size = " + options.raw("client.batch_size"));
+  if (setup.may_be_killed && !options.chosen("server.checkpoint_every") && can_resume(options))
+    keeper.add_extra_checkpoints();
   keeper.set_services(with_host(std::move(driving.services), setup, keeper));
 
   std::string stopped_by;

@@ -64,6 +64,9 @@ struct RunSetup {
   // With server.strategy. The extras are appended to the parameters of `initial` when it is set up.
   Strategy* strategy = nullptr;
   std::vector<TensorSpec> extras{};
+
+  // The launcher leaves no time to save after a signal, so the run writes extra checkpoints.
+  bool may_be_killed = false;
 };
 
 }  // namespace gossamer

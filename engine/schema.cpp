@@ -161,13 +161,14 @@ void add_own_site_options(OptionSchema& schema) {
   schema.add(flag_option("site.stay", false, "a client waits for the next run after each one")
                  .local()
                  .in(Mode::loop));
-  schema.add(integer_option(
-                 "data.first_clients", 0,
-                 "set by the server: data.clients at the start of a run that was resumed with another number")
-                 .at_least(0)
-                 .local()
-                 .shared()
-                 .in(Mode::federated));
+  schema.add(
+      integer_option(
+          "data.first_clients", 0,
+          "set by the program: data.clients at the start of a run that was resumed with another number")
+          .at_least(0)
+          .local()
+          .shared()
+          .in(Mode::federated));
 }
 
 MethodGroup quantization_descriptions() {

@@ -274,7 +274,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
     throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
   static_cast<void>(second_link(options));  // refuses its keys before there is a folder
   const auto store = make_update_store(setup);
-  follow_change_of_sites(setup.options);
+  follow_change_of_clients(setup.options, RunsIn::zmq);
   auto listener = listen_for(setup, options.integer("data.clients"), store);
   RunFolder folder = RunFolder::create(options);
   const auto transport = open_to_sites(setup, std::move(listener), folder.path());

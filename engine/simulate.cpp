@@ -47,7 +47,7 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
   EventLoop loop(options, clients, update_lengths(options, clients.shards()));
   const auto coordinator = loop.with_energy(choose_coordinator(setup, {.link_times = link_times(options)}));
 
-  const bool saves_at_stop = rules.saves_at_stop && CheckpointSchedule(options).enabled();
+  const bool saves_at_stop = CheckpointSchedule(options).enabled();
   Round recorded = 0;  // one behind the version while clients evaluate it
   const auto can_save = [&] {
     return coordinator->can_save() && coordinator->version() == recorded && !clients.has_changed();

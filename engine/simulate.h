@@ -13,12 +13,10 @@ ClientStates client_states_in(const RunFolder& folder, const Options& options);
 struct SimulationRules {
   // The training keeps states of which the configuration knows nothing.
   bool has_loop_states = false;
-  // A stop ends with a checkpoint, and completes the open round if the run cannot be saved inside it.
-  // Otherwise it ends the run at once.
-  bool saves_at_stop = false;
 };
 
-// A server or a tree.
+// A server or a tree. A stop ends with a checkpoint, and completes the open round if the run cannot be saved
+// inside it.
 RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients, SimulationRules rules = {});
 
 // Peers, which complete their granted rounds after a stop. `states`: of their loops, for the checkpoints.

@@ -35,6 +35,8 @@ class CompressedMean : public MessageHandler {
   // begins, or as much as another such mean has left out. Otherwise `malformed`.
   std::span<const float> left_out() const noexcept { return leftovers_; }
   virtual Result<std::monostate> restore(std::span<const float> left_out);
+  // The parts of the vector to which left_out() belongs.
+  virtual std::vector<StatePiece> pieces() const { return {}; }
 
  protected:
   // So many floats are left over from one mean to the next, zeros before the first.

@@ -85,6 +85,16 @@ Result<std::monostate> PayloadMean::restore(std::span<const float> stored) {
   return std::monostate{};
 }
 
+std::vector<StatePiece> PayloadMean::pieces() const {
+  std::vector<StatePiece> all;
+  for (const Chunk& chunk : chunks_) {
+    const std::size_t begin = all.empty() ? 0 : all.back().begin + all.back().size;
+    for (const StatePiece& piece : chunk.compressor->state_pieces())
+      all.push_back({begin + piece.begin, piece.size, chunk.state + piece.state_begin, piece.state_size});
+  }
+  return all;
+}
+
 void PayloadMean::begin(std::span<float> vector, float weight, MessageContext context) {
   vector_ = vector;
   own_weight_ = weight;

@@ -14,9 +14,11 @@
 #include "peers/elastic/membership.h"
 #include "peers/gaia_centre.h"
 #include "peers/peer_search.h"
+#include "peers/peer_state.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
 #include "server/run_keeper.h"
+#include "server/terms/model_round.h"
 
 namespace gossamer {
 namespace {
@@ -34,12 +36,13 @@ bool peers_show_more(const Options& options) {
 }
 
 std::size_t most_peer_floats(const Options& options, std::size_t floats) {
-  if (has_line_search(options)) return floats + LineSearch::most_saved_bytes(options, floats) / sizeof(float);
-  return peers_show_more(options) ? kMostPeerVectors * floats : floats;
+  const TensorSpec all{"weight", {static_cast<std::int64_t>(floats)}, 0, floats, TensorRole::parameter};
+  return most_peer_floats(options, ParameterLayout({all}));
 }
 
 PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial)
-    : pace_(options),
+    : options_(options),
+      pace_(options),
       lockstep_(pace_.counts_rounds()),
       needs_everybody_(kind_of(options) != TopologyKind::gossip),
       shows_more_(peers_show_more(options)),
@@ -56,7 +59,7 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
       last_grant_(pace_.last_grant()),
       model_(std::move(initial)),
       min_peers_(membership::min_peers(options)),
-      most_floats_(most_peer_floats(options, model_->values.size())),
+      most_floats_(most_peer_floats(options, *model_->layout)),
       goal_(has_line_search(options) ? std::make_shared<SearchGoal>(options) : nullptr),
       savers_(static_cast<std::size_t>(goal_ ? PeerSearch::keeper_among(population()) + 1 : population())) {}
 
@@ -86,6 +89,7 @@ PeerActions PeerCoordinator::start() {
   if (version_ >= rounds_) return finish(true, "rounds");
   if (unpaid_ == version_ + 1) return finish(true, RunKeeper::kOutOfBudget);
   granted_ = pace_.clock_at(version_);
+  if (asks_when_reported()) plan_extra(version_ + 1);
   return grant_up_to(pace_.grant_after(version_));
 }
 
@@ -167,7 +171,7 @@ PeerActions PeerCoordinator::shown(const Frame& state, Seconds now) {
     const Round round = pace_.exchanges_together() ? state.header.round : version_ + 1;
     if (round <= version_ || round > granted_) return {};
     open_[round].states[client] = std::move(values);
-  } else if (closing_) {
+  } else if (silent_.erase(client) == 0 && closing_) {
     closing_->states[client] = std::move(values);
   }
   return close_if_ready(now);
@@ -209,15 +213,25 @@ PeerActions PeerCoordinator::stop(Seconds) {
 
 PeerActions PeerCoordinator::go_on(Seconds now) {
   PeerActions actions;
-  if (pace_.obeys_grants() && !stopping_) actions = grant_up_to(pace_.grant_after(version_));
+  if (asks_when_reported()) plan_extra(version_ + 1);
+  // Peers that need no grants learn the run's round from them.
+  if ((pace_.obeys_grants() || has_rate_schedule(options_)) && !stopping_)
+    actions = grant_up_to(pace_.grant_after(version_));
   for (PeerAction& action : close_if_ready(now)) actions.push_back(std::move(action));
   return actions;
+}
+
+void PeerCoordinator::plan_extra(Round round) {
+  extra_rounds_.erase(extra_rounds_.begin(), extra_rounds_.upper_bound(version_));
+  const bool is_wanted = extra_ == Extra::each_round || (extra_ == Extra::once && extra_rounds_.empty());
+  if (is_wanted && silent_.empty()) extra_rounds_.insert(round);
 }
 
 PeerActions PeerCoordinator::grant_up_to(Round round) {
   PeerActions actions;
   while (granted_ < std::min(round, last_grant_)) {
     ++granted_;
+    if (!asks_when_reported()) plan_extra(granted_);
     const bool shows = !asks_when_reported() && due(granted_);
     actions.emplace_back(
         Grant{granted_, members_.here(), shows ? showing(granted_) : std::vector<ClientId>{}});
@@ -230,11 +244,12 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
   if (lockstep_) {
     const auto found = open_.find(version_ + 1);
     if (found == open_.end()) return {};
-    const Open& open = found->second;
+    Open& open = found->second;
     const auto here = taking_part(version_ + 1);
     const bool all_reported =
         std::ranges::all_of(here, [&](ClientId client) { return open.reports.contains(client); });
     if (here.empty() || !all_reported) return {};
+    if (!open.reported_at) open.reported_at = now;
     if (due(version_ + 1) && !std::ranges::all_of(showing(version_ + 1), [&](ClientId client) {
           return open.states.contains(client);
         })) {
@@ -259,9 +274,13 @@ PeerActions PeerCoordinator::close_if_ready(Seconds now) {
     if (due(version_ + 1)) return {Show{version_ + 1, showing(version_ + 1)}};
     return close(now);
   }
-  if (!std::ranges::all_of(showing(version_ + 1),
-                           [&](ClientId client) { return closing_->states.contains(client); }))
-    return {};
+  std::vector<ClientId> missing = showing(version_ + 1);
+  std::erase_if(missing, [&](ClientId client) { return closing_->states.contains(client); });
+  if (missing.empty()) return close(now);
+  // An extra checkpoint does not hold up the round that follows.
+  if (must_show(version_ + 1) || std::ssize(reports_) < members_.present()) return {};
+  extra_rounds_.clear();
+  silent_.insert(missing.begin(), missing.end());
   return close(now);
 }
 
@@ -287,6 +306,7 @@ PeerActions PeerCoordinator::close(Seconds now) {
   const Open open = std::move(*closing_);
   closing_.reset();
   const bool shows = due(version_ + 1);
+  gathering_s_ = now - open.reported_at.value_or(now);
   ++version_;
   committing_ = true;
   RoundMetrics metrics;
@@ -311,7 +331,8 @@ PeerActions PeerCoordinator::close(Seconds now) {
     for (const ClientId client : showing(version_)) states_[client] = open.states.at(client);
     states_round_ = version_;
     has_all_states_ = states_.size() == std::min(taking_part(version_).size(), savers_);
-    metrics.consensus_distance = take_model();
+    const std::optional<double> distance = take_model();
+    if (must_show(version_)) metrics.consensus_distance = distance;
   }
   Commit commit{metrics};
   commit.last = unpaid_ == version_ + 1 || last_search_ == version_;
@@ -366,7 +387,9 @@ PeerActions PeerCoordinator::finish(bool success, std::string reason) {
 
 bool PeerCoordinator::due(Round round) const { return round % eval_every_ == 0 || saves(round); }
 
-bool PeerCoordinator::saves(Round round) const {
+bool PeerCoordinator::saves(Round round) const { return must_save(round) || extra_rounds_.contains(round); }
+
+bool PeerCoordinator::must_save(Round round) const {
   return round == rounds_ || unpaid_ == round + 1 || schedule_.due(round) || stopping_at(round) ||
          last_search_ == round;
 }
@@ -392,10 +415,9 @@ std::vector<ClientId> PeerCoordinator::taking_part(Round round) const {
 SharedFloats PeerCoordinator::start_of(ClientId client) const {
   const auto found = states_.find(goal_ ? PeerSearch::keeper_among(population()) : client);
   if (found == states_.end()) return {model_, model_->values};
-  if (!shows_more_ || pace_.exchanges_together()) return {found->second, *found->second};
+  if (pace_.exchanges_together() || !sends_differences(options_)) return {found->second, *found->second};
   FloatBuffer both = *found->second;
-  both.resize(model_->values.size());
-  both.insert(both.end(), model_->values.begin(), model_->values.end());
+  both.insert(both.begin() + std::ssize(model_->values), model_->values.begin(), model_->values.end());
   return SharedFloats::of(std::move(both));
 }
 
@@ -426,8 +448,18 @@ void PeerCoordinator::restore(const CheckpointReader& reader) {
   model->values = floats("model");
   model_ = std::move(model);
   states_.clear();
+  // The digest has let another number of peers pass only for an all-reduce, whose checkpoint has all states.
+  std::size_t stored = 0;
+  while (needs_everybody_ && min_peers_ == 0 && reader.has(state_name(static_cast<ClientId>(stored))))
+    ++stored;
+  if (stored > 0 && stored != savers_) {
+    std::vector<std::span<const float>> earlier(stored);
+    for (std::size_t i = 0; i < stored; ++i) earlier[i] = reader.floats(state_name(static_cast<ClientId>(i)));
+    const auto common = std::make_shared<FloatBuffer>(regrouped_state(options_, *model_->layout, earlier));
+    for (ClientId client = 0; std::cmp_less(client, savers_); ++client) states_[client] = common;
+  }
   for (ClientId client = 0; client < members_.population(); ++client) {
-    if (reader.has(state_name(client)))
+    if (!states_.contains(client) && reader.has(state_name(client)))
       states_[client] = std::make_shared<FloatBuffer>(floats(state_name(client)));
   }
   has_all_states_ = states_.size() == savers_;

@@ -22,14 +22,14 @@ namespace gossamer {
 
 struct SearchGoal;
 
-// As much as a peer may show, in vectors as long as the model: the model, and what its compression keeps.
+// Not used: most_peer_floats() has the bound. It stays for programs that name it.
 inline constexpr std::size_t kMostPeerVectors = 4;
 // As the base of a peer's first model: the state behind it is not that peer's own.
 inline constexpr std::uint64_t kStateOfAnotherPeer = 1;
 // Whether they show more than the model: what their compression has left out so far, or, where they gossip of
 // differences, what the others know of it.
 bool peers_show_more(const Options& options);
-// The longest state of a peer whose model has so many floats.
+// The longest state of a peer whose model is one tensor of so many floats.
 std::size_t most_peer_floats(const Options& options, std::size_t floats);
 
 // What the coordinator of peers asks its driver to do, in order; Commit and Finish as in coordinator.h.
@@ -91,6 +91,13 @@ class PeerCoordinator final : public VersionedModel {
   // Ends the run at a round that everybody can complete.
   PeerActions stop(Seconds now);
 
+  // Before work starts, and before each committed(): whether the rounds that follow are to end with all
+  // states, for an extra checkpoint. `once` asks for none while another such round is open.
+  enum class Extra { none, once, each_round };
+  void gather_states(Extra extra) noexcept { extra_ = extra; }
+  // How long the last round has waited for states.
+  Seconds gathering_s() const noexcept { return gathering_s_; }
+
   bool is_running() const noexcept { return running_; }
   std::int64_t population() const noexcept { return members_.population(); }
   bool is_present(ClientId client) const { return members_.is_present(client); }
@@ -114,10 +121,14 @@ class PeerCoordinator final : public VersionedModel {
     std::map<ClientId, std::shared_ptr<FloatBuffer>> states;
     std::set<ClientId> ready;
     bool is_cancelled = false;
+    std::optional<Seconds> reported_at;  // by all
   };
 
   bool due(Round round) const;
   bool saves(Round round) const;
+  bool must_save(Round round) const;
+  bool must_show(Round round) const { return round % eval_every_ == 0 || must_save(round); }
+  void plan_extra(Round round);
   std::vector<ClientId> showing(Round round) const;
   std::vector<ClientId> taking_part(Round round) const;
   PeerActions start();
@@ -132,6 +143,7 @@ class PeerCoordinator final : public VersionedModel {
   bool has_used_all_grants() const;
   bool asks_when_reported() const { return min_peers_ > 0 || !pace_.exchanges_together(); }
 
+  const Options options_;
   const PeerPace pace_;
   const bool lockstep_;         // PeerPace::counts_rounds()
   const bool needs_everybody_;  // and all have the same model
@@ -172,6 +184,10 @@ class PeerCoordinator final : public VersionedModel {
   const std::size_t savers_;                      // the first peers, whose states a checkpoint has
   SearchEnd search_end_ = SearchEnd::none;        // with the last commit
   std::optional<Round> last_search_;              // the round with which the peers have ended
+  Extra extra_ = Extra::none;
+  std::set<Round> extra_rounds_;
+  std::set<ClientId> silent_;  // an extra checkpoint was given up for want of their states
+  Seconds gathering_s_ = 0;
 };
 
 }  // namespace gossamer

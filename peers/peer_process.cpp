@@ -127,6 +127,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   TrainTask task{work.client, work.round, {}, state, [this] { return look_up(); }};
   task.exchange = exchange_ ? &*exchange_ : nullptr;
   task.teachers = work.teachers;
+  task.model_round = work.model_round;
   if (pace_.backups() > 0)
     task.is_late = [&](double) { return look_up() || protocol_->is_late(work.client, work.round); };
   std::optional<Result<PrivateUpdate>> update;

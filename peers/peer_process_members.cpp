@@ -8,6 +8,7 @@
 #include "core/logging.h"
 #include "peers/peer_coordinator.h"
 #include "peers/peer_process.h"
+#include "peers/peer_state.h"
 
 namespace gossamer {
 namespace {
@@ -32,8 +33,7 @@ void PeerProcess::begin_surviving() {
     pump_all();
     return !is_called_off();
   };
-  // The model, and a trainer's moments, residuals and count of steps.
-  const std::size_t most_floats = (kMostPeerVectors + 1) * client_.model().layout()->size() + 1;
+  const std::size_t most_floats = most_peer_floats(options_, *client_.model().layout());
   ElasticAllReduce::Callbacks callbacks{self(), most_floats, read_state, tell, keeps_waiting};
   if (RepeatableMean* mean = protocol_->repeatable_mean(self())) callbacks.means = {mean};
   sums_.emplace(*topology_, *place_.links, std::move(callbacks));

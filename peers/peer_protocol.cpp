@@ -7,10 +7,11 @@
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/first_lesson.h"
-#include "core/kept_momentum.h"
 #include "core/line_search.h"
 #include "peers/elastic/membership.h"
 #include "peers/peer_search.h"
+#include "peers/peer_state.h"
+#include "server/terms/model_round.h"
 
 namespace gossamer {
 namespace {
@@ -39,16 +40,18 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       floats_(layout.size()),
       trained_floats_(layout.parameter_count()),
+      optimizer_floats_(optimizer_floats(options, layout)),
       population_(options.integer("data.clients")),
       rounds_(options.integer("run.rounds")),
       pace_(options),
       lockstep_(pace_.exchanges_together()),
       uniform_weights_(options.text("server.weighting") == "uniform"),
       exchanges_gradients_(exchanges_gradients),
-      keeps_state_(keeps_momentum(options) ||
+      keeps_state_(optimizer_floats_ > 0 ||
                    (exchanges_gradients && compresses(options) && keeps_state(options))),
       survives_(membership::min_peers(options) > 0),
       is_private_(options.text("privacy.mechanism") != "none"),
+      follows_recorder_(!pace_.counts_rounds() && has_rate_schedule(options)),
       topology_(topologies().make(options)),
       plan_(topology_->gossip_plan(static_cast<int>(population_))),
       overlaps_(plan_ && lockstep_ && plan_->settings().overlap),
@@ -91,6 +94,9 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
     case FrameType::grant:
       peer.granted =
           pace_.obeys_grants() ? std::max(peer.granted, header.round) : std::numeric_limits<Round>::max();
+      while (follows_recorder_ && peer.recorded + 1 < rounds_ &&
+             pace_.grant_after(peer.recorded) < header.round)
+        ++peer.recorded;
       if (header.sequence == 1) peer.shown.insert(header.round);
       go_on(header.client);
       break;
@@ -142,6 +148,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
   update.bring_to_host();
   if (peer.stale) {
     peer.stale->end_round(update.info, std::move(update.values));
+    peer.later_states.push_back(peer.later_states.back());
     go_ahead(client);
     return take_actions();
   }
@@ -242,7 +249,11 @@ PeerProtocol::Actions PeerProtocol::summed(ClientId client, ExchangeBytes exchan
     if (const auto finished = peer.mean->finish(); !finished) return failed(client, finished.fault().reason);
   }
   peer.model.add_mean(peer.sums);
-  if (peer.stale) peer.stale->summed(peer.model.share());
+  if (peer.stale) {
+    peer.stale->summed(peer.model.share());
+    peer.state = std::move(peer.later_states.front());
+    peer.later_states.pop_front();
+  }
   complete(client, exchanged);
   return take_actions();
 }
@@ -292,7 +303,11 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
   peer.model = PeerModel(std::move(values), 1.0 / static_cast<double>(population_));
   peer.is_here = true;
   peer.is_at_work = false;
-  if (pace_.lag() > 0) peer.stale.emplace(pace_.lag(), statistics_, peer.completed, peer.model.share());
+  peer.recorded = std::max(peer.recorded, std::min(model.header.round, rounds_));
+  if (pace_.lag() > 0) {
+    peer.stale.emplace(pace_.lag(), statistics_, peer.completed, peer.model.share());
+    peer.later_states = {peer.state};
+  }
   if (copies_) hold_copies(client, peer.completed);
   for (auto& [type, share] : std::exchange(early_, {})) take(type, std::move(share));
   if (peers_.contains(client)) go_on(client);
@@ -303,7 +318,11 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
   const bool keeps_more = peer.mean || peer.repeatable_mean || peer.centre || copies_ || has_references_ ||
                           keeps_state_ || search_;
   values.resize(keeps_more ? std::max(floats_, model.payload.size() / sizeof(float)) : floats_);
-  const std::span<const float> kept = std::span(values).subspan(floats_);
+  const std::span<const float> more = std::span(values).subspan(floats_);
+  if (!more.empty() && more.size() < optimizer_floats_)
+    return malformed("a model without its optimizer's state");
+  const std::size_t of_trainer = exchanges_gradients_ || more.empty() ? more.size() : optimizer_floats_;
+  const std::span<const float> kept = more.first(more.size() - of_trainer);
   auto restored = read_floats(model, values, search_ ? floats_ : values.size());
   if (restored && search_ && model.header.round > 0) restored = search_->restore(kept);
   if (restored && peer.mean) restored = peer.mean->restore(kept);
@@ -314,31 +333,33 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
   if (restored && has_references_) {
     if (!kept.empty() && kept.size() != floats_)
       return malformed("a model without a reference of its length");
-    peer.references.emplace(std::span(values).last(floats_), statistics_);
+    peer.references.emplace(std::span(values).subspan(kept.size(), floats_), statistics_);
   }
-  if (restored && keeps_state_) restored = restore_state(kept, trained_floats_, peer.state);
+  if (restored && keeps_state_) restored = restore_state(more.last(of_trainer), trained_floats_, peer.state);
   values.resize(floats_);
   values.shrink_to_fit();
   return restored;
 }
 
-// The state of a peer besides its model, behind which checkpoints have it.
+// What the exchange of a peer keeps.
 std::vector<std::span<const float>> PeerProtocol::kept_by(ClientId client) const {
   const Peer& peer = peers_.at(client);
   if (peer.mean) return {peer.mean->left_out()};
   if (peer.repeatable_mean) return {peer.repeatable_mean->residual()};
   if (peer.centre && lockstep_) return {peer.centre->residual()};
   if (copies_) return copies_->kept(client);
-  return {peer.state.begin(), peer.state.end()};
+  return {};
 }
 
 void PeerProtocol::show(ClientId client) {
   const Peer& peer = peers_.at(client);
   SharedFloats shown = peer.model.share();
   const bool keeps_search = search_ && client == PeerSearch::keeper_among(population_);
-  if (const auto kept = kept_by(client); !kept.empty() || keeps_search) {
+  if (const auto kept = kept_by(client); !kept.empty() || keeps_state_ || keeps_search) {
     FloatBuffer all(shown.values.begin(), shown.values.end());
     for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
+    for (const FloatBuffer& part : peer.state) all.insert(all.end(), part.begin(), part.end());
+    if (peer.state.empty()) all.insert(all.end(), optimizer_floats_, 0.0F);  // it has not trained yet
     if (keeps_search) search_->append_state(all);
     shown = SharedFloats::of(std::move(all));
   }
@@ -367,7 +388,8 @@ void PeerProtocol::go_ahead(ClientId client) {
       begin_sum(client, update.values);
     }
     if (stale.trained() < peer.granted && stale.may_train())
-      actions_.emplace_back(Train{client, stale.trained() + 1, stale.begin_round(), nullptr});
+      actions_.emplace_back(Train{client, stale.trained() + 1, stale.begin_round(),
+                                  keeps_state_ ? &peer.later_states.back() : nullptr});
   });
 }
 
@@ -396,6 +418,7 @@ void PeerProtocol::begin_training(ClientId client, const std::map<ClientId, Comp
   Peer& peer = peers_.at(client);
   note_statistics(peer);
   Train work{client, peer.completed + 1, peer.model.share(), keeps_state_ ? &peer.state : nullptr};
+  if (follows_recorder_) work.model_round = peer.recorded + 1;
   for (const auto& [from, model] : teachers) work.teachers.push_back(model);
   actions_.emplace_back(std::move(work));
 }

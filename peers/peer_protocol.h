@@ -42,6 +42,7 @@ class PeerProtocol {
     std::vector<FloatBuffer>* state;        // of its trainer; null if that is stateless
     std::vector<Compressed> teachers{};     // the neighbours' models that it learns from
     std::function<bool(double)> is_late{};  // for the driver to set: TrainTask::is_late
+    Round model_round = 0;                  // TrainTask::model_round
   };
   // From one peer to another, which may live in the same process: arrived() there.
   struct Send {
@@ -110,13 +111,16 @@ class PeerProtocol {
     std::unique_ptr<CompressedMean> mean;             // if compressed updates are summed
     std::unique_ptr<RepeatableMean> repeatable_mean;  // instead, if the peers change
     std::optional<GaiaCentre> centre;
-    std::optional<StaleRounds> stale;          // if it trains ahead of its sums
+    std::optional<StaleRounds> stale;  // if it trains ahead of its sums
+    // With these: the trainer's state after each round whose sum is open, and last the one that it works on.
+    std::deque<std::vector<FloatBuffer>> later_states;
     std::optional<EdgeReferences> references;  // if it gossips differences without common rounds
     Compressed asked;                          // with these: what it has sent to waits_for
     FloatBuffer sums;
     Round completed = 0;
     Round granted = 0;
     Round cancelled = 0;
+    Round recorded = 0;             // the recorder's version, as far as its grants tell
     std::set<Round> shown;          // rounds at whose end its state is asked for
     bool is_here = false;           // has a model
     bool is_at_work = false;        // if it trains ahead: at a sum
@@ -171,12 +175,13 @@ class PeerProtocol {
   void drop(const PeerShare& share, const std::string& reason);
 
   const std::uint64_t run_id_, seed_;
-  const std::size_t floats_, trained_floats_;
+  const std::size_t floats_, trained_floats_, optimizer_floats_;
   const std::int64_t population_;
   const Round rounds_;
   const PeerPace pace_;
   const bool lockstep_;  // all take part in one exchange per round
   const bool uniform_weights_, exchanges_gradients_, keeps_state_, survives_, is_private_;
+  const bool follows_recorder_;  // in its schedule, since its own rounds say nothing of the run's
   std::unique_ptr<Topology> topology_;
   std::unique_ptr<GossipPlan> plan_;    // null: peers sum
   const bool overlaps_;                 // gossip, with training

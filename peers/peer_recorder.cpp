@@ -7,8 +7,20 @@
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
+#include "server/keeper/extra_checkpoints.h"
 
 namespace gossamer {
+namespace {
+
+void plan_checkpoints(ExtraCheckpoints& extra, PeerCoordinator& coordinator) {
+  using Extra = PeerCoordinator::Extra;
+  extra.add_cost(coordinator.version(), coordinator.gathering_s());
+  coordinator.gather_states(extra.are_rounds_long() ? Extra::each_round
+                            : extra.is_due()        ? Extra::once
+                                                    : Extra::none);
+}
+
+}  // namespace
 
 PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator, RunKeeper& keeper, Send send,
                            std::function<Seconds()> now)
@@ -18,6 +30,8 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       now_(std::move(now)),
       run_id_(options.digest()) {
   coordinator_.limit_grants(keeper_.grants_left());
+  // The first rounds are granted before their length is known.
+  if (keeper_.extra_checkpoints() != nullptr) coordinator_.gather_states(PeerCoordinator::Extra::each_round);
 }
 
 void PeerRecorder::join(ClientId client) {
@@ -101,6 +115,8 @@ void PeerRecorder::perform(PeerActions actions) {
       if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
         const auto accuracy = keeper_.commit(*commit, coordinator_);
+        if (ExtraCheckpoints* const extra = keeper_.extra_checkpoints())
+          plan_checkpoints(*extra, coordinator_);
         next = keeper_.end() != nullptr ? coordinator_.end(keeper_.end())
                                         : coordinator_.committed(accuracy, now_());
       }

@@ -28,10 +28,11 @@ std::string PipelineServer::run(const std::function<bool()>& stop_requested) {
   if (keeper_.end() != nullptr) return keeper_.end();  // resumed after its end
   for (ClientId pipeline = 0; pipeline < group_.plan().pipelines; ++pipeline)
     perform(coordinator_.joined(pipeline, group_.now()));
+  const auto stops = [&] { return stop_requested() && keeper_.try_to_stop(coordinator_); };
   while (!finish_) {
     if (!group_.is_at_work()) throw std::logic_error("pipelines: nobody works, and the run has not finished");
-    const std::optional<PipelineOutcome> outcome = group_.next_outcome(stop_requested);
-    if (!outcome || stop_requested()) return "signal";
+    const std::optional<PipelineOutcome> outcome = group_.next_outcome(stops);
+    if (!outcome || stops()) return "signal";
     keeper_.count_up(outcome->bytes_up);
     keeper_.count_down(outcome->bytes_down);
     keeper_.count_control(group_.take_control_bytes());

@@ -5,7 +5,10 @@
 #include <tuple>
 #include <utility>
 
+#include "client/optimizers/client_optimizer.h"
+#include "compression/compressor.h"
 #include "core/error.h"
+#include "pipeline/served_range.h"
 
 namespace gossamer {
 namespace {
@@ -20,7 +23,8 @@ bool is_result(const StageMessage& message) {
 }  // namespace
 
 StageGroup::StageGroup(const Options& options, const ModelOutline& model, StageRouter& router)
-    : plan_(options),
+    : options_(options),
+      plan_(options),
       model_(model),
       router_(router),
       timeline_{options.text("pipeline.schedule"), "", router.is_virtual() ? "virtual" : "wall", {}} {}
@@ -37,13 +41,21 @@ void StageGroup::set_up(std::vector<BlockRange> stages) {
     command(node, control_message(SetUpStage{blocks}));
   }
   for (Node node = 0; node < plan_.nodes(); ++node) {
-    constexpr std::size_t kMostVectors = 8;
     const StageMessage ready = answer(node, Subject::ready);
     const std::uint64_t floats = std::get<StageReady>(ready.control).state_floats;
-    if (floats > kMostVectors * (layout_of(plan_.stage_of(node)).size() + kChunkFloats))
-      reject(plan_, ready, "a state that is far larger than its weights");
+    if (floats > most_state_floats(plan_.stage_of(node)))
+      reject(plan_, ready, "a state that is larger than its optimizer and residual");
     state_floats_.push_back(floats);
   }
+}
+
+std::size_t StageGroup::most_state_floats(std::int64_t stage) const {
+  std::size_t floats = client_optimizers().make(options_, 1)->moments().size() * layout_of(stage).size() + 1;
+  if (!plan_.has_server) return floats;
+  for (const ParameterLayout& piece :
+       pieces_by_shard(model_, stages_[static_cast<std::size_t>(stage)], plan_.shards))
+    floats += piece.size() > 0 ? up_compressors().make(options_, piece)->state_floats() : 0;
+  return floats;
 }
 
 std::uint64_t StageGroup::send(Node to, StageMessage message, Seconds since) {

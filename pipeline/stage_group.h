@@ -98,7 +98,9 @@ class StageGroup {
   void note_report(const StageMessage& message, PipelineOutcome& outcome);
   void settle_idle_shares(ClientId pipeline);
   std::vector<Chunk> chunks() const;
+  std::size_t most_state_floats(std::int64_t stage) const;
 
+  const Options options_;
   const PipelinePlan plan_;
   const ModelOutline& model_;
   StageRouter& router_;

@@ -50,6 +50,9 @@ class Coordinator : public VersionedModel {
   virtual void use(Strategy& strategy);
   // Before the first event. Without it, a robust aggregator keeps a round's decoded updates in memory.
   virtual void spill_with(const Spill& /*spill*/) {}
+  // These clients are stalled: they are not drawn or waited for while others suffice. A Deadline with the token
+  // -1 follows, for the actions. Not for a run with a journal, which has only events.
+  virtual void avoid(const std::vector<ClientId>& /*stalled*/) {}
   virtual const ParameterLayout& layout() const { return *model()->layout; }
 };
 

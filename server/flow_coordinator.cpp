@@ -133,7 +133,9 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
   return actions;
 }
 
-Actions FlowCoordinator::hear(const Deadline&, Seconds) { return {}; }
+Actions FlowCoordinator::hear(const Deadline& event, Seconds now) {
+  return running_ && event.token < 0 ? start_work(now) : Actions{};
+}
 
 Actions FlowCoordinator::hear(const Ready& event, Seconds now) {
   const ClientId client = event.client;
@@ -193,8 +195,15 @@ Actions FlowCoordinator::start_work(Seconds now) {
       }
     }
   } else {
-    while (static_cast<std::int64_t>(tasks_.size()) < cohort_size_ && !idle_.empty())
-      give(draw_idle(), now, actions);
+    // Stalled clients keep their tasks, but others take their places.
+    const std::int64_t places =
+        cohort_size_ + std::ranges::count_if(stalled_, [&](ClientId client) { return task_of(client) != nullptr; });
+    waiting_.clear();
+    while (std::ssize(tasks_) < places && !idle_.empty()) {
+      const ClientId client = draw_idle();
+      stalled_.contains(client) ? waiting_.push_back(client) : give(client, now, actions);
+    }
+    idle_.insert(idle_.end(), waiting_.begin(), waiting_.end());
   }
   return actions;
 }

@@ -153,6 +153,7 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
 }
 
 Actions LockstepCoordinator::hear(const Deadline& event, Seconds now) {
+  if (waits_only_for_stalled()) return commit_if_ready(now);
   if (event.token != progress_.round || participants_.empty() || now < not_before_) return {};
   progress_.deadline_passed = true;
   return commit_if_ready(now);
@@ -250,6 +251,7 @@ void LockstepCoordinator::keep_only(std::vector<ClientId>& cohort) {
 }
 
 Actions LockstepCoordinator::send_model(const std::vector<ClientId>& cohort, Seconds now) {
+  is_training_ = true;
   broadcast_ = sum_->requests(terms_, up_to_date_);
   const std::set<ClientId> holders = std::exchange(up_to_date_, {});
   SendModel differences{progress_.round, {}, {}, std::nullopt, now, false, terms_};
@@ -277,7 +279,8 @@ Actions LockstepCoordinator::addressed(Actions sends) const {
 }
 
 Actions LockstepCoordinator::commit_if_ready(Seconds now) {
-  if (!sync_->ready(progress_)) return refusals();
+  if (!sync_->ready(progress_) && !waits_only_for_stalled()) return refusals();
+  is_training_ = false;
   Abandon abandon{progress_.round, {}};
   for (auto& [client, participant] : participants_) {
     if (participant.slot != Slot::waiting) continue;
@@ -319,6 +322,19 @@ Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
 
 // However few have started: Poisson cohorts and those with stragglers are smaller by chance.
 bool LockstepCoordinator::has_enough_updates() const { return updates_ >= std::min(min_size_, cohort_size_); }
+
+std::vector<ClientId> LockstepCoordinator::unstalled() const {
+  if (stalled_.empty() || !sampler_->replaces_absent()) return {};
+  std::vector<ClientId> others = members_.here();
+  std::erase_if(others, [&](ClientId client) { return stalled_.contains(client); });
+  return std::ssize(others) >= min_size_ ? others : std::vector<ClientId>{};
+}
+
+bool LockstepCoordinator::waits_only_for_stalled() const {
+  return is_training_ && !unstalled().empty() && std::ranges::all_of(participants_, [&](const auto& entry) {
+    return entry.second.slot != Slot::waiting || stalled_.contains(entry.first);
+  });
+}
 
 void LockstepCoordinator::rebase(std::shared_ptr<const Parameters> model, Round version) {
   ServerCoordinator::rebase(std::move(model), version);
@@ -399,13 +415,14 @@ std::vector<ClientId> LockstepCoordinator::sample_cohort() const {
   };
   std::vector<ClientId> cohort;
   const bool busy = !sync_->cancels_late_work() && !late_.empty();
-  if (!sampler_->replaces_absent() || (members_.complete() && !busy)) {
+  if (!sampler_->replaces_absent() || (members_.complete() && !busy && stalled_.empty())) {
     cohort = sample(population());
     for (ClientId& chosen : cohort) chosen = members_.at(static_cast<std::size_t>(chosen));
   } else {
     // Some are away, or still at work on an earlier round: the numbers count the others, as long as they
     // suffice.
-    std::vector<ClientId> here = members_.here();
+    std::vector<ClientId> here = unstalled();
+    if (here.empty()) here = members_.here();
     if (busy) {
       std::vector<ClientId> idle = here;
       std::erase_if(idle, [&](ClientId client) { return late_.contains(client); });

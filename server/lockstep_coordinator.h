@@ -65,6 +65,9 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   // Makes the next model of what was added, unless the round's terms say otherwise.
   Actions make_model(bool gives_up, Seconds now);
   bool has_enough_updates() const;
+  // Those who are present and not stalled; empty if none is stalled, or if they are too few for a round.
+  std::vector<ClientId> unstalled() const;
+  bool waits_only_for_stalled() const;
   std::optional<std::string> objection_to(const CompressedUpdate& update) const override;
   void note_refused(const UpdateInfo& info, const std::string& reason) override { refuse(info, reason); }
   void note_added(const CompressedUpdate& update) override;
@@ -90,6 +93,7 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   std::map<ClientId, Round> late_;  // who had not answered when that round was over, and has not since
   Strategy* planner_ = nullptr;
   RoundPlan plan_;
+  bool is_training_ = false;    // the round's models are sent, and its sum is open
   bool is_committing_ = false;  // stays set if a strategy fails
 };
 

@@ -35,15 +35,24 @@ void RemoteStates::save_if_due(Round round) {
   save(round);
 }
 
-// Every rank is asked, also one that had no work.
-void RemoteStates::save(Round version) {
+void RemoteStates::announce(Round version) {
+  if (!origin_.folder.empty()) remove_checkpoint(origin_.folder, version);
+  ask_each_rank(version);
+}
+
+// Also one that had no work.
+void RemoteStates::ask_each_rank(Round version) {
   std::set<Rank> asked;
-  std::set<ClientId> awaited;
   for (const ClientId client : connections_.clients()) {
-    awaited.insert(client);
     if (asked.insert(*connections_.rank_of(client)).second)
       connections_.send(client, encode_signal(FrameType::show, run_id_, client, version));
   }
+}
+
+void RemoteStates::save(Round version) {
+  ask_each_rank(version);
+  const std::vector<ClientId> clients = connections_.clients();
+  std::set<ClientId> awaited(clients.begin(), clients.end());
   const auto excuse = [&](Rank rank) {
     for (const ClientId client : connections_.clients_of(rank)) awaited.erase(client);
   };
@@ -54,7 +63,7 @@ void RemoteStates::save(Round version) {
   for (const Result<Message>& item : set_aside_) note_departure(item);
   while (!awaited.empty()) {
     auto item = receive_new(Transport::Clock::now() + kDriverPoll);
-    if (item && is_saved(item.value().frame.header)) {
+    if (item && is_saved(item.value().frame.header) && item.value().frame.header.round != kProbeRound) {
       if (item.value().frame.header.round == version) excuse(item.value().from);
     } else if (item || item.fault().kind != FaultKind::timeout) {
       note_departure(item);

@@ -34,10 +34,13 @@ class RemoteStates {
   void save(Round version);
   // The same if a folder is shared and the round ends in a checkpoint.
   void save_if_due(Round round);
+  // Has every rank save or keep its clients' states of this version, and does not wait.
+  void announce(Round version);
   // What arrived while save() waited, in order, and then what arrives.
   Result<Message> receive(Transport::Clock::time_point deadline);
 
  private:
+  void ask_each_rank(Round version);
   Result<Message> receive_new(Transport::Clock::time_point deadline);
 
   Transport& transport_;

@@ -13,6 +13,7 @@
 #include "core/recorder_state.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/keeper/changed_keys.h"
+#include "server/keeper/extra_checkpoints.h"
 #include "server/keeper/privacy_limits.h"
 #include "server/strategy/strategy.h"
 #include "server/sums/second_server_turn.h"
@@ -132,8 +133,42 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   const bool warns = metrics.sums_given_up > 0 || (secure_sum::is_chosen(options_) && !metrics.exchanges);
   if (!commit.note.empty())
     (warns ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
-  if (schedule_.due(metrics.round)) checkpoint(subject);
+  save_if_due(metrics.round, subject);
+  if (stops_ && goes_on && end_ == nullptr) end_ = "signal";
   return metrics.test_accuracy;
+}
+
+void RunKeeper::save_if_due(Round round, VersionedModel& subject) {
+  if (extra_) extra_->round_ended(wall_s());
+  // Once the last one is complete, its whole cost is known.
+  const bool is_extra = extra_ && extra_->is_due() && is_checkpoint_complete() && extra_->is_due();
+  if (!schedule_.due(round) && !((stops_ || is_extra) && subject.can_save())) return;
+  checkpoint(subject, services_.announce ? services_.announce(round) : 0);
+  if (extra_) extra_->saved(round, wall_s());
+}
+
+bool RunKeeper::is_checkpoint_complete() {
+  if (client_files_ == 0) return true;
+  const auto files = client_checkpoint_files(folder_.checkpoint_dir(), last_checkpoint_);
+  if (files.size() < client_files_) return false;
+  client_files_ = 0;
+  constexpr double kBytesPerSecond = 3e8;  // of a shared disk; nobody has timed the other ranks
+  for (const std::filesystem::path& file : files) {
+    std::error_code error;
+    const auto bytes = static_cast<double>(std::filesystem::file_size(file, error));
+    if (extra_ && !error) extra_->add_cost(last_checkpoint_, bytes / kBytesPerSecond);
+  }
+  return true;
+}
+
+void RunKeeper::add_extra_checkpoints() {
+  if (schedule_.enabled()) extra_ = std::make_shared<ExtraCheckpoints>(wall_s());
+}
+
+bool RunKeeper::try_to_stop(const VersionedModel& subject) {
+  const bool is_saved_at_finish = !services_.save_clients && subject.can_save() && last_.round == subject.version();
+  stops_ = schedule_.enabled() && last_checkpoint_ < last_.round && !is_saved_at_finish;
+  return !stops_;
 }
 
 std::optional<double> RunKeeper::epsilon_outsiders() const {
@@ -345,8 +380,9 @@ void RunKeeper::save_best() {
   if (best_) services_.save_model(*std::exchange(best_, nullptr), folder_.best_model());
 }
 
-void RunKeeper::checkpoint(VersionedModel& subject) {
+void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) {
   CheckpointWriter writer;
+  if (client_files > 0) writer.add_pod(kClientFilesSection, client_files);
   writer.add_pod("config", options_.digest());
   writer.add_text("history", recorder_->state());
   best_round_.save(writer);
@@ -358,7 +394,8 @@ void RunKeeper::checkpoint(VersionedModel& subject) {
     writer.add_pod("ledger", privacy_->bytes());
   }
   writer.commit(checkpoint_path(folder_.checkpoint_dir(), subject.version()));
-  prune_checkpoints(folder_.checkpoint_dir(), last_checkpoint_);
+  if (client_files == 0 || is_checkpoint_complete()) prune_checkpoints(folder_.checkpoint_dir(), last_checkpoint_);
+  client_files_ = client_files;
   last_checkpoint_ = subject.version();
   save_best();
   if (services_.saved) services_.saved(last_checkpoint_);

@@ -24,6 +24,7 @@
 
 namespace gossamer {
 
+class ExtraCheckpoints;
 class Strategy;
 
 // What a run needs from those who know models and clients.
@@ -47,6 +48,9 @@ struct RunServices {
   // and `save_model` then work on the newest version, so a best one is saved at once.
   std::function<std::string()> remote_sha256{};
   Strategy* strategy = nullptr;  // restored already, if the run resumes
+  // Tells other processes of a commit's checkpoint, without waiting. Returns the number of clients' files that
+  // make it complete, or 0 if it needs no further one. May be empty.
+  std::function<std::uint64_t(Round version)> announce{};
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,
@@ -113,6 +117,13 @@ class RunKeeper {
   // Writes a checkpoint out of turn, unless checkpoints are off or this version has one. Requires can_save(),
   // and clients' states as they were at the last commit.
   void save_now(VersionedModel& subject);
+  // From now on, commits also save between the rounds of the schedule.
+  void add_extra_checkpoints();
+  // Null before that.
+  ExtraCheckpoints* extra_checkpoints() const noexcept { return extra_.get(); }
+  // After a signal: returns whether the last complete round is saved, or will be by finish(). Otherwise the
+  // next commit saves its round, and ends the run.
+  bool try_to_stop(const VersionedModel& subject);
   // Those of the last commit.
   const RoundMetrics& last() const noexcept { return last_; }
   // The round of best_model.pt; 0: there is none yet.
@@ -128,7 +139,9 @@ class RunKeeper {
   const RunFolder& folder() const noexcept { return folder_; }
 
  private:
-  void checkpoint(VersionedModel& subject);
+  void checkpoint(VersionedModel& subject, std::uint64_t client_files = 0);
+  void save_if_due(Round round, VersionedModel& subject);
+  bool is_checkpoint_complete();
   void record(const RoundMetrics& metrics, const VersionedModel& subject);
   void save_best();
   void check_reductions(RoundMetrics& metrics);
@@ -156,6 +169,9 @@ class RunKeeper {
   std::shared_ptr<const Parameters> best_;  // the best model, until it is written
   bool evaluates_;                          // and not the clients, or nobody
   Round last_checkpoint_ = 0;
+  std::uint64_t client_files_ = 0;  // that it needs, until they have been seen
+  std::shared_ptr<ExtraCheckpoints> extra_;
+  bool stops_ = false;  // with the next commit
   RoundMetrics last_;
   std::uint64_t bytes_up_ = 0, bytes_down_ = 0, bytes_control_ = 0;
   BestRound best_round_;

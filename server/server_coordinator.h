@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +42,7 @@ class ServerCoordinator : public Coordinator {
   virtual void rebase(std::shared_ptr<const Parameters> model, Round version);
   // Of an aggregator with secure sums: WorkTerms::model_round of its next rounds, which their masks cover.
   void follow_round(Round model_round) noexcept { model_round_ = model_round; }
+  void avoid(const std::vector<ClientId>& stalled) final { stalled_ = {stalled.begin(), stalled.end()}; }
   // The children's updates are encoded otherwise than compression.up says.
   void read_updates_with(std::unique_ptr<Compressor> codec) { server_.read_updates_with(std::move(codec)); }
 
@@ -98,6 +100,7 @@ class ServerCoordinator : public Coordinator {
   bool running_ = false;
   Round version_ = 0;
   Round model_round_ = 0;
+  std::set<ClientId> stalled_;
   Progress progress_;
   RoundMetrics metrics_;
   std::int64_t updates_ = 0;  // that count in the round

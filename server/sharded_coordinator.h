@@ -26,6 +26,7 @@ class ShardedCoordinator final : public Coordinator {
   std::int64_t population() const noexcept override { return first_->population(); }
   bool is_present(ClientId client) const override { return first_->is_present(client); }
   std::vector<Event> roll_call() const override { return first_->roll_call(); }
+  void avoid(const std::vector<ClientId>& stalled) override { first_->avoid(stalled); }
 
   Round version() const noexcept override { return first_->version(); }
   // Waits for the shards where the model has changed. Once one is lost: the last model that was whole.

@@ -10,6 +10,7 @@
 #include "core/run_ended.h"
 #include "core/tie_break.h"
 #include "server/driver/farewell.h"
+#include "server/driver/stall_watch.h"
 #include "server/driver/update_store.h"
 #include "server/intervals.h"
 #include "server/sums/second_server_turn.h"
@@ -19,6 +20,8 @@ namespace gossamer {
 namespace {
 
 constexpr std::size_t kMostWaitLines = 20;
+// After a signal, for a round inside which the run cannot be saved. Ranks and shards stay a little longer.
+constexpr std::chrono::seconds kLastRoundTime{3};
 
 std::set<ClientId> absent_children(const Coordinator& coordinator) {
   std::set<ClientId> absent;
@@ -54,6 +57,9 @@ std::string TransportDriver::run(Coordinator& coordinator, RunKeeper& keeper,
                                  const std::function<bool()>& stop_requested, Journal* journal) {
   assemble(coordinator, &keeper);
   if (journal != nullptr) take_up(*journal);
+  if (journal == nullptr) unjournaled_ = &keeper;
+  if (journal == nullptr && !settings_.farewell && avoids_stalled_ranks(options_))
+    stalls_ = std::make_shared<StallWatch>();
   clock_.restart();
   for (const ClientId client : local_.clients()) join(client);
   for (const ClientId client : local_.clients()) {
@@ -100,6 +106,11 @@ void TransportDriver::take_up(Journal& journal) {
 std::string TransportDriver::drive(const std::function<bool()>& stop_requested) {
   try {
     while (!finish_ && !stop_requested()) step();
+    const Clock::time_point last = Clock::now() + kLastRoundTime;
+    while (!finish_ && unjournaled_ != nullptr && !unjournaled_->try_to_stop(run_->coordinator()) &&
+           Clock::now() < last)
+      step();
+    if (unjournaled_ != nullptr && finish_ && finish_->reason == "signal") finish_.reset();
   } catch (const RunError& error) {
     const std::string place = parent_ == nullptr ? "at the server: " : "";
     if (!finish_) say_goodbye({false, place + error.what()}, stop_requested);  // a lost shard, a full disk
@@ -132,7 +143,33 @@ void TransportDriver::step() {
   if (!run_->has_begun() && settings_.farewell)  // mpirun starts all ranks at once
     connections_->wait_in_lobby(settings_.start_clients,
                                 [&](ClientId client) { return run_->coordinator().is_present(client); });
-  take(states_->receive(wake));
+  Result<Message> received = states_->receive(wake);
+  if (stalls_) watch_ranks(received);
+  if (!finish_) take(std::move(received));
+}
+
+void TransportDriver::watch_ranks(const Result<Message>& received) {
+  bool has_changed = false;
+  if (received && stalls_->heard(received.value().from, clock_.now())) {
+    has_changed = !connections_->clients_of(received.value().from).empty();  // a shard has none
+    if (has_changed) log_info("rank " + std::to_string(received.value().from) + " answers again");
+  } else if (!received && received.fault().kind == FaultKind::timeout) {
+    const StallWatch::Findings findings = stalls_->look(clock_.now());
+    for (const Rank rank : findings.to_probe) {
+      if (const auto clients = connections_->clients_of(rank); !clients.empty())
+        connections_->send(clients[0], encode_signal(FrameType::show, options_.digest(), clients[0], kProbeRound));
+    }
+    for (const Rank rank : findings.stalled) {
+      if (connections_->clients_of(rank).empty()) continue;
+      log_warning("rank " + std::to_string(rank) + " is stalled; its clients are not drawn until it answers");
+      has_changed = true;
+    }
+  }
+  if (!has_changed) return;
+  std::vector<ClientId> stalled;
+  for (const Rank rank : stalls_->stalled())
+    std::ranges::copy(connections_->clients_of(rank), std::back_inserter(stalled));
+  perform(run_->avoid(stalled));
 }
 
 void TransportDriver::look_for_revoked() {
@@ -217,6 +254,8 @@ void TransportDriver::join(ClientId client) {
 
 void TransportDriver::hear(std::vector<Event> events, bool is_final) {
   for (Event& event : events) {
+    if (const auto* arrived = std::get_if<Arrived>(&event); arrived != nullptr && stalls_)
+      stalls_->updated(arrived->update.info.client, clock_.now());
     if (!run_->has_begun()) {
       perform(run_->tell(std::move(event)));
       continue;
@@ -265,6 +304,7 @@ void TransportDriver::start(const SendModel& send) {
     finish_ = {true, RunKeeper::kOutOfBudget};
     return;
   }
+  for (std::size_t i = 0; stalls_ && i < send.clients.size(); ++i) stalls_->asked(send.clients[i], clock_.now());
   const bool speed_counts = drops_late_clients(options_) || options_.text("cohort.sampler") == "utility";
   actions_->send(speed_counts ? in_fair_order(send, options_) : send);
   if (local_.has_models()) flush_before_training();

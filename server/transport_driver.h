@@ -13,6 +13,7 @@
 
 namespace gossamer {
 
+class StallWatch;
 class UpdateStore;
 
 struct TransportDriverSettings {
@@ -47,6 +48,8 @@ class TransportDriver {
   // The same for an aggregator, whose parent keeps the run.
   std::string run(EdgeAggregator& aggregator, ParentLink& parent,
                   const std::function<bool()>& stop_requested);
+  // During run(), for RunServices::announce.
+  void announce_checkpoint(Round version) { states_->announce(version); }
 
  private:
   using Clock = Transport::Clock;
@@ -56,6 +59,7 @@ class TransportDriver {
   std::string drive(const std::function<bool()>& stop_requested);
   void step();
   void look_for_revoked();
+  void watch_ranks(const Result<Message>& received);
   void listen_to_parent(Clock::time_point& wake);
   void take(Result<Message> received);
   void admit(const Connections::Applicant& applicant);
@@ -81,6 +85,8 @@ class TransportDriver {
 
   // Set by run(). Each uses only those above it.
   ParentLink* parent_ = nullptr;  // null at the root
+  RunKeeper* unjournaled_ = nullptr;    // the keeper of a root without a journal
+  std::shared_ptr<StallWatch> stalls_;  // null unless avoids_stalled_ranks()
   std::optional<JournaledRun> run_;
   std::optional<Connections> connections_;
   std::optional<RemoteStates> states_;

@@ -20,6 +20,7 @@ class WrappingCoordinator : public Coordinator {
   void save(CheckpointWriter& writer) override { trains_->save(writer); }
   void restore(const CheckpointReader& reader) override { trains_->restore(reader); }
   void spill_with(const Spill& spill) override { trains_->spill_with(spill); }
+  void avoid(const std::vector<ClientId>& stalled) override { trains_->avoid(stalled); }
 
  protected:
   explicit WrappingCoordinator(std::unique_ptr<Coordinator> trains) : trains_(std::move(trains)) {}

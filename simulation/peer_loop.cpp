@@ -226,7 +226,7 @@ std::vector<ExchangeBytes> PeerLoop::exchange_messages(const std::vector<PeerPro
 
 // Peers that exchange gradients: on the virtual clock each step trains, then sums; nothing overlaps.
 void PeerLoop::time_steps(VirtualPeers::StepExchange floats) {
-  const std::int64_t steps = options_.integer("client.local_steps");
+  const std::int64_t steps = floats.steps;
   std::vector<Seconds> step(ready_.size());
   for (std::size_t i = 0; i < step.size(); ++i)
     step[i] = (ready_[i] - began_[i]) / static_cast<double>(steps);

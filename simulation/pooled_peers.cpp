@@ -1,5 +1,6 @@
 #include "simulation/pooled_peers.h"
 
+#include <algorithm>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -14,6 +15,14 @@ namespace {
 constexpr int kBusyTurns = 64;  // of a trainer that waits for others
 
 }  // namespace
+
+std::int64_t common_steps_per_round(const Options& options, const FederatedData& data) {
+  if (const std::int64_t steps = options.integer("client.local_steps"); steps > 0) return steps;
+  std::int64_t most = 1;
+  for (ClientId client = 0; client < data.clients(); ++client) most = std::max(most, data.examples(client));
+  const std::int64_t batch = options.integer("client.batch_size");
+  return options.integer("client.local_epochs") * (batch > 0 ? (most - 1) / batch + 1 : 1);
+}
 
 PooledPeers::PooledPeers(const Options& options, const FederatedData& data, TrainerPool& pool)
     : options_(options), data_(data), pool_(pool), topology_(topologies().make(options)) {
@@ -37,9 +46,12 @@ void PooledPeers::begin(const PeerProtocol::Train& work) {
   const auto i = static_cast<std::size_t>(work.client);
   // Not always on the same thread, but never on two at once.
   GradientExchange* const exchange = exchanges_.empty() ? nullptr : exchanges_[i].get();
-  training_[i] = pool_.submit([this, work, exchange](Client& worker) {
+  training_[i].state = work.state;
+  training_[i].copy = work.state == nullptr ? nullptr : std::make_shared<TrainingState>(*work.state);
+  training_[i].update = pool_.submit([this, work, exchange, state = training_[i].copy](Client& worker) {
     try {
-      TrainTask task{work.client, work.round, {}, work.state, {}, 0, exchange, work.teachers};
+      TrainTask task{work.client,   work.round,      {}, state.get(), {}, 0, exchange,
+                     work.teachers, work.model_round};
       task.is_late = work.is_late;
       return worker.train(work.model.values, std::move(task));
     } catch (...) {
@@ -50,14 +62,17 @@ void PooledPeers::begin(const PeerProtocol::Train& work) {
 }
 
 Result<PrivateUpdate> PooledPeers::outcome(ClientId client) {
-  return training_[static_cast<std::size_t>(client)].get();
+  Training& training = training_[static_cast<std::size_t>(client)];
+  Result<PrivateUpdate> update = training.update.get();
+  if (training.copy) *training.state = std::move(*training.copy);
+  return update;
 }
 
 // Peers that exchange gradients use objects of this thread until the last one is done.
 VirtualPeers::StepExchange PooledPeers::wait_for_all() {
-  for (const auto& training : training_) training.wait();
+  for (const auto& training : training_) training.update.wait();
   const StepFloats floats = floats_of_step(options_, pool_.clients().front()->model());
-  return {floats.summed, floats.gathered};
+  return {floats.summed, floats.gathered, common_steps_per_round(options_, data_)};
 }
 
 ExchangeBytes PooledPeers::take_bytes(ClientId client) {

@@ -11,6 +11,9 @@
 
 namespace gossamer {
 
+// The steps of a round of peers that exchange gradients, for plans and the virtual clock.
+std::int64_t common_steps_per_round(const Options& options, const FederatedData& data);
+
 // Peers whose training is done on the pool's threads.
 class PooledPeers final : public VirtualPeers {
  public:
@@ -26,6 +29,13 @@ class PooledPeers final : public VirtualPeers {
   ExchangeBytes take_bytes(ClientId client) override;
 
  private:
+  // Work is done on a copy of the state, since the peer may show its own meanwhile.
+  struct Training {
+    std::future<Result<PrivateUpdate>> update;
+    std::shared_ptr<TrainingState> copy;
+    TrainingState* state = nullptr;
+  };
+
   const Options& options_;
   const FederatedData& data_;
   TrainerPool& pool_;
@@ -34,7 +44,7 @@ class PooledPeers final : public VirtualPeers {
   // By client; the first two are empty if peers exchange no gradients.
   std::vector<std::unique_ptr<AllReduce>> gradient_sums_;
   std::vector<std::unique_ptr<GradientExchange>> exchanges_;
-  std::vector<std::future<Result<PrivateUpdate>>> training_;
+  std::vector<Training> training_;
 };
 
 }  // namespace gossamer

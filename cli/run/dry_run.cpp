@@ -36,7 +36,7 @@ int print_plan(const Federation& federation, std::uint64_t state_budget) {
     std::cout << options.to_ini() << plan;
     return 0;
   }
-  const PeerPlan plan = plan_of_peers(options, *federation.model);
+  const PeerPlan plan = plan_of_peers(options, *federation.model, *federation.data);
   std::cout << options.to_ini() << "# a round: " << clients << " peers, " << layout.size()
             << " floats a model\n"
             << "# bytes_up " << (plan.known ? "" : "at most ") << plan.bytes << ", bytes_down "

@@ -59,9 +59,9 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!is_key_of_model_file(spec)) continue;
     // Earlier releases read a file without these.
-    const bool is_of_arrays =
-        spec.key == "model.arrays" || spec.key == "data.inputs" || spec.key == "data.ignore_index";
-    if (is_of_arrays && !options.changed(spec.key)) continue;
+    const bool is_newer = spec.key == "model.resnet18.channels" || spec.key == "model.arrays" ||
+                          spec.key == "data.inputs" || spec.key == "data.ignore_index";
+    if (is_newer && !options.changed(spec.key)) continue;
     const std::string& chooser = spec.choosers.empty() ? spec.key : spec.choosers.front();
     if (description.is_torchscript && chooser == "model.name") continue;
     if (spec.choosers.empty() || options.raw(chooser) == spec.method)

@@ -25,6 +25,9 @@ class ProgramRun : public RunSetup {
   int verbosity;
 
  private:
+  std::string how_to_resume(const RunFolder& folder) const;
+
+  std::string command_;
   std::optional<ProgressPrinter> printer_;
 };
 

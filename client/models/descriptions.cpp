@@ -37,7 +37,14 @@ MethodGroup model_descriptions() {
                     .one_of({"relu", "tanh"})}},
               {"easgd_cnn", "the 7-layer CIFAR-10 network of the EASGD paper", kEasgd, {}},
               {"char_lstm", "embedding of 8, two LSTM layers of 256; text", kFedAvgModels, {}},
-              {"resnet18", "18 layers with batch norm, for small images", kResNet, {}},
+              {"resnet18",
+               "18 layers with batch norm, for small images",
+               kResNet,
+               {integer_option("model.resnet18.channels", 64,
+                               "channels of the first stage; each of the three others doubles them")
+                    .at_least(1)
+                    .at_most(64)
+                    .newer()}},
           }};
 }
 

@@ -4,14 +4,15 @@
 
 namespace gossamer {
 
-Network describe_resnet18(const Options&, const ExampleShape& shape) {
-  constexpr std::int64_t kLayers = 4, kBlocksPerLayer = 2, kFirstChannels = 64, kSmallestImage = 8;
+Network describe_resnet18(const Options& options, const ExampleShape& shape) {
+  constexpr std::int64_t kLayers = 4, kBlocksPerLayer = 2, kSmallestImage = 8;
   constexpr bool kBias = false;
+  const std::int64_t channels = options.integer("model.resnet18.channels");
   NetworkBuilder net(shape.features);
   net.block("conv1").reshape(image_shape("resnet18", shape, kSmallestImage));
-  net.convolution("conv1", kFirstChannels, {.kernel = 3, .padding = 1}, kBias).batch_norm("bn1").relu();
+  net.convolution("conv1", channels, {.kernel = 3, .padding = 1}, kBias).batch_norm("bn1").relu();
   for (std::int64_t layer = 0; layer < kLayers; ++layer) {
-    const std::int64_t out = kFirstChannels << layer;
+    const std::int64_t out = channels << layer;
     for (std::int64_t index = 0; index < kBlocksPerLayer; ++index) {
       const std::string name = "layer" + std::to_string(layer + 1) + "." + std::to_string(index);
       const std::int64_t stride = layer > 0 && index == 0 ? 2 : 1;

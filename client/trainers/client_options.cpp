@@ -20,15 +20,16 @@ void add_client_options(OptionSchema& schema) {
           .at_least(0).in(Mode::training));
   schema.add(text_option("client.optimizer_state", "reset",
                          "the state of clients' optimizers, such as momentum: reset in each round, or kept "
-                         "between rounds (sync.mode = bsp); if not set, keep with sync_sgd, diloco and "
-                         "pipeline.stages")
+                         "between rounds; if not set, keep with sync_sgd, diloco and pipeline.stages, and "
+                         "among peers whose rounds have one step")
                  .one_of({"reset", "keep"})
                  .newer().in(Mode::advice | Mode::pipeline));
   schema.add(flag_option("client.decay_all", true,
                          "false: client.weight_decay leaves out biases and the parameters of norms")
                  .newer().in(Mode::training));
   schema.add(real_option("client.clip_gradients", 0,
-                         "largest norm of a batch's gradient, to which longer ones are scaled down; 0: none")
+                         "largest norm of a batch's gradient (with sync_sgd, of the peers' mean gradient), "
+                         "to which longer ones are scaled down; 0: none")
                  .at_least(0)
                  .newer().in(Mode::advice));
   schema.add(

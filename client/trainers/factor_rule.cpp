@@ -1,6 +1,7 @@
 #include "client/trainers/factor_rule.h"
 
 #include "client/trainers/minibatches.h"
+#include "compression/compressor.h"
 #include "core/model.h"
 
 namespace gossamer {
@@ -17,6 +18,7 @@ constexpr std::size_t kRowsTimesShorter = 2;
 
 DenseWay FactorRule::way_of(const TensorSpec& weight) const noexcept {
   if (batch == 0 || weight.shape.size() != 2) return DenseWay::gradient;
+  if (first_peers > 0) return FactorRule{first_peers, batch, shortest}.way_of(weight);
   const std::size_t factors = table_of(weight);
   if (shortest) return factors < weight.size ? DenseWay::factors : DenseWay::gradient;
   if (peers * batch <= kFewExamples && factors * kFactorsTimesShorter < weight.size) return DenseWay::factors;
@@ -28,6 +30,9 @@ FactorRule factor_rule(const Options& options) {
   const std::int64_t batch = options.integer("client.batch_size");
   FactorRule rule;
   if (choice == "never" || batch == 0 || batch > Minibatches::kMicroBatch) return rule;
+  if (options.real("client.clip_gradients") > 0) return rule;  // which needs the whole gradient
+  if (options.schema().find("data.first_clients") != nullptr && keeps_state(options))
+    rule.first_peers = static_cast<std::size_t>(options.integer("data.first_clients"));
   rule.peers = static_cast<std::size_t>(options.integer("data.clients"));
   rule.batch = static_cast<std::size_t>(batch);
   rule.shortest = choice == "shorter";

@@ -29,6 +29,8 @@ struct FactorRule {
   std::size_t peers = 1;
   std::size_t batch = 0;  // examples of each in a step, at most; 0: gradients travel as they are
   bool shortest = false;  // whatever is the fewest floats
+  // If not 0, the ways are chosen for so many peers: a resumed run's residuals belong to its first ways.
+  std::size_t first_peers = 0;
 
   DenseWay way_of(const TensorSpec& weight) const noexcept;
   // Of a layer that has factors: how many there are to an example, and of all peers.

@@ -6,32 +6,11 @@
 
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/gradient_exchange.h"
+#include "client/trainers/gradient_parts.h"
 #include "client/trainers/trainer.h"
 #include "compression/state_migration.h"
 
 namespace gossamer {
-namespace {
-
-// Begins a memory whose stored form has changed, since its padded length may not tell.
-constexpr float kMigratedMark = -0x1.5a5a5ap127F;
-
-// A part of a tensor as a tensor of its own: so many rows, or a vector.
-ParameterLayout layout_of(const TensorSpec& tensor, std::size_t count) {
-  TensorSpec part = tensor;
-  part.size = count;
-  const std::size_t row = tensor.shape.empty() ? 1 : tensor.size / static_cast<std::size_t>(tensor.shape[0]);
-  if (count != tensor.size) {
-    part.cut_from = tensor.size;
-    if (count % row == 0) {
-      part.shape[0] = static_cast<std::int64_t>(count / row);
-    } else {
-      part.shape = {static_cast<std::int64_t>(count)};
-    }
-  }
-  return ParameterLayout({std::move(part)});
-}
-
-}  // namespace
 
 GradientCompression::GradientCompression(const Options& options, const Model& model,
                                          const FactorRule& factors, std::size_t longest)
@@ -45,7 +24,7 @@ GradientCompression::GradientCompression(const Options& options, const Model& mo
     if (tensor.role != TensorRole::parameter) break;
     if (has_factors && factors.way_of(tensor) != DenseWay::gradient) continue;
     for_parts(tensor, longest, [&](std::size_t begin, std::size_t count) {
-      const ParameterLayout layout = layout_of(tensor, count);
+      const ParameterLayout layout = layout_of_part(tensor, count);
       Part part{up_compressors().make(options, layout), 0, 0, memory};
       migration_->add(options, layout, *part.compressor);
       part.bytes = part.compressor->payload_bytes().value();

@@ -140,6 +140,8 @@ void GradientExchange::make_rows(const TensorSpec& weight) {
     const std::size_t begin = std::min(end, row + self * share);
     if (begin < end)
       step_.multiply({weight, begin, std::min(share, end - begin), factors_.at(weight.offset)});
+    const auto at = [&](std::size_t any) { return weight.offset + std::min(any, end) * columns; };
+    rows_of_others_.insert({{at(row), at(begin)}, {at(begin + share), at(end)}});
     const Bucket bucket{Bucket::Kind::rows, weight.offset + row * columns, (end - row) * columns, 0, nullptr};
     buckets_.push_back(bucket);
     start_gather(parameters_.subspan(bucket.offset, bucket.count), share * columns);

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -72,6 +73,7 @@ class GradientExchange final : public GradientFlow {
   GradientExchange(AllReduce& all_reduce, const Topology& topology, ExchangeSettings settings, Idle idle);
 
   int world_size() const noexcept { return all_reduce_.world_size(); }
+  Rank self() const noexcept { return all_reduce_.self(); }
   // Null if gradients travel as floats.
   GradientCompression* compression() const noexcept { return settings_.compression.get(); }
 
@@ -88,6 +90,9 @@ class GradientExchange final : public GradientFlow {
   void leave() override;
   // Waits for all sums of the last step. Throws ExchangeBroken.
   void close();
+
+  // The parameters whose steps other peers have made (DenseWay::rows), as begin and end.
+  const std::set<std::pair<std::size_t, std::size_t>>& rows_of_others() const noexcept { return rows_of_others_; }
 
   // What this peer has sent and received since the last call.
   ExchangeBytes take_bytes();
@@ -129,6 +134,7 @@ class GradientExchange final : public GradientFlow {
   Bucket open_part_;             // between part() or factors() and leave()
   std::vector<Bucket> buckets_;  // under way since the collective's last finish(); the first ...
   std::size_t applied_ = 0;      // ... so many have been given to the optimizer
+  std::set<std::pair<std::size_t, std::size_t>> rows_of_others_;
   ExchangeBytes bytes_;
   std::map<std::pair<std::size_t, std::size_t>, ExchangeBytes> bytes_of_;  // by count and share, 0 of a sum
 };

@@ -3,7 +3,9 @@
 #include <torch/torch.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <numeric>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -193,19 +195,52 @@ std::vector<float> LocalWork::batch_sizes(std::int64_t steps) const {
   return sizes;
 }
 
-void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> examples) {
+void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> examples,
+                             std::span<const float> own) {
   static_cast<void>(plain_gradients());
   const std::span<float> parameters = weights().first(model_->layout()->parameter_count());
-  exchange.open(parameters, {[this] { optimizer_->begin_step(); },
-                             [this](std::size_t offset, std::span<const float> gradient) {
-                               optimizer_->step(weights().subspan(offset, gradient.size()), gradient, offset);
-                             },
-                             [this](const GradientExchange::Product& product) { apply_product(product); }});
-  for (const float all : examples) {
+  const bool clips = settings_.clip_norm > 0;
+  if (clips) scratch_.resize(parameters.size());
+  const GradientExchange::Step step{
+      [this] { optimizer_->begin_step(); },
+      [this, clips](std::size_t offset, std::span<const float> gradient) {
+        if (clips) {
+          std::ranges::copy(gradient, scratch_.data() + offset);
+        } else {
+          optimizer_->step(weights().subspan(offset, gradient.size()), gradient, offset);
+        }
+      },
+      [this](const GradientExchange::Product& product) { apply_product(product); }};
+  exchange.open(parameters, step);
+  for (std::size_t i = 0; i < examples.size(); ++i) {
     if (task_.called_off && task_.called_off()) throw WorkCalledOff();
-    give_gradient(all, exchange);
+    give_gradient(examples[i], own.empty() ? epoch_steps_ > 0 : own[i] > 0, exchange);
+    if (!clips) continue;
+    exchange.before_use(0, parameters.size());
+    step_by_clipped(scratch_);
   }
   exchange.close();
+  // So a run that resumes with other peers can tell who has the moments of a row.
+  for (const std::span<float> moment : optimizer_->moments()) {
+    for (const auto& [begin, end] : exchange.rows_of_others())
+      std::ranges::fill(moment.subspan(begin, end - begin), 0.0F);
+  }
+}
+
+// The squares are added in a fixed order, so that peers on different processors get the same bits.
+void LocalWork::step_by_clipped(std::span<float> gradient) {
+  std::array<double, 8> squares{};
+  std::size_t at = 0;
+  for (; at + squares.size() <= gradient.size(); at += squares.size()) {
+    for (std::size_t i = 0; i < squares.size(); ++i) squares[i] += double{gradient[at + i]} * gradient[at + i];
+  }
+  for (const float value : gradient.subspan(at)) squares[0] += double{value} * value;
+  const double norm = std::sqrt(std::accumulate(squares.begin(), squares.end(), 0.0));
+  if (norm > settings_.clip_norm) scale(gradient, static_cast<float>(settings_.clip_norm / norm));
+  for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
+    const TensorSpec& tensor = model_->layout()->tensors()[i];
+    optimizer_->step(part_of(i), gradient.subspan(tensor.offset, tensor.size), tensor.offset);
+  }
 }
 
 void LocalWork::apply_product(const GradientExchange::Product& product) {
@@ -238,9 +273,9 @@ void LocalWork::apply_product(const GradientExchange::Product& product) {
 }
 
 // This peer's part of the gradient of the mean loss over so many examples.
-void LocalWork::give_gradient(float examples, GradientFlow& flow) {
+void LocalWork::give_gradient(float examples, bool has_batch, GradientFlow& flow) {
   const std::size_t parameters = model_->layout()->parameter_count();
-  if (epoch_steps_ == 0) {
+  if (!has_batch) {
     flow.before_use(0, parameters);
     for (std::size_t i = model_->parameters().size(); i-- > 0;) {
       const TensorSpec& tensor = model_->layout()->tensors()[i];

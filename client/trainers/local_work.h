@@ -62,7 +62,9 @@ class LocalWork {
   // Steps that all peers make together: each by the gradient of the mean loss over the batches of all, as one
   // process would with the union of them. `examples[i]` is how many these hold in step i. The weights are
   // equal on all peers before and after. Throws ExchangeBroken. Not for private work (std::logic_error).
-  void common_steps(GradientExchange& exchange, std::span<const float> examples);
+  // This peer has no batch in step i if `own[i]` is 0; without `own` it has one in each.
+  void common_steps(GradientExchange& exchange, std::span<const float> examples, std::span<const float> own = {});
+  std::int64_t steps_per_epoch() const noexcept { return epoch_steps_; }
   // The size of the batch of each of the next steps(); 0 for a client without examples.
   std::vector<float> batch_sizes(std::int64_t steps) const;
 
@@ -94,7 +96,8 @@ class LocalWork {
   float decay_of(const TensorSpec& tensor) const;
   std::span<float> gradient_of(std::size_t tensor);
   void apply_product(const GradientExchange::Product& product);
-  void give_gradient(float examples, GradientFlow& flow);
+  void give_gradient(float examples, bool has_batch, GradientFlow& flow);
+  void step_by_clipped(std::span<float> gradient);
   void count(const Minibatches::Part& part, float loss);
   std::span<float> part_of(std::size_t tensor);
 
@@ -108,7 +111,7 @@ class LocalWork {
   NoisyGradient* noisy_ = nullptr;         // of the last lot
   const bool is_stack_;                    // whose dense layers give factors where these are wanted
   Minibatches batches_;
-  FloatBuffer scratch_;  // of apply_product()
+  FloatBuffer scratch_;  // of apply_product(), or the mean gradient that is clipped
 
   Predict others_;  // empty: nobody to learn from
   float others_weight_ = 0;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/resumed_folder.h"
 
 namespace gossamer {
 
@@ -172,7 +173,14 @@ void preset_adaptive_tau(Options& options) {
 
 void preset_sync_sgd(Options& options) {
   preset_whole_cohort(options, "sync_sgd");
-  preset_local_steps(options, "sync_sgd");
+  // Pipelines do not agree on the steps of an epoch.
+  if (options.schema().find("pipeline.stages") != nullptr && options.integer("pipeline.stages") > 1) {
+    preset_local_steps(options, "sync_sgd");
+  } else if (options.given("client.local_epochs")) {
+    keep_stored_value(options, "client.local_steps");
+  } else {
+    options.set_default("client.local_steps", "10");
+  }
   // A round ends when models are evaluated, which does not concern the optimizer.
   options.preset("client.optimizer_state", "keep", "sync_sgd");
   options.preset("compression.down", "none", "sync_sgd");  // models do not travel

@@ -24,23 +24,16 @@ void check_rate(const Options& options) {
 }
 
 // A client's kept state belongs to successive rounds of this client alone.
-void check_momentum(const Options& options, const AlgorithmTraits& algorithm) {
+void check_momentum(const Options& options) {
   if (!keeps_momentum(options)) return;
   const char* const key = "client.optimizer_state";
   const std::string instead = "; use client.optimizer_state = reset";
-  if (options.text("sync.mode") != "bsp")
-    refuse(options, key,
-           "with sync.mode = " + options.text("sync.mode") + " clients' rounds do not follow one another" +
-               instead);
   if (options.text("sync.late") == "finish")
     refuse(options, key, "with sync.late = finish a client would be at two rounds of work" + instead);
-  if (kind_of_topology(options.text("topology.name")) == TopologyKind::server) return;
-  const std::string peers = "with topology.name = " + options.text("topology.name") + " ";
-  if (options.text("privacy.mechanism") != "none")
-    refuse(options, key, peers + "checkpoints would have it from the peers without noise" + instead);
-  if (algorithm.exchanges_gradients) return;
-  if (options.text("compression.up") != "none" || sends_differences(options))
-    refuse(options, key, peers + "peers keep either that or the residual of compression" + instead);
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server && is_momentum_secret(options))
+    refuse(options, key,
+           "with topology.name = " + options.text("topology.name") +
+               " checkpoints would have it from the peers without noise" + instead);
 }
 
 // All peers have to know how long each other's messages are.
@@ -62,8 +55,9 @@ void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {
   const char* const key = "client.clip_gradients";
   if (options.real(key) == 0) return;
   const std::string name = "algorithm.name = " + options.text("algorithm.name");
-  if (algorithm.exchanges_gradients)
-    refuse(options, key, name + " makes steps before the whole gradient is known; leave it out");
+  if (algorithm.exchanges_gradients && options.text("algorithm.sync_sgd.factors") == "shorter")
+    refuse(options, "algorithm.sync_sgd.factors",
+           std::string(key) + " needs the whole mean gradient, so no factors are sent; leave it out");
   if (algorithm.reports_on_tau)
     refuse(options, key, name + " has a rule for gradients as they are; leave it out");
   if (options.text("privacy.placement") == "example" && options.text("privacy.mechanism") != "none")
@@ -87,7 +81,7 @@ void check_augmentation(const Options& options, const AlgorithmTraits& algorithm
 void check_training(const Options& options, const AlgorithmTraits& algorithm) {
   check_rate(options);
   check_clipping(options, algorithm);
-  check_momentum(options, algorithm);
+  check_momentum(options);
   check_step_compression(options);
   check_augmentation(options, algorithm);
 }

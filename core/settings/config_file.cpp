@@ -1,10 +1,24 @@
 #include "core/settings/config_file.h"
 
+#include <algorithm>
+
 #include "core/error.h"
 #include "core/ini.h"
 #include "core/plain_text.h"
 
 namespace gossamer {
+namespace {
+
+// A run's config.ini has every setting. Released ones have no mark, but nobody types so many defaults.
+bool is_written_by_run(const std::vector<IniEntry>& entries, const OptionSchema& schema) {
+  constexpr int kMostTypedDefaults = 50;
+  return std::ranges::count_if(entries, [&](const IniEntry& entry) {
+           const OptionSpec* const spec = schema.find(entry.key);
+           return spec != nullptr && spec->default_value == entry.value;
+         }) > kMostTypedDefaults;
+}
+
+}  // namespace
 
 std::vector<std::string> read_config_file(const std::string& path, Options& options) {
   std::vector<IniEntry> entries;
@@ -13,6 +27,7 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
   } catch (const FileError& e) {
     throw ConfigError(std::string("configuration file: ") + e.what());
   }
+  const bool is_stored = is_written_by_run(entries, options.schema());
   std::vector<std::string> warnings;
   for (const IniEntry& entry : entries) {
     const std::string place = path + ":" + std::to_string(entry.line) + ": ";
@@ -22,7 +37,7 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
                          " is in an older code page, whose letters differ from the same ones in UTF-8; save "
                          "the file as UTF-8");
     try {
-      options.set(entry.key, entry.value);
+      is_stored ? options.set(entry.key, entry.value) : options.set_by_user(entry.key, entry.value);
     } catch (const ConfigError& e) {
       throw ConfigError(place + e.what());
     }

@@ -77,7 +77,7 @@ Options options_of(const char* const* settings, std::size_t count) {
     if (key == "config") {
       for (const std::string& warning : read_config_file(value, options)) log_warning(warning);
     } else {
-      options.set(key, value);
+      options.set_by_user(key, value);
     }
   }
   return options;

@@ -27,6 +27,7 @@ class LoopPeers final : public VirtualPeers {
 
   void begin(const PeerProtocol::Train& work) override {
     Assignment assignment{.client = work.client, .round = work.round, .model = work.model};
+    assignment.terms.model_round = work.model_round;
     const RequestQueue::Ticket ticket = loop_.ask(assignment, states_);
     // The peer changes its model in place if nobody shares it.
     if (!loop_.attack_needs_model()) assignment.model = {};
@@ -80,7 +81,7 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
     return simulate(setup, std::move(folder), peers, &states);
   }
   LoopClients clients(setup, loop, std::move(states));
-  return simulate(setup, std::move(folder), clients, {.has_loop_states = true, .saves_at_stop = true});
+  return simulate(setup, std::move(folder), clients, {.has_loop_states = true});
 }
 
 }  // namespace

@@ -15,7 +15,6 @@ bool needs_each_site(const Options& options) {
 
 void check_links(Options& options, const Topology& topology, RunsIn place) {
   if (place == RunsIn::simulation || place == RunsIn::mpi) {
-    options.set("data.first_clients", "0");
     for (const char* key : {"site.policy", "site.record", "site.stay"})
       refuse_if(options.changed(key), options, key, "only a client over ZeroMQ has it; leave it out");
   }

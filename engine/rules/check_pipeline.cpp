@@ -52,6 +52,10 @@ void check_pipeline(const Options& options) {
   refuse_if(options.integer("client.id") >= nodes, options, "client.id",
             "stage s of pipeline p has the id p * pipeline.stages + s; expected less than " +
                 std::to_string(nodes));
+  refuse_if(keeps_momentum(options) && !sync_policies().make(options)->lockstep(), options,
+            "client.optimizer_state",
+            "with " + chosen + " and " + with_value(options, "sync.mode") +
+                " stages are at work during a checkpoint; use client.optimizer_state = reset");
   refuse_if(keeps_state(options) && !sync_policies().make(options)->lockstep(), options, "compression.up",
             "keeps a residual, which with " + chosen +
                 " needs sync.mode = bsp; use a method without one, such as fp16 or qsgd");

@@ -24,6 +24,10 @@ std::string key_of_client_state(const Options& options) {
   return std::string(key) + " = " + options.text(key);
 }
 
+bool needs_every_update(const Options& options) {
+  return rules_of_algorithm(options).traits.client_state || !options.text("model.personal").empty();
+}
+
 bool set_adaptive_rate(Options& options, std::int64_t steps_a_round) {
   const std::string& optimizer = options.text("server.optimizer");
   const bool adagrad = optimizer == "adagrad";
@@ -49,12 +53,12 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
              std::to_string(cohort_size(options)) +
              " and its backups are more than data.clients = " + options.raw("data.clients") +
              "; give a smaller " + (options.given("cohort.fraction") ? "cohort.fraction" : "cohort.size"));
-    if (algorithm.client_state && policy->backups() > 0)
+    if (needs_every_update(options) && policy->backups() > 0)
       refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": " +
              key_of_client_state(options) + " needs every client in every round; leave it out");
     return;
   }
-  if (algorithm.client_state && options.text("sync.pull") != "on_request")
+  if (needs_every_update(options) && options.text("sync.pull") != "on_request")
     refuse(chosen + ": " + key_of_client_state(options) +
            " keeps a state on every client and works with sync.mode = bsp" +
            (algorithm.exchanges_on_request ? " or async" : " only"));
@@ -75,8 +79,9 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
       options.set_default("server.lr", std::to_string(1.0 / static_cast<double>(cohort)));
     options.set_default("run.eval_every", std::to_string(cohort));
     options.set_default("run.rounds", std::to_string(options.integer("run.rounds") * cohort));
-    options.set_default("server.checkpoint_every",
-                        std::to_string(options.integer("server.checkpoint_every") * cohort));
+    const char* const every = "server.checkpoint_every";
+    options.set_default(every,
+                        std::to_string(std::stoll(options.schema().find(every)->default_value) * cohort));
   }
 }
 

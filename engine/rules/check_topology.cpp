@@ -1,5 +1,7 @@
 #include "client/trainers/presets.h"
 #include "comms/copies/copy_codec.h"
+#include "compression/model_codec.h"
+#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "server/edge_aggregator.h"
@@ -52,6 +54,11 @@ void check_tree(const Options& options, const TreePlan& plan) {
             chosen +
                 "goes on from a checkpoint with sync.mode = bsp and topology.tree.sync = bsp, without "
                 "topology.tree.filter and secure aggregation, only: what aggregators keep is not saved");
+}
+
+bool can_resume(const Options& options) {
+  if (options.text("topology.name") == "tree") return can_resume_tree(options) && !sends_differences(options);
+  return options.text("topology.gossip.method") != "gaia" || options.text("sync.mode") == "bsp";
 }
 
 void check_shards(const Options& options) {

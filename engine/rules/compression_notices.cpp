@@ -3,7 +3,9 @@
 
 #include "client/descriptions.h"
 #include "client/trainers/training_rules.h"
+#include "compression/model_codec.h"
 #include "compression/tensor_ways.h"
+#include "core/kept_momentum.h"
 #include "core/logging.h"
 #include "core/pruning_plan.h"
 #include "engine/rules/configuration_checks.h"
@@ -15,6 +17,11 @@ namespace gossamer {
 namespace {
 
 void announce_dgc_momentum(const Options& options) {
+  const char* const key = "compression.momentum_correction";
+  if (options.text("compression.up") != "none" && options.text(key) == "on" && keeps_momentum(options) &&
+      options.text("client.optimizer") == "sgd")
+    log_warning(with_value(options, key) + ": comes on top of the kept " +
+                with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
   if (options.text("compression.up") != "dgc" || options.text("compression.momentum_correction") != "auto" ||
       is_one_step(options))
     return;
@@ -27,7 +34,14 @@ void announce_compressed_gossip(const Options& options) {
   if (options.text("topology.name") != "gossip" || options.text("compression.down") == "none") return;
   if (options.given("compression.up"))
     log_info("gossip sends models, so its compression is " + with_value(options, "compression.down"));
-  if (options.text("compression.down") == "dgc" && !options.changed("compression.dgc.density"))
+  const char* const step = "topology.gossip.consensus_step";
+  constexpr double kSlowStep = 0.1;
+  if (has_consensus_step(options) && !options.given(step) && options.real(step) <= kSlowStep)
+    log_warning(
+        with_value(options, "compression.down") + ": allows only " + with_value(options, step) +
+        ", so the peers' models take hundreds of rounds to agree, and their mean may be poor; for deep "
+        "networks use one_bit, or topology.name = ring");
+  else if (options.text("compression.down") == "dgc" && !options.changed("compression.dgc.density"))
     log_warning(with_value(options, "compression.dgc.density") +
                 ": with so few values the models of gossip can drift apart, most of all if the peers' data "
                 "differ; give 0.01 or more");
@@ -72,6 +86,11 @@ bool is_one_step(const Options& options) {
   const std::int64_t steps = options.integer("client.local_steps");
   if (steps > 0) return steps == 1;
   return options.integer("client.batch_size") == 0 && options.integer("client.local_epochs") == 1;
+}
+
+bool has_consensus_step(const Options& options) {
+  return options.text("topology.name") == "gossip" && options.text("topology.gossip.method") == "d_psgd" &&
+         sends_differences(options);
 }
 
 void announce_compression(const Options& options) {

@@ -32,6 +32,8 @@ std::vector<std::string> modes_for_whole_rounds();
 
 // The key that makes clients keep a state from round to round, with its value.
 std::string key_of_client_state(const Options& options);
+// Whether that state is only right if each update counts, and in its round. Momentum needs neither.
+bool needs_every_update(const Options& options);
 
 // The settings of data-parallel peers but their addresses, in place of resolve().
 void settle_data_parallel(Options& options);

@@ -1,6 +1,7 @@
 #include "engine/rules/features.h"
 
 #include <algorithm>
+#include <array>
 #include <stdexcept>
 
 #include "engine/configuration.h"
@@ -57,6 +58,12 @@ void check_requirements(const Options& options, const Feature& feature) {
   }
 }
 
+// Such a value asks for nothing, so it holds in any run.
+bool is_neutral(const std::string& value) {
+  constexpr auto kNeutral = std::to_array<std::string_view>({"", "0", "1", "-1", "false", "none", "auto"});
+  return std::ranges::count(kNeutral, value) > 0;
+}
+
 }  // namespace
 
 std::vector<const OptionSpec*> settings_of(const Requirement& requirement, const OptionSchema& schema) {
@@ -102,6 +109,26 @@ void check_feature(const Options& options, std::string_view name) {
   const auto feature = std::ranges::find(feature_table(), name, &Feature::name);
   if (feature == feature_table().end()) throw std::logic_error("no feature " + std::string(name));
   check_requirements(options, *feature);
+}
+
+std::vector<std::string> unused_defaults(const Options& options) {
+  std::vector<std::string> lines, named;
+  for (const Feature& feature : feature_table()) {
+    if (feature.when == Checked::by_name || !feature.test(options)) continue;
+    const std::string subject = feature.setting.empty() ? "" : with_value(options, feature.setting);
+    for (const Requirement& requirement : feature.requirements) {
+      if (requirement.keys.empty() || !requirement.values.empty()) continue;
+      for (const OptionSpec* spec : settings_of(requirement, options.schema())) {
+        const std::string& key = spec->key;
+        if (!options.chosen(key) || options.changed(key) || is_neutral(options.raw(key)) ||
+            std::ranges::count(named, key) > 0)
+          continue;
+        named.push_back(key);
+        lines.push_back(with_value(options, key) + " has no effect: " + reason_of(requirement, subject));
+      }
+    }
+  }
+  return lines;
 }
 
 }  // namespace gossamer

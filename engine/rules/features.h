@@ -56,5 +56,7 @@ std::string reason_of(const Requirement& requirement, const std::string& subject
 // and the accepted values.
 void check_features(const Options& options, Checked when);
 void check_feature(const Options& options, std::string_view name);
+// A warning for each setting that the user gave at its default, although a feature has no use for it.
+std::vector<std::string> unused_defaults(const Options& options);
 
 }  // namespace gossamer

@@ -12,32 +12,14 @@
 #include "core/metrics/measures.h"
 #include "core/search_report.h"
 #include "core/text.h"
+#include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/rules/features.h"
 #include "engine/rules/notices.h"
 #include "server/aggregators/aggregator.h"
 
 namespace gossamer {
 namespace {
-
-// The share of an update's floats that arrive as other than zero, tried on a matrix of typical values.
-double share_that_arrives(Options options) {
-  constexpr std::int64_t kSide = 256;
-  constexpr double kTypical = 0.003;
-  options.set("compression.skip", "");
-  options.set("compression.min_size", "0");
-  const ParameterLayout layout({{"weight", {kSide, kSide}, 0, 0, TensorRole::parameter}});
-  const auto compressor = up_compressors().make(options, layout);
-  Rng rng(0, Purpose::compression);
-  FloatBuffer values(layout.size());
-  for (float& value : values) value = static_cast<float>(kTypical * rng.normal());
-  FloatBuffer state(compressor->state_floats(), 0.0F);
-  // The last of several choices leaves out most.
-  const MessageContext context{.round = std::max<Round>(1, options.integer("run.rounds")),
-                               .method = compressor->choices() - 1};
-  const Compressed sent = compressor->compress(SharedFloats::of(FloatBuffer(values)), state, context, rng);
-  if (!compressor->decompress(sent, values)) return 1;
-  return 1 - static_cast<double>(std::ranges::count(values, 0.0F)) / static_cast<double>(values.size());
-}
 
 // An aggregator that sorts each float's values cuts off those that only a few updates have. Returns the key
 // that makes updates so sparse, or nothing.
@@ -48,7 +30,9 @@ std::optional<std::string> too_sparse_by(const Options& options) {
   const double cut = trims ? options.real("server.trimmed_mean.share") : 0.5;
   if (cut == 0) return std::nullopt;
   if (options.text("topology.tree.filter") != "none") return "topology.tree.filter";
-  if (options.text("compression.up") != "none" && share_that_arrives(options) <= cut) return "compression.up";
+  if (options.text("compression.up") != "none" &&
+      try_compressor(options, up_compressors(), options.integer("run.rounds")).values <= cut)
+    return "compression.up";
   return std::nullopt;
 }
 
@@ -161,15 +145,35 @@ std::optional<std::string> excessive_loss(const Options& options, const Measures
 
 std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
 
-// The default suits clients that rarely take part. These runs stand in for one process.
+// The default suits clients that rarely take part, for many steps.
 void announce_reset_optimizers(const Options& options) {
-  if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options) ||
-      options.text("sync.mode") != "bsp" || !options.text("split.cut").empty())
-    return;
-  if (options.text("algorithm.name") == "local_sgd" || options.integer("data.clients") == 1)
-    log_warning(
-        "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, unlike "
-        "in one process; give keep or reset");
+  if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options)) return;
+  const bool is_split = !options.text("split.cut").empty(), is_bsp = options.text("sync.mode") == "bsp";
+  const bool has_server = kind_of_topology(options.text("topology.name")) == TopologyKind::server;
+  const bool may_keep = !is_split && options.text("sync.late") != "finish" &&
+                        (has_server || !is_momentum_secret(options)) &&
+                        (is_bsp || options.integer("pipeline.stages") == 1);
+  const std::string start =
+      "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, ";
+  if (is_one_step(options))
+    return log_warning(start + "which has only one step; give " +
+                       (may_keep ? "keep or reset" : "more client.local_steps, or reset"));
+  const bool is_like_one_process =
+      options.text("algorithm.name") == "local_sgd" || options.integer("data.clients") == 1;
+  if (is_like_one_process && is_bsp && may_keep)
+    log_warning(start + "unlike in one process; give keep or reset");
+}
+
+// Other values than the defaults have been refused.
+void announce_unused_defaults(const Options& options) {
+  for (const std::string& line : unused_defaults(options)) log_warning(line);
+  if (options.changed("cohort.size") && options.chosen("cohort.fraction") &&
+      options.real("cohort.fraction") < 1)
+    log_warning(with_value(options, "cohort.fraction") + ": not used, since " +
+                with_value(options, "cohort.size") + " is given too");
+  if (has_line_search(options) && options.chosen("client.lr"))
+    log_warning(with_value(options, "client.lr") + ": not used, since " +
+                with_value(options, "algorithm.name") + " finds its own steps");
 }
 
 void announce_wait(const Options& options) {
@@ -189,7 +193,7 @@ void announce_unconverged(const Options& options, const RunSummary& summary) {
 }  // namespace
 
 void announce_choices(const Options& options) {
-  if (options.changed("client.local_epochs") && options.integer("client.local_steps") > 0)
+  if (options.chosen("client.local_epochs") && options.integer("client.local_steps") > 0)
     log_warning("client.local_epochs = " + options.raw("client.local_epochs") +
                 ": not used, since client.local_steps = " + options.raw("client.local_steps") +
                 " decides how long a round is");
@@ -199,6 +203,7 @@ void announce_choices(const Options& options) {
   if (options.integer("quantization.warmup_rounds") > options.integer("run.rounds"))
     log_warning(with_value(options, "quantization.warmup_rounds") + ": " + with_value(options, "run.rounds") +
                 " ends before the ranges for 8 bits are measured");
+  announce_unused_defaults(options);
   announce_reset_optimizers(options);
   announce_cohort(options);
   announce_wait(options);

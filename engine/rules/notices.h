@@ -19,6 +19,8 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
 
 // Whether an update is one step of the client's optimizer, whatever the client's data.
 bool is_one_step(const Options& options);
+// Whether peers move by topology.gossip.consensus_step.
+bool has_consensus_step(const Options& options);
 
 // Warns if compression will not do what its name promises with the rest of a resolved configuration.
 void announce_compression(const Options& options);

@@ -34,6 +34,11 @@ class JournaledRun {
   void give_up();
 
   const Coordinator& coordinator() const noexcept { return coordinator_; }
+  // Coordinator::avoid(), with the event that follows it.
+  Actions avoid(const std::vector<ClientId>& stalled) {
+    coordinator_.avoid(stalled);
+    return tell(Deadline{-1});
+  }
   // Whether a model has been sent, by this process or an earlier one.
   bool has_begun() const noexcept { return begun_; }
   Seconds now() const { return clock_.now(); }

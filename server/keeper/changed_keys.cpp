@@ -1,6 +1,7 @@
 #include "server/keeper/changed_keys.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <vector>
 
@@ -72,13 +73,15 @@ std::string refusal_to_resume(const Options& options, const RunFolder& folder) {
   const bool has_module =
       options.schema().find("model.file") != nullptr && !options.text("model.file").empty();
   const bool only_cosine = changed.size() == 1 && changed[0].key == "client.lr_schedule.cosine.rounds";
-  std::filesystem::path model = folder.model();
-  if (!std::filesystem::exists(model) && std::filesystem::exists(RunFolder::described(model)))
-    model = RunFolder::described(model);  // a loop's run has no TorchScript file
+  // A loop's run has no TorchScript file, and a killed one no final model.
+  const std::array models{folder.model(), RunFolder::described(folder.model()), folder.best_model(),
+                          RunFolder::described(folder.best_model())};
+  const auto* const model = std::ranges::find_if(models, [](const auto& file) { return exists(file); });
+  const std::string key = has_module ? " with model.file = " : " with model.initial = ";
   return start + " (" + joined(named, "; ") + "); " +
          (only_cosine ? "a cosine keeps the length of its start, so "
                       : "resume it with its own config.ini, or ") +
-         "begin a new run with " + (has_module ? "model.file = " : "model.initial = ") + model.string();
+         "begin a new run" + (model == models.end() ? "" : key + model->string());
 }
 
 }  // namespace gossamer

@@ -73,7 +73,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   target_compile_definitions(program_tests PRIVATE GOSSAMER_ROUNDS_AS_RELEASED=${as_released})
   set_property(TEST released_tests APPEND PROPERTY ENVIRONMENT OPENBLAS_CORETYPE=Haswell)
   foreach(test continued_runs damaged_lines energy hospitals init initial_weights measures methods needed_sites private_files
-               private_init released_fleets report resumed_states schedules tables tensor_server tensorboard)
+               private_init recipes released_fleets report resumed_states schedules tables tensor_server tensorboard)
     gossamer_python_test(${test} ${test})
   endforeach()
   gossamer_python_test(cluster cluster CASES Quick)

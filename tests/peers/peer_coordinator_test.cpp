@@ -83,6 +83,24 @@ class Peers : public ::testing::Test {
   std::optional<Finish> finish_;
 };
 
+TEST_F(Peers, AnExtraCheckpointDoesNotWaitForASilentOne) {
+  begin({{"sync.mode", "async"},
+         {"topology.gossip.method", "pairwise"},
+         {"run.rounds", "99"},
+         {"run.eval_every", "99"}});
+  coordinator().gather_states(PeerCoordinator::Extra::each_round);
+  Round own = 0;
+  while (own < 15) report(0, ++own);
+  EXPECT_EQ(commits_.size(), 5);
+  EXPECT_EQ(shown_.size(), 1) << "nobody is asked again before all have answered";
+  EXPECT_FALSE(coordinator().can_save());
+  for (const ClientId client : {0, 1, 2}) show(client, 1, 1);
+  while (own < 21) report(0, ++own);
+  for (const ClientId client : {0, 1, 2}) show(client, 1, 1);
+  EXPECT_TRUE(coordinator().can_save());
+  EXPECT_FALSE(commits_.back().metrics.consensus_distance) << "the metrics do not depend on such checkpoints";
+}
+
 TEST_F(Peers, AllButTheBackupsMakeTheOthersStop) {
   begin({{"sync.backup_workers", "1"}, {"run.eval_every", "5"}});
   EXPECT_EQ(granted_, 1) << "so that all begin a round together";

@@ -1,4 +1,3 @@
-#include "core/kept_momentum.h"
 #include "engine/rules/table/feature_list.h"
 
 namespace gossamer::table {
@@ -105,9 +104,6 @@ void add_gossip_features(FeatureList& t) {
   t.feature("asynchronous_gaia", gaia && !lockstep);
   t.require("sync.mode", "bsp async", "with {} topology.gossip.max_lead bounds the staleness");
   t.require_default("run.resume", "with {} no checkpoint has the updates under way", bsp);
-
-  t.feature("gaia_with_momentum", gaia && stated("client.optimizer", has_momentum, "one with momentum"));
-  t.require("client.optimizer_state", "reset", "with {} a peer keeps its residual alone");
 
   t.feature("codistillation", is(method, "codistillation"));
   t.require("algorithm.name", learners, "learns from no other peer, and {} leaves each with its own model");

@@ -34,6 +34,7 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
 ANY_TEXT = ["1", "2", "0.5", "a"]
 ROW_SETS = ("csv", "npy", "leaf")
+EXPORTED = Path(__file__).resolve().parents[2] / "integration" / "exported" / "2.9" / "digits.pt2"
 
 
 def as_words(keys):
@@ -79,7 +80,7 @@ class Schema:
 class Draw:
     """The features of one seed. Each choice has a stream of its own, so a new key leaves most seeds as they are."""
     refusal = None  # any is right
-    most_refusals = 8
+    most_refusals = 14
 
     def __init__(self, schema, seed, inputs):
         self.schema, self.seed, self.inputs = schema, seed, inputs
@@ -95,6 +96,7 @@ class Draw:
         self.candidates = [name for _, name in sorted(features)]
         self.count = self.rng("count").randint(3, 6)
         self.has_state_dir = self.rng("client.state_dir").random() < 0.4
+        self.recipe, self.refused = {}, set()
         self.compose()
 
     def compose(self):
@@ -110,6 +112,26 @@ class Draw:
             self.keys["model.file"] = f"{self.inputs}/{kind}_{self.pick('module', ['plain', 'norm'])}.pt"
             self.feature_of["model.file"] = "module"
             del self.small["model.name"]
+        if self.rng("recipe").random() < 0.5:
+            self.begin_with_recipe()
+
+    def begin_with_recipe(self):
+        """How people train deep networks. Like SMALL, these keys give way to features and refusals."""
+        optimizers = [{"client.momentum": 0.9, "client.weight_decay": 5e-4}]
+        optimizers += [{"client.optimizer": name, "client.lr": 0.003, "client.weight_decay": 0.1}
+                       for name in ("adamw", "adam", "amsgrad")]
+        jobs = [{}, {"topology.name": "ring", "algorithm.name": "sync_sgd"}, {"topology.name": "ring"},
+                {"topology.name": "gossip"}]
+        recipe = {**self.pick("recipe", optimizers), **self.pick("job", jobs), "client.clip_gradients": 1,
+                  "client.lr_schedule": "cosine", "client.warmup_rounds": 1,
+                  **self.pick("round", [{"client.local_steps": 1}, {"client.local_epochs": 1}]),
+                  "compression.up": self.pick("recipe", ["none", "one_bit", "terngrad", "dgc", "powersgd"])}
+        if self.rng("kept").random() < 0.7:
+            recipe["client.optimizer_state"] = "keep"
+        has_model = any(key.startswith(("model.", "data.dataset", "pipeline.", "split.")) for key in self.keys)
+        if self.rng("exported").random() < 0.5 and not has_model:
+            recipe["model.file"] = EXPORTED
+        self.recipe = {key: value for key, value in recipe.items() if key not in self.refused and key not in self.keys}
 
     def rng(self, purpose):
         return random.Random(f"{self.seed} {purpose}")
@@ -264,13 +286,20 @@ class Draw:
             self.set("privacy.sum_bits", 16)
 
     def all_keys(self):
-        keys = {**self.small, **self.keys, "run.seed": self.keys.get("run.seed", self.seed)}
+        keys = {**self.small, **self.recipe, **self.keys, "run.seed": self.keys.get("run.seed", self.seed)}
+        if "model.file" in self.recipe:
+            keys.pop("model.name", None)
         return {key: value for key, value in keys.items() if key in self.keys or self.schema.applies(key, keys)
                 and (key != "model.mlp.hidden" or "model.name" in keys)}
 
     def follow(self, refusal):
         """Takes a refusal's advice, or else replaces a feature that it names."""
         named = re.findall(r"[a-z]+\.[a-z_0-9.]*[a-z0-9]", refusal)
+        for key in named:
+            if key in self.recipe:
+                self.refused.add(key)
+                del self.recipe[key]
+                return
         for key in named[:1] + ["cohort.fraction"] * ("cohort.fraction is given too" in refusal):
             if key in self.small and key not in self.keys and key != "run.rounds":
                 del self.small[key]

@@ -263,6 +263,17 @@ class Trial:
         least = self.draw.pick("min_peers", [1, int(self.plan.number("data.clients"))])
         self.variant(Fleet, "topology.min_peers", least, expected if is_same else None)
 
+    def with_fewer_peers(self, expected):
+        peers = int(self.plan.number("data.clients"))
+        with self.open(Simulation, "fewer") as run:
+            shutil.copytree("simulate-straight", run.out)
+            run.start([f"{run.out}/config.ini", "--run.resume", "--data.clients", str(max(peers - 1, 1)),
+                       "--run.rounds", str(expected["rounds"] + 2)])
+            end = run.finish()
+        if end.code != 2 or "another configuration" in end.error:
+            compare(end, expected, (), excused=True)
+        self.note("refused fewer peers" if end.code == 2 else "resumed with fewer peers", end.error)
+
     def run(self, ways):
         self.plan = self.check("--dry-run", self.make_plan)
         if not self.plan:
@@ -274,6 +285,8 @@ class Trial:
         expected = self.check("simulate", self.straight, Simulation)
         if not expected:
             return
+        if self.draw.recipe:
+            self.note("ran with a recipe" + " from a .pt2 file" * ("model.file" in self.draw.recipe))
         self.check("from its config.ini", self.from_its_own_file, expected)
         self.resumed(Simulation, expected)
         for way in ways:
@@ -283,6 +296,8 @@ class Trial:
             self.note("one model in all three ways")
         if self.plan.stages:
             return self.note("ran as pipelines")
+        if self.plan.keys["topology.name"] in SUMS and self.plan.keys["privacy.mechanism"] == "none":
+            self.check("resumed with fewer peers", self.with_fewer_peers, expected)
         if ways and self.plan.keys["data.dataset"] == "csv" and self.draw.rng("data.own").random() < OWN_DATA_SHARE:
             self.variant(Fleet, "data.own", "true")
         if ways and self.plan.keys["topology.name"] in SUMS:

@@ -1,0 +1,112 @@
+#include "peers/peer_state.h"
+
+#include <algorithm>
+
+#include "client/descriptions.h"
+#include "client/optimizers/client_optimizer.h"
+#include "client/trainers/gradient_flow.h"
+#include "client/trainers/gradient_parts.h"
+#include "client/trainers/training_rules.h"
+#include "compression/model_codec.h"
+#include "compression/state_migration.h"
+#include "core/error.h"
+#include "core/kept_momentum.h"
+#include "core/line_search.h"
+#include "peers/compressed_mean.h"
+#include "peers/gaia_centre.h"
+#include "peers/peer_search.h"
+
+namespace gossamer {
+namespace {
+
+// That of GradientCompression if no layer travels as factors.
+std::size_t most_gradient_memory(const Options& options, const ParameterLayout& layout) {
+  const auto bucket =
+      static_cast<std::size_t>(options.integer("algorithm.sync_sgd.bucket_kb")) * 1024 / sizeof(float);
+  std::size_t floats = 0;
+  for (const TensorSpec& tensor : layout.tensors()) {
+    if (tensor.role != TensorRole::parameter) break;
+    for_parts(tensor, bucket, [&](std::size_t, std::size_t count) {
+      floats += up_compressors().make(options, layout_of_part(tensor, count))->state_floats();
+    });
+  }
+  return (floats / layout.parameter_count() + 1) * layout.parameter_count();
+}
+
+std::size_t most_exchange_floats(const Options& options, const ParameterLayout& layout) {
+  if (has_line_search(options)) return LineSearch::most_saved_bytes(options, layout.size()) / sizeof(float);
+  if (peers_are_centres(options)) return layout.parameter_count();
+  if (sends_differences(options))
+    return layout.size() + down_compressors().make(options, layout)->state_floats();
+  const auto topology = topologies().make(options);
+  if (topology->kind() != TopologyKind::all_reduce || !keeps_state(options)) return 0;
+  if (compresses_gradients(options)) return most_gradient_memory(options, layout);
+  const auto peers = static_cast<int>(options.integer("data.clients"));
+  return make_compressed_mean(options, layout, *topology, 0, peers)->left_out().size();
+}
+
+// The number of peers decides the form of a compressed mean, and its chunks.
+FloatBuffer regrouped_residual(const Options& options, const ParameterLayout& layout,
+                               std::span<const float> residual, int before, int now) {
+  const auto topology = topologies().make(options);
+  const auto from = make_compressed_mean(options, layout, *topology, 0, before);
+  const auto to = make_compressed_mean(options, layout, *topology, 0, now);
+  if (const auto fits = from->restore(residual); !fits) throw FileError("checkpoint: " + fits.fault().reason);
+  FloatBuffer moved =
+      StateMigration(from->pieces(), to->pieces(), to->left_out().size()).convert(from->left_out());
+  // The residual at the k-th of p hops counts k / p, so a longer ring would send it several times.
+  const auto times = [&](int peers) {
+    const bool gathers = form_of_compressed_mean(options, layout, *topology, peers) == MeanForm::gather;
+    return gathers ? 1 : static_cast<float>(peers + 1) / 2;
+  };
+  const float factor = std::min(1.0F, times(before) / times(now));
+  for (float& value : moved) value *= factor;
+  return moved;
+}
+
+}  // namespace
+
+std::size_t optimizer_floats(const Options& options, const ParameterLayout& layout) {
+  if (!keeps_momentum(options)) return 0;
+  // A foreign loop keeps its optimizer in a state of its own.
+  if (options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only"))
+    return 0;
+  return client_optimizers().make(options, 1)->moments().size() * layout.parameter_count() + 1;
+}
+
+std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout) {
+  return layout.size() + most_exchange_floats(options, layout) + optimizer_floats(options, layout);
+}
+
+FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,
+                            const std::vector<std::span<const float>>& states) {
+  FloatBuffer state(states.back().begin(), states.back().end());
+  if (has_line_search(options)) return state;  // the last one that was saved is its keeper's
+  const std::size_t optimizer = optimizer_floats(options, layout);
+  if (state.size() < layout.size() + optimizer ||
+      std::ranges::any_of(states, [&](const auto& one) { return one.size() != state.size(); }))
+    throw FileError("checkpoint: the states of its peers differ in length");
+  const std::size_t moments = state.size() - optimizer;
+  const auto before = static_cast<int>(states.size()),
+             now = static_cast<int>(options.integer("data.clients"));
+  // Peers that make their steps together add up shares of one gradient, and have one optimizer: each value of
+  // it is the same on all of them, or 0 on all but one.
+  const bool together = rules_of_algorithm(options).traits.exchanges_gradients;
+  for (std::size_t i = layout.size(); i < state.size(); ++i) {
+    if (state[i] == kMigratedMark) continue;
+    double sum = 0;
+    for (const std::span<const float> one : states) {
+      sum += one[i];
+      if (one[i] != 0) state[i] = one[i];
+    }
+    if (!together || i < moments) state[i] = static_cast<float>(sum / (together ? now : before));
+  }
+  if (together || !keeps_state(options)) return state;
+  const auto begin = state.begin() + static_cast<std::ptrdiff_t>(layout.size());
+  const auto end = state.begin() + static_cast<std::ptrdiff_t>(moments);
+  const FloatBuffer residual = regrouped_residual(options, layout, {begin, end}, before, now);
+  state.insert(state.erase(begin, end), residual.begin(), residual.end());
+  return state;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <vector>
+
+#include "core/buffers.h"
+#include "core/layout.h"
+#include "core/options.h"
+
+// A peer's state, as it shows it and as checkpoints have it, is one vector: its model, what its exchange
+// keeps (a residual, a public copy or a line search), and last its optimizer's moments and number of steps.
+namespace gossamer {
+
+// The length of the last part; 0 if the optimizer is not kept.
+std::size_t optimizer_floats(const Options& options, const ParameterLayout& layout);
+// The length of the longest valid state.
+std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout);
+
+// The state of each of data.clients peers that continue an all-reduce of others with these `states`. Throws
+// FileError if they do not fit.
+FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,
+                            const std::vector<std::span<const float>>& states);
+
+}  // namespace gossamer

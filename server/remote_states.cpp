@@ -29,19 +29,10 @@ void RemoteStates::welcome(ClientId client, Round version) {
   connections_.send(client, frame);
 }
 
-void RemoteStates::save_if_due(Round round) {
-  if (origin_.folder.empty() || !schedule_.due(round)) return;
-  remove_checkpoint(origin_.folder, round);  // an earlier job may have left files of it, with other ranks
-  save(round);
-}
-
+// Every rank is asked, also one that had no work.
 void RemoteStates::announce(Round version) {
+  // An earlier job may have left files of it, with other ranks.
   if (!origin_.folder.empty()) remove_checkpoint(origin_.folder, version);
-  ask_each_rank(version);
-}
-
-// Also one that had no work.
-void RemoteStates::ask_each_rank(Round version) {
   std::set<Rank> asked;
   for (const ClientId client : connections_.clients()) {
     if (asked.insert(*connections_.rank_of(client)).second)
@@ -49,8 +40,8 @@ void RemoteStates::ask_each_rank(Round version) {
   }
 }
 
-void RemoteStates::save(Round version) {
-  ask_each_rank(version);
+bool RemoteStates::save(Round version, const Watch& gives_up) {
+  announce(version);
   const std::vector<ClientId> clients = connections_.clients();
   std::set<ClientId> awaited(clients.begin(), clients.end());
   const auto excuse = [&](Rank rank) {
@@ -61,15 +52,17 @@ void RemoteStates::save(Round version) {
     if (item.value().frame.header.type == FrameType::leave) awaited.erase(item.value().frame.header.client);
   };
   for (const Result<Message>& item : set_aside_) note_departure(item);
-  while (!awaited.empty()) {
+  for (bool waits = true; waits && !awaited.empty();) {
     auto item = receive_new(Transport::Clock::now() + kDriverPoll);
-    if (item && is_saved(item.value().frame.header) && item.value().frame.header.round != kProbeRound) {
+    waits = !gives_up || !gives_up(item);
+    if (item && is_saved(item.value().frame.header)) {
       if (item.value().frame.header.round == version) excuse(item.value().from);
     } else if (item || item.fault().kind != FaultKind::timeout) {
       note_departure(item);
       set_aside_.push_back(std::move(item));
     }
   }
+  return awaited.empty();
 }
 
 Result<Message> RemoteStates::receive(Transport::Clock::time_point deadline) {

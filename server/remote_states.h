@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <string>
 
 #include "core/checkpoint_schedule.h"
@@ -30,17 +31,19 @@ class RemoteStates {
 
   // `version`: the coordinator's.
   void welcome(ClientId client, Round version);
-  // Has every rank save its clients' states, and waits until each has answered or is gone.
-  void save(Round version);
-  // The same if a folder is shared and the round ends in a checkpoint.
-  void save_if_due(Round round);
+  // Sees all that is received during a wait, timeouts too, and returns whether to give up.
+  using Watch = std::function<bool(const Result<Message>&)>;
+  // Has every rank save its clients' states, and waits until each has answered or is gone. Returns false if
+  // it has given up.
+  bool save(Round version, const Watch& gives_up = {});
+  // Returns whether a folder is shared and the round ends in a checkpoint.
+  bool is_due(Round round) const { return !origin_.folder.empty() && schedule_.due(round); }
   // Has every rank save or keep its clients' states of this version, and does not wait.
   void announce(Round version);
   // What arrived while save() waited, in order, and then what arrives.
   Result<Message> receive(Transport::Clock::time_point deadline);
 
  private:
-  void ask_each_rank(Round version);
   Result<Message> receive_new(Transport::Clock::time_point deadline);
 
   Transport& transport_;

@@ -140,6 +140,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
 
 void RunKeeper::save_if_due(Round round, VersionedModel& subject) {
   if (extra_) extra_->round_ended(wall_s());
+  if (round == skipped_) return;
   // Once the last one is complete, its whole cost is known.
   const bool is_extra = extra_ && extra_->is_due() && is_checkpoint_complete() && extra_->is_due();
   if (!schedule_.due(round) && !((stops_ || is_extra) && subject.can_save())) return;

@@ -121,6 +121,8 @@ class RunKeeper {
   void add_extra_checkpoints();
   // Null before that.
   ExtraCheckpoints* extra_checkpoints() const noexcept { return extra_.get(); }
+  // Before the commit of this round, if it cannot be saved.
+  void skip_checkpoint(Round round) noexcept { skipped_ = round; }
   // After a signal: returns whether the last complete round is saved, or will be by finish(). Otherwise the
   // next commit saves its round, and ends the run.
   bool try_to_stop(const VersionedModel& subject);
@@ -168,7 +170,7 @@ class RunKeeper {
   Round rounds_, eval_every_, patience_;
   std::shared_ptr<const Parameters> best_;  // the best model, until it is written
   bool evaluates_;                          // and not the clients, or nobody
-  Round last_checkpoint_ = 0;
+  Round last_checkpoint_ = 0, skipped_ = 0;
   std::uint64_t client_files_ = 0;  // that it needs, until they have been seen
   std::shared_ptr<ExtraCheckpoints> extra_;
   bool stops_ = false;  // with the next commit

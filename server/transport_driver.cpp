@@ -145,14 +145,15 @@ void TransportDriver::step() {
                                 [&](ClientId client) { return run_->coordinator().is_present(client); });
   Result<Message> received = states_->receive(wake);
   if (stalls_) watch_ranks(received);
+  if (std::exchange(have_stalls_changed_, false)) perform(run_->avoid(stalled_clients()));
   if (!finish_) take(std::move(received));
 }
 
 void TransportDriver::watch_ranks(const Result<Message>& received) {
-  bool has_changed = false;
   if (received && stalls_->heard(received.value().from, clock_.now())) {
-    has_changed = !connections_->clients_of(received.value().from).empty();  // a shard has none
-    if (has_changed) log_info("rank " + std::to_string(received.value().from) + " answers again");
+    if (connections_->clients_of(received.value().from).empty()) return;  // a shard
+    log_info("rank " + std::to_string(received.value().from) + " answers again");
+    have_stalls_changed_ = true;
   } else if (!received && received.fault().kind == FaultKind::timeout) {
     const StallWatch::Findings findings = stalls_->look(clock_.now());
     for (const Rank rank : findings.to_probe) {
@@ -162,14 +163,16 @@ void TransportDriver::watch_ranks(const Result<Message>& received) {
     for (const Rank rank : findings.stalled) {
       if (connections_->clients_of(rank).empty()) continue;
       log_warning("rank " + std::to_string(rank) + " is stalled; its clients are not drawn until it answers");
-      has_changed = true;
+      have_stalls_changed_ = true;
     }
   }
-  if (!has_changed) return;
+}
+
+std::vector<ClientId> TransportDriver::stalled_clients() const {
   std::vector<ClientId> stalled;
   for (const Rank rank : stalls_->stalled())
     std::ranges::copy(connections_->clients_of(rank), std::back_inserter(stalled));
-  perform(run_->avoid(stalled));
+  return stalled;
 }
 
 void TransportDriver::look_for_revoked() {
@@ -325,8 +328,19 @@ void TransportDriver::flush_before_training() {
 
 Actions TransportDriver::record(const Commit& commit) {
   actions_->release_model();
-  states_->save_if_due(commit.metrics.round);
+  if (states_->is_due(commit.metrics.round)) save_states_of_ranks(commit.metrics.round);
   return run_->record(commit);
+}
+
+// A run that goes on without a stalled rank leaves out the checkpoints that would need it, but for the last.
+void TransportDriver::save_states_of_ranks(Round round) {
+  const bool may_skip = stalls_ && round < options_.integer("run.rounds");
+  const auto is_held_up = [&] { return may_skip && !stalled_clients().empty(); };
+  const auto gives_up = [&](const Result<Message>& received) {
+    if (stalls_) watch_ranks(received);
+    return is_held_up();
+  };
+  if (is_held_up() || !states_->save(round, gives_up)) unjournaled_->skip_checkpoint(round);
 }
 
 void TransportDriver::say_goodbye(const Finish& end, const std::function<bool()>& stop_requested) {

@@ -60,6 +60,8 @@ class TransportDriver {
   void step();
   void look_for_revoked();
   void watch_ranks(const Result<Message>& received);
+  std::vector<ClientId> stalled_clients() const;
+  void save_states_of_ranks(Round round);
   void listen_to_parent(Clock::time_point& wake);
   void take(Result<Message> received);
   void admit(const Connections::Applicant& applicant);
@@ -87,6 +89,7 @@ class TransportDriver {
   ParentLink* parent_ = nullptr;  // null at the root
   RunKeeper* unjournaled_ = nullptr;    // the keeper of a root without a journal
   std::shared_ptr<StallWatch> stalls_;  // null unless avoids_stalled_ranks()
+  bool have_stalls_changed_ = false;    // since the coordinator was told
   std::optional<JournaledRun> run_;
   std::optional<Connections> connections_;
   std::optional<RemoteStates> states_;

@@ -15,7 +15,7 @@ class VirtualPeers {
   struct StepExchange {
     std::size_t summed = 0;
     std::size_t gathered = 0;
-    std::int64_t steps = 1;  // of a round
+    std::int64_t steps = 1;  // per round
   };
   virtual ~VirtualPeers() = default;
 

@@ -7,7 +7,8 @@ namespace gossamer {
 Network describe_resnet18(const Options& options, const ExampleShape& shape) {
   constexpr std::int64_t kLayers = 4, kBlocksPerLayer = 2, kSmallestImage = 8;
   constexpr bool kBias = false;
-  const std::int64_t channels = options.integer("model.resnet18.channels");
+  const char* const key = "model.resnet18.channels";  // a program that links the library may lack it
+  const std::int64_t channels = options.schema().find(key) != nullptr ? options.integer(key) : 64;
   NetworkBuilder net(shape.features);
   net.block("conv1").reshape(image_shape("resnet18", shape, kSmallestImage));
   net.convolution("conv1", channels, {.kernel = 3, .padding = 1}, kBias).batch_norm("bn1").relu();

@@ -134,7 +134,7 @@ class Refusals(Sites):
     def test_of_clients_with_a_state_name_the_key_that_causes_it(self):
         self.assertIn("model.personal = fc2", self.refusal("--dry-run --model.personal fc2 --cohort.deadline_s 9"))
         self.assertIn("client.optimizer_state = keep", self.refusal(
-            "--dry-run --client.optimizer adam --client.optimizer_state keep --sync.mode async"))
+            "--dry-run --client.optimizer adam --client.optimizer_state keep --attack.name alie --attack.clients 1"))
 
 
 if __name__ == "__main__":

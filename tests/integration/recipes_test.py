@@ -304,7 +304,7 @@ class Stops(Recipes):
         self.assertEqual(model_in(folder), self.uninterrupted(f"{flags} --run.rounds {rounds + 1}"))
 
     def test_the_clients_of_a_stalled_rank_are_not_drawn_until_it_answers(self):
-        for mode in "--sync.mode async", "--sync.backup_workers 1":
+        for mode in "--sync.mode async", f"--sync.backup_workers 1 {ADAM} {KEEP} --server.checkpoint_every 1":
             with self.subTest(mode):
                 job, folder, pids = self.pause(2, f"--data.clients 12 --cohort.size 2 {mode}")
                 self.wait_until(lambda: "rank 2 is stalled" in job.said(), job)

@@ -64,11 +64,15 @@ class Draw(drawing.Draw):
         self.candidates = [*features, *sorted((name for name in shares if name not in features),
                                               key=lambda name: self.rng(name).expovariate(shares[name]))]
         self.count = self.rng("count").randint(3, 6)
+        self.recipe = {}
         self.compose()
 
     def compose(self):
         super().compose()
         self.small = {key: value for key, value in self.small.items() if USES[key] != "built_in"}
+
+    def begin_with_recipe(self):
+        """The loop has its own."""
 
     def table(self):
         """The loop has its own data."""

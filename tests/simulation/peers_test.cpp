@@ -334,7 +334,6 @@ TEST(PeerSimulation, WhatCannotWorkIsRefusedInOneLine) {
       {kGaia + Keys{{"topology.graph", "ring"}}, "means topology.graph = complete"},
       {kGaia + Keys{{"compression.down", "int8"}}, "compression.down = int8"},
       {kGaia + Keys{{"topology.gossip.max_lead", "1"}}, "use sync.mode = async"},
-      {kGaia + Keys{{"client.optimizer", "adam"}, {"client.optimizer_state", "keep"}}, "its residual alone"},
       {kGaia + Keys{{"sync.mode", "async"}, {"run.resume", "true"}, {"run.overwrite", "false"}},
        "the updates under way"},
       {kCodistillation + Keys{{"compression.down", "top_k"}}, "learns from whole models"},

@@ -123,8 +123,9 @@ TEST(TrainingChecks, RefuseClippingWhereTheWholeGradientIsNotKnown) {
   };
   const std::pair<std::string, std::string> clip{"client.clip_gradients", "1"};
   EXPECT_NO_THROW(check({clip}));
-  EXPECT_NO_THROW(check({{"algorithm.name", "sync_sgd"}}));
-  EXPECT_THROW(check({clip, {"algorithm.name", "sync_sgd"}}), ConfigError);
+  EXPECT_NO_THROW(check({clip, {"algorithm.name", "sync_sgd"}}));
+  EXPECT_THROW(check({clip, {"algorithm.name", "sync_sgd"}, {"algorithm.sync_sgd.factors", "shorter"}}),
+               ConfigError);
   EXPECT_THROW(check({clip, {"algorithm.name", "adaptive_tau"}}), ConfigError);
   EXPECT_THROW(check({clip, {"privacy.placement", "example"}, {"privacy.mechanism", "gaussian"}}),
                ConfigError);

@@ -404,8 +404,7 @@ TEST(FactorRule, ChoosesByHowManyExamplesThereAre) {
 
 TEST(SyncSgdPresets, LeaveNothingThatActsOnARoundsUpdate) {
   EXPECT_EQ(testing::make_options({{"algorithm.name", "sync_sgd"}}).integer("client.local_steps"), 10);
-  EXPECT_THROW(testing::make_options({{"algorithm.name", "sync_sgd"}, {"client.local_steps", "0"}}),
-               ConfigError);
+  EXPECT_NO_THROW(testing::make_options({{"algorithm.name", "sync_sgd"}, {"client.local_steps", "0"}}));
   EXPECT_THROW(testing::make_options({{"algorithm.name", "sync_sgd"}, {"compression.up", "some"}}),
                ConfigError);
 }

@@ -44,7 +44,7 @@ class Jobs(Runs):
     def pause(self, rank, flags):
         """Starts three ranks, and stops one of them after two rounds."""
         folder = self.new_path()
-        script = f'echo $$ >{folder}.$OMPI_COMM_WORLD_RANK; exec "$@"'
+        script = f'echo $$ >{folder}.$OMPI_COMM_WORLD_RANK; unset GOSSAMER_RANK_SOCKET; exec "$@"'
         job = self.launch("train --model.name mlp --data.digits.samples_per_client 10 --data.digits.test_samples 20 "
                           f"--model.mlp.hidden 8 --run.rounds 1000000 --run.out {folder} {flags}",
                           (*mpirun(3), "sh", "-c", script, "sh"))

@@ -80,7 +80,8 @@ class Schema:
 class Draw:
     """The features of one seed. Each choice has a stream of its own, so a new key leaves most seeds as they are."""
     refusal = None  # any is right
-    most_refusals = 14
+    most_refusals = 40
+    kept = None  # a feature that is never replaced
 
     def __init__(self, schema, seed, inputs):
         self.schema, self.seed, self.inputs = schema, seed, inputs
@@ -116,7 +117,7 @@ class Draw:
             self.begin_with_recipe()
 
     def begin_with_recipe(self):
-        """How people train deep networks. Like SMALL, these keys give way to features and refusals."""
+        """How people train deep networks. Features may overwrite these keys."""
         optimizers = [{"client.momentum": 0.9, "client.weight_decay": 5e-4}]
         optimizers += [{"client.optimizer": name, "client.lr": 0.003, "client.weight_decay": 0.1}
                        for name in ("adamw", "adam", "amsgrad")]
@@ -128,8 +129,13 @@ class Draw:
                   "compression.up": self.pick("recipe", ["none", "one_bit", "terngrad", "dgc", "powersgd"])}
         if self.rng("kept").random() < 0.7:
             recipe["client.optimizer_state"] = "keep"
-        has_model = any(key.startswith(("model.", "data.dataset", "pipeline.", "split.")) for key in self.keys)
-        if self.rng("exported").random() < 0.5 and not has_model:
+        rivals = [name for key, name in self.feature_of.items()
+                  if key.startswith(("model.", "data.dataset", "pipeline.", "split."))]
+        if self.rng("exported").random() < 0.3 and self.kept not in rivals:
+            if rivals:
+                self.candidates.remove(rivals[0])
+                self.compose()
+                return
             recipe["model.file"] = EXPORTED
         self.recipe = {key: value for key, value in recipe.items() if key not in self.refused and key not in self.keys}
 
@@ -295,21 +301,22 @@ class Draw:
     def follow(self, refusal):
         """Takes a refusal's advice, or else replaces a feature that it names."""
         named = re.findall(r"[a-z]+\.[a-z_0-9.]*[a-z0-9]", refusal)
-        for key in named:
-            if key in self.recipe:
-                self.refused.add(key)
-                del self.recipe[key]
-                return
         for key in named[:1] + ["cohort.fraction"] * ("cohort.fraction is given too" in refusal):
             if key in self.small and key not in self.keys and key != "run.rounds":
                 del self.small[key]
                 return
+        # Features give way to a recipe, or its peers would hardly ever run.
+        in_recipe = [key for key in named if key in self.recipe]
+        if in_recipe and {self.feature_of.get(key) for key in named} <= {None, self.kept}:
+            self.refused.add(in_recipe[0])
+            del self.recipe[in_recipe[0]]
+            return
         for key, value in re.findall(r"(?:use|or|with) (\w+\.[\w.]+) = (\w+)", refusal.partition(": ")[2]):
             # A key that came along with the refused one may change too.
             free = key not in self.keys or (key not in self.candidates[:self.count] and self.keys[key] != value
                                             and key in self.feature_of and key != named[0]
                                             and self.feature_of[key] == self.feature_of.get(named[0]))
-            if key in self.schema.keys and free and not NOT_DRAWN.match(key):
+            if key in self.schema.keys and free and key not in self.recipe and not NOT_DRAWN.match(key):
                 self.keys[key] = value
                 self.feature_of.pop(key, None)
                 return
@@ -322,7 +329,6 @@ class Draw:
 
 class Pipelined(Draw):
     """Random features beside pipelines, which refuse too many of them to be drawn often by chance."""
-    most_refusals = 40
     kept = "pipelined"
 
     def compose(self):

@@ -77,6 +77,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     make_whole_model();
     const bool is_first = place != RunsIn::mpi || find_launch().value_or(Launch{}).rank == 0;
     if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});
+    if (begins_run && is_first && has_data) announce_single_batches(options, examples_a_client(options, *data));
   }
   initial_scale.take_as_shared(options, *data);
   initial_scale.warn_of_differences(options, *data, has_data);

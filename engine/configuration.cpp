@@ -82,6 +82,8 @@ void set_optimizer_state(Options& options) {
   const char* const key = "client.optimizer_state";
   if (!is_one_step(options) || !has_momentum(options) || keeps_momentum(options)) return;
   keep_stored_value(options, key);
+  // Two momenta on top of each other diverge.
+  if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
   const bool may_keep = kind_of_topology(options.text("topology.name")) != TopologyKind::server &&
                         !is_momentum_secret(options) && !options.flag("server.tensors_only") &&
                         !is_pipelined(options) && options.text("sync.late") != "finish";

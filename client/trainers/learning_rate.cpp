@@ -66,12 +66,13 @@ void add_learning_rate_options(OptionSchema& schema) {
           .one_of({"constant", "step", "cosine", "exponential", "inverse_sqrt"})
           .newer()
           .in(Mode::training));
-  schema.add(integer_option("client.warmup_rounds", 0,
-                            "first rounds, in which the learning rate rises to client.lr in equal steps; the "
-                            "schedule begins after them")
-                 .at_least(0)
-                 .newer()
-                 .in(Mode::training));
+  schema.add(
+      integer_option("client.warmup_rounds", 0,
+                     "first rounds, in which the learning rate rises to client.lr in equal steps (with 2: "
+                     "1/3 and 2/3 of it); the schedule begins after them")
+          .at_least(0)
+          .newer()
+          .in(Mode::training));
   const auto add = [&](const char* method, OptionSpec spec) {
     spec.choosers = {kSchedule};
     spec.method = method;

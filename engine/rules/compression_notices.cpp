@@ -1,8 +1,10 @@
 #include <algorithm>
+#include <array>
 #include <string>
 
 #include "client/descriptions.h"
 #include "client/trainers/training_rules.h"
+#include "compression/methods.h"
 #include "compression/model_codec.h"
 #include "compression/tensor_ways.h"
 #include "core/kept_momentum.h"
@@ -16,9 +18,52 @@
 namespace gossamer {
 namespace {
 
+constexpr std::array kMomentumKeys{"compression.momentum_correction", "compression.momentum",
+                                   "compression.nesterov", "compression.factor_masking",
+                                   "compression.local_clip"};
+
+void announce_unused_memories(const Options& options) {
+  const std::string& method = options.text("compression.up");
+  const auto announce = [&](const char* key, const std::string& reason) {
+    const std::string& value = options.raw(key);
+    if (options.chosen(key) && value != "auto" && value != "off" && value != "false" && value != "0")
+      log_warning(with_value(options, key) + ": not used, since " + reason);
+  };
+  if (method == "none") {
+    const std::string reason = options.text("topology.name") == "gossip"
+                                   ? "gossip compresses no updates"
+                                   : with_value(options, "compression.up");
+    for (const char* key : kMomentumKeys) announce(key, reason);
+    if (!sends_differences(options)) announce("compression.error_feedback", reason);
+  } else if (options.text(kMomentumKeys[0]) != "on" &&
+             (method == "auto" || !memories_of(method, options).momentum)) {
+    for (const char* key : kMomentumKeys) announce(key, "compression.momentum_correction is not on");
+  }
+}
+
+// An adaptive optimizer takes the size of its steps from that of the gradients, which signs do not carry.
+void announce_signs_of_gradients(const Options& options) {
+  if (options.text("compression.up") == "one_bit" && compresses_gradients(options) &&
+      options.text("client.optimizer") != "sgd" && !options.given("compression.one_bit.block"))
+    log_warning("compression.up = one_bit: hides the gradients' sizes from " +
+                with_value(options, "client.optimizer") +
+                ", which can cost much accuracy; use terngrad, or compression.one_bit.block = 32");
+}
+
+// In fewer rounds, not every value can have its turn.
+void announce_short_dgc(const Options& options) {
+  const char* const key = "compression.dgc.density";
+  if (options.text("compression.up") == "dgc" && !options.given(key) &&
+      options.real(key) * static_cast<double>(options.integer("run.rounds")) < 1)
+    log_warning(with_value(options, key) + ": needs thousands of rounds, so with " +
+                with_value(options, "run.rounds") +
+                " a deep network loses much accuracy; give a higher density, or use one_bit");
+}
+
 void announce_dgc_momentum(const Options& options) {
   const char* const key = "compression.momentum_correction";
-  if (options.text("compression.up") != "none" && options.text(key) == "on" && keeps_momentum(options) &&
+  const bool is_stored_default = options.flag("run.resume") && options.text(key) == "auto";
+  if (asks_for_momentum_correction(options) && !is_stored_default && keeps_momentum(options) &&
       options.text("client.optimizer") == "sgd")
     log_warning(with_value(options, key) + ": comes on top of the kept " +
                 with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
@@ -88,12 +133,23 @@ bool is_one_step(const Options& options) {
   return options.integer("client.batch_size") == 0 && options.integer("client.local_epochs") == 1;
 }
 
+bool asks_for_momentum_correction(const Options& options) {
+  const std::string &method = options.text("compression.up"), &choice = options.text(kMomentumKeys[0]);
+  if (method == "none" || options.text("topology.name") == "gossip") return false;
+  if (choice != "auto") return choice == "on";
+  return method == "dgc" &&
+         std::ranges::any_of(kMomentumKeys, [&](const char* key) { return options.given(key); });
+}
+
 bool has_consensus_step(const Options& options) {
   return options.text("topology.name") == "gossip" && options.text("topology.gossip.method") == "d_psgd" &&
          sends_differences(options);
 }
 
 void announce_compression(const Options& options) {
+  announce_unused_memories(options);
+  announce_signs_of_gradients(options);
+  announce_short_dgc(options);
   announce_dgc_momentum(options);
   announce_companions(options);
   announce_compressed_gossip(options);

@@ -155,6 +155,11 @@ void announce_reset_optimizers(const Options& options) {
                         (is_bsp || options.integer("pipeline.stages") == 1);
   const std::string start =
       "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, ";
+  if (is_one_step(options) && options.text("client.optimizer") == "sgd" &&
+      asks_for_momentum_correction(options))
+    return log_warning(with_value(options, "client.momentum") + ": not used, since " +
+                       with_value(options, "compression.momentum") +
+                       " takes its place in rounds of one step");
   if (is_one_step(options))
     return log_warning(start + "which has only one step; give " +
                        (may_keep ? "keep or reset" : "more client.local_steps, or reset"));
@@ -162,6 +167,15 @@ void announce_reset_optimizers(const Options& options) {
       options.text("algorithm.name") == "local_sgd" || options.integer("data.clients") == 1;
   if (is_like_one_process && is_bsp && may_keep)
     log_warning(start + "unlike in one process; give keep or reset");
+}
+
+// Staleness is a momentum of its own (Mitliagkas et al. 2016), and a buffer's mean is applied in full.
+void announce_stale_momentum(const Options& options) {
+  if (options.text("sync.mode") == "buffered" && keeps_momentum(options) && !options.given("server.lr") &&
+      options.integer("sync.buffer") < cohort_size(options))
+    log_warning(
+        "client.optimizer_state = keep: with the stale updates of sync.mode = buffered the loss may swing; "
+        "give a lower server.lr, such as 0.5");
 }
 
 // Other values than the defaults have been refused.
@@ -203,8 +217,16 @@ void announce_choices(const Options& options) {
   if (options.integer("quantization.warmup_rounds") > options.integer("run.rounds"))
     log_warning(with_value(options, "quantization.warmup_rounds") + ": " + with_value(options, "run.rounds") +
                 " ends before the ranges for 8 bits are measured");
+  if (options.integer("client.warmup_rounds") > options.integer("run.rounds"))
+    log_warning(with_value(options, "client.warmup_rounds") + ": " + with_value(options, "run.rounds") +
+                " ends before client.lr is reached");
+  if (options.text("algorithm.name") == "sync_sgd" && options.changed("server.weighting") &&
+      options.integer("pipeline.stages") == 1)
+    log_warning(with_value(options, "server.weighting") +
+                ": not used, since sync_sgd weights all examples alike");
   announce_unused_defaults(options);
   announce_reset_optimizers(options);
+  announce_stale_momentum(options);
   announce_cohort(options);
   announce_wait(options);
   announce_aggregator(options);
@@ -212,6 +234,15 @@ void announce_choices(const Options& options) {
   announce_compression(options);
   announce_pruning(options);
   announce_secure_sum(options);
+}
+
+void announce_single_batches(Options options, double examples_a_client) {
+  const bool is_one_batch =
+      examples_a_client > 0 && examples_a_client <= static_cast<double>(options.integer("client.batch_size"));
+  const bool has_lots = options.text("privacy.mechanism") != "none" && !is_momentum_secret(options);
+  if (!is_one_batch || has_lots || is_one_step(options)) return;
+  options.set("client.batch_size", "0");
+  if (is_one_step(options)) announce_reset_optimizers(options);
 }
 
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes) {

@@ -19,8 +19,13 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
 
 // Whether an update is one step of the client's optimizer, whatever the client's data.
 bool is_one_step(const Options& options);
+// Whether the user's settings ask the compressor of updates for momentum.
+bool asks_for_momentum_correction(const Options& options);
 // Whether peers move by topology.gossip.consensus_step.
 bool has_consensus_step(const Options& options);
+
+// Warns if one batch covers so many examples, and a new optimizer in each round thus has no momentum.
+void announce_single_batches(Options options, double examples_a_client);
 
 // Warns if compression will not do what its name promises with the rest of a resolved configuration.
 void announce_compression(const Options& options);

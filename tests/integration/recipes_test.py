@@ -115,6 +115,15 @@ class KeptOptimizers(Recipes):
         refusal = self.finish(self.start("simulate", f"{flags} --topology.name ring {noisy_updates} {KEEP}"), code=2)
         self.assertIn("without noise", refusal)
 
+    def test_are_no_default_on_top_of_a_compressors_momentum(self):
+        flags = "--data.clients 2 --topology.name ring --client.local_steps 1 --compression.up dgc --run.rounds 4"
+        for given in "momentum 0.9", "nesterov false", "momentum_correction on", "momentum_correction auto":
+            with self.subTest(given):
+                both = f"{flags} --client.momentum 0.9 --compression.{given}"
+                self.assertEqual(setting_in(self.run_of(both), "client.optimizer_state"), "reset")
+                self.assertIn("client.momentum = 0.9: not used", self.said)
+                self.assertIn("overshoots", self.warnings_of(f"{both} {KEEP}"))
+
 
 class Gpt(nn.Module):
     def __init__(self, tokens=23, length=8, width=16):
@@ -211,6 +220,7 @@ class Defaults(Recipes):
         for flags, given in ((f"{SYNC_SGD} --client.local_steps 2", "client.local_epochs 1"),
                              ("--algorithm.name local_sgd", "client.local_epochs 1"),
                              ("--topology.name gossip", "topology.gossip.consensus_step 0.1"),
+                             ("--topology.name ring --compression.up one_bit", "compression.momentum 0.9"),
                              ("--cohort.size 2", "cohort.fraction 0.1"), ("--algorithm.name lbfgs", "client.lr 0.1")):
             with self.subTest(given):
                 flags += " --data.clients 3 --run.rounds 1"
@@ -219,6 +229,28 @@ class Defaults(Recipes):
                 self.assertIn(given.replace(" ", " = "), self.said)
                 self.assertEqual(self.warnings_of(stored), "")
                 self.assertIn(given.split()[0], self.warnings_of(f"{stored} --{given}"))
+
+    def test_a_setting_without_effect_is_named(self):
+        for flags, given in ((SYNC_SGD, "server.weighting uniform"), (SYNC_SGD, "compression.error_feedback on"),
+                             (SYNC_SGD, "compression.momentum_correction on"),
+                             (f"{SYNC_SGD} --compression.up one_bit", "compression.local_clip 0.01"),
+                             ("--topology.name gossip --compression.up one_bit", "compression.momentum 0.5")):
+            with self.subTest(given):
+                flags += " --data.clients 3 --run.rounds 2"
+                self.assertEqual(model_in(self.run_of(f"{flags} --{given}")), self.uninterrupted(flags))
+                self.assertIn(given.replace(" ", " = ") + ": not used", self.said)
+
+    def test_a_recipe_that_learns_poorly_warns_until_it_is_mended(self):
+        for flags, warning, remedy in (
+                (f"{SYNC_SGD} {ADAM} --compression.up one_bit", "gradients' sizes", "--compression.one_bit.block 32"),
+                ("--cohort.size 3 --compression.up dgc", "thousands of rounds", "--run.rounds 1000"),
+                (f"{SERVERS[-1]} {ADAM} {KEEP}", "may swing", "--server.lr 0.5"),
+                (f"--topology.name ring {ADAM} --client.batch_size 512", "only one step", KEEP),
+                (f"{SYNC_SGD} --client.warmup_rounds 9", "before client.lr is reached", "--run.rounds 10")):
+            with self.subTest(flags):
+                flags += " --data.clients 3 --run.rounds 5"
+                self.assertIn(warning, self.warnings_of(flags))
+                self.assertEqual(self.warnings_of(f"{flags} {remedy}"), "")
 
     def test_a_resumed_run_keeps_those_of_its_start(self):
         for flags, key, former, now in (

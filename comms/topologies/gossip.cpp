@@ -116,7 +116,7 @@ std::vector<OptionSpec> gossip_options() {
       real_option("topology.gossip.consensus_step", 0.1,
                   "d_psgd, if compression.down sends differences: fraction of the way to its neighbours' "
                   "mean that a peer moves per round; if not set, about the share of a difference's "
-                  "squared norm that a message carries, such as 0.5 with one_bit and 0.05 with top_k")
+                  "squared norm that a message carries, such as 0.7 with one_bit and 0.05 with top_k")
           .above(0)
           .at_most(1),
       real_option("topology.gossip.probability", 1, "ssp and async: probability of an exchange after a round of work")

@@ -79,7 +79,7 @@ void set_consensus_step(Options& options) {
   const std::string& method = options.text("compression.down");
   if (method == "threshold" || method == "bounded_error") return;
   constexpr Round kAfterWarmUp = 1'000'000'000;
-  constexpr double kMargin = 1.07;
+  constexpr double kMargin = 1.12;
   const double most = kMargin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
   double chosen = 0.02;
   for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;

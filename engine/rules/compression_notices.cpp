@@ -57,7 +57,7 @@ void announce_short_dgc(const Options& options) {
       options.real(key) * static_cast<double>(options.integer("run.rounds")) < 1)
     log_warning(with_value(options, key) + ": needs thousands of rounds, so with " +
                 with_value(options, "run.rounds") +
-                " a deep network loses much accuracy; give a higher density, or use one_bit");
+                " a deep network loses much accuracy; give 0.1, or use one_bit");
 }
 
 void announce_dgc_momentum(const Options& options) {

@@ -254,7 +254,7 @@ class Defaults(Recipes):
 
     def test_a_resumed_run_keeps_those_of_its_start(self):
         for flags, key, former, now in (
-                ("--topology.name gossip --compression.up one_bit", "topology.gossip.consensus_step", "0.1", "0.5"),
+                ("--topology.name gossip --compression.up one_bit", "topology.gossip.consensus_step", "0.1", "0.7"),
                 ("--topology.name gossip --compression.up top_k", "topology.gossip.consensus_step", "0.1", "0.05"),
                 (f"--topology.name ring --client.local_steps 1 {ADAM}", "client.optimizer_state", "reset", "keep"),
                 (f"{SYNC_SGD} --client.local_epochs 1", "client.local_steps", "10", "0"),

@@ -125,6 +125,7 @@ nav:
           - resuming.md
           - cluster.md
           - fleet.md
+          - monitoring.md
           - cuda.md
           - packages.md
           - library.md

@@ -1,4 +1,6 @@
 // gossamer client: one client of a ZeroMQ server. Connects outwards only.
+#include <cstdlib>
+#include <filesystem>
 #include <utility>
 
 #include "cli/commands.h"
@@ -95,6 +97,18 @@ std::string kept_for_standby(const std::optional<RunDescription>& run) {
   return {reinterpret_cast<const char*>(frame.payload.bytes.data()), frame.payload.size()};
 }
 
+// GOSSAMER_STATE has a folder per unfinished run, as the default of client.state_dir if the run takes one.
+// Returns it, or an empty path.
+std::filesystem::path set_default_state_dir(Options& options) {
+  const char* const top = std::getenv("GOSSAMER_STATE");
+  if (top == nullptr || *top == '\0' || !options.text("client.state_dir").empty() || options.integer("client.id") < 0 ||
+      options.text("sync.pull") == "on_request" || are_peers(options) || is_pipelined(options) || is_split_learning(options))
+    return {};
+  auto folder = std::filesystem::path(top) / (std::to_string(options.digest()) + '-' + options.raw("client.id"));
+  options.set("client.state_dir", folder.string());
+  return folder;
+}
+
 int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescription>& run, bool by_its_state) {
   std::optional<Wakeup> wakeup = take_wakeup(line);
   if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
@@ -102,6 +116,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
   const std::unique_ptr<Federation> site = set_up_site(line, run);
   Federation& federation = *site;
   if (run) rules.admit(federation.options, *run, columns_read_by(federation));
+  const std::filesystem::path passing_state = set_default_state_dir(federation.options);
   log_info(accepted_guarantee(federation.options));
   // Among several clients only the first has logged the warnings that hold for all.
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
@@ -139,6 +154,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     const ClientId own = client != kUnassignedClient ? client : participant.assigned_id();
     if (reason != "signal")
       keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
+    if (reason != "signal" && !passing_state.empty()) std::filesystem::remove_all(passing_state);
     return 0;
   };
   auto [transport, reach_shards] =

@@ -182,6 +182,7 @@ const std::vector<CommandSpec>& commands() {
        0,
        1,
        {{"json", "", "print all settings and methods as JSON instead"},
+        {"inputs", "CONFIG", "print the files and folders that this configuration reads instead"},
         {"reference", "FILE", "write the tables of settings and methods into that page instead"},
         {"combinations", "FILE", "write which features and methods go together instead"},
         {"man", "FILE", "write the manual page of the program instead"},

@@ -18,11 +18,15 @@
 #include "client/models/model_options.h"
 #include "client/models/torchscript/module_checksum.h"
 #include "client/trainers/federated_model.h"
+#include "core/cohort_size.h"
 #include "core/logging.h"
+#include "core/resumed_folder.h"
 #include "core/system/launcher.h"
 #include "engine/configuration.h"
+#include "engine/coordinators.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
+#include "server/phases/registry.h"
 
 namespace gossamer {
 namespace {
@@ -35,6 +39,32 @@ double examples_a_client(const Options& options, const FederatedData& data) {
   for (ClientId client = 0; client < counted; ++client)
     examples += static_cast<double>(data.examples(client));
   return examples / static_cast<double>(counted);
+}
+
+// The scale that the clients would agree on. A resumed run keeps its own.
+void measure_shared_scale(Options& options, const FederatedData& data) {
+  keep_stored_value(options, "data.shared_scale");
+  if (data.shared_scale()->settle(given_scale(options))) return;
+  FeatureSums all(shared_width(options, data.shape()));
+  for (ClientId client = 0; client < data.clients(); ++client) all.add(data.shared_scale()->measure(client));
+  if (!data.shared_scale()->settle(all.scale()))
+    throw ConfigError("data.standardize = shared: the features have no finite means and deviations");
+  options.set("data.shared_scale", scale_text(all.scale()));
+}
+
+// The part of stand_in_for_sites() that needs the data.
+void do_work_of_sites(const Options& given, Options& options, const FederatedData& data, bool tells) {
+  const bool measures = scales_together(options) && options.text("data.shared_scale").empty();
+  const bool evaluates = given.text("server.evaluate") == "clients";
+  if (measures) measure_shared_scale(options, data);
+  if (evaluates) check_tested(options, data);
+  if (!tells || (!measures && !evaluates)) return;
+  log_info(std::string("these rounds cannot ask the sites, so this process, which has all their data, ") +
+           (measures ? "measures the shared scale" : "") + (measures && evaluates ? " and " : "") +
+           (evaluates ? "evaluates on all held-out examples" : ""));
+  if (options.text("sync.mode") == "async" && !are_peers(options) && given.given("run.rounds"))
+    log_info("sync.mode = async: each round is a single update; run.rounds = " +
+             std::to_string(options.integer("run.rounds") * cohort_size(options)) + " would train as much as bsp");
 }
 
 }  // namespace
@@ -69,18 +99,20 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
   if (place != RunsIn::anywhere) check_metric(options, data->shape());
   keep_measured(options, data->shape());
+  const bool is_first = place != RunsIn::mpi || find_launch().value_or(Launch{}).rank == 0;
   if (place != RunsIn::anywhere && is_pipelined(options)) {
     outline_pipelines(*this);
   } else if (place != RunsIn::anywhere && is_split_learning(options)) {
     set_up_split(*this);
   } else {
     make_whole_model();
-    const bool is_first = place != RunsIn::mpi || find_launch().value_or(Launch{}).rank == 0;
     if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});
     if (begins_run && is_first && has_data) announce_single_batches(options, examples_a_client(options, *data));
   }
   initial_scale.take_as_shared(options, *data);
   initial_scale.warn_of_differences(options, *data, has_data);
+  if (place != RunsIn::anywhere && !can_ask_clients(options))
+    do_work_of_sites(given, options, *data, begins_run && is_first);
   if (place != RunsIn::anywhere) warn_of_unpooled_rows(options, *data, is_fill_given);
   if (line.command == "server" && is_fill_given && options.flag("data.own") &&
       options.text("privacy.placement") != "example")

@@ -9,6 +9,7 @@
 #include "core/files.h"
 #include "core/key_hint.h"
 #include "core/key_scope.h"
+#include "core/settings/config_file.h"
 #include "core/text.h"
 #include "engine/rules/feature_pairs.h"
 
@@ -221,6 +222,16 @@ std::string update_reference(std::string_view page, const OptionSchema& schema,
 int list_command(const CommandLine& line, const std::vector<MethodGroup>& groups) {
   if (const auto page = line.extra.find("reference"); page != line.extra.end()) {
     write_atomically(page->second, update_reference(read_text(page->second), line.options.schema(), groups));
+    return 0;
+  }
+  if (const auto file = line.extra.find("inputs"); file != line.extra.end()) {
+    Options options = line.options;
+    read_config_file(file->second, options);
+    for (const OptionSpec& spec : options.schema().specs()) {
+      const std::string& value = options.raw(spec.key);
+      const FileUse use = file_use_of(spec, value);
+      if (!value.empty() && (use == FileUse::input || use == FileUse::model)) std::cout << spec.key << '=' << value << '\n';
+    }
     return 0;
   }
   if (line.extra.contains("json")) {

@@ -49,16 +49,37 @@ std::vector<std::string> labels_of(const std::vector<fs::path>& folders) {
   return labels;
 }
 
+// Without those that a run measures on its training examples, which depend on the seed.
+std::map<std::string, std::string> chosen_settings(const PlottedRun& run) {
+  auto settings = run.settings;
+  for (const char* key : {"run.seed", "run.name", "run.tensorboard", "server.status_listen", "data.shared_scale", "data.fill"})
+    settings.erase(key);
+  return settings;
+}
+
+// Without the last place at which it has the seed.
+std::string name_but_seed(std::string name, const std::string& seed) {
+  std::size_t at = name.rfind("seed" + seed);
+  at = at != std::string::npos ? at + 4 : name.rfind(seed);
+  return at == std::string::npos ? name : name.erase(at, seed.size());
+}
+
 // Runs that differ in nothing but their seed become one, in the place of the first.
 std::vector<RunSeries> series_of(const std::vector<PlottedRun>& runs, const std::vector<std::string>& labels,
                                  bool each) {
-  std::map<std::map<std::string, std::string>, std::vector<std::size_t>> groups;
+  using Settings = std::map<std::string, std::string>;
+  std::map<Settings, std::multiset<std::string>> seeds_of;
+  for (const PlottedRun& run : runs) seeds_of[chosen_settings(run)].insert(run.setting("run.seed"));
+  std::map<Settings, std::vector<std::size_t>> groups;
   std::vector<const std::vector<std::size_t>*> group_of;
   for (std::size_t i = 0; i < runs.size(); ++i) {
-    auto settings = runs[i].settings;
-    for (const char* key : {"run.seed", "run.name", "run.tensorboard"}) settings.erase(key);
+    Settings settings = chosen_settings(runs[i]);
+    const bool is_alone = each || settings.empty();
+    // Users' loops differ in what no setting shows.
+    if (const auto& seeds = seeds_of[settings]; std::ranges::adjacent_find(seeds) != seeds.end())
+      settings["run.name"] = name_but_seed(labels[i], runs[i].setting("run.seed"));
     groups[settings].push_back(i);
-    group_of.push_back(each || settings.empty() ? nullptr : &groups[settings]);
+    group_of.push_back(is_alone ? nullptr : &groups[settings]);
   }
   std::vector<RunSeries> series;
   for (std::size_t i = 0; i < runs.size(); ++i) {

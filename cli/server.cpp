@@ -4,45 +4,20 @@
 
 #include "cli/commands.h"
 #include "cli/federation.h"
-#include "cli/fleet/status_page.h"
-#include "cli/fleet/status_server.h"
 #include "cli/run/dry_run.h"
 #include "cli/run/initial_model.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
 #include "client/device.h"
 #include "client/evaluator.h"
-#include "core/error.h"
 #include "core/logging.h"
 #include "core/tuning.h"
-#include "engine/coordinators.h"
 #include "engine/rules/notices.h"
 #include "engine/serve.h"
 #include "engine/tensor_server.h"
 
 namespace gossamer {
 namespace {
-
-std::optional<RunResult> serve_with_status_page(RunSetup& setup) {
-  const Options& options = setup.options;
-  const std::string& address = options.text("server.status_listen");
-  if (address.empty()) return serve(setup);
-  if (are_peers(options))
-    throw ConfigError("server.status_listen = " + address +
-                      ": with topology.name = " + options.text("topology.name") +
-                      " clients answer each other, not the server; leave it out");
-  StatusBoard board(options.integer("data.clients"), options.integer("run.rounds"));
-  std::optional<StatusServer> page;
-  const auto open_page = [&](const std::string&, const std::filesystem::path& folder) {
-    if (folder.empty()) return;  // only the root has the page
-    page.emplace(address, options.flag("security.insecure"),
-                 [&board, name = folder.filename().string()](std::string_view path) {
-                   return status_page(path, name, board.status());
-                 });
-    log_info("status: " + page->url());
-  };
-  return serve(setup, {open_page, &board});
-}
 
 int serve_bare_tensors(const CommandLine& line) {
   ProgramRun run(line);
@@ -58,7 +33,7 @@ int serve_bare_tensors(const CommandLine& line) {
     return 0;
   }
   run.print_rounds();
-  if (const auto result = serve_with_status_page(run)) run.print_outcome(*result, "model.safetensors");
+  if (const auto result = serve(run, {.board = run.board()})) run.print_outcome(*result, "model.safetensors");
   return 0;
 }
 
@@ -77,7 +52,7 @@ int server_command(const CommandLine& line) {
   if (is_split_learning(federation.options)) become_edge(federation);
   Evaluator evaluator(*federation.model, federation.data->test(), evaluation_device(federation.options));
   federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
-  if (const auto result = serve_with_status_page(federation)) federation.report(*result);
+  if (const auto result = serve(federation, {.board = federation.board()})) federation.report(*result);
   return 0;
 }
 

@@ -155,6 +155,7 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
   const std::string checkpoints =
       checkpoints_hold_states(options) ? std::filesystem::absolute(folder.checkpoint_dir()).string() : "";
   TransportDriverSettings settings{std::nullopt, checkpoints, shards.get()};
+  settings.board = federation.board();
   const auto store = settings.store = make_update_store(federation);
   store->use_folder(folder.path());
   TransportDriver driver(options, transport, std::move(local), std::move(settings));
@@ -224,28 +225,44 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
 }
 
 // Each rank of an all-reduce is one peer, and in gossip without backup workers it has at least one.
-void fit_peers_to_ranks(Options& options, int ranks) {
+void fit_peers_to_ranks(Options& options, const MpiSession& session) {
+  const int ranks = session.world_size();
   if (is_pipelined(options)) return;
   const TopologyKind kind = topologies().make(options)->kind();
   // The number in a resumed run's configuration is that of its last job.
   if (kind != TopologyKind::server && kind != TopologyKind::gossip && options.text("privacy.mechanism") == "none" &&
       stored_setting(options, "data.clients", ""))
     options.set("data.clients", std::to_string(ranks));
-  if (options.given("data.clients") || ranks == 1) return;
   const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0;
-  if (shares_ranks ? ranks > options.integer("data.clients") : kind != TopologyKind::server)
-    options.set("data.clients", std::to_string(ranks));
+  if (ranks == 1 || (shares_ranks ? ranks <= options.integer("data.clients") : kind == TopologyKind::server)) return;
+  if (options.given("data.clients")) {
+    // A file for sites has to give their number, even if its data has none.
+    if (ranks == options.integer("data.clients") || !options.flag("data.own") || !options.given("data.dataset") ||
+        options.text("privacy.mechanism") != "none" || has_natural_clients(options))
+      return;
+    if (session.rank() == 0)
+      log_info("data.clients = " + options.raw("data.clients") + ": each rank is a peer, so the data is divided among " +
+               std::to_string(ranks));
+  }
+  options.set("data.clients", std::to_string(ranks));
+}
+
+// Ranks divide one data set, so most rows of a rank's own file would be left out.
+void check_same_data(const Federation& federation, const MpiSession& session) {
+  const std::uint64_t own = federation.data->source().checksum.value_or(0);
+  std::uint64_t first = own;
+  broadcast_bytes(session, std::as_writable_bytes(std::span(&first, 1)));
+  if (first != own)
+    throw ConfigError(
+        "data.own = true: the ranks of mpirun share one data set, but this one has other data than rank 0; "
+        "clients with files of their own are started with gossamer client");
 }
 
 int run_rank(CommandLine line, MpiSession& session) {
-  fit_peers_to_ranks(line.options, session.world_size());
-  if (line.options.flag("data.own"))
-    throw ConfigError(
-        "data.own = true: the ranks of mpirun share one data set; clients with files of their own are "
-        "started "
-        "with gossamer client");
+  fit_peers_to_ranks(line.options, session);
   Federation federation(line);
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;
+  if (federation.options.flag("data.own")) check_same_data(federation, session);
   if (is_pipelined(federation.options)) {
     train_stages(federation, session);
     return 0;

@@ -10,6 +10,7 @@
 #include "engine/limits.h"
 #include "peers/peer_process.h"
 #include "peers/peer_recorder.h"
+#include "server/keeper/time_book.h"
 
 namespace gossamer {
 namespace {
@@ -30,7 +31,8 @@ void check_ranks(const Options& options, const Topology& topology, int ranks) {
   } else if (ranks != clients) {
     throw ConfigError("data.clients = " + std::to_string(clients) + ": with " + chosen +
                       " each of the job's " + std::to_string(ranks) +
-                      " ranks is a client; give data.clients = " + std::to_string(ranks));
+                      " ranks is a client; give data.clients = " + std::to_string(ranks) +
+                      ", or start it with mpirun -n " + std::to_string(clients));
   }
 }
 
@@ -85,7 +87,11 @@ void train_peers(Federation& federation, MpiSession& session) {
       if (federation.stop_requested()) recorder.stop();
       return false;  // this rank goes on until all can stop
     };
-    for (ClientId client = 0; client < options.integer("data.clients"); ++client) recorder.join(client);
+    for (ClientId client = 0; client < options.integer("data.clients"); ++client) {
+      const std::int64_t rank = client % session.world_size();
+      keeper.times()->join(client, rank, "rank " + std::to_string(rank));
+      recorder.join(client);
+    }
     return process.run(std::move(peers));
   };
   federation.report(run_to_end(federation, coordinator, std::move(folder), std::move(driving)));

@@ -23,7 +23,8 @@ ClientHost::ClientHost(const Options& options, Journey& journey, HostedData data
       memory_bytes_(usable_memory()),
       answers_(options),
       states_(options, journey.keeps_state()),
-      turns_(takes_turns(options) ? std::make_shared<TurnGuard>(options) : nullptr) {}
+      turns_(takes_turns(options) ? std::make_shared<TurnGuard>(options) : nullptr),
+      stopwatch_(options) {}
 
 Result<Opened> ClientHost::open(const Parcel& models) {
   const ClientId client = models.header().client;
@@ -40,8 +41,11 @@ Result<Opened> ClientHost::open(const Parcel& models) {
     return malformed("client " + std::to_string(client) +
                      " is asked for more than privacy.target_epsilon allows");
   if (lockstep_) journey_.rewind(client, round);
-  auto opened = journey_.open(models, states_.before_training(client, round, went_back));
-  const Parcel* const declined = opened ? std::get_if<Parcel>(&opened.value()) : nullptr;
+  ClientState* const state = states_.before_training(client, round, went_back);
+  stopwatch_.switch_to(&TimeSpent::compress_s);
+  auto opened = journey_.open(models, state);
+  stopwatch_.switch_to(opened ? &TimeSpent::train_s : &TimeSpent::exchange_s);
+  Parcel* const declined = opened ? std::get_if<Parcel>(&opened.value()) : nullptr;
   if (!opened || declined != nullptr) states_.after_training(client, round, false);
   if (declined != nullptr) record(*declined);
   return opened;
@@ -52,14 +56,17 @@ Result<Opened> ClientHost::open_phase(const Parcel& question, std::int64_t task)
   const PhaseHandler* const phase = journey_.handler(task);
   const bool reads_state = phase != nullptr && phase->reads_state;
   answers_.begin_answer(question);
+  stopwatch_.switch_to(task == WorkTerms::kTrial ? &TimeSpent::train_s : &TimeSpent::evaluate_s);
   auto opened = journey_.open(
       question, reads_state ? states_.after(client, question.header().round) : states_.current(client));
-  if (const Parcel* const answer = opened ? std::get_if<Parcel>(&opened.value()) : nullptr) record(*answer);
+  if (Parcel* const answer = opened ? std::get_if<Parcel>(&opened.value()) : nullptr) record(*answer);
   return opened;
 }
 
 Result<Parcel> ClientHost::close(const Assignment& work, Result<Update> update) {
+  stopwatch_.switch_to(&TimeSpent::compress_s);
   auto answer = journey_.close(work, std::move(update));
+  stopwatch_.switch_to(&TimeSpent::exchange_s);
   states_.after_training(work.client, work.round, answer.ok());
   if (answer) record(answer.value());
   return answer;
@@ -72,7 +79,9 @@ Result<Parcel> ClientHost::reply(const Assignment& question, Result<CompressedUp
 }
 
 // A decline is no answer: the same request may come again with the step that was missing.
-void ClientHost::record(const Parcel& answer) {
+void ClientHost::record(Parcel& answer) {
+  stopwatch_.switch_to(&TimeSpent::exchange_s);
+  stopwatch_.report_in(answer.first.header.notes);
   const auto reason =
       journey_.sums() != nullptr ? reason_of_decline(answer.first.payload.bytes) : std::nullopt;
   if (turns_ && !reason && !answer.header().notes.get<AnswerNote>())

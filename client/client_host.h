@@ -9,6 +9,7 @@
 #include "client/journey.h"
 #include "client/state_keeper.h"
 #include "comms/codec.h"
+#include "core/metrics/stopwatch.h"
 
 namespace gossamer {
 
@@ -50,6 +51,8 @@ class ClientHost {
   AnswerBook& answers() noexcept { return answers_; }
   const AnswerBook& answers() const noexcept { return answers_; }
   StateKeeper& states() noexcept { return states_; }
+  // It runs from open() to the answer, which reports it.
+  Stopwatch& stopwatch() noexcept { return stopwatch_; }
   // Null unless cohort.sampler = turns.
   TurnGuard* turns() noexcept { return turns_.get(); }
   // sync.pull = on_request: clients train between their exchanges, and ask for each model.
@@ -57,7 +60,7 @@ class ClientHost {
 
  private:
   Result<Opened> open_phase(const Parcel& question, std::int64_t task);
-  void record(const Parcel& answer);
+  void record(Parcel& answer);
 
   const Options& options_;
   Journey& journey_;
@@ -70,6 +73,7 @@ class ClientHost {
   StateKeeper states_;
   std::shared_ptr<TurnGuard> turns_;
   std::set<ClientId> checked_;
+  Stopwatch stopwatch_;
 };
 
 }  // namespace gossamer

@@ -53,6 +53,7 @@ std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
   // The work took its time; the server was not asked to speak meanwhile.
   if (std::exchange(work_, Work::none) != Work::none) handshake_.renew_patience(Clock::now());
   while (!end_) {
+    host_.stopwatch().switch_to(&TimeSpent::exchange_s);
     if (auto work = step(std::min(deadline, Clock::now() + kPollInterval))) {
       work_ = Work::open;
       return work;
@@ -73,6 +74,7 @@ bool ClientSession::submit(const Assignment& work, Result<Update> update) {
   if (host_.on_request()) served_.insert(work.client);
   const auto answer = host_.close(work, std::move(update));
   work_ = Work::closed;
+  if (host_.on_request()) host_.stopwatch().switch_to(&TimeSpent::train_s);
   if (answer || !is_skip(answer.fault())) return deliver(work.client, answer);
   send(encode_signal(FrameType::cancel, 0, work.client, work.round));
   return false;

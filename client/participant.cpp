@@ -13,7 +13,7 @@ namespace gossamer {
 HostedData hosted_data(const Options& options, const FederatedData& data) {
   return {[&](ClientId client) {
             // The share of a client that asks for a number is not known yet.
-            const ClientId owner = options.flag("data.own") ? 0 : client;
+            const ClientId owner = options.flag("data.own") && client == kUnassignedClient ? 0 : client;
             return owner < data.clients() ? static_cast<double>(data.examples(owner)) : 0.0;
           },
           [&](ClientId client, Round round) { check_site_data(options, data, client, round); }};
@@ -72,6 +72,7 @@ void Participant::take_over(std::uint64_t attempt, std::vector<Message> messages
 }
 
 void Participant::go_on(const FrameHeader& model, std::function<bool()> called_off) {
+  const Stopwatch::During training(&host_.stopwatch(), &TimeSpent::train_s);
   client_->go_on(model, host_.states().current(model.client), std::move(called_off));
 }
 

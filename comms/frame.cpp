@@ -158,7 +158,8 @@ Result<std::monostate> check_header(const FrameHeader& header, std::uint64_t max
   const bool has_range = is_model || header.type == FrameType::section || header.type == FrameType::state;
   if (header.shard != 0 && (!has_range || header.shard >= kMostShards))
     return malformed("a shard that the frame cannot have");
-  if (!header.notes.bytes().empty() && !is_model && header.type != FrameType::update)
+  if (!header.notes.bytes().empty() && !is_model && header.type != FrameType::update &&
+      header.type != FrameType::report)
     return malformed("notes that the frame cannot have");
   if (header.payload_bytes > max_payload_bytes) {
     return malformed("payload of " + std::to_string(header.payload_bytes) + " bytes; at most " +

@@ -87,7 +87,7 @@ struct FrameHeader {
   std::uint64_t payload_bytes = 0;     // set by make_frame()
   std::uint64_t payload_checksum = 0;  // XXH3-64 of the payload; set by make_frame()
   std::uint8_t shard = 0;              // of a model, section or state: whose range it is
-  Notes notes{};                       // of a model or an update
+  Notes notes{};                       // of a model, an update or a report
 
   bool operator==(const FrameHeader&) const = default;
 };

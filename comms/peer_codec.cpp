@@ -37,6 +37,7 @@ Frame encode_report(std::uint64_t run_id, const PeerReport& report) {
   header.train_loss = report.info.train_loss;
   header.samples = report.info.samples;
   header.elements = report.bytes_received;
+  if (report.training.staleness > 0 || report.training.stopped_early > 0) header.notes.set(report.training);
   if (!report.search) return make_frame(header, {});
   const auto bytes = std::as_bytes(std::span(&*report.search, 1));
   return make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
@@ -57,6 +58,7 @@ Result<PeerReport> decode_report(const Frame& frame) {
   report.info.samples = header.samples;
   report.bytes_sent = header.sequence;
   report.bytes_received = header.elements;
+  report.training = header.notes.get_or_default<PeerNote>();
   return report;
 }
 

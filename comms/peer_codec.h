@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "comms/frame.h"
+#include "core/peer_note.h"
 #include "core/result.h"
 #include "core/search_report.h"
 #include "core/update.h"
@@ -26,6 +27,7 @@ struct PeerReport {
   std::uint64_t bytes_sent = 0;
   std::uint64_t bytes_received = 0;
   std::optional<SearchReport> search{};
+  PeerNote training{};
 };
 Frame encode_report(std::uint64_t run_id, const PeerReport& report);
 Result<PeerReport> decode_report(const Frame& frame);

@@ -48,7 +48,8 @@ set(sources
   metrics/metric_reductions.cpp
   byte_source.cpp
   tensors/narrow_form.cpp
-  turn_list.cpp)
+  turn_list.cpp
+  metrics/stopwatch.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"

@@ -175,6 +175,37 @@ std::optional<Energy> read_energy(const Json& object) {
                 number_or_nan(object, "energy_waiting_j")};
 }
 
+void write_seconds(Json& object, const std::optional<TimeSpent>& seconds) {
+  if (!seconds) return;
+  for (const ActivityName& activity : kActivities) object[activity.field] = number((*seconds).*activity.seconds);
+}
+
+std::optional<TimeSpent> read_seconds(const Json& object) {
+  if (!object.contains("train_s")) return std::nullopt;
+  TimeSpent seconds;
+  for (const ActivityName& activity : kActivities)
+    seconds.*activity.seconds = optional_number(object, activity.field).value_or(0);
+  return seconds;
+}
+
+void write_processes(Json& summary, const std::vector<ProcessTimes>& processes) {
+  for (const ProcessTimes& one : processes) {
+    Json object{{"name", one.name}, {"rounds", one.rounds}, {"slow_rounds", one.slow_rounds}, {"samples", one.samples}};
+    if (one.seconds != TimeSpent{}) write_seconds(object, one.seconds);
+    summary["processes"].push_back(std::move(object));
+  }
+}
+
+std::vector<ProcessTimes> read_processes(const Json& summary) {
+  std::vector<ProcessTimes> processes;
+  for (const Json& one : summary.value("processes", Json::array())) {
+    processes.push_back({text_or_empty(one, "name"), read_seconds(one).value_or(TimeSpent{}),
+                         integer<std::int64_t>(one, "samples"), integer<std::int64_t>(one, "rounds"),
+                         integer<std::int64_t>(one, "slow_rounds")});
+  }
+  return processes;
+}
+
 // In an object of their own, so that no name replaces a field of the run.
 void write_named(Json& object, const char* key, const NamedMetrics& named) {
   for (const auto& [name, metric] : named) object[key][name] = number(metric.mean());
@@ -229,6 +260,9 @@ Json object_of(const RunSummary& summary) {
   if (!summary.advisory_keys.empty()) object["advisory_keys"] = summary.advisory_keys;
   if (summary.epsilon_outsiders) object["epsilon_outsiders"] = number(summary.epsilon_outsiders);
   if (summary.sums_given_up) object["sums_given_up"] = *summary.sums_given_up;
+  write_seconds(object, summary.seconds);
+  if (!summary.straggler.empty()) object["straggler"] = summary.straggler;
+  write_processes(object, summary.processes);
   object["sites"] = object_of(summary.sites);
   return object;
 }
@@ -264,6 +298,9 @@ RunSummary summary_of(const Json& object) {
   summary.energy = read_energy(object);
   summary.epsilon_outsiders = optional_number(object, "epsilon_outsiders");
   summary.sums_given_up = optional_integer(object, "sums_given_up");
+  summary.seconds = read_seconds(object);
+  summary.straggler = text_or_empty(object, "straggler");
+  summary.processes = read_processes(object);
   summary.sites = read_sites(object);
   if (const auto keys = object.find("advisory_keys"); keys != object.end() && !keys->is_null())
     summary.advisory_keys = keys->get<std::vector<std::string>>();
@@ -361,6 +398,9 @@ std::string to_json(const RoundMetrics& m) {
   if (m.epsilon_outsiders) object["epsilon_outsiders"] = number(m.epsilon_outsiders);
   if (m.sparsity) object["sparsity"] = number(m.sparsity);
   if (m.sums_given_up) object["sums_given_up"] = *m.sums_given_up;
+  if (m.learning_rate) object["learning_rate"] = number(m.learning_rate);
+  write_seconds(object, m.seconds);
+  if (!m.stopped_early.empty()) object["stopped_early"] = m.stopped_early;
   write_named(object, "metrics", m.named);
   write_named(object, "test_metrics", m.test_named);
   write_site_metrics(object, "site_metrics", m.site_named);
@@ -405,6 +445,10 @@ RoundMetrics round_from_json(std::string_view json) {
     m.epsilon_outsiders = optional_number(object, "epsilon_outsiders");
     m.sparsity = optional_number(object, "sparsity");
     m.sums_given_up = optional_integer(object, "sums_given_up");
+    m.learning_rate = optional_number(object, "learning_rate");
+    m.seconds = read_seconds(object);
+    for (const Json& client : object.value("stopped_early", Json::array()))
+      m.stopped_early.push_back(integer<ClientId>(Json{{"stopped_early", client}}, "stopped_early"));
     m.named = read_named(object, "metrics");
     m.test_named = read_named(object, "test_metrics");
     m.site_named = of_clients<SiteMetrics::mapped_type>(object, "site_metrics");

@@ -11,6 +11,7 @@
 #include "core/files.h"
 #include "core/metrics/measures.h"
 #include "core/metrics/named_metrics.h"
+#include "core/metrics/time_spent.h"
 #include "core/types.h"
 
 namespace gossamer {
@@ -68,6 +69,9 @@ struct RoundMetrics {
   std::optional<double> epsilon_outsiders{};  // SpentEpsilons::outsiders
   std::optional<double> sparsity{};           // with pruning: the pruned share of the model's parameters
   SiteMetrics site_named{}, site_test_named{};  // empty under secure aggregation
+  std::optional<double> learning_rate{};        // client.lr, by its schedule
+  std::optional<TimeSpent> seconds{};           // the mean over the processes at work, if they report it
+  std::vector<ClientId> stopped_early{};        // late peers among backup workers
 
   static constexpr std::size_t kMostWrittenSites = 32;
 
@@ -118,6 +122,9 @@ struct RunSummary {
   NamedMetrics final_named{};                // RoundMetrics::test_named of the last evaluation
   std::optional<std::int64_t> sums_given_up{};  // with secure aggregation
   std::optional<double> epsilon_outsiders{};    // SpentEpsilons::outsiders
+  std::optional<TimeSpent> seconds{};           // of all rounds
+  std::vector<ProcessTimes> processes{};        // since the last resumption
+  std::string straggler{};                      // the name of one of them, or empty
 
   static constexpr std::size_t kMostFaults = 100;
 

@@ -7,7 +7,9 @@
 #include "core/accuracy_report.h"
 #include "core/clip_report.h"
 #include "core/metrics/named_metrics.h"
+#include "core/metrics/time_spent.h"
 #include "core/partial_note.h"
+#include "core/peer_note.h"
 #include "core/step_report.h"
 #include "core/subtree_report.h"
 #include "core/tau_report.h"
@@ -26,6 +28,17 @@ Head head_of(std::span<const std::byte> bytes) {
   Head head{};
   std::memcpy(&head, bytes.data(), sizeof head);
   return head;
+}
+
+std::vector<std::byte> notes_without(NoteKind kind, std::span<const std::byte> rest) {
+  std::vector<std::byte> others;
+  while (!rest.empty()) {
+    const std::size_t size = Notes::kHeadBytes + head_of(rest).length;
+    if (head_of(rest).kind != static_cast<std::uint16_t>(kind))
+      others.insert(others.end(), rest.begin(), rest.begin() + static_cast<std::ptrdiff_t>(size));
+    rest = rest.subspan(size);
+  }
+  return others;
 }
 
 template <Note... T>
@@ -54,7 +67,7 @@ Result<Notes> Notes::read(std::span<const std::byte> bytes) {
     if (notes.find(kind).data() != rest.data() + kHeadBytes)
       return malformed("two notes of kind " + std::to_string(head.kind));
     if (!is_sane<WorkTerms, TauReport, SubtreeReport, ClipReport, AccuracyReport, AnswerNote, StepReport,
-                 PartialNote>(kind, notes))
+                 PartialNote, TimeNote, PeerNote>(kind, notes))
       return malformed("a note of kind " + std::to_string(head.kind) + " that is invalid");
     rest = rest.subspan(kHeadBytes + head.length);
   }
@@ -73,20 +86,17 @@ std::span<const std::byte> Notes::find(NoteKind kind) const noexcept {
 }
 
 void Notes::write(NoteKind kind, std::span<const std::byte> note) {
-  std::vector<std::byte> next;
-  next.reserve(bytes().size() + kHeadBytes + note.size());
-  for (auto rest = bytes(); !rest.empty();) {
-    const std::size_t size = kHeadBytes + head_of(rest).length;
-    if (head_of(rest).kind != static_cast<std::uint16_t>(kind))
-      next.insert(next.end(), rest.begin(), rest.begin() + static_cast<std::ptrdiff_t>(size));
-    rest = rest.subspan(size);
-  }
+  std::vector<std::byte> next = notes_without(kind, bytes());
   const Head head{static_cast<std::uint16_t>(kind), static_cast<std::uint16_t>(note.size())};
   const auto begin = std::as_bytes(std::span(&head, 1));
   next.insert(next.end(), begin.begin(), begin.end());
   next.insert(next.end(), note.begin(), note.end());
   if (next.size() > kMostBytes) throw std::logic_error("Notes: too long");
   bytes_ = std::make_shared<const std::vector<std::byte>>(std::move(next));
+}
+
+void Notes::erase(NoteKind kind) {
+  bytes_ = std::make_shared<const std::vector<std::byte>>(notes_without(kind, bytes()));
 }
 
 bool Notes::operator==(const Notes& other) const noexcept {

@@ -24,6 +24,8 @@ enum class NoteKind : std::uint16_t {
   steps = 7,
   named_metrics = 8,  // its length varies: core/metrics/named_metrics.h
   partial = 9,
+  time = 10,
+  peer = 11,
 };
 
 // A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.
@@ -68,6 +70,7 @@ class Notes {
   // For notes of variable length. write() replaces the note of the same kind; find() is empty without one.
   void write(NoteKind kind, std::span<const std::byte> note);
   std::span<const std::byte> find(NoteKind kind) const noexcept;
+  void erase(NoteKind kind);
 
  private:
   std::shared_ptr<const std::vector<std::byte>> bytes_;

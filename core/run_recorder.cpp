@@ -40,6 +40,10 @@ void RunRecorder::add(const RoundMetrics& metrics) {
   totals_.compression = metrics.compression;
   if (metrics.sums_given_up)
     totals_.sums_given_up = totals_.sums_given_up.value_or(0) + *metrics.sums_given_up;
+  if (metrics.seconds) {
+    if (!totals_.seconds) totals_.seconds.emplace();
+    totals_.seconds->add(*metrics.seconds);
+  }
   if (metrics.energy) {
     const Energy before = totals_.energy.value_or(Energy{});
     totals_.energy =

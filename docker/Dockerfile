@@ -17,7 +17,7 @@ RUN cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WARNINGS=OFF \
 FROM debian:bookworm-slim
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
-      ca-certificates gnuplot-nox iproute2 libopenmpi3 tini \
+      ca-certificates gnuplot-nox iproute2 libopenmpi3 socat tini \
  && apt-get clean && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 1000 --create-home gossamer \
  && install -d -o gossamer -g gossamer /results

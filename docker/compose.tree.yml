@@ -29,6 +29,7 @@ services:
       - --server.listen=tcp://0.0.0.0:5555
       - --server.end_clients=false
       - --data.clients=${CLIENTS:-10}
+      - --data.pooled=true
     mem_limit: ${SERVER_MEMORY:-8g}
     volumes:
       - ${CONFIG:-./federation.ini}:/etc/gossamer/federation.ini:ro

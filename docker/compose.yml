@@ -4,7 +4,8 @@
 #   CLIENTS=4 CONFIG=../experiments/x.ini docker-compose up
 #
 # The run's folder lies in results/runs/ beside this file, or in the folder that RESULTS names. DATA names a
-# folder that the containers see as /data. docs/fleet.md has the other variables, and how to start many clients.
+# folder that the containers see as /data, and in which they look for relative paths. The clients divide the data.
+# docs/fleet.md has the other variables, and how to start many clients.
 x-common: &common
   image: gossamer
   restart: on-failure:3
@@ -27,6 +28,9 @@ services:
       - --server.listen=tcp://0.0.0.0:5555
       - --server.end_clients=false
       - --data.clients=${CLIENTS:-10}
+      - --data.pooled=true
+    ports:
+      - 127.0.0.1::8080  # the status page, on any free port
     mem_limit: ${SERVER_MEMORY:-8g}
     volumes:
       - ${RESULTS:-./results}:/results
@@ -46,12 +50,14 @@ services:
       MEMBER: client
       CLIENTS: ${CLIENTS:-10}
       GOSSAMER_DATA: /data
+      GOSSAMER_STATE: /var/lib/gossamer/state
       RATE: ${RATE:-}
     command:
       - client
       - /etc/gossamer/federation.ini
       - --server.connect=tcp://server:5555
       - --data.clients=${CLIENTS:-10}
+      - --data.pooled=true
     mem_limit: ${CLIENT_MEMORY:-2g}
     cap_add:
       - NET_ADMIN  # for RATE; the program itself has no rights

@@ -4,10 +4,12 @@
 #   CLIENTS       their number
 #   AGGREGATORS   of a tree, their number
 #   SECOND        the address of a second server
+#   INPUTS        lines of SETTING=PATH for the files of the configuration; without it, they are looked for in /data
 #
 # The volume /keys has the keys of all. No program can read the secret ones there; each gets a copy of its own.
 # shellcheck shell=sh disable=SC2034,SC2154  # variables of entrypoint.sh
 own=/var/lib/gossamer  # kept as long as this container
+config=/etc/gossamer/federation.ini
 
 fail() {
   echo "gossamer: $*" >&2
@@ -54,6 +56,23 @@ aggregator_above() {
   echo "${name%client"$separator$place"}aggregator$separator$((above + 1))"
 }
 
+inputs_in_data() {
+  $as_owner gossamer list --inputs "$config" 2>/dev/null | while IFS='=' read -r setting path; do
+    [ -e "$path" ] || [ ! -e "/data/$path" ] || printf '%s\n' "$setting=/data/$path"
+  done
+}
+
+# The page listens on the container's loopback. Connections to its published port come from the gateway, and those of
+# other containers do not.
+relay_status_page() {
+  gateway=$(ip -4 route show default | awk '{ print $3; exit }')
+  [ -n "$gateway" ] || return 0
+  address=$(ip -4 route get "$gateway" | sed -n 's/.* src \([^ ]*\).*/\1/p')
+  $as_owner socat -T 15 "TCP4-LISTEN:8080,bind=$address,range=$gateway/32,reuseaddr,fork,max-children=32" \
+    TCP4:127.0.0.1:8080 2>/dev/null &
+  echo "the status page's address on the host: docker port $(hostname) 8080"
+}
+
 install -d -m 700 -o "$owner" -g "$group" "$own"
 command=$1
 shift
@@ -63,12 +82,21 @@ if [ -n "${SECOND:-}" ]; then
   set -- --privacy.secure_aggregation=two_servers --security.second_server_key=/second_public/second.pub "$@"
   [ "$MEMBER" != server ] || set -- --server.second="$SECOND" "$@"
 fi
+while IFS= read -r input; do
+  case " $*" in
+    *" --${input%%=*}"[\ =]*) ;;  # a flag replaces the configuration's path
+    *) [ -z "$input" ] || set -- "$@" "--$input" ;;
+  esac
+done <<LINES
+${INPUTS-$(inputs_in_data)}
+LINES
 key=
 case $MEMBER in
   server | aggregator)
     key=server
     if [ "$MEMBER" = server ]; then
       make_keys
+      relay_status_page
       program=/opt/gossamer/docker/serve.sh
       set -- --server.status_listen=127.0.0.1:8080 "$@"
     else

@@ -4,6 +4,7 @@
 # - a server and 10 clients: results in the mounted folder, and the model of a simulation of the same configuration
 # - the same below two aggregators, and with secure aggregation
 # - a client and a server that are killed in the middle of a run, a server that is restarted, and a fleet that is stopped
+# - a table of gossamer init, with plain compose and with scripts/fleet.sh; the status page
 #
 # Ends with 77 (skipped) where there is no Docker engine.
 set -euo pipefail
@@ -135,6 +136,19 @@ done
 ! docker exec --user 1000 "$(container client)" cat /keys/secret/server.key >/dev/null 2>&1 ||
   fail "a client can read the server's key"
 
+# page_code ADDRESS PORT HOST: the status code for a request under that name, or nothing.
+page_code() {
+  exec 3<>"/dev/tcp/$1/$2"
+  printf 'GET / HTTP/1.1\r\nHost: %s\r\n\r\n' "$3" >&3
+  head -n 1 <&3 | cut -d ' ' -f 2
+}
+page=$(docker port "$(container server)" 8080)
+[[ ${page%:*} == 127.0.0.1 ]] || fail "the status page is published at $page"
+[[ $(page_code 127.0.0.1 "${page#*:}" localhost) == 200 ]] || fail "the host cannot read the status page"
+[[ $(page_code 127.0.0.1 "${page#*:}" a.test) == 403 ]] || fail "the status page answers under any name"
+[[ $(docker exec "$(container client)" bash -c "$(declare -f page_code); echo asked; page_code server 8080 localhost" \
+  2>/dev/null) == asked ]] || fail "a client can read the status page"
+
 docker exec "$(container client)" sh -c 'kill -KILL "$(pidof gossamer)"'
 wait_for "the killed client" is_back
 docker exec "$(container server)" sh -c 'kill -KILL "$(pidof gossamer)"'
@@ -151,3 +165,30 @@ expect_end $((CLIENTS + 1))
 (($(grep -c '"round": *1,' "$metrics") == 1 && $(find "$RESULTS/runs" -name 'endless*' | wc -l) == 1)) ||
   fail "the server has begun its run again"
 echo "docker/test.sh: the run went on three times, up to round $(rounds)"
+"${compose[@]}" down
+
+study="$RESULTS/my \$tudy"
+mkdir -m 777 "$study"
+awk 'BEGIN { print "b,a,label"; for (i = 0; i < 400; i++) print i % 17 * 9 "," i % 23 "," (i % 17 > i % 23) }' >"$study/my rows.csv"
+in_study() { docker run --rm -v "$study:/results" gossamer "$@" -q; }
+in_study init "my rows.csv" --run.name study --compression.up one_bit --network.emulated_latency_ms 50
+in_study simulate study.ini
+expect_studys_model() {
+  [[ $(value "$RESULTS/runs/$1/summary.json" model_sha256) == "$(value "$study/runs/study/summary.json" model_sha256)" ]] ||
+    fail "$1 has another model than the simulation"
+}
+export CLIENTS=4 CONFIG=$study/study.ini
+metrics=$RESULTS/runs/study/metrics.jsonl
+DATA=$study "${compose[@]}" up -d
+goes_on "on a table"
+victim=$(container client)
+docker kill "$victim" >/dev/null
+docker start "$victim" >/dev/null
+timeout 900 docker wait "$("${compose[@]}" ps -a -q server)" >/dev/null || fail "the run on a table did not end"
+grep -q '"reason": "lost' "$RESULTS/runs/study/summary.json" || fail "the server has not noticed the killed container"
+expect_studys_model study
+"${compose[@]}" down
+
+DATA=$RESULTS/no_data timeout 900 ../scripts/fleet.sh 4
+expect_studys_model study-2
+echo "docker/test.sh: a table of gossamer init, the simulation's model, also after a container was killed"

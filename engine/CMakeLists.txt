@@ -10,7 +10,7 @@ set(sources
 
   configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
   adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp
-  tensor_file.cpp tensor_server.cpp pipeline_run.cpp changed_sites.cpp)
+  tensor_file.cpp tensor_server.cpp pipeline_run.cpp changed_sites.cpp rules/check_sites.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
   list(APPEND sources pipeline_fleet.cpp disk_space.cpp

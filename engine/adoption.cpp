@@ -9,6 +9,7 @@
 #include "comms/describing.h"
 #include "core/error.h"
 #include "core/key_scope.h"
+#include "core/pooled_data.h"
 #include "core/settings/agreed_digest.h"
 #include "core/text.h"
 #include "engine/limits.h"
@@ -39,6 +40,7 @@ bool is_left_open(const Options& given, const OptionSpec& spec, const std::strin
        "privacy.sampling_rate", "pruning.end_round", "pruning.start_round", "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
+  if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;  // the server may stand in
   if (spec.key == "split.cut" || spec.key == "split.objective")
     return given.raw("split.cut") == "auto" && !theirs.empty();
   return given.raw(spec.key) == spec.default_value &&

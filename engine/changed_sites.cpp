@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/logging.h"
+#include "core/pooled_data.h"
 #include "core/resumed_folder.h"
 #include "engine/rules/configuration_checks.h"
 
@@ -21,8 +22,8 @@ bool can_regroup_peers(const Options& options) {
 
 void follow_change_of_clients(Options& options, RunsIn place) {
   options.set("data.first_clients", "0");
-  const bool has_sites = options.flag("data.own");
-  if (has_sites ? place != RunsIn::zmq : !can_regroup_peers(options)) return;
+  const bool has_sites = options.flag("data.own") && place == RunsIn::zmq && !has_pooled_data(options);
+  if (!has_sites && !can_regroup_peers(options)) return;
   const std::string& now = options.raw("data.clients");
   const std::string before = stored_setting(options, "data.clients", now).value_or(now);
   std::string first = stored_setting(options, "data.first_clients", "0").value_or("0");

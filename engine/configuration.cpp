@@ -8,6 +8,7 @@
 #include "client/trainers/training_rules.h"
 #include "core/kept_momentum.h"
 #include "core/metrics/followed_metric.h"
+#include "core/pooled_data.h"
 #include "core/resumed_folder.h"
 #include "engine/changed_sites.h"
 #include "engine/rules/configuration_checks.h"
@@ -24,7 +25,8 @@ namespace {
 // Means and deviations are taken without noise, so only of examples that are protected together.
 void check_measured(const Options& options, RunsIn place) {
   if (options.text("privacy.mechanism") == "none") return;
-  const bool one_site = options.flag("data.own") && place != RunsIn::simulation && place != RunsIn::mpi;
+  const bool one_site = options.flag("data.own") && place != RunsIn::simulation && place != RunsIn::mpi &&
+                        !has_pooled_data(options);
   if (one_site && options.text("privacy.placement") != "example") return;
   const std::string why =
       "without noise, of examples that privacy.placement = " + options.text("privacy.placement") +
@@ -91,11 +93,23 @@ void set_optimizer_state(Options& options) {
   if (may_keep && !options.given(key)) options.set(key, "keep");
 }
 
+// If all clients train, the backup workers are among them.
+void leave_room_for_backups(Options& options) {
+  const std::int64_t backups = options.integer("sync.backup_workers"),
+                     clients = options.integer("data.clients");
+  if (backups > 0 && backups < clients && options.changed("cohort.fraction") &&
+      options.real("cohort.fraction") == 1 && options.integer("cohort.size") == 0 &&
+      options.text("topology.name") == "parameter_server" && !is_pipelined(options) &&
+      !needs_every_update(options))
+    options.set("cohort.size", std::to_string(clients - backups));
+}
+
 // Before presets, which count as given.
 void check_given_settings(const Options& options, RunsIn place) {
   // The config.ini of an algorithm that trains all clients may have both.
+  const std::int64_t others = options.integer("data.clients") - options.integer("cohort.size");
   const bool both_are_all = options.real("cohort.fraction") == 1 &&
-                            options.integer("cohort.size") == options.integer("data.clients");
+                            (others == 0 || others == options.integer("sync.backup_workers"));
   refuse_if(options.changed("cohort.size") && options.changed("cohort.fraction") && !both_are_all, options,
             "cohort.size", "cohort.fraction is given too; give one of them");
   refuse_if(options.integer("run.seeds") > 1 && (place == RunsIn::mpi || place == RunsIn::zmq), options,
@@ -119,6 +133,7 @@ AlgorithmTraits apply_presets(Options& options) {
   set_client_rate(options);
   algorithm.preset(options);
   set_optimizer_state(options);
+  leave_room_for_backups(options);
   AlgorithmTraits traits = algorithm.traits;
   traits.client_state = trainer_keeps_state(options);
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
@@ -146,6 +161,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   }
   check_personal_layers(options, rules_of_algorithm(options).traits);  // sets server.evaluate, for the table
   static_cast<void>(wanted_gpu(options));                              // refuses an invalid name
+  const bool has_scale = stand_in_for_sites(options, place);
   check_features(options, Checked::after_presets);
 
   check_pipeline(options);
@@ -167,7 +183,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_metric_settings(
       options, options.flag("server.tensors_only") || (place == RunsIn::zmq && !is_pipelined(options)));
   check_evaluation(options);
-  check_scaling(options);
+  if (!has_scale) check_scaling(options);
   check_privacy(options, tree.get(), examples_a_client);
   check_min_peers(options, traits, place);
   check_private_states(options, place);

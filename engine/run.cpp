@@ -6,9 +6,12 @@
 #include <ostream>
 #include <utility>
 
+#include "client/trainers/learning_rate.h"
 #include "core/error.h"
+#include "core/line_search.h"
 #include "core/logging.h"
 #include "engine/configuration.h"
+#include "engine/coordinators.h"
 #include "engine/rules/notices.h"
 #include "engine/second_link.h"
 #include "engine/tensor_server.h"
@@ -25,6 +28,12 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
     if (setup.recorded) setup.recorded(metrics);
   };
   services.second_server = second_link(setup.options, setup.stop_requested);
+  // A loop that is told no rate may have any.
+  const LearningRate rate(setup.options);
+  const bool is_known =
+      !setup.options.flag("server.tensors_only") || setup.options.chosen("client.lr") || !rate.is_constant();
+  if (is_known && !has_line_search(setup.options))
+    services.learning_rate = [rate](Round round) { return rate.at(round); };
   services.strategy = setup.strategy;
   services.advisory_keys = setup.advisory_keys;
   services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {
@@ -86,12 +95,13 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     if (driving.restore_clients) driving.restore_clients(*checkpoint);
   }
   if (options.flag("run.resume")) announce_resumption(keeper.folder(), resumed, driving.journaled);
-  if (options.integer("data.first_clients") > 0 && !options.flag("data.own"))
+  if (options.integer("data.first_clients") > 0 && are_peers(options))
     log_info("run.resume: the run began with " + options.raw("data.first_clients") +
              " peers and goes on with " + options.raw("data.clients") +
              ", each with client.batch_size = " + options.raw("client.batch_size"));
   if (setup.may_be_killed && !options.chosen("server.checkpoint_every") && can_resume(options))
     keeper.add_extra_checkpoints();
+  if (setup.opened) setup.opened(keeper.folder());
   keeper.set_services(with_host(std::move(driving.services), setup, keeper));
 
   std::string stopped_by;

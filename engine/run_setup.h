@@ -67,6 +67,8 @@ struct RunSetup {
 
   // The launcher leaves no time to save after a signal, so the run writes extra checkpoints.
   bool may_be_killed = false;
+  // Before the first round. The folder has the earlier rounds of a resumed run.
+  std::function<void(const RunFolder&)> opened{};
 };
 
 }  // namespace gossamer

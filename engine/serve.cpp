@@ -237,8 +237,6 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
     };
     return copies ? copies->run(*journal, keeper, setup.stop_requested, drive) : drive();
   };
-  if (board != nullptr)
-    driving.services.recorded = [board](const RoundMetrics& round) { board->recorded(round); };
   RunResult result = run_to_end(setup, *coordinator, std::move(folder), std::move(driving));
   if (journal && result.summary.stopped_by != "signal") {
     journal->end();

@@ -15,7 +15,7 @@ struct ServerWatch {
   // Called once clients can connect, with the address (a port * is replaced) and the run's folder, which is
   // empty at an aggregator and a further shard.
   std::function<void(const std::string& endpoint, const std::filesystem::path& folder)> listening{};
-  StatusBoard* board = nullptr;  // the root's
+  StatusBoard* board = nullptr;  // hears of the root's clients
 };
 
 // Serves a run over ZeroMQ on the calling thread, in the role that the configuration gives this process:

@@ -10,6 +10,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "server/intervals.h"
+#include "server/keeper/time_book.h"
 
 namespace gossamer {
 namespace {
@@ -112,6 +113,8 @@ void MeetingPoint::admit(const Connections::Applicant& applicant) {
 
 // The last one introduces all peers to one another.
 void MeetingPoint::note_address(const Frame& frame) {
+  run_keeper_->times()->join(frame.header.client, frame.header.client,
+                             "client " + std::to_string(frame.header.client));
   const std::string address = decode_text(frame).value_or("");
   if (newcomers_.erase(frame.header.client) > 0) return add_member(frame.header.client);
   if (introduced_ || !membership::is_address(address)) return;

@@ -323,7 +323,11 @@ PeerActions PeerCoordinator::close(Seconds now) {
     if (!conceals_) reductions_.count(report.info, /*is_of_aggregator=*/false, metrics);
     metrics.bytes_up += report.bytes_sent;
     metrics.bytes_down += report.bytes_received;
+    metrics.staleness_mean += report.training.staleness;
+    metrics.staleness_max = std::max<std::int64_t>(metrics.staleness_max, report.training.staleness);
+    if (report.training.stopped_early > 0) metrics.stopped_early.push_back(report.info.client);
   }
+  if (metrics.clients > 0) metrics.staleness_mean /= static_cast<double>(metrics.clients);
   metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
   if (metrics.samples > 0) metrics.train_loss = loss_sum / static_cast<double>(metrics.samples);
   if (shows) {

@@ -155,6 +155,7 @@ void PeerProtocol::take_copy(const PeerShare& share) {
 void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
+  if (!learns_) ++peer.mixes;
   if (peer.centre) {
     if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
     return go_on(share.to);

@@ -46,6 +46,7 @@ PeerProcess::PeerProcess(const Options& options, const FederatedData& data)
 
 std::string PeerProcess::run(PeerPlace place) {
   place_ = std::move(place);
+  if (place_.messages) place_.messages->time_with(stopwatch_);
   last_heard_ = Clock::now();
   protocol_.emplace(options_, *client_.model().layout(), place_.clients, exchanges_gradients_);
   if (place_.links) {
@@ -85,6 +86,7 @@ bool PeerProcess::may_begin(Round round) const {
 }
 
 void PeerProcess::perform(PeerProtocol::Actions actions) {
+  const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
   for (PeerProtocol::Action& action : actions) std::visit([this](auto& one) { perform(one); }, action);
 }
 
@@ -94,7 +96,9 @@ void PeerProcess::perform(const PeerProtocol::Send& message) {
 
 void PeerProcess::perform(const PeerProtocol::Tell& told) {
   if (sums_ && told.frame.header.type == FrameType::report) last_report_ = told.frame;
-  place_.network->tell(told.frame);
+  Frame frame = told.frame;
+  if (frame.header.type == FrameType::report) stopwatch_.report_in(frame.header.notes);
+  place_.network->tell(frame);
 }
 
 // A peer that cannot go on says so to the others before its process ends.
@@ -109,8 +113,9 @@ void PeerProcess::perform(const PeerProtocol::Leave& farewell) {
 void PeerProcess::perform(const PeerProtocol::Warn& warning) { log_warning(warning.text); }
 
 void PeerProcess::begin_exchange(AllReduce& all_reduce) {
-  exchange_.emplace(all_reduce, *topology_, exchange_settings(options_, client_.model()),
-                    [this](int turns) { wait_for_step(turns); });
+  ExchangeSettings settings = exchange_settings(options_, client_.model());
+  settings.stopwatch = &stopwatch_;
+  exchange_.emplace(all_reduce, *topology_, std::move(settings), [this](int turns) { wait_for_step(turns); });
 }
 
 // Between two steps of training. Returns whether the work is called off.
@@ -128,11 +133,13 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   task.exchange = exchange_ ? &*exchange_ : nullptr;
   task.teachers = work.teachers;
   task.model_round = work.model_round;
+  bool is_late = false;
   if (pace_.backups() > 0)
-    task.is_late = [&](double) { return look_up() || protocol_->is_late(work.client, work.round); };
+    task.is_late = [&](double) { return is_late = look_up() || protocol_->is_late(work.client, work.round); };
   std::optional<Result<PrivateUpdate>> update;
   training_ = true;
   try {
+    const Stopwatch::During training(&stopwatch_, &TimeSpent::train_s);
     update = client_.train(work.model.values, task);
   } catch (const WorkCalledOff&) {
     training_ = false;
@@ -153,6 +160,8 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   if (sums_ && exchanges_gradients_) return vote_for(std::move(*update).value());
   const ExchangeBytes exchanged = exchange_ ? exchange_->take_bytes() : ExchangeBytes{};
   const bool line_is_free = lockstep_ || place_.network->flush(Clock::now());
+  if (is_late) protocol_->stopped_early(work.client);
+  const Stopwatch::During compressing(&stopwatch_, &TimeSpent::compress_s);
   perform(protocol_->trained(work.client, std::move(*update).value(), exchanged, line_is_free));
 }
 
@@ -177,6 +186,7 @@ void PeerProcess::perform(const PeerProtocol::Sum& sum) {
 
 // Never waits for a peer that is there. Returns whether the sum is over, complete or not.
 bool PeerProcess::advance_sum() {
+  const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
   const PeerProtocol::Sum sum = *std::exchange(sum_, std::nullopt);
   Result<bool> complete = false;
   try {
@@ -190,6 +200,7 @@ bool PeerProcess::advance_sum() {
   if (!complete) {
     give_up(complete.fault());
   } else if (complete.value()) {
+    const Stopwatch::During compressing(&stopwatch_, &TimeSpent::compress_s);
     perform(protocol_->summed(sum.client, end(sum)));
   } else {
     sum_ = sum;
@@ -242,6 +253,7 @@ void PeerProcess::pump_all() {
 
 // Takes one frame, or waits for one; returns whether one came.
 bool PeerProcess::pump(Clock::time_point deadline) {
+  const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
   if (place_.stop_requested && !end_ && place_.stop_requested()) {
     for (const ClientId client : place_.clients)
       place_.network->tell(encode_text(FrameType::leave, run_id_, client, "stopped by a signal"));
@@ -281,8 +293,10 @@ void PeerProcess::handle(const Frame& frame) {
   switch (frame.header.type) {
     case FrameType::share:
     case FrameType::difference:
-      if (auto share = decode_share(frame))
+      if (auto share = decode_share(frame)) {
+        const Stopwatch::During compressing(&stopwatch_, &TimeSpent::compress_s);
         perform(protocol_->arrived(frame.header.type, std::move(share).value()));
+      }
       return;
     case FrameType::ready:  // which makes the recorder evaluate nothing, and cannot wait
       if (place_.record) place_.record(frame);

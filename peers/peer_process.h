@@ -13,6 +13,7 @@
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/message_exchange.h"
 #include "comms/peer_network.h"
+#include "core/metrics/stopwatch.h"
 #include "peers/elastic/elastic_all_reduce.h"
 #include "peers/peer_protocol.h"
 #include "privacy/privacy_ledger.h"
@@ -112,6 +113,7 @@ class PeerProcess {
   Client client_;
   std::unique_ptr<Topology> topology_;
   std::optional<PrivacyLedger> ledger_;  // with privacy.target_epsilon; since this process began
+  Stopwatch stopwatch_{options_};
 
   // Before the collective, which may read their vectors until it is destroyed.
   std::optional<PeerProtocol> protocol_;

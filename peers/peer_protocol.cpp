@@ -158,6 +158,8 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     return take_actions();
   }
   peer.info = update.info;
+  // The mixes tell how long it has trained.
+  peer.training.staleness = overlaps_ ? 1 : is_private_ ? 0 : peer.mixes;
   if (pace_.backups() > 0) {
     actions_.emplace_back(Tell{encode_signal(FrameType::ready, run_id_, client, peer.completed + 1)});
     // Without a step its zeros would only shorten the mean. A private peer does not tell.
@@ -187,6 +189,10 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     }
   });
   return take_actions();
+}
+
+void PeerProtocol::stopped_early(ClientId client) {
+  if (peers_.contains(client) && !is_private_) peers_.at(client).training.stopped_early = 1;
 }
 
 PeerProtocol::Actions PeerProtocol::failed(ClientId client, const std::string& reason) {
@@ -385,6 +391,7 @@ void PeerProtocol::go_ahead(ClientId client) {
       const StaleRounds::Unsummed update = stale.unsummed();
       peer.is_at_work = true;
       peer.info = update.info;
+      peer.training.staleness = static_cast<std::uint32_t>(stale.staleness_of(peer.completed + 1));
       begin_sum(client, update.values);
     }
     if (stale.trained() < peer.granted && stale.may_train())
@@ -417,6 +424,7 @@ void PeerProtocol::begin_rounds() {
 void PeerProtocol::begin_training(ClientId client, const std::map<ClientId, Compressed>& teachers) {
   Peer& peer = peers_.at(client);
   note_statistics(peer);
+  peer.mixes = 0;
   Train work{client, peer.completed + 1, peer.model.share(), keeps_state_ ? &peer.state : nullptr};
   if (follows_recorder_) work.model_round = peer.recorded + 1;
   for (const auto& [from, model] : teachers) work.teachers.push_back(model);
@@ -431,6 +439,7 @@ void PeerProtocol::complete(ClientId client, ExchangeBytes exchanged) {
   peer.asked = {};
   exchanged += std::exchange(peer.bytes, {});
   PeerReport report{peer.info, exchanged.sent, exchanged.received};
+  report.training = std::exchange(peer.training, {});
   if (search_) report.search = search_->report();
   actions_.emplace_back(Tell{encode_report(run_id_, report)});
   if (peer.shown.erase(peer.completed) > 0) show(client);

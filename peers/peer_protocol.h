@@ -83,6 +83,8 @@ class PeerProtocol {
   // `exchanged`: while it trained. `line_is_free`: its last model has left; GoSGD sends no other before.
   Actions trained(ClientId client, PrivateUpdate update, ExchangeBytes exchanged = {},
                   bool line_is_free = true);
+  // Before trained(): it was late, and has left out steps.
+  void stopped_early(ClientId client);
   Actions failed(ClientId client, const std::string& reason);
   // The same, unless it has only overflowed at a trial point of a line search.
   Actions failed(ClientId client, const Fault& fault);
@@ -136,6 +138,8 @@ class PeerProtocol {
     // Asynchronous gossip: the batch-norm statistics that the update or the answer under way is a difference
     // to. Added to others, which neighbours have mixed in since, it could make a variance negative.
     FloatBuffer statistics;
+    std::uint32_t mixes = 0;  // asynchronous gossip: since its training began
+    PeerNote training;        // for the next report
   };
 
   Actions take_actions() { return std::exchange(actions_, {}); }

@@ -8,6 +8,7 @@
 #include "compression/compressor.h"
 #include "core/logging.h"
 #include "server/keeper/extra_checkpoints.h"
+#include "server/keeper/time_book.h"
 
 namespace gossamer {
 namespace {
@@ -29,6 +30,8 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       send_(std::move(send)),
       now_(std::move(now)),
       run_id_(options.digest()) {
+  // A peer's report may come before the last round is closed.
+  keeper_.times()->set_pace({.lockstep = false});
   coordinator_.limit_grants(keeper_.grants_left());
   // The first rounds are granted before their length is known.
   if (keeper_.extra_checkpoints() != nullptr) coordinator_.gather_states(PeerCoordinator::Extra::each_round);
@@ -57,6 +60,7 @@ void PeerRecorder::send_model(ClientId peer) {
 void PeerRecorder::leave(ClientId client, const std::string& reason) {
   if (!coordinator_.is_present(client)) return;
   log_warning("client " + std::to_string(client) + " is lost: " + reason);
+  keeper_.times()->leave(client);
   PeerActions actions = coordinator_.left(client, reason, now_());
   for (ClientId peer = 0; began_ && peer < coordinator_.population(); ++peer) {
     if (coordinator_.is_present(peer)) tell(peer, encode_signal(FrameType::lost, run_id_, client));
@@ -82,6 +86,9 @@ void PeerRecorder::take(const Frame& frame, const Notes& notes) {
     case FrameType::report:
       if (auto report = decode_report(frame)) {
         report.value().info.notes = notes;
+        if (const auto note = frame.header.notes.get<TimeNote>())
+          keeper_.times()->add(client, *note, frame.header.samples);
+        if (report.value().training.stopped_early > 0) keeper_.times()->note_late(client);
         perform(coordinator_.reported(report.value(), now_()));
       }
       break;

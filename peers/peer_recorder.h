@@ -28,7 +28,7 @@ class PeerRecorder {
   void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
   // A ready, a report, a state or a leave. What it is not is dropped.
   void take(const Frame& frame) { take(frame, {}); }
-  // From a peer in this process. `notes`: of the update behind a report, whose frame carries none.
+  // From a peer in this process. `notes`: of the update behind a report, whose frame lacks them.
   void take(const Frame& frame, const Notes& notes);
   void stop();
 

@@ -12,6 +12,8 @@ StaleRounds::StaleRounds(Round lag, std::size_t statistics, Round round, SharedF
 
 Round StaleRounds::base() const noexcept { return std::max(first_, trained_ - lag_); }
 
+Round StaleRounds::staleness_of(Round round) const noexcept { return std::min(lag_, round - 1 - first_); }
+
 SharedFloats StaleRounds::begin_round() {
   is_training_ = true;
   models_.erase(models_.begin(), models_.find(base()));

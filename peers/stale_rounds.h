@@ -24,6 +24,8 @@ class StaleRounds {
   StaleRounds(Round lag, std::size_t statistics, Round round, SharedFloats model);
 
   Round trained() const noexcept { return trained_; }
+  // The all-reduces before this round that its first model lacks.
+  Round staleness_of(Round round) const noexcept;
   // Whether no round is being trained, and the model for the next one is there.
   bool may_train() const { return !is_training_ && models_.contains(base()); }
   // Returns the model that the next round begins with.

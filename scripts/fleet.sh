@@ -9,7 +9,8 @@ usage: scripts/fleet.sh [N]          a server and N clients (100 unless given); 
        scripts/fleet.sh --help
 
 The environment chooses the rest:
-  CONFIG     configuration (docker/mnist.ini: the CNN on non-IID MNIST, to 95%)
+  CONFIG     configuration (docker/mnist.ini: the CNN on non-IID MNIST, to 95%); the clients divide the data
+             that it names. Relative paths begin in the current folder, or else in that of CONFIG
   DATA       folder with the data sets (GOSSAMER_DATA, or data/ here; MNIST is downloaded if it is missing)
   RESULTS    where the run's folder goes (docker/results)
   RATE       what each client may send, such as 10mbit
@@ -95,7 +96,7 @@ export CONFIG=${CONFIG:-$root/docker/mnist.ini} DATA=${DATA:-${GOSSAMER_DATA:-$r
 if [[ $CONFIG == "$root/docker/mnist.ini" && ! -e $DATA/mnist ]]; then
   "$root/scripts/get_data.sh" mnist "$DATA/mnist"
 fi
-mkdir -p "$RESULTS"
+mkdir -p "$RESULTS" "$DATA"
 CONFIG=$(realpath "$CONFIG") DATA=$(realpath "$DATA") RESULTS=$(realpath "$RESULTS")
 
 # The image has a checksum of its sources, so that it is built again after an update of the project.
@@ -110,6 +111,45 @@ if [[ $(docker image inspect --format '{{index .Config.Labels "sources"}}' gossa
   docker build --network=host --tag gossamer --label "sources=$sources" --file "$root/docker/Dockerfile" "$root"
 fi
 
+# on_host PATH: the absolute path of a file that the configuration names, unless it means the containers' /data.
+on_host() {
+  local path=$1
+  [[ $path/ != /data/* || ! -e $DATA${path#/data} ]] || return 1
+  [[ -e $path || $path == /* ]] || path=$(dirname "$CONFIG")/$path
+  [[ -e $path ]] || return 1
+  # A link keeps its name, whose ending tells the format.
+  if [[ -d $path ]]; then realpath -- "$path"; else echo "$(realpath -- "$(dirname -- "$path")")/${path##*/}"; fi
+}
+
+# A text for a compose file, in which $ begins a variable.
+quoted() { printf '"%s"' "$(printf %s "$1" | sed -z 's/[\\"]/\\&/g; s/\$/$$/g; s/\n/\\n/g')"; }
+
+# mounts INPUTS: a compose file that gives the containers these files below /host, read-only.
+mounts() {
+  local setting path found service settings=
+  local -A paths=()
+  while IFS='=' read -r setting path; do
+    [[ -n $setting ]] || continue
+    if ! found=$(on_host "$path"); then
+      [[ $path == /* || ! -e $DATA/$path ]] || settings+=$setting=/data/$path$'\n'
+      continue
+    fi
+    settings+=$setting=/host$found$'\n'
+    paths[$found]=1
+    # The two files of a run's model complete each other.
+    for path in "${found%.pt}.safetensors" "${found%.safetensors}.pt"; do [[ ! -f $path ]] || paths[$path]=1; done
+  done <<<"$1"
+  echo services:
+  for service in $("${compose[@]}" config --services | grep -xE 'server|aggregator|client'); do
+    printf '  %s:\n    environment: {INPUTS: %s}\n    volumes: [' "$service" "$(quoted "$settings")"
+    for path in "${!paths[@]}"; do
+      printf '{type: bind, read_only: true, source: %s, target: %s}, ' "$(quoted "$(realpath "$path")")" "$(quoted "/host$path")"
+    done
+    echo ']'
+  done
+}
+inputs=$(docker run --rm --network=none --entrypoint=gossamer --volume "$CONFIG:/host$CONFIG:ro" gossamer list --inputs "/host$CONFIG")
+
 end() {
   trap - EXIT
   trap '' INT TERM
@@ -117,10 +157,14 @@ end() {
   run=$(docker cp "$(server_container):/var/lib/gossamer/run" - 2>/dev/null | tar -xO 2>/dev/null) || run=
   echo "ending the fleet"
   "${compose[@]}" down --remove-orphans >"$log" 2>&1 || cat "$log" >&2
-  rm -f "$log"
+  rm -f "$log" "$mounts"
+  # So that the run's configuration works on this machine.
+  [[ -z $run ]] || sed -i -E 's|^([a-z_.]+ = "?)/host/|\1/|' "$RESULTS/$run/config.ini" 2>/dev/null || true
   [[ -z $run ]] || echo "results: $RESULTS/$run"
 }
-log=$(mktemp)
+log=$(mktemp) mounts=$(mktemp)
+mounts "$inputs" >"$mounts"
+COMPOSE_FILE+=:$mounts
 trap end EXIT
 trap 'exit 130' INT TERM
 
@@ -136,6 +180,13 @@ up "${inner[@]}"
 server=$(server_container)
 # Docker starts a server again that has failed, a few times.
 is_over() { [[ $(docker inspect --format '{{.State.Status}}' "$server") == exited ]]; }
+# The port is a new one after each start of the server.
+show_page() {
+  local before=${page:-}
+  page=$(docker port "$server" 8080 2>/dev/null) || return 0
+  [[ $page == "$before" ]] || echo "status: http://$page/"
+}
+show_page
 SECONDS=0
 for ((started = 0; started < clients; )); do
   ! is_over || break
@@ -146,7 +197,8 @@ done
 
 since=0
 until
-  docker logs --follow --since "$since" "$server" 2>&1 | sed -u '/^results: /d' &
+  show_page
+  docker logs --follow --since "$since" "$server" 2>&1 | sed -u -E "/^results: |^resume: |info: status: |^the status page's /d" &
   wait $!  # ends for a signal, too
   since=$(date +%s)
   is_over

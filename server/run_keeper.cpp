@@ -15,6 +15,7 @@
 #include "server/keeper/changed_keys.h"
 #include "server/keeper/extra_checkpoints.h"
 #include "server/keeper/privacy_limits.h"
+#include "server/keeper/time_book.h"
 #include "server/strategy/strategy.h"
 #include "server/sums/second_server_turn.h"
 
@@ -62,13 +63,19 @@ RunKeeper::RunKeeper(const Options& options, RunFolder folder, std::string clock
       patience_(options.integer("run.patience")),
       evaluates_(options.text("server.evaluate") == "server"),
       best_round_(options),
-      reductions_(options) {
+      reductions_(options),
+      times_(std::make_shared<TimeBook>()) {
   if (const Metric* measure = best_round_.metric().measure()) progress_.follow(*measure);
 }
 
 void RunKeeper::set_services(RunServices services) {
   services_ = std::move(services);
   if (services_.strategy != nullptr && services_.strategy->has_ended_run()) end_ = kByStrategy;
+}
+
+void RunKeeper::work_begins() {
+  round_began_s_ = wall_s();
+  progress_.work_begins(round_began_s_);
 }
 
 void RunKeeper::evaluate_initial(const VersionedModel& subject) {
@@ -111,7 +118,13 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   metrics.bytes_control += std::exchange(bytes_control_, 0);
   check_reductions(metrics);
   const bool is_last = metrics.round == rounds_ || commit.last;
-  if (evaluates_ && (metrics.round % eval_every_ == 0 || is_last)) evaluate(metrics, subject, is_last);
+  double evaluating_s = 0;
+  if (evaluates_ && (metrics.round % eval_every_ == 0 || is_last)) {
+    const double before = wall_s();
+    evaluate(metrics, subject, is_last);
+    evaluating_s = wall_s() - before;
+  }
+  if (services_.learning_rate) metrics.learning_rate = services_.learning_rate(metrics.round);
   end_ = nullptr;
   const bool goes_on = metrics.round < rounds_ && !commit.last;
   if (privacy_) {
@@ -121,6 +134,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
     if (goes_on && !open_round(metrics.round + 1)) end_ = kOutOfBudget;
   }
   metrics.wall_s = wall_s();
+  metrics.seconds = times_->close_round(metrics.wall_s - std::exchange(round_began_s_, metrics.wall_s), evaluating_s);
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
   if (has_copied_shards(options_)) save_best();
@@ -227,6 +241,7 @@ void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& 
   if (best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
   if (has_copied_shards(options_)) best_ = nullptr;
   wall_offset_ += metrics.wall_s - wall_s();
+  round_began_s_ = metrics.wall_s;
   progress_.start_at(metrics.round, metrics.wall_s);
 }
 
@@ -275,6 +290,8 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
     summary.epsilon = epsilon();
     summary.epsilon_outsiders = epsilon_outsiders();
   }
+  summary.processes = times_->processes();
+  summary.straggler = times_->straggler();
   summary.not_covered = privacy_limits(options_);
   summary.advisory_keys = services_.advisory_keys;
   if (services_.spilled_bytes) summary.spilled_mb = static_cast<double>(services_.spilled_bytes()) * 1e-6;
@@ -307,7 +324,7 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
     if (patience_ > 0 && best_round_.rounds_without_gain(*round) >= patience_) end_ = kOutOfPatience;
   }
   if (best_round_.reaches_target(*round)) end_ = kAtTarget;
-  wall_offset_ = recorder_->wall_s();
+  round_began_s_ = wall_offset_ = recorder_->wall_s();
   last_checkpoint_ = *round;
   progress_.start_at(*round, wall_offset_);
   take_over_folder(journaled);

@@ -26,6 +26,7 @@ namespace gossamer {
 
 class ExtraCheckpoints;
 class Strategy;
+class TimeBook;
 
 // What a run needs from those who know models and clients.
 struct RunServices {
@@ -51,6 +52,7 @@ struct RunServices {
   // Tells other processes of a commit's checkpoint, without waiting. Returns the number of clients' files that
   // make it complete, or 0 if it needs no further one. May be empty.
   std::function<std::uint64_t(Round version)> announce{};
+  std::function<double(Round)> learning_rate{};  // empty if it is not known
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,
@@ -91,7 +93,9 @@ class RunKeeper {
 
   // What the earlier parts of a resumed run have used of the driver's clock.
   Seconds time_offset() const noexcept { return recorder_->time_s(); }
-  void work_begins() { progress_.work_begins(wall_s()); }
+  void work_begins();
+  // The driver tells it of the processes that train, and passes their notes on.
+  const std::shared_ptr<TimeBook>& times() const noexcept { return times_; }
   // Between commits: how far the round is.
   void show(const Progress& round) {
     if (progress_.is_live()) progress_.inside_round(round.round, round.arrived, round.started, wall_s());
@@ -182,6 +186,8 @@ class RunKeeper {
   bool warned_of_extreme_ = false;
   EventFile events_;
   std::optional<Evaluation> unscored_;  // the last evaluation, if its round was recorded without AUC
+  std::shared_ptr<TimeBook> times_;
+  double round_began_s_ = 0;  // on wall_s()
 };
 
 }  // namespace gossamer

@@ -88,7 +88,7 @@ void add_server_options(OptionSchema& schema) {
                  .newer().in(Mode::averaging));
   schema.add(
       text_option("server.status_listen", "",
-                  "`gossamer server`: HOST:PORT of a page that shows the run, such as 127.0.0.1:8080, with "
+                  "HOST:PORT of a page that shows the run, such as 127.0.0.1:8080, with "
                   "/status.json and /metrics (Prometheus); empty: no page")
           .local().in(Mode::federated));
   schema.add(integer_option("server.start_clients", 0,

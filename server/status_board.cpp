@@ -1,6 +1,25 @@
 #include "server/status_board.h"
 
+#include <algorithm>
+#include <cmath>
+
 namespace gossamer {
+namespace {
+
+// A long run keeps evenly spaced points.
+void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::optional<double> value) {
+  if (!value || !std::isfinite(*value)) return;
+  constexpr Round kMost = 1000;
+  if (std::ssize(points) == kMost) {
+    const Round spacing = round / (kMost / 2) + 1;
+    const auto dense =
+        std::ranges::unique(points, {}, [&](const auto& point) { return point.first / spacing; });
+    points.erase(dense.begin(), dense.end());
+  }
+  points.emplace_back(round, *value);
+}
+
+}  // namespace
 
 void StatusBoard::registered(ClientId client, Capabilities capabilities) {
   const std::lock_guard lock(mutex_);
@@ -51,16 +70,11 @@ void StatusBoard::recorded(const RoundMetrics& metrics) {
   status_.last = metrics;
   status_.bytes_up += metrics.bytes_up;
   status_.bytes_down += metrics.bytes_down;
-  if (!metrics.test_accuracy) return;
-  status_.measures = measures_of(metrics);
-  // So many points at most; a longer run keeps every other one.
-  constexpr std::size_t kMost = 1000;
-  auto& points = status_.accuracy;
-  if (points.size() == kMost) {
-    for (std::size_t i = 0; i < kMost / 2; ++i) points[i] = points[2 * i];
-    points.resize(kMost / 2);
-  }
-  points.emplace_back(metrics.round, *metrics.test_accuracy);
+  if (metrics.seconds) status_.seconds.add(*metrics.seconds);
+  if (metrics.test_accuracy || metrics.test_loss) status_.measures = measures_of(metrics);
+  add_point(status_.accuracy, metrics.round, metrics.test_accuracy);
+  add_point(status_.test_loss, metrics.round, metrics.test_loss);
+  add_point(status_.train_loss, metrics.round, metrics.train_loss);
 }
 
 StatusBoard::Status StatusBoard::status() const {

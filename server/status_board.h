@@ -45,6 +45,8 @@ class StatusBoard {
     std::vector<std::pair<Round, double>> accuracy;  // some of the evaluations, among them first and last
     std::map<ClientId, Client> clients;              // that have ever been here
     Measures measures{};                             // of the last evaluation
+    std::vector<std::pair<Round, double>> test_loss{}, train_loss{};  // like `accuracy`
+    TimeSpent seconds{};                                              // of all rounds
   };
 
   StatusBoard(std::int64_t population, Round rounds) {

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "core/cohort_size.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/overloaded.h"
@@ -13,6 +14,7 @@
 #include "server/driver/stall_watch.h"
 #include "server/driver/update_store.h"
 #include "server/intervals.h"
+#include "server/keeper/time_book.h"
 #include "server/sums/second_server_turn.h"
 #include "server/driver/revoked_keys.h"
 
@@ -34,6 +36,14 @@ std::set<ClientId> absent_children(const Coordinator& coordinator) {
 
 bool drops_late_clients(const Options& options) {
   return options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0;
+}
+
+TimeBook::Pace pace_below(const Coordinator& coordinator, const Options& options) {
+  const bool lockstep = options.text("sync.mode") == "bsp";
+  if (coordinator.children().are_aggregators) return {.lockstep = lockstep};
+  // An aggregator has its share of the cohort.
+  const std::int64_t cohort = cohort_size(options) * coordinator.population() / options.integer("data.clients");
+  return {std::max<std::int64_t>(cohort, 1), lockstep};
 }
 
 // Clients that share a process or a link get their turns in the order of sending.
@@ -78,6 +88,7 @@ std::string TransportDriver::run(EdgeAggregator& aggregator, ParentLink& parent,
 void TransportDriver::assemble(Coordinator& coordinator, RunKeeper* keeper) {
   const bool under_mpirun = !settings_.farewell;
   run_.emplace(coordinator, keeper, clock_);
+  run_->times().set_pace(pace_below(coordinator, options_));
   connections_.emplace(options_, coordinator.layout(), transport_,
                        Connections::Rules{.children = coordinator.children(),
                                           .population = coordinator.population(),
@@ -249,6 +260,12 @@ void TransportDriver::admit(const Connections::Applicant& applicant) {
 void TransportDriver::join(ClientId client) {
   if (const auto missing = wait_.missing(); missing.size() <= kMostWaitLines && std::ranges::count(missing, client) > 0)
     log_info(run_->name_of(client) + " is back");
+  if (settings_.farewell || run_->coordinator().children().are_aggregators) {
+    run_->times().join(client, client, run_->name_of(client));
+  } else {
+    const Rank rank = connections_->rank_of(client).value_or(0);
+    run_->times().join(client, rank, "rank " + std::to_string(rank));
+  }
   clock_.resume();
   actions_->count_models(!connections_->returning().comes(client, Clock::now()));
   hear(events_->join(client));
@@ -291,7 +308,9 @@ void TransportDriver::perform(Actions actions) {
       [&](const Report& report) {
         if (!report.note.empty())
           log_warning("round " + std::to_string(report.update.info.round) + ": " + report.note);
-        parent_->send(report.update);
+        CompressedUpdate update = report.update;
+        if (const auto note = run_->times().pass_on()) update.info.notes.set(*note);
+        parent_->send(update);
       },
       [&](const Scaled& scaled) { run_->note(scaled); },
       [&](const Finish& finish) { finish_ = finish; },

@@ -140,7 +140,10 @@ void PeerLoop::perform(const PeerProtocol::Warn& warning) { log_warning(warning.
 void PeerLoop::end_training(ClientId client) {
   auto update = peers_.outcome(client);
   const auto i = static_cast<std::size_t>(client);
-  if (const auto done = done_.extract(client)) ready_[i] -= (1 - *done.mapped()) * (ready_[i] - began_[i]);
+  if (const auto done = done_.extract(client); done && *done.mapped() < 1) {
+    ready_[i] -= (1 - *done.mapped()) * (ready_[i] - began_[i]);
+    protocol_.stopped_early(client);
+  }
   summing_[i] = std::max(summing_[i], ready_[i]);
   if (!update) return take(protocol_.failed(client, update.fault()));
   notes_[client] = update.value().info.notes;

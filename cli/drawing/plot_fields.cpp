@@ -123,7 +123,15 @@ std::vector<PlotField> all_y_fields() {
        round_field("consensus_distance", "distance from the mean model", none,
                    &RoundMetrics::consensus_distance),
        round_field("rss_mb", "resident memory (MB)", none, &RoundMetrics::rss_mb),
-       round_field("energy_j", "modelled energy per round", joules, joules_in)});
+       round_field("energy_j", "modelled energy per round", joules, joules_in),
+       round_field("learning_rate", "learning rate", none, &RoundMetrics::learning_rate)});
+  for (const ActivityName& activity : kActivities) {
+    fields.push_back(round_field(activity.field, std::string(activity.label) + " per round", seconds,
+                                 [part = activity.seconds](const RoundMetrics& round) {
+                                   return round.seconds ? std::optional((*round.seconds).*part)
+                                                        : std::nullopt;
+                                 }));
+  }
   return fields;
 }
 

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "cli/fleet/status_chart.h"
 #include "core/progress.h"
 
 namespace gossamer {
@@ -17,7 +18,10 @@ constexpr const char* kStyle =
     "#ddd;white-space:nowrap}td:last-child,th:last-child{text-align:left;white-space:normal;overflow-wrap:"
     "anywhere}"
     ".figures{display:flex;flex-wrap:wrap;gap:2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
-    ".away{color:#999}svg{width:100%;height:12em;background:#f7f7f7}";
+    ".away{color:#999}figure{display:inline-block;margin:1em 0;width:35em;max-width:100%}"
+    "figcaption{text-align:center}figcaption span{margin:0 .6em}path{stroke:#ddd}"
+    "polyline{fill:none;stroke-width:2}text{font-size:13px;fill:#555}.x{text-anchor:middle}.y{text-anchor:"
+    "end}";
 
 std::string escaped(const std::string& text) {
   std::string html;
@@ -46,23 +50,19 @@ std::string figure(const std::string& name, const std::string& value) {
   return "<div><b>" + value + "</b>" + name + "</div>\n";
 }
 
-// Accuracy over rounds, from 0 to 1.
-std::string curve(const StatusBoard::Status& status) {
-  if (status.accuracy.size() < 2) return "";
-  constexpr double kWidth = 1000, kHeight = 200;
-  const double last = static_cast<double>(std::max(status.rounds, status.accuracy.back().first));
-  std::string points;
-  for (const auto& [round, accuracy] : status.accuracy) {
-    char point[64];
-    std::snprintf(point, sizeof point, "%.1f,%.1f ", kWidth * static_cast<double>(round) / last,
-                  kHeight * (1 - std::clamp(accuracy, 0.0, 1.0)));
-    points += point;
-  }
-  return "<svg viewBox=\"0 0 1000 200\" preserveAspectRatio=\"none\"><polyline fill=\"none\" "
-         "stroke=\"#1f77b4\" stroke-width=\"2\" vector-effect=\"non-scaling-stroke\" points=\"" +
-         points + "\"/></svg>\n<p>Test " +
-         (status.measures.are_of_numbers() ? "R^2, 0 to 1" : "accuracy, 0 to 100%") + ", over rounds 0 to " +
-         std::to_string(static_cast<Round>(last)) + "</p>\n";
+std::string time_shares(const TimeSpent& seconds) {
+  if (seconds.total() <= 0) return "";
+  std::string html =
+      "<div class=\"figures\">\n" + figure("in rounds, of which", readable_seconds(seconds.total()));
+  for (const ActivityName& activity : kActivities)
+    html += figure(activity.label, std::to_string(percent_of(seconds, activity.seconds)) + '%');
+  return html + "</div>\n";
+}
+
+std::string charts_of(const StatusBoard::Status& status) {
+  const bool has_classes = !status.measures.are_of_numbers();
+  return status_chart({{has_classes ? "test accuracy" : "test R^2", status.accuracy}}, has_classes) +
+         status_chart({{"test loss", status.test_loss}, {"training loss", status.train_loss}}, false);
 }
 
 // A client may state any number.
@@ -104,15 +104,20 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
     std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.last->epsilon);
     page += figure("epsilon spent", epsilon);
   }
-  page +=
-      figure("clients here", std::to_string(count_here(status)) + " / " + std::to_string(status.population));
+  // Simulated clients and peers are not listed.
+  const bool has_clients = !status.clients.empty() || !status.last;
+  if (has_clients)
+    page += figure("clients here",
+                   std::to_string(count_here(status)) + " / " + std::to_string(status.population));
   page += figure("received", readable_bytes(static_cast<double>(status.bytes_up)));
   page += figure("sent", readable_bytes(static_cast<double>(status.bytes_down)));
   if (status.dropped_frames > 0) page += figure("frames dropped", std::to_string(status.dropped_frames));
-  page += "</div>\n" + curve(status) +
-          "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
-          "<th>Samples/s</th><th>Updates</th><th>Refused</th><th>Last round</th>"
-          "<th>Received</th><th>Last message</th></tr>\n";
+  page += "</div>\n" + time_shares(status.seconds) + charts_of(status);
+  if (!has_clients) return page + "</body></html>\n";
+  page +=
+      "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
+      "<th>Samples/s</th><th>Updates</th><th>Refused</th><th>Last round</th>"
+      "<th>Received</th><th>Last message</th></tr>\n";
   for (const auto& [id, client] : status.clients) page += client_row(id, client);
   return page + "</table>\n</body></html>\n";
 }
@@ -127,6 +132,9 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
                               {"dropped_frames", status.dropped_frames},
                               {"last", nullptr},
                               {"clients", nlohmann::ordered_json::array()}};
+  for (const ActivityName& activity : kActivities) {
+    if (status.seconds.total() > 0) json[activity.field] = status.seconds.*activity.seconds;
+  }
   if (status.last) json["last"] = nlohmann::ordered_json::parse(to_json(*status.last));
   for (const auto& [id, client] : status.clients) {
     json["clients"].push_back({{"client", id},
@@ -163,6 +171,11 @@ std::string status_metrics(const StatusBoard::Status& status) {
   add("updates_total", "counter", static_cast<double>(updates));
   add("refused_updates_total", "counter", static_cast<double>(refused));
   add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
+  for (const ActivityName& activity : kActivities) {
+    const std::string field = activity.field;
+    if (status.seconds.total() > 0)
+      add(field.substr(0, field.find('_')) + "_seconds_total", "counter", status.seconds.*activity.seconds);
+  }
   if (!status.accuracy.empty()) add("test_accuracy", "gauge", status.accuracy.back().second);
   for (const Metric& metric : all_metrics().subspan(1)) {
     if (const auto value = status.measures.*metric.value)

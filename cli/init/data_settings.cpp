@@ -213,7 +213,7 @@ void choose_shared_scale(Draft& draft) {
 }
 
 void choose_for_sites(Draft& draft, bool has_sites) {
-  draft.guess("data.own", "true", "In a fleet each site gives its own data.path, and the server needs none.");
+  draft.guess("data.own", "true", "Real sites each give their own data.path, and their server needs none.");
   draft.guess("data.split", "site",
               "A site holds out the same test examples in a simulation and in a fleet.");
   if (!has_sites)

@@ -2,10 +2,14 @@
 
 #include <algorithm>
 #include <cctype>
+#include <cmath>
 #include <iostream>
 
+#include "cli/fleet/status_page.h"
 #include "cli/plot.h"
+#include "core/error.h"
 #include "core/logging.h"
+#include "core/pooled_data.h"
 #include "core/system/launcher.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
@@ -23,6 +27,45 @@ std::string as_shell_word(const std::string& text) {
   return word + "'";
 }
 
+// Sites with different examples all but never have the same loss to the last bit.
+void warn_of_equal_sites(const Options& options, const std::vector<SiteMeasures>& sites) {
+  const Measures& first = sites.front().measures;
+  if (!options.flag("data.own") || has_pooled_data(options) || options.changed("data.test_path") ||
+      first.loss.value_or(0) == 0 ||
+      std::ranges::count(sites, first, &SiteMeasures::measures) < std::ssize(sites))
+    return;
+  log_warning(
+      "data.own = true: all sites report the same metrics; if they read the same data, each trains on all of "
+      "it. "
+      "Give each its own data.path, or data.pooled = true to the server and all clients");
+}
+
+void print_times(const RunSummary& summary) {
+  if (!summary.seconds || summary.seconds->total() <= 0) return;
+  const char* separator = "time: ";
+  for (const ActivityName& activity : kActivities) {
+    std::cout << std::exchange(separator, ", ") << percent_of(*summary.seconds, activity.seconds) << "% "
+              << activity.label;
+  }
+  std::cout << '\n';
+  const auto slow = std::ranges::find(summary.processes, summary.straggler, &ProcessTimes::name);
+  if (slow == summary.processes.end()) return;
+  std::cout << "straggler: " << slow->name << ", in " << slow->slow_rounds << " of its " << slow->rounds
+            << " rounds";
+  double samples = 0, seconds = 0;
+  for (const ProcessTimes& other : summary.processes) {
+    if (&other == &*slow) continue;
+    samples += static_cast<double>(other.samples);
+    seconds += other.seconds.train_s;
+  }
+  if (const auto own = static_cast<double>(slow->samples);
+      own > 0 && slow->seconds.train_s > 0 && seconds > 0)
+    std::cout << "; it trained " << std::lround(100 * own / (own + samples)) << "% of all samples at "
+              << std::llround(own / slow->seconds.train_s) << " per second, the others at "
+              << std::llround(samples / seconds);
+  std::cout << '\n';
+}
+
 }  // namespace
 
 ProgramRun::ProgramRun(const CommandLine& line)
@@ -36,17 +79,47 @@ ProgramRun::ProgramRun(const CommandLine& line)
   };
   may_be_killed = command_ == "train";
   written = draw_curve;
+  opened = [this](const RunFolder& folder) { open_page(folder); };
+  recorded = [this](const RoundMetrics& round) {
+    if (board_) board_->recorded(round);
+    if (command_ == "server" && round.sites.size() > 1 && !std::exchange(has_compared_sites_, true))
+      warn_of_equal_sites(options, round.sites);
+  };
+}
+
+void ProgramRun::open_page(const RunFolder& folder) {
+  if (!board_) return;
+  for (const RoundMetrics& round : read_metrics(folder.metrics())) board_->recorded(round);
+  try {
+#ifdef GOSSAMER_HAVE_ZMQ
+    page_ = std::make_shared<StatusServer>(
+        options.text("server.status_listen"), options.flag("security.insecure"),
+        [this, name = folder.path().filename().string()](std::string_view path) {
+          return status_page(path, name, board_->status());
+        });
+    log_info("status: " + page_->url());
+#else
+    throw ConfigError("server.status_listen: not in a build without ZeroMQ");
+#endif
+  } catch (const ConfigError& error) {
+    // A server's configuration may be simulated on another machine, or beside that server.
+    if (command_ == "server") throw;
+    log_warning(std::string(error.what()) + "; the run goes on without its page");
+  }
 }
 
 void ProgramRun::print_rounds() {
   progress = &printer_.emplace(std::cout, progress_style(verbosity), options.integer("run.rounds"));
   if (are_peers(options)) progress->between_peers();
   if (options.flag("run.timestamps")) progress->with_timestamps();
+  if (!options.text("server.status_listen").empty())
+    board_.emplace(options.integer("data.clients"), options.integer("run.rounds"));
 }
 
 void ProgramRun::print_outcome(const RunResult& result, std::string_view models) const {
   if (verbosity < 0) return;
   const RunSummary& summary = result.summary;
+  print_times(summary);
   const bool is_stopped = summary.stopped_by == "signal";
   std::cout << (is_stopped ? "stopped: " : "done: ") << summary.rounds
             << (is_stopped ? " of " + options.raw("run.rounds") : "") << " rounds in "

@@ -8,6 +8,7 @@
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
+#include "core/pooled_data.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -45,7 +46,7 @@ void set_absent_target(const Options& options, const std::string& why, ExampleSh
 }  // namespace
 
 bool needs_no_data(const Options& options) {
-  if (!options.flag("data.own")) return false;
+  if (!options.flag("data.own") || has_pooled_data(options)) return false;
   if (options.text("server.evaluate") != "server") return true;
   // Personal layers change the default of server.evaluate, but only after the data is read, if there is some.
   return options.schema().find("model.personal") != nullptr && !options.text("model.personal").empty() &&

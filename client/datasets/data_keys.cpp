@@ -140,6 +140,12 @@ void add_data_options(OptionSchema& schema) {
                          "but the held-out part, not on one partition")
                  .newer()
                  .in(Mode::federated));
+  schema.add(
+      flag_option("data.pooled", false,
+                  "with data.own, for the server and each client: data.path holds the data of all sites, "
+                  "which is divided as in a simulation")
+          .local()
+          .in(Mode::inputs));
   schema.add(real_option("data.test_fraction", 0.2,
                          "part of the examples held out for testing, where the data has no test examples")
                  .above(0)

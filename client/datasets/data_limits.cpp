@@ -8,6 +8,7 @@
 #include "client/datasets/npy.h"
 #include "client/datasets/splits/content_split.h"
 #include "core/not_covered.h"
+#include "core/pooled_data.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -64,7 +65,8 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   list_if(finds_classes(options, shape), "classes");
   list_if(shape.kind == FeatureKind::tokens, "vocabulary");
   list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
-  const bool one_site = options.flag("data.own") && user != DataUser::all_clients;
+  const bool one_site =
+      options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);
   if (one_site && user == DataUser::server) return;  // its examples are no client's
   const std::string& placement = options.text("privacy.placement");
   const bool natural = !one_site && options.text("data.partition") == "natural";

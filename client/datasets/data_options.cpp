@@ -26,20 +26,12 @@
 #include "client/datasets/tested_classes.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/pooled_data.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
-
-// Whether the data says who made which examples.
-bool has_natural_clients(const Options& options) {
-  const std::string& name = options.text("data.dataset");
-  if (name == "csv")
-    return !options.text("data.client_column").empty() || chosen_tables(options).train.size() > 1;
-  if (name == "npy") return npy_has_owners(data_path(options, name));
-  return name == "digits" || name == "shakespeare" || name == "leaf";
-}
 
 // The same data for a single client: all that is not held out.
 Options for_one_client(const Options& options) {
@@ -77,14 +69,6 @@ void check_test_examples(const Options& options) {
     throw ConfigError(chosen + ": would evaluate on protected examples without noise; leave it out");
 }
 
-// A split by content may hold out none of a few examples.
-void check_tested(const Options& options, const FederatedData& data) {
-  if (data.test()->size() > 0 || options.text("server.evaluate") != "server") return;
-  throw ConfigError("data.test_fraction = " + shortest(test_fraction(options)) + ": no example of " +
-                    data_path(options, options.text("data.dataset")).string() +
-                    " is held out; give more, test examples of their own, or server.evaluate = never");
-}
-
 // So that new files, and other sites, have the same classes.
 void name_classes(Options& options, const ExampleShape& shape) {
   const bool sites = options.flag("data.own") && !shape.has_numbers() && shape.kind != FeatureKind::tokens;
@@ -120,6 +104,14 @@ std::int64_t parse_count_up_to(const std::string& text, std::int64_t most) {
 
 }  // namespace
 
+bool has_natural_clients(const Options& options) {
+  const std::string& name = options.text("data.dataset");
+  if (name == "csv")
+    return !options.text("data.client_column").empty() || chosen_tables(options).train.size() > 1;
+  if (name == "npy") return npy_has_owners(data_path(options, name));
+  return name == "digits" || name == "shakespeare" || name == "leaf";
+}
+
 bool has_numbers(const Options& options) { return options.text("data.target") == "number"; }
 
 std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
@@ -146,9 +138,9 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   if (options.raw("data.standardize") != "false" && (name == "digits" || name == "shakespeare"))
     throw ConfigError("data.standardize = " + options.raw("data.standardize") + ": data.dataset = " + name +
                       " has no features to scale; leave it out");
-  const bool one_site = own && user != DataUser::all_clients;
+  const bool one_site = own && user != DataUser::all_clients && !has_pooled_data(options);
   if (has_natural_clients(options) && !one_site) options.set_default("data.partition", "natural");
-  if (own && user == DataUser::client && name == "csv") check_own_tables(options);
+  if (one_site && user == DataUser::client && name == "csv") check_own_tables(options);
   std::unique_ptr<FederatedData> data = within_memory(data_path(options, name).string(), [&] {
     return datasets().make(one_site ? for_one_client(options) : options);
   });
@@ -166,14 +158,24 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   list_data_limits(options, data->shape(), held_out, user);
   if (own || have_categories(data->shape().names)) name_columns(options, data->shape());
   if (options.text("data.classes").empty()) name_classes(options, data->shape());
-  if (user == DataUser::client && !own && name != "digits" && data->clients() > 1) {
+  // A client may have to measure the scale of all pooled data.
+  const bool keeps_all = one_site || (own && scales_together(options));
+  if (user == DataUser::client && !keeps_all && name != "digits" && data->clients() > 1) {
     log_info("this client trains on its share of the data, one of data.clients = " +
              std::to_string(data->clients()) +
-             "; if the file is its own, data.own = true has it train on all of it");
+             (own ? "" : "; if the file is its own, data.own = true has it train on all of it"));
     data = make_one_client_data(
         std::move(data), [options] { return with_shared_examples(options, datasets().make(options)); });
   }
   return with_shared_scale(options, normalised(options, with_tested_classes(options, std::move(data))));
+}
+
+// A split by content may hold out none of a few examples.
+void check_tested(const Options& options, const FederatedData& data) {
+  if (data.test()->size() > 0 || options.text("server.evaluate") != "server") return;
+  throw ConfigError("data.test_fraction = " + shortest(test_fraction(options)) + ": no example of " +
+                    data_path(options, options.text("data.dataset")).string() +
+                    " is held out; give more, test examples of their own, or server.evaluate = never");
 }
 
 void keep_measured(Options& options, const ExampleShape& shape) {

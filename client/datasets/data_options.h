@@ -26,9 +26,15 @@ enum class DataUser { all_clients, client, server };
 // data.own, so that the written configuration repeats the run. Throws like datasets().make().
 std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user = DataUser::all_clients);
 
+// Throws ConfigError if the server is to evaluate, and no example is held out.
+void check_tested(const Options& options, const FederatedData& data);
+
 // Writes into the configuration what was measured on the training examples, so that others are treated
 // alike: data.fill. Only once the configuration is checked: private runs must not use it.
 void keep_measured(Options& options, const ExampleShape& shape);
+
+// Whether the data says who made which examples.
+bool has_natural_clients(const Options& options);
 
 // The part of a data set without test examples that is held out.
 double test_fraction(const Options& options);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/trainers/gradient_compression.h"
+#include "core/metrics/stopwatch.h"
 
 namespace gossamer {
 namespace {
@@ -40,6 +41,7 @@ void GradientExchange::open(std::span<float> parameters, Step step) {
 }
 
 void GradientExchange::sum(std::span<float> values) {
+  const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
   wait_for_all();
   values_.assign(values.begin(), values.end());
   start(values_);
@@ -158,6 +160,7 @@ void GradientExchange::close() {
 ExchangeBytes GradientExchange::take_bytes() { return std::exchange(bytes_, {}); }
 
 void GradientExchange::start(std::span<float> values) {
+  const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
   const auto [entry, is_new] = bytes_of_.try_emplace({values.size(), 0});
   if (is_new)
     entry->second = all_reduce_bytes(topology_, all_reduce_.self(), all_reduce_.world_size(), values.size());
@@ -166,6 +169,7 @@ void GradientExchange::start(std::span<float> values) {
 }
 
 void GradientExchange::start_gather(std::span<float> values, std::size_t share) {
+  const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
   const auto [entry, is_new] = bytes_of_.try_emplace({values.size(), share});
   if (is_new)
     entry->second =
@@ -175,6 +179,7 @@ void GradientExchange::start_gather(std::span<float> values, std::size_t share) 
 }
 
 void GradientExchange::start_messages(const Bucket& bucket) {
+  const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
   const std::size_t share = settings_.compression->message_floats(bucket.offset);
   FloatBuffer& all = messages_[bucket.offset];
   all.resize(share * static_cast<std::size_t>(world_size()));
@@ -185,6 +190,7 @@ void GradientExchange::start_messages(const Bucket& bucket) {
 
 // False where nothing new is complete.
 bool GradientExchange::progress() {
+  const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
   const auto complete = all_reduce_.progress();
   if (!complete) throw ExchangeBroken(complete.fault());
   if (complete.value() == applied_) return false;
@@ -193,7 +199,9 @@ bool GradientExchange::progress() {
 }
 
 void GradientExchange::use(const Bucket& bucket) {
+  const Stopwatch::During training(settings_.stopwatch, &TimeSpent::train_s);
   if (bucket.kind == Bucket::Kind::messages) {
+    const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
     const auto summed =
         settings_.compression->sum(bucket.offset, messages_.at(bucket.offset), sum_of(bucket));
     if (!summed) throw ExchangeBroken(summed.fault());
@@ -209,6 +217,7 @@ void GradientExchange::use(const Bucket& bucket) {
 
 void GradientExchange::wait_for(std::size_t buckets) {
   for (int turns = 0; applied_ < buckets;) {
+    const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
     if (progress()) {
       turns = 0;
     } else {
@@ -218,6 +227,7 @@ void GradientExchange::wait_for(std::size_t buckets) {
 }
 
 void GradientExchange::wait_for_all() {
+  const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
   wait_for(buckets_.size());
   buckets_.clear();
   applied_ = 0;

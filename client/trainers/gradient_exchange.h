@@ -29,11 +29,13 @@ class ExchangeBroken final : public Error {
 };
 
 class GradientCompression;
+class Stopwatch;
 
 struct ExchangeSettings {
   std::size_t bucket_floats;  // at least 1
   FactorRule factors{};
   std::shared_ptr<GradientCompression> compression{};  // of this peer; null: gradients travel as floats
+  Stopwatch* stopwatch = nullptr;                      // the trainer's
 };
 // `algorithm.sync_sgd.*`.
 ExchangeSettings exchange_settings(const Options& options);

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "core/metrics/stopwatch.h"
+
 namespace gossamer {
 
 class MessageExchange::State {
@@ -18,6 +20,7 @@ class MessageExchange::State {
 
   Link& link() noexcept { return *link_; }
   const ExchangeBytes& bytes() const noexcept { return bytes_; }
+  void time_with(Stopwatch& stopwatch) noexcept { stopwatch_ = &stopwatch; }
 
   void start(const Routes& routes, MessageHandler& handler) {
     if (routes_ != nullptr && stage_ < routes_->stages.size())
@@ -71,6 +74,7 @@ class MessageExchange::State {
       routes_ = nullptr;  // the caller may destroy them before the next start()
       return;
     }
+    const Stopwatch::During compressing(stopwatch_, &TimeSpent::compress_s);
     for (const Send& send : stage().sends) leaving_.push_back({send.to, handler_->outgoing(stage_, send), 0});
   }
 
@@ -130,6 +134,7 @@ class MessageExchange::State {
       arrived_ = kMessagePrefixBytes + taken + fresh;
       link_->pop(receive.from);
       if (taken + fresh < message_.size()) continue;
+      const Stopwatch::During compressing(stopwatch_, &TimeSpent::compress_s);
       const auto accepted = handler_->take(stage_, receive, SharedBytes::of(std::exchange(message_, {})));
       if (!accepted) return wrong(receive, accepted.fault().reason);
       arrived_ = 0;
@@ -168,6 +173,7 @@ class MessageExchange::State {
   ByteBuffer message_;
   ExchangeBytes bytes_;
   std::optional<Fault> fault_;
+  Stopwatch* stopwatch_ = nullptr;
 };
 
 MessageExchange::MessageExchange(std::unique_ptr<Link> link)
@@ -176,6 +182,7 @@ MessageExchange::~MessageExchange() = default;
 
 Rank MessageExchange::self() const noexcept { return state_->link().self(); }
 int MessageExchange::world_size() const noexcept { return state_->link().world_size(); }
+void MessageExchange::time_with(Stopwatch& stopwatch) noexcept { state_->time_with(stopwatch); }
 void MessageExchange::start(const Routes& routes, MessageHandler& handler) { state_->start(routes, handler); }
 Result<bool> MessageExchange::progress() { return state_->progress(); }
 ExchangeBytes MessageExchange::bytes() const noexcept { return state_->bytes(); }

@@ -14,6 +14,8 @@
 
 namespace gossamer {
 
+class Stopwatch;
+
 // Before each message on its way: its length.
 inline constexpr std::size_t kMessagePrefixBytes = sizeof(std::uint64_t);
 
@@ -43,6 +45,8 @@ class MessageExchange {
   Rank self() const noexcept;
   int world_size() const noexcept;
 
+  // The handlers' work counts there as compressing. It outlives this object.
+  void time_with(Stopwatch& stopwatch) noexcept;
   // All ranks start the same collectives in the same order. Both references outlive it.
   void start(const Routes& routes, MessageHandler& handler);
   // Does what can be done at once: whether the collective is complete, and its messages have left.

@@ -89,7 +89,7 @@ void add_scalars(const std::string& tag, const nlohmann::ordered_json& value, st
   if (value.is_number() && tag != "round") {
     summary += proto_bytes(kSummaryValue,
                            proto_bytes(kValueTag, tag) + proto_float(kValueSimple, value.get<double>()));
-  } else if (value.is_structured()) {
+  } else if (value.is_object()) {
     for (const auto& item : value.items())
       add_scalars(tag.empty() ? item.key() : tag + '/' + item.key(), item.value(), summary);
   }

@@ -7,6 +7,7 @@
 
 #include "client/loop_state.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/metrics/site_report.h"
 #include "core/skip.h"
 #include "engine/c/hosting_role.h"
@@ -72,6 +73,8 @@ void count_clients(Options& options, const std::vector<std::int64_t>& examples) 
 }
 
 RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<const std::int64_t> examples) {
+  if (setup.options.changed("server.status_listen"))
+    log_warning("server.status_listen: not used, since only the gossamer program has that page");
   RunFolder folder = RunFolder::create(setup.options);
   queue.tell_folder(folder.path().string());
   LoopWork loop(setup.options, queue, examples);

@@ -87,4 +87,8 @@ void check_energy(const Options& options, RunsIn place);
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);
 
+// With data.own, if rounds cannot ask the clients. Returns whether this process has all their data, or their
+// scale. It then sees to data.standardize = shared, and server.evaluate = clients becomes server.
+bool stand_in_for_sites(Options& options, RunsIn place);
+
 }  // namespace gossamer

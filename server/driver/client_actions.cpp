@@ -2,6 +2,7 @@
 
 #include "comms/codec.h"
 #include "core/logging.h"
+#include "server/keeper/time_book.h"
 
 namespace gossamer {
 
@@ -27,9 +28,9 @@ void ClientActions::send(const SendModel& work) {
     const Frame frame =
         has_answer ? encode_signal(FrameType::repeat, run_id_, client, work.round) : readdress(model, client);
     if (counts_models_) run_.count_down(frame.wire_bytes() - (has_answer ? 0 : work.repeated_bytes));
+    if (board_ != nullptr) board_->asked(client, run_.now());
     if (connections_.has(client)) {
       connections_.ask(client, on_request_ ? 2 : 1);
-      if (board_ != nullptr) board_->asked(client, run_.now());
       connections_.send(client, frame);
     } else if (!connections_.returning().is_missing(client)) {
       local_.add(0, frame);
@@ -39,6 +40,7 @@ void ClientActions::send(const SendModel& work) {
 
 void ClientActions::call_off(const Abandon& abandon) {
   for (const ClientId client : abandon.clients) {
+    run_.times().note_late(client);
     local_.call_off(client, abandon.round);
     connections_.send(client, encode_signal(FrameType::cancel, run_id_, client, abandon.round));
   }

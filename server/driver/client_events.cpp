@@ -6,6 +6,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "server/admission.h"
+#include "server/keeper/time_book.h"
 
 namespace gossamer {
 
@@ -59,9 +60,9 @@ std::vector<Event> ClientEvents::take(const LocalQueue::Outcome& outcome) {
                     outcome);
 }
 
-std::vector<Event> ClientEvents::take_update(const Frame& frame) {
+std::vector<Event> ClientEvents::take_update(Frame frame) {
   const FrameHeader& header = frame.header;
-  run_.count_up(frame.wire_bytes());
+  run_.count_update(frame);
   ++updates_[header.client];
   auto update = decode_update(frame);
   if (!update) return expel(header.client, header.round, update.fault().reason);
@@ -95,6 +96,7 @@ std::vector<Event> ClientEvents::expel(ClientId client, Round round, const std::
 std::vector<Event> ClientEvents::leave(ClientId client, const std::string& reason) {
   connections_.remove(client);
   if (board_ != nullptr) board_->left(client, reason);
+  run_.times().leave(client);
   relay_.unlink(client);
   return {Left{client, reason}};
 }

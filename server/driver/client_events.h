@@ -37,7 +37,7 @@ class ClientEvents {
   void log_update_counts() const;
 
  private:
-  std::vector<Event> take_update(const Frame& frame);
+  std::vector<Event> take_update(Frame frame);
   std::vector<Event> leave(ClientId client, const std::string& reason);
 
   Connections& connections_;

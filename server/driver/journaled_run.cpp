@@ -4,12 +4,16 @@
 #include <utility>
 
 #include "compression/model_codec.h"
+#include "server/keeper/time_book.h"
 #include "server/replay.h"
 
 namespace gossamer {
 
 JournaledRun::JournaledRun(Coordinator& coordinator, RunKeeper* keeper, RunClock& clock)
-    : coordinator_(coordinator), keeper_(keeper), clock_(clock) {
+    : coordinator_(coordinator),
+      keeper_(keeper),
+      clock_(clock),
+      times_(keeper != nullptr ? keeper->times() : std::make_shared<TimeBook>()) {
   clock_.restart(keeper != nullptr ? keeper->time_offset() : 0);
 }
 
@@ -91,6 +95,16 @@ void JournaledRun::give_up() {
 void JournaledRun::note(ClientId client, const std::string& reason, Round round) {
   if (keeper_ != nullptr)
     keeper_->note({name_of(client), round > 0 ? round : coordinator_.progress().round, reason});
+}
+
+void JournaledRun::count_update(Frame& update) {
+  FrameHeader& header = update.header;
+  if (const auto note = header.notes.get<TimeNote>()) {
+    times_->add(header.client, *note, header.samples);
+    header.notes.erase(TimeNote::kKind);
+    if (keeper_ != nullptr) keeper_->count_control(kNoteBytes<TimeNote>);
+  }
+  count_up(update.wire_bytes());
 }
 
 void JournaledRun::count_up(std::uint64_t bytes) {

@@ -47,6 +47,11 @@ class JournaledRun {
   // For the summary. Round 0 is the one under way.
   void note(ClientId client, const std::string& reason, Round round = 0);
   void note(const Scaled& scaled) const { keeper_->note(scaled); }
+  // The keeper's, or an aggregator's own.
+  TimeBook& times() noexcept { return *times_; }
+  // Counts an update's frame, and moves its TimeNote into times(). That counts as control, so that bytes_up
+  // equals a simulation's.
+  void count_update(Frame& update);
   void count_up(std::uint64_t bytes);
   void count_down(std::uint64_t bytes);
   // Both directions: what the transport has sent since the last call, and what was received.
@@ -59,6 +64,7 @@ class JournaledRun {
   Coordinator& coordinator_;
   RunKeeper* keeper_;
   RunClock& clock_;
+  std::shared_ptr<TimeBook> times_;
   Journal* journal_ = nullptr;
   bool begun_ = false;
   std::uint64_t sent_control_ = 0;

@@ -17,8 +17,29 @@
 namespace gossamer {
 namespace {
 
+// Empty if there is none, here and below.
+std::string obstacle_in_modes(const Options& options, const std::string& key) {
+  const std::string& modes = options.text(key);
+  if (std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; })) return {};
+  // A preset is given, and is the default too.
+  if (key == "sync.mode" && options.given(key) && !options.changed(key))
+    return "with algorithm.name = " + options.text("algorithm.name") +
+           " no round begins and ends for all; use algorithm.name = fedavg";
+  return "with " + key + " = " + modes + " no round begins and ends for all; use " + key + " = bsp";
+}
+
+std::string obstacle_to_phases(const Options& options) {
+  if (std::string why = obstacle_in_modes(options, "sync.mode"); !why.empty()) return why;
+  const std::string& topology = options.text("topology.name");
+  if ((topology != "parameter_server" && topology != "tree") || options.integer("server.shards") > 1)
+    return "one server asks the clients; use topology.name = parameter_server or tree, with server.shards = "
+           "1";
+  return topology == "tree" ? obstacle_in_modes(options, "topology.tree.sync") : "";
+}
+
 bool has_scaling_phase(const Options& options) {
-  return options.schema().find("data.standardize") != nullptr && options.raw("data.standardize") == "shared";
+  return options.schema().find("data.standardize") != nullptr &&
+         options.raw("data.standardize") == "shared" && can_ask_clients(options);
 }
 bool has_evaluation_phase(const Options& options) { return options.text("server.evaluate") == "clients"; }
 
@@ -50,27 +71,14 @@ std::uint64_t most_answer_bytes(const Options& options, std::size_t features, st
   return most_bundle_bytes(options.integer("data.clients"), most);
 }
 
+bool can_ask_clients(const Options& options) { return obstacle_to_phases(options).empty(); }
+
 void check_round_phase(const Options& options, const std::string& cause, const std::string& otherwise) {
-  const auto refuse = [&](const std::string& why) {
-    const std::string remedy = otherwise.empty() ? "" : ", or " + otherwise;
-    throw Coded(ConfigError(cause + " = " + options.raw(cause) + ": " + why + remedy),
-                {FailureCode::setting, cause});
-  };
-  const auto require_lockstep = [&](const std::string& key) {
-    const std::string& modes = options.text(key);
-    if (std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; })) return;
-    // A preset is given, and is the default too.
-    if (key == "sync.mode" && options.given(key) && !options.changed(key))
-      refuse("with algorithm.name = " + options.text("algorithm.name") +
-             " no round begins and ends for all; use algorithm.name = fedavg");
-    refuse("with " + key + " = " + modes + " no round begins and ends for all; use " + key + " = bsp");
-  };
-  require_lockstep("sync.mode");
-  const std::string& topology = options.text("topology.name");
-  if ((topology != "parameter_server" && topology != "tree") || options.integer("server.shards") > 1)
-    refuse(
-        "one server asks the clients; use topology.name = parameter_server or tree, with server.shards = 1");
-  if (topology == "tree") require_lockstep("topology.tree.sync");
+  const std::string why = obstacle_to_phases(options);
+  if (why.empty()) return;
+  const std::string remedy = otherwise.empty() ? "" : ", or " + otherwise;
+  throw Coded(ConfigError(cause + " = " + options.raw(cause) + ": " + why + remedy),
+              {FailureCode::setting, cause});
 }
 
 }  // namespace gossamer

@@ -27,6 +27,8 @@ std::uint64_t most_answer_bytes(const Options& options, std::size_t features, st
 constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::kScale; }
 // Whether the task is that of a prepare phase: it has the first of an aggregator's rounds, others the last.
 constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
+// Whether the run's rounds can have phases.
+bool can_ask_clients(const Options& options);
 // Throws ConfigError, which begins with the setting `cause`, if the run's rounds cannot have phases.
 // `otherwise`, if not empty, is a further remedy.
 void check_round_phase(const Options& options, const std::string& cause, const std::string& otherwise = {});

@@ -74,7 +74,8 @@ void check_scaling(const Options& options) {
         "data.standardize = shared: sends sums over each client's features without noise, which a private "
         "run must not; with data.own = true use data.standardize = true, by which they stay at their sites, "
         "or under DP-SGD give public values in data.mean and data.deviation");
-  check_round_phase(options, "data.standardize", "give data.mean and data.deviation in its place");
+  check_round_phase(options, "data.standardize",
+                    "data.standardize = true, or give data.mean and data.deviation in its place");
 }
 
 std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions) {

@@ -15,7 +15,8 @@ const Registry<SyncPolicy>& sync_policies() {
          "Jozefowicz, Revisiting distributed synchronous SGD, 2016",
          {integer_option("sync.backup_workers", 0,
                          "clients started beyond the cohort's size; the round ends when as many updates as "
-                         "the cohort's size are in; among peers: so many late ones stop early in each round")
+                         "the cohort's size are in (with cohort.fraction = 1, all but so many); "
+                         "among peers: so many late ones stop early in each round")
               .at_least(0),
           text_option("sync.late", "cancel",
                       "work that is not done when its round ends: cancel it at once, or let it finish and "

@@ -76,6 +76,7 @@ TEST(StatusBoard, ThinsALongRunsCurve) {
   EXPECT_LE(points.size(), 1000U);
   EXPECT_GE(points.size(), 500U);
   EXPECT_EQ(points.front().first, 1);
+  for (std::size_t i = 1; i < points.size(); ++i) EXPECT_LE(points[i].first - points[i - 1].first, 20);
   EXPECT_EQ(points.back().first, 5000);
 }
 

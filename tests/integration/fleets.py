@@ -1,5 +1,6 @@
 """Runs of the program in its three ways, for tests in Python."""
 
+import configparser
 import json
 import os
 import pathlib
@@ -19,8 +20,22 @@ def address_of(port):
     return f"tcp://127.0.0.1:{port}"
 
 
+def setting_in(folder, key):
+    stored = configparser.ConfigParser(interpolation=None)
+    stored.read(folder / "config.ini")
+    return stored.get(*key.split(".", 1))
+
+
+def column_in(folder, name):
+    return [json.loads(line)[name] for line in (folder / "metrics.jsonl").read_text().splitlines()]
+
+
+def summary_in(folder):
+    return json.loads((folder / "summary.json").read_text())
+
+
 def model_in(folder):
-    return json.loads((folder / "summary.json").read_text())["model_sha256"]
+    return summary_in(folder)["model_sha256"]
 
 
 class Started:

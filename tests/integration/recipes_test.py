@@ -1,6 +1,4 @@
 """Momentum, Adam, clipping and schedules with every topology and sync mode; jobs that stop, stall or lose ranks."""
-import configparser
-import json
 import math
 import os
 import pathlib
@@ -13,7 +11,7 @@ import unittest
 import numpy as np
 import torch
 from cluster_test import Jobs, mpirun, rounds_in
-from fleets import PROGRAM, Started, model_in
+from fleets import PROGRAM, Started, column_in, model_in, setting_in
 from torch import nn
 
 ADAM = "--client.optimizer adam --client.lr 0.01"
@@ -25,16 +23,6 @@ PEERS = [f"--topology.name {name} {mode}" for name in ("ring", "gossip")
          for mode in ("", "--sync.backup_workers 1", "--sync.mode ssp")] + ["--topology.name gossip --sync.mode async"]
 SERVERS = ["--cohort.size 3", "--cohort.size 2 --sync.backup_workers 1", "--sync.mode ssp",
            "--cohort.size 3 --sync.mode async", "--cohort.size 3 --sync.mode buffered --sync.buffer 2"]
-
-
-def setting_in(folder, key):
-    stored = configparser.ConfigParser(interpolation=None)
-    stored.read(folder / "config.ini")
-    return stored.get(*key.split(".", 1))
-
-
-def column_in(folder, name):
-    return [json.loads(line)[name] for line in (folder / "metrics.jsonl").read_text().splitlines()]
 
 
 def weights_in(folder):

@@ -6,7 +6,7 @@ gossamer_test(server_tests LABELS unit TIMEOUT 600
   LINKS gossamer_server gossamer_compat SLOW Ssp.TheBoundHoldsUnderEverySchedule)
 gossamer_test(driver_parts_tests IN server_tests LABELS unit
   SOURCES client_traffic_test.cpp connections_test.cpp journaled_run_test.cpp shard_registry_test.cpp shard_relay_test.cpp
-          update_store_test.cpp stall_watch_test.cpp extra_checkpoints_test.cpp
+          update_store_test.cpp stall_watch_test.cpp extra_checkpoints_test.cpp time_book_test.cpp
   LINKS gossamer_server)
 if(GOSSAMER_HAVE_ZMQ)
   gossamer_test(farewell_tests THREADS LABELS zmq SOURCES farewell_test.cpp LINKS gossamer_server

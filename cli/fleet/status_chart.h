@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/types.h"
+
+namespace gossamer {
+
+struct StatusCurve {
+  std::string label;                             // markup
+  std::vector<std::pair<Round, double>> points;  // finite, by ascending rounds
+};
+
+// A figure with one or two curves, whose axes fit their points; empty without a point. It is plain SVG, since
+// the status page runs no script, and gnuplot is too slow for each request.
+std::string status_chart(const std::vector<StatusCurve>& curves, bool in_percent);
+
+}  // namespace gossamer

@@ -1,0 +1,34 @@
+#include "core/metrics/stopwatch.h"
+
+#include "core/split_learning.h"
+
+namespace gossamer {
+namespace {
+
+bool chooses_a_method(const Options& options, const char* key) {
+  return options.schema().find(key) != nullptr && options.text(key) != "none";
+}
+
+}  // namespace
+
+// The seconds of training tell of the number of examples. In split learning they include the server's.
+Stopwatch::Stopwatch(const Options& options)
+    : reports_(!chooses_a_method(options, "privacy.mechanism") &&
+               !chooses_a_method(options, "privacy.secure_aggregation") && !is_split_learning(options)),
+      compresses_(chooses_a_method(options, "compression.up") ||
+                  chooses_a_method(options, "compression.down")) {}
+
+Activity Stopwatch::switch_to(Activity activity) {
+  const Clock::time_point now = Clock::now();
+  spent_.*activity_ += std::chrono::duration<double>(now - std::exchange(since_, now)).count();
+  return std::exchange(activity_, activity);
+}
+
+void Stopwatch::report_in(Notes& notes) {
+  switch_to(activity_);
+  const TimeSpent spent = std::exchange(spent_, {});
+  // Without a compressor, encoding is part of the exchange.
+  if (reports_) notes.set(TimeNote{spent.train_s, compresses_ ? spent.compress_s : 0, spent.evaluate_s});
+}
+
+}  // namespace gossamer

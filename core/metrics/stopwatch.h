@@ -1,0 +1,46 @@
+#pragma once
+
+#include <chrono>
+#include <utility>
+
+#include "core/metrics/time_spent.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// Divides a thread's time among its activities. Not thread-safe.
+class Stopwatch {
+ public:
+  explicit Stopwatch(const Options& options);
+
+  // Returns the activity so far.
+  Activity switch_to(Activity activity);
+  // Adds a TimeNote, unless this run's times must stay at the client.
+  void report_in(Notes& notes);
+
+  // An activity that interrupts another one. `watch` may be null.
+  class During {
+   public:
+    During(Stopwatch* watch, Activity activity)
+        : watch_(watch), before_(watch != nullptr ? watch->switch_to(activity) : activity) {}
+    ~During() {
+      if (watch_ != nullptr) watch_->switch_to(before_);
+    }
+    During(const During&) = delete;
+    During& operator=(const During&) = delete;
+
+   private:
+    Stopwatch* watch_;
+    Activity before_;
+  };
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  bool reports_, compresses_;
+  Activity activity_ = &TimeSpent::exchange_s;
+  Clock::time_point since_ = Clock::now();
+  TimeSpent spent_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,30 @@
+// A configuration for sites, in a run whose rounds cannot ask them for their sums and metrics.
+#include "core/pooled_data.h"
+#include "core/split_learning.h"
+#include "engine/rules/configuration_checks.h"
+#include "pipeline/plan.h"
+#include "server/phases/registry.h"
+
+namespace gossamer {
+
+bool stand_in_for_sites(Options& options, RunsIn place) {
+  if (!options.flag("data.own") || can_ask_clients(options) || options.flag("server.tensors_only") ||
+      options.text("privacy.mechanism") != "none" || is_pipelined(options) || is_split_learning(options))
+    return false;
+  // These need each client's own evaluation, and are refused later.
+  const bool is_per_client = options.changed("model.personal") || options.changed("data.client_test") ||
+                             options.changed("server.evaluate_fraction");
+  const bool asks_for_metrics = options.text("server.evaluate") == "clients";
+  if (place == RunsIn::simulation || place == RunsIn::mpi || has_pooled_data(options)) {
+    if (asks_for_metrics && !is_per_client) options.set("server.evaluate", "server");
+    return true;
+  }
+  if (place == RunsIn::anywhere) return options.changed("data.shared_scale");
+  if (options.raw("data.standardize") == "shared" && asks_for_metrics)
+    check_round_phase(
+        options, "server.evaluate",
+        "set both server.evaluate = never and data.standardize = true, which ask the sites for nothing");
+  return false;
+}
+
+}  // namespace gossamer

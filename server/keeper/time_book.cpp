@@ -1,0 +1,124 @@
+#include "server/keeper/time_book.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace gossamer {
+namespace {
+
+// A slow turn takes so much longer than the others' mean, which costs this share of the round.
+constexpr double kSlowFactor = 1.3, kNoticedShare = 0.1;
+constexpr double kSteadyShare = 0.75;
+constexpr std::int64_t kSteadyRounds = 4;
+
+TimeSpent with_waiting(TimeSpent work, double seconds, double evaluating) {
+  const double rest = std::max(0.0, seconds - work.total());
+  work.evaluate_s += std::min(rest, evaluating);
+  work.exchange_s = std::max(0.0, rest - evaluating);
+  return work;
+}
+
+double slow_share(std::int64_t slow_rounds, std::int64_t rounds) {
+  return static_cast<double>(slow_rounds) / static_cast<double>(std::max<std::int64_t>(rounds, 1));
+}
+
+}  // namespace
+
+void TimeBook::join(ClientId client, std::int64_t process, std::string name) {
+  leave(client);
+  homes_[client] = process;
+  processes_[process].times.name = std::move(name);
+  if (processes_[process].clients++ == 0) ++present_;
+}
+
+void TimeBook::leave(ClientId client) {
+  if (const auto home = homes_.extract(client); home && --processes_[home.mapped()].clients == 0) --present_;
+}
+
+void TimeBook::add(ClientId client, const TimeNote& note, std::int64_t samples) {
+  const auto home = homes_.find(client);
+  if (home == homes_.end()) return;
+  const TimeSpent work{note.train_s, note.compress_s, 0, note.evaluate_s};
+  if (!unbooked_) unbooked_.emplace();
+  unbooked_->add(work, 1 / static_cast<double>(std::min(present_, pace_.at_work)));
+  ProcessTimes& times = processes_[home->second].times;
+  times.seconds.add(work);
+  if (samples == 0) return;
+  times.samples += std::min(samples, std::numeric_limits<std::int64_t>::max() - times.samples);
+  Turn& turn = turns_[home->second];
+  turn.seconds += note.train_s + note.compress_s;
+  ++turn.updates;
+}
+
+void TimeBook::note_late(ClientId client) {
+  if (const auto home = homes_.find(client); home != homes_.end()) turns_[home->second].is_late = true;
+}
+
+std::optional<TimeSpent> TimeBook::close_round(double seconds, double evaluating) {
+  seconds_ += seconds;
+  evaluating_ += evaluating;
+  judge_turns(seconds);
+  if (!unbooked_) return std::nullopt;
+  // Rounds may overlap, so the work that does not fit into this one is left for the next.
+  const TimeSpent all = *std::exchange(unbooked_, TimeSpent{});
+  const double fitting = all.total() > seconds ? seconds / all.total() : 1;
+  TimeSpent work;
+  work.add(all, fitting);
+  unbooked_->add(all, 1 - fitting);
+  return with_waiting(work, seconds, evaluating);
+}
+
+void TimeBook::judge_turns(double round_s) {
+  for (auto& [number, turn] : turns_) {
+    if (turn.seconds == 0) continue;
+    if (!pace_.lockstep) turn.seconds /= static_cast<double>(turn.updates);
+    const double before = std::exchange(processes_[number].last_turn_s, turn.seconds);
+    last_turns_s_ += turn.seconds - before;
+    if (before == 0) ++timed_;
+  }
+  for (const auto& [number, turn] : std::exchange(turns_, {})) {
+    const double others =
+        timed_ > 1 ? (last_turns_s_ - turn.seconds) / static_cast<double>(timed_ - 1) : turn.seconds;
+    const bool is_slow = turn.seconds > std::max(kSlowFactor * others, others + kNoticedShare * round_s);
+    ProcessTimes& times = processes_[number].times;
+    ++times.rounds;
+    if (is_slow || turn.is_late) ++times.slow_rounds;
+  }
+}
+
+std::optional<TimeNote> TimeBook::pass_on() {
+  const std::optional<TimeSpent> work = std::exchange(unbooked_, std::nullopt);
+  if (!work) return std::nullopt;
+  const TimeNote note{work->train_s, work->compress_s, work->evaluate_s};
+  return note.is_sane() ? std::optional(note) : std::nullopt;
+}
+
+std::vector<ProcessTimes> TimeBook::processes() const {
+  std::vector<ProcessTimes> all;
+  if (!unbooked_) return all;
+  for (const auto& entry : processes_) {
+    TimeSpent& seconds = all.emplace_back(entry.second.times).seconds;
+    if (seconds.total() > 0) seconds = with_waiting(seconds, seconds_, evaluating_);
+  }
+  return all;
+}
+
+std::string TimeBook::straggler() const {
+  const std::vector<ProcessTimes> all = processes();
+  std::int64_t rounds = 0, slow_rounds = 0;
+  for (const ProcessTimes& one : all) {
+    rounds += one.rounds;
+    slow_rounds += one.slow_rounds;
+  }
+  // Work per round, or -1 unless it is steadily slow.
+  const auto slowness = [&](const ProcessTimes& one) {
+    const double least =
+        std::max(kSteadyShare, 2 * slow_share(slow_rounds - one.slow_rounds, rounds - one.rounds));
+    if (one.rounds < kSteadyRounds || slow_share(one.slow_rounds, one.rounds) < least) return -1.0;
+    return (one.seconds.train_s + one.seconds.compress_s) / static_cast<double>(one.rounds);
+  };
+  const auto slowest = std::ranges::max_element(all, {}, slowness);
+  return all.size() > 1 && slowness(*slowest) >= 0 ? slowest->name : "";
+}
+
+}  // namespace gossamer

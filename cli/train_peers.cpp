@@ -31,8 +31,8 @@ void check_ranks(const Options& options, const Topology& topology, int ranks) {
   } else if (ranks != clients) {
     throw ConfigError("data.clients = " + std::to_string(clients) + ": with " + chosen +
                       " each of the job's " + std::to_string(ranks) +
-                      " ranks is a client; give data.clients = " + std::to_string(ranks) +
-                      ", or start it with mpirun -n " + std::to_string(clients));
+                      " ranks is a client; start it with mpirun -n " + std::to_string(clients) +
+                      ", or give data.clients = " + std::to_string(ranks));
   }
 }
 

@@ -62,6 +62,8 @@ inputs_in_data() {
   done
 }
 
+settings_of_peer() { printf '%s\n' "client.listen=tcp://$(hostname -i | cut -d " " -f 1):*" security.clients=/keys/clients; }
+
 # The page listens on the container's loopback. Connections to its published port come from the gateway, and those of
 # other containers do not.
 relay_status_page() {
@@ -82,13 +84,15 @@ if [ -n "${SECOND:-}" ]; then
   set -- --privacy.secure_aggregation=two_servers --security.second_server_key=/second_public/second.pub "$@"
   [ "$MEMBER" != server ] || set -- --server.second="$SECOND" "$@"
 fi
-while IFS= read -r input; do
+# Unless the command has such flags.
+while IFS= read -r setting; do
   case " $*" in
-    *" --${input%%=*}"[\ =]*) ;;  # a flag replaces the configuration's path
-    *) [ -z "$input" ] || set -- "$@" "--$input" ;;
+    *" --${setting%%=*}"[\ =]*) ;;
+    *) [ -z "$setting" ] || set -- "$@" "--$setting" ;;
   esac
 done <<LINES
 ${INPUTS-$(inputs_in_data)}
+$([ "$MEMBER" != client ] || settings_of_peer)
 LINES
 key=
 case $MEMBER in

@@ -189,6 +189,8 @@ grep -q '"reason": "lost' "$RESULTS/runs/study/summary.json" || fail "the server
 expect_studys_model study
 "${compose[@]}" down
 
+printf '[topology]\nname = ring\n' >>"$CONFIG"
+in_study simulate study.ini --run.out runs/study --run.overwrite
 DATA=$RESULTS/no_data timeout 900 ../scripts/fleet.sh 4
 expect_studys_model study-2
-echo "docker/test.sh: a table of gossamer init, the simulation's model, also after a container was killed"
+echo "docker/test.sh: a table of gossamer init, the simulation's model, after a container was killed and on a ring"

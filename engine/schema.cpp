@@ -104,7 +104,7 @@ void add_place_options(OptionSchema& schema) {
           .in(Mode::loop));
   schema.add(text_option("client.listen", "tcp://127.0.0.1:*",
                          "address on which a peer listens for the other peers (ZeroMQ); port *: a free one")
-                 .in(Mode::loop | Mode::pipeline | Mode::peer));
+                 .in(Mode::split | Mode::loop | Mode::pipeline | Mode::peer));
   schema.add(text_option("client.state_dir", "",
                          "folder for the states of this process's clients (residuals, algorithm states, "
                          "personal layers), written after each round and read at a restart; empty: in "

@@ -98,6 +98,7 @@ if [[ $CONFIG == "$root/docker/mnist.ini" && ! -e $DATA/mnist ]]; then
 fi
 mkdir -p "$RESULTS" "$DATA"
 CONFIG=$(realpath "$CONFIG") DATA=$(realpath "$DATA") RESULTS=$(realpath "$RESULTS")
+[[ $CONFIG$DATA$RESULTS != *:* ]] || fail "the path of CONFIG, DATA or RESULTS has a colon, which Docker cannot mount"
 
 # The image has a checksum of its sources, so that it is built again after an update of the project.
 sources=$(
@@ -131,7 +132,11 @@ mounts() {
   while IFS='=' read -r setting path; do
     [[ -n $setting ]] || continue
     if ! found=$(on_host "$path"); then
-      [[ $path == /* || ! -e $DATA/$path ]] || settings+=$setting=/data/$path$'\n'
+      if [[ $path != /* && -e $DATA/$path ]]; then
+        settings+=$setting=/data/$path$'\n'
+      elif [[ $path != /* && ! -e $RESULTS/$path ]]; then
+        echo "fleet.sh: $setting = $path: not in the current folder, beside CONFIG or in DATA" >&2
+      fi
       continue
     fi
     settings+=$setting=/host$found$'\n'

@@ -1,6 +1,7 @@
 #include "server/status_board.h"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 
 namespace gossamer {
@@ -11,7 +12,8 @@ void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::
   if (!value || !std::isfinite(*value)) return;
   constexpr Round kMost = 1000;
   if (std::ssize(points) == kMost) {
-    const Round spacing = round / (kMost / 2) + 1;
+    const auto spacing =
+        static_cast<Round>(std::bit_ceil(static_cast<std::uint64_t>(round / (kMost * 9 / 10) + 1)));
     const auto dense =
         std::ranges::unique(points, {}, [&](const auto& point) { return point.first / spacing; });
     points.erase(dense.begin(), dense.end());

@@ -17,7 +17,7 @@ constexpr const char* kStyle =
     "border-bottom:1px solid "
     "#ddd;white-space:nowrap}td:last-child,th:last-child{text-align:left;white-space:normal;overflow-wrap:"
     "anywhere}"
-    ".figures{display:flex;flex-wrap:wrap;gap:2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
+    ".figures{display:flex;flex-wrap:wrap;gap:1em 2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
     ".away{color:#999}figure{display:inline-block;margin:1em 0;width:35em;max-width:100%}"
     "figcaption{text-align:center}figcaption span{margin:0 .6em}path{stroke:#ddd}"
     "polyline{fill:none;stroke-width:2}text{font-size:13px;fill:#555}.x{text-anchor:middle}.y{text-anchor:"
@@ -82,6 +82,9 @@ std::string client_row(ClientId id, const StatusBoard::Client& client) {
   return row + "</tr>\n";
 }
 
+// Simulated clients and peers are not listed.
+bool lists_clients(const StatusBoard::Status& status) { return !status.clients.empty() || !status.last; }
+
 std::int64_t count_here(const StatusBoard::Status& status) {
   return std::ranges::count_if(status.clients, [](const auto& entry) { return entry.second.is_here; });
 }
@@ -104,16 +107,14 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
     std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.last->epsilon);
     page += figure("epsilon spent", epsilon);
   }
-  // Simulated clients and peers are not listed.
-  const bool has_clients = !status.clients.empty() || !status.last;
-  if (has_clients)
+  if (lists_clients(status))
     page += figure("clients here",
                    std::to_string(count_here(status)) + " / " + std::to_string(status.population));
   page += figure("received", readable_bytes(static_cast<double>(status.bytes_up)));
   page += figure("sent", readable_bytes(static_cast<double>(status.bytes_down)));
   if (status.dropped_frames > 0) page += figure("frames dropped", std::to_string(status.dropped_frames));
   page += "</div>\n" + time_shares(status.seconds) + charts_of(status);
-  if (!has_clients) return page + "</body></html>\n";
+  if (!lists_clients(status)) return page + "</body></html>\n";
   page +=
       "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
       "<th>Samples/s</th><th>Updates</th><th>Refused</th><th>Last round</th>"
@@ -160,7 +161,7 @@ std::string status_metrics(const StatusBoard::Status& status) {
     text += "# TYPE gossamer_" + name + ' ' + type + "\ngossamer_" + name + number;
   };
   add("round", "gauge", static_cast<double>(status.last ? status.last->round : 0));
-  add("clients_here", "gauge", static_cast<double>(count_here(status)));
+  if (lists_clients(status)) add("clients_here", "gauge", static_cast<double>(count_here(status)));
   add("received_bytes_total", "counter", static_cast<double>(status.bytes_up));
   add("sent_bytes_total", "counter", static_cast<double>(status.bytes_down));
   std::int64_t updates = 0, refused = 0;
@@ -168,8 +169,8 @@ std::string status_metrics(const StatusBoard::Status& status) {
     updates += client.updates;
     refused += client.refused;
   }
-  add("updates_total", "counter", static_cast<double>(updates));
-  add("refused_updates_total", "counter", static_cast<double>(refused));
+  if (lists_clients(status)) add("updates_total", "counter", static_cast<double>(updates));
+  if (lists_clients(status)) add("refused_updates_total", "counter", static_cast<double>(refused));
   add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
   for (const ActivityName& activity : kActivities) {
     const std::string field = activity.field;

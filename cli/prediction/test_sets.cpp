@@ -11,13 +11,33 @@
 #include "client/datasets/pictures.h"
 #include "client/datasets/preparation/new_examples.h"
 #include "core/error.h"
+#include "core/ini.h"
 #include "core/logging.h"
+#include "core/run_folder.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
 
 constexpr std::int64_t kMostListedSites = 10'000;
+
+// Only the folder of a model's run tells which examples it has held out.
+void warn_of_another_split(const Options& given, const SavedModel& saved) {
+  const std::string config = RunFolder(std::filesystem::path(saved.file).parent_path()).config().string();
+  std::vector<IniEntry> entries;
+  try {
+    entries = read_ini(config);
+  } catch (const Error&) {
+    return;
+  }
+  const auto other = std::ranges::find_if(entries, [&](const IniEntry& entry) {
+    return (entry.key == "run.seed" || entry.key == "data.test_fraction") &&
+           entry.value != given.raw(entry.key);
+  });
+  if (other != entries.end())
+    log_warning(other->key + " = " + given.raw(other->key) + ": the model's run has " + other->value +
+                ", so it may be tested on its training examples; use " + config);
+}
 
 std::string dataset_of(const SavedModel& saved) {
   const auto found = saved.description.keys.find("data.dataset");
@@ -172,6 +192,7 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
   }
   const FederatedData& data = saved.federation ? *saved.federation->data : *tests.data;
   warn_of_changed_data(line.options, data);
+  if (data.source().held_out) warn_of_another_split(line.options, saved);
   for (const std::optional<ClientId> site : tested_sites(line, data)) {
     std::string name = site ? data.name_of(*site) : "all";
     if (site && name.empty()) name = std::to_string(*site);

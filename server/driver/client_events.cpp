@@ -69,7 +69,7 @@ std::vector<Event> ClientEvents::take_update(Frame frame) {
   if (const auto reason = refusal_of_claims(update.value().info);
       reason && !run_.coordinator().children().are_aggregators)
     return expel(header.client, header.round, *reason);
-  if (board_ != nullptr)
+  if (board_ != nullptr && !header.notes.get<AnswerNote>())
     board_->answered(header.client, {header.round, frame.wire_bytes(), header.samples}, run_.now());
   return relay_.part(std::move(update).value());
 }

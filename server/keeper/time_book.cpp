@@ -79,7 +79,8 @@ void TimeBook::judge_turns(double round_s) {
   for (const auto& [number, turn] : std::exchange(turns_, {})) {
     const double others =
         timed_ > 1 ? (last_turns_s_ - turn.seconds) / static_cast<double>(timed_ - 1) : turn.seconds;
-    const bool is_slow = turn.seconds > std::max(kSlowFactor * others, others + kNoticedShare * round_s);
+    const double cost_s = (turn.seconds - others) * static_cast<double>(pace_.lockstep ? 1 : turn.updates);
+    const bool is_slow = turn.seconds > kSlowFactor * others && cost_s > kNoticedShare * round_s;
     ProcessTimes& times = processes_[number].times;
     ++times.rounds;
     if (is_slow || turn.is_late) ++times.slow_rounds;
@@ -114,8 +115,14 @@ std::string TimeBook::straggler() const {
   const auto slowness = [&](const ProcessTimes& one) {
     const double least =
         std::max(kSteadyShare, 2 * slow_share(slow_rounds - one.slow_rounds, rounds - one.rounds));
-    if (one.rounds < kSteadyRounds || slow_share(one.slow_rounds, one.rounds) < least) return -1.0;
-    return (one.seconds.train_s + one.seconds.compress_s) / static_cast<double>(one.rounds);
+    const double work = one.seconds.train_s + one.seconds.compress_s;
+    // Without lockstep, a very slow process has few rounds.
+    const bool is_long =
+        one.rounds >= kSteadyRounds ||
+        (work > seconds_ / 2 && rounds - one.rounds >= kSteadyRounds * (std::ssize(all) - 1));
+    return is_long && slow_share(one.slow_rounds, one.rounds) >= least
+               ? work / static_cast<double>(one.rounds)
+               : -1.0;
   };
   const auto slowest = std::ranges::max_element(all, {}, slowness);
   return all.size() > 1 && slowness(*slowest) >= 0 ? slowest->name : "";

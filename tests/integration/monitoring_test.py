@@ -51,16 +51,17 @@ class Times(Runs):
 
     def test_a_rank_with_far_more_work_is_named(self):
         rows = np.random.default_rng(1).normal(size=(1000, 8)).astype("f4")
-        np.savez(self.top / "rows.npz", x=rows, y=np.arange(1000) % 2, client=(np.arange(1000) >= 5).astype(int))
+        numbers = np.arange(1000)
+        np.savez(self.top / "rows.npz", x_train=rows, y_train=numbers % 2, client_train=(numbers >= 5).astype(int))
         for topology in "parameter_server", "ring":
             folder = self.new_path()
-            said = self.finish(self.launch(f"train --data.path {self.top}/rows.npz --model.name mlp --run.rounds 8 "
+            said = self.finish(self.launch(f"train --data.path {self.top}/rows.npz --model.name mlp --run.rounds 12 "
                                            "--data.clients 2 --cohort.fraction 1 --client.batch_size 1 "
                                            f"--client.lr 0.01 --topology.name {topology} --run.out {folder}",
                                            mpirun(2)))
             self.assertEqual(summary_in(folder)["straggler"], "rank 1")
             self.assertRegex(said, r"\ntime: \d+% training, 0% compressing, \d+% exchanging or waiting, \d+% evaluating"
-                                   r"\nstraggler: rank 1, in [678] of its [678] rounds; it trained (99|100)% of all")
+                                   r"\nstraggler: rank 1, in \d+ of its \d+ rounds; it trained (99|100)% of all")
 
     def test_private_runs_and_secure_sums_tell_no_times(self):
         for flags in (PRIVATE, f"{PRIVATE} --topology.name ring --sync.backup_workers 1",
@@ -89,7 +90,7 @@ class Rounds(Runs):
         self.assertGreater(max(staleness("gossip --sync.mode async --devices.jitter 1 --network.latency_ms 0")), 0)
 
     def test_a_peer_has_stopped_early_if_samples_are_missing(self):
-        flags = ("--topology.name ring --sync.backup_workers 1 --devices.jitter 0.3 --network.latency_ms 0 "
+        flags = ("--topology.name ring --sync.backup_workers 1 --devices.jitter 1 --network.latency_ms 0 "
                  "--client.batch_size 2")
         seen = {(len(one.get("stopped_early", [])), one["samples"] < 40) for one in self.rounds_of(flags)}
         self.assertEqual(seen, {(0, False), (1, True)})

@@ -129,9 +129,21 @@ class Quick(OwnData):
         self.assertEqual(model_in(folder), model_in(self.run_of()))
         self.assertEqual(os.listdir("state"), [])
 
+    def test_the_flags_of_a_container_suit_each_kind_of_run(self):
+        for kind in "--split.cut=1", "--pipeline.stages=2", "--topology.name=ring":
+            self.gossamer("client", "--dry-run", "--model.name=mlp", "--data.clients=2", kind, "--data.pooled=true",
+                          "--client.listen=tcp://127.0.0.2:*", "--security.clients=.")
+
     def test_the_inputs_of_a_configuration_are_listed(self):
         self.init(self.table("my rows.csv"), "--run.out", "results")
         self.assertEqual(self.gossamer("list", "--inputs", "it.ini"), "data.path=my rows.csv\n")
+
+    def test_the_model_of_another_seed_is_evaluated_with_a_warning(self):
+        self.init(self.table(), "--run.rounds", "2")
+        folder = self.run_of("--run.seed 2")
+        model = "--model", folder / "model.safetensors"
+        self.assertIn("tested on its training examples", self.gossamer("evaluate", "it.ini", *model))
+        self.assertNotIn("warning", self.gossamer("evaluate", folder / "config.ini", *model))
 
     def test_seeds_become_one_band_per_name(self):
         self.init(self.table(), "--run.rounds", "2", "--run.seeds", "2")

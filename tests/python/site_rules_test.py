@@ -206,7 +206,7 @@ class Audits(Sites):
     def test_changed_removed_and_cut_off_lines(self):
         self.study(self.files, rounds=3)
         said = self.command("audit", self.folder, *self.both)
-        self.assertRegex(said, r"(?s)1 x hello \(124 bytes\), 3 x update \(384 bytes\).*no bound.*no fault found\n$")
+        self.assertRegex(said, r"(?s)1 x hello \(124 bytes\), 3 x update \(468 bytes\).*no bound.*no fault found\n$")
         lines = self.both[0].read_text().splitlines(True)
         for changed, expected in [
             ([*lines[:3], lines[3].replace('"bytes":128', '"bytes":127'), *lines[4:]], "line 4 was changed"),

@@ -63,6 +63,25 @@ TEST(TimeBook, NamesOnlyASteadyStragglerThatMatters) {
   EXPECT_EQ(straggler(true, 100), "");
 }
 
+TEST(TimeBook, NamesAProcessThatNeedsMostOfTheRunForOneUpdate) {
+  TimeBook book = book_of_ranks(2, {.lockstep = false});
+  for (int round = 1; round <= 9; ++round) {
+    book.add(0, {1, 0, 0}, 1);
+    if (round == 7) book.add(1, {7, 0, 0}, 1);
+    book.close_round(1, 0);
+  }
+  EXPECT_EQ(book.straggler(), "rank 1");
+}
+
+TEST(TimeBook, NamesAProcessWithManySlowUpdatesPerRound) {
+  TimeBook book = book_of_ranks(2, {.lockstep = false});
+  for (int round = 0; round < 5; ++round) {
+    for (int update = 0; update < 40; ++update) book.add(update % 2, {1.0 + update % 2, 0, 0}, 1);
+    book.close_round(40, 0);
+  }
+  EXPECT_EQ(book.straggler(), "rank 1");
+}
+
 TEST(TimeBook, NamesAProcessWhoseUpdatesNeverComeInTime) {
   TimeBook book = book_of_ranks(2);
   for (int round = 0; round < 5; ++round) {

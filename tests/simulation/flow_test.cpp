@@ -304,7 +304,8 @@ TEST(Configuration, SyncKeysThatContradictAreRefused) {
   refused({{"sync.correction", "mixing"}});
   refused({{"sync.mode", "async"}, {"server.weighting", "examples"}});
   refused({{"sync.mode", "async"}, {"cohort.deadline_s", "3"}});
-  refused({{"sync.backup_workers", "1"}});  // the cohort is everybody already
+  refused({{"sync.backup_workers", "2"}, {"data.clients", "4"}, {"cohort.fraction", "0.75"}});
+  refused({{"sync.backup_workers", "4"}, {"data.clients", "4"}});
 }
 
 }  // namespace

@@ -169,9 +169,10 @@ echo "docker/test.sh: the run went on three times, up to round $(rounds)"
 
 study="$RESULTS/my \$tudy"
 mkdir -m 777 "$study"
-awk 'BEGIN { print "b,a,label"; for (i = 0; i < 400; i++) print i % 17 * 9 "," i % 23 "," (i % 17 > i % 23) }' >"$study/my rows.csv"
+awk 'BEGIN { print "b,a,label"; for (i = 0; i < 400; i++) print i % 17 * 9 "," i % 23 * 7 "," (i % 17 > i % 23) }' \
+  >"$study/my rows.csv"
 in_study() { docker run --rm -v "$study:/results" gossamer "$@" -q; }
-in_study init "my rows.csv" --run.name study --compression.up one_bit --network.emulated_latency_ms 50
+in_study init "my rows.csv" --run.name study --compression.up one_bit --compression.min_size 1 --network.emulated_latency_ms 50
 in_study simulate study.ini
 expect_studys_model() {
   [[ $(value "$RESULTS/runs/$1/summary.json" model_sha256) == "$(value "$study/runs/study/summary.json" model_sha256)" ]] ||

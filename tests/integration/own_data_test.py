@@ -119,7 +119,7 @@ class Quick(OwnData):
             self.assertEqual(rounds_in(self.fleet(f"{pair} {flags}", "--data.path sites/{}.csv")), 3)
 
     def test_a_killed_client_finds_its_state_by_the_environment(self):
-        self.init(self.table(), "--run.rounds", "40", "--compression.up", "one_bit")
+        self.init(self.table(), "--run.rounds", "40", "--compression.up", "one_bit", "--compression.min_size", "1")
         self.enterContext(mock.patch.dict(os.environ, GOSSAMER_STATE=str(self.top / "state")))
         folder, server, client = self.start_fleet("--data.pooled=true", "--network.emulated_latency_ms 20")
         first, *others = map(client, range(4))
@@ -130,7 +130,7 @@ class Quick(OwnData):
         self.assertEqual(os.listdir("state"), [])
 
     def test_the_flags_of_a_container_suit_each_kind_of_run(self):
-        for kind in "--split.cut=1", "--pipeline.stages=2", "--topology.name=ring":
+        for kind in "--split.cut=fc1", "--pipeline.stages=2", "--topology.name=ring":
             self.gossamer("client", "--dry-run", "--model.name=mlp", "--data.clients=2", kind, "--data.pooled=true",
                           "--client.listen=tcp://127.0.0.2:*", "--security.clients=.")
 

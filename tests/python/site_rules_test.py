@@ -209,7 +209,7 @@ class Audits(Sites):
         self.assertRegex(said, r"(?s)1 x hello \(124 bytes\), 3 x update \(468 bytes\).*no bound.*no fault found\n$")
         lines = self.both[0].read_text().splitlines(True)
         for changed, expected in [
-            ([*lines[:3], lines[3].replace('"bytes":128', '"bytes":127'), *lines[4:]], "line 4 was changed"),
+            ([*lines[:3], lines[3].replace('"bytes":156', '"bytes":155'), *lines[4:]], "line 4 was changed"),
             (lines[:3] + lines[4:], "line 4: lines before it were removed"),
             (lines[1:], "line 1: lines before it were removed"),
             (lines[:-1], "its end is cut off"),

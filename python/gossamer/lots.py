@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 
 from . import adapters
+from .errors import TensorError
 from .layout import Array
 from .library import CLots, library
 
@@ -17,6 +18,13 @@ def _mapped(function: Callable[[Any], Any], tree: Any) -> Any:
     if isinstance(tree, (list, tuple)):
         return getattr(tree, "_make", type(tree))(_mapped(function, branch) for branch in tree)
     return function(tree)
+
+
+def _array_of(part: Any) -> Array:
+    if "float16" in str(getattr(part, "dtype", "")):
+        raise TensorError("the lot's sum has 16 bits, so one example can move it by more than privacy.clip_norm; clip "
+                          "and add in float32, without autocast")
+    return adapters.numpy_of(part, "the lot's sum")
 
 
 class Lots:
@@ -30,7 +38,7 @@ class Lots:
 
     def add_noise(self, sums: Any) -> Any:
         arrays: list[Array] = []
-        _mapped(lambda leaf: arrays.append(adapters.numpy_of(leaf, "the lot's sum")), sums)
+        _mapped(lambda leaf: arrays.append(_array_of(leaf)), sums)
         flat = np.concatenate([array.reshape(-1) for array in arrays] or [np.empty(0)], dtype=np.float32)
         library().gossamer_add_noise(ctypes.byref(self.c), flat.ctypes.data, flat.size)
         parts = np.split(flat, np.cumsum([array.size for array in arrays]))

@@ -236,6 +236,7 @@ class Work:
 
         Raises:
             NumberError: The sum is not finite, or longer than clipped gradients can make it.
+            TensorError: The sum has 16 bits, whose rounding breaks the clip norm.
             UsageError: No lot was drawn since the last call, or the result is not used.
         """
         if _is_result_dropped("add_noise"):

@@ -80,6 +80,12 @@ class DpSgd(Federations):
         torch.testing.assert_close(*(self.trained(net, (X.view(40, 2, 3), padded), loss=loss) for loss in (
             nn.CrossEntropyLoss(), lambda out, y: nn.functional.cross_entropy(out, y))))
 
+    def test_an_unknown_loss_a_missing_one_and_several_rows_of_one_example_are_refused(self):
+        net = nn.Linear(6, 2)
+        self.refused(gossamer.ClientError, "a function or 'model'", self.trained, net, loss="own")
+        self.refused(gossamer.ClientError, "no loss", self.trained, net, [{"input": x} for x in X], loss="model")
+        self.refused(gossamer.ClientError, "one row", self.trained, net, collate_fn=lambda _: (X[:2], Y[:2]))
+
     def test_lack_of_memory_is_not_put_down_to_an_example(self):
         self.refused(gossamer.ClientError, "memory", self.trained, nn.Linear(6, 2), (X[:5], Y[:5]),
                      loss=lambda *_: torch.empty(2 ** 58))
@@ -91,9 +97,9 @@ class DpSgd(Federations):
                                                            if work.mask else []))
         self.assertEqual(set(pruned), {0})
 
-    def test_both_examples_of_the_page_learn_at_their_epsilon(self):
+    def test_the_linear_examples_of_the_page_learn_at_their_epsilon(self):
         page = pathlib.Path(__file__).resolve().parents[2] / "docs/private_loops.md"
-        with_torch, with_numpy = re.findall(r"(?s)```python\n(.*?)```", page.read_text())
+        with_torch, _, with_numpy = re.findall(r"(?s)```python\n(.*?)```", page.read_text())
         names = {}
         for block, accuracy in ((with_torch, "run.model(x).argmax(2) == y"),
                                 (with_numpy, "(x @ torch.tensor(run.model['w']) > 0) == y")):

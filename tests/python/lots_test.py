@@ -105,6 +105,7 @@ class Simulated(Federations):
                 self.refused(gossamer.UsageError, "has got no noise", next, work.lots(1000))
                 self.refused(gossamer.NumberError, "clip each example", add_noise, w + len(lot))
                 self.refused(gossamer.NumberError, "NaN", add_noise, w * np.nan)
+                self.refused(gossamer.TensorError, "16 bits", add_noise, w.astype(np.float16))
                 if step:
                     self.refused(gossamer.UsageError, "the last had 8", add_noise, w[:3])
                 with self.assertRaisesRegex(gossamer.UsageError, "not changed in place"):

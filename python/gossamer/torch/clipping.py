@@ -9,6 +9,7 @@ import torch
 from torch import Tensor, nn
 
 from ..errors import UsageError
+from .precision import autocast, autocast_type
 
 Batch = dict[Any, Tensor]  # each with a first axis of examples
 Sums = dict[Tensor, Tensor]  # by parameter; a missing one is zero
@@ -16,6 +17,9 @@ Sums = dict[Tensor, Tensor]  # by parameter; a missing one is zero
 _MOST_EXAMPLES, _MOST_FLOATS = 1024, 2 ** 24  # of one pass
 _PROBED = 7
 _MIXES = "the model or the loss mixes examples"
+_ROUNDS = "in 16 bits, an example's rounding would depend on its batch; use float32 without autocast"
+_HALVES = (torch.float16, torch.bfloat16)
+_TOLERANCE = 2e-3
 
 
 class NoBatchesError(Exception):
@@ -35,13 +39,32 @@ def _opacus_rules() -> Any:
     return opacus.GradSampleModule.GRAD_SAMPLERS
 
 
-def _copy(batch: Batch, rows: Any = ...) -> Batch:
+def rows_of(batch: Batch, rows: Any = ...) -> Batch:
     return {name: part[rows].clone() for name, part in batch.items()}
 
 
+def _size_of_example(batch: Batch) -> int:
+    return max(1, sum(math.prod(part.shape[1:]) for part in batch.values()))
+
+
 def _norms(rows: Tensor) -> Tensor:
-    norms: Tensor = torch.linalg.vector_norm(rows.reshape(len(rows), -1), dim=1)
-    return norms
+    return rows.reshape(len(rows), -1).square().sum(1).sqrt()  # PyTorch 1's norm() is 1% off for 10^7 values
+
+
+def _has_own_weights(layer: nn.Module) -> bool:
+    """Opacus's recurrent layers also list their children's parameters."""
+    below = {parameter for child in layer.children() for parameter in child.parameters()}
+    return any(parameter.requires_grad and parameter not in below for parameter in layer.parameters(False))
+
+
+def _time_first_layers(model: nn.Module) -> set[nn.Module]:
+    return {child for layer in model.modules() if type(layer).__name__ == "DPMultiheadAttention"
+            for child in layer.children() if not getattr(child, "batch_first", getattr(layer, "batch_first", False))}
+
+
+def _is_beyond_its_rule(layer: nn.Module) -> bool:
+    return (getattr(layer, "padding_mode", "zeros") != "zeros" or isinstance(layer, nn.EmbeddingBag)
+            or (isinstance(layer, nn.LayerNorm) and layer.bias is None))
 
 
 class _Gradients:
@@ -51,11 +74,10 @@ class _Gradients:
         self.losses = losses
         self.rows: dict[Tensor, Tensor] = {}
         self.products: dict[Tensor, tuple[Tensor, Tensor]] = {}
-        self.floats = 0
+        self.floats = 0  # of activations
 
     def add(self, parameter: Tensor, rows: Tensor) -> None:
         self.rows[parameter] = self.rows[parameter] + rows if parameter in self.rows else rows
-        self.floats += rows.numel()
 
     def norms(self) -> Tensor:
         parts = [_norms(left) * _norms(right) for left, right in self.products.values()]
@@ -67,16 +89,26 @@ class _Gradients:
 
 
 class Clipping:
-    """Raises FloatingPointError for a gradient that is not finite."""
+    """Make it under the caller's autocast, which its forward passes keep, and use it under full_precision().
+
+    Raises FloatingPointError for a gradient that is not finite.
+    """
 
     def __init__(self, model: nn.Module, losses_of: Callable[[Batch], Tensor], clip_norm: float) -> None:
         self.parameters = [parameter for parameter in model.parameters() if parameter.requires_grad]
-        self.most_examples = _PROBED  # for of_batch()
-        self._layers = {layer: name for name, layer in model.named_modules()
-                        if any(parameter.requires_grad for parameter in layer.parameters(False))}
-        self._model, self._losses_of, self._clip_norm = model, losses_of, clip_norm
-        self._tolerance = max(2e-3, 2 * torch.finfo(self.parameters[0].dtype).eps)
-        self._is_probed = False
+        self.device = self.parameters[0].device
+        self._layers = {layer: name for name, layer in model.named_modules() if _has_own_weights(layer)}
+        self._time_first = _time_first_layers(model)
+        self._model, self._forward, self._clip_norm = model, losses_of, clip_norm
+        self._autocast = autocast_type(self.device)
+        self._probed_floats = self._probed_size = 0
+
+    def most_examples(self, like: Batch) -> int:
+        """Returns how many examples of these shapes of_batch() should get."""
+        if not self._probed_size:
+            return _PROBED
+        floats = self._probed_floats * max(1, _size_of_example(like) / self._probed_size)
+        return max(1, min(_MOST_EXAMPLES, int(_MOST_FLOATS / floats)))
 
     def of_example(self, example: Batch) -> Sums:
         gradients = _Gradients(self._losses_of(example))
@@ -85,15 +117,21 @@ class Clipping:
         return self._clipped(gradients)
 
     def of_batch(self, batch: Batch) -> Sums:
-        if not self._is_probed:
+        if not self._probed_size:
+            if self._autocast in _HALVES or any(one.dtype in _HALVES for one in self._model.parameters()):
+                raise NoBatchesError(_ROUNDS)
             # Twice, since one odd example, or an axis of the batch's length, could hide a fault.
-            floats = max(self._probe(batch), self._probe(_copy(batch, slice(1, None))))
-            self.most_examples, self._is_probed = max(1, min(_MOST_EXAMPLES, _MOST_FLOATS // floats)), True
+            self._probed_floats = max(self._probe(rows_of(batch, slice(1, None))), self._probe(batch))
+            self._probed_size = _size_of_example(batch)
         gradients = self._one_pass(batch, torch.sum)
         sums = self._clipped(gradients)
         with torch.no_grad():
             self._check_alone(batch, gradients.losses)
         return sums
+
+    def _losses_of(self, batch: Batch) -> Tensor:
+        with autocast(self.device, self._autocast):
+            return self._forward(batch)
 
     def _clipped(self, gradients: _Gradients) -> Sums:
         norms = gradients.norms()
@@ -114,7 +152,11 @@ class Clipping:
             name = f"{type(layer).__name__} {self._layers[layer]}".strip()
             if type(layer) not in rules or len(inputs) != 1:
                 raise NoBatchesError(f"Opacus has no rule for {name}")
-            if inputs[0].shape[:1] != (examples,):
+            if _is_beyond_its_rule(layer):
+                raise NoBatchesError(f"Opacus's rule does not cover {name} ({layer.extra_repr()})")
+            if output.dtype in _HALVES:  # autocast inside the model
+                raise NoBatchesError(_ROUNDS)
+            if inputs[0].shape[layer in self._time_first:][:1] != (examples,):
                 raise NoBatchesError(f"the first axis at {name} is not that of the examples")
             if output.requires_grad:
                 calls.append((layer, inputs[0].detach(), output))
@@ -124,7 +166,7 @@ class Clipping:
             raise NoBatchesError("TorchScript hides the layers")
         hooks = [layer.register_forward_hook(record) for layer in self._layers]
         try:
-            losses = self._losses_of(_copy(batch))  # the model may change its inputs
+            losses = self._losses_of(rows_of(batch))  # the model may change its inputs
         finally:
             for hook in hooks:
                 hook.remove()
@@ -138,12 +180,14 @@ class Clipping:
             if back is None:
                 continue
             given, back = given.float() if given.is_floating_point() else given, back.float()
+            if layer in self._time_first:
+                given, back = given.transpose(0, 1), back.transpose(0, 1)
             gradients.floats += given.numel() + 3 * back.numel()
             if type(layer) is nn.Linear and given.dim() == 2 and uses[layer.weight] == 1 and layer.weight.requires_grad:
                 gradients.products[layer.weight] = back, given
                 found = {} if layer.bias is None else {layer.bias: back}
             else:
-                found = rules[type(layer)](layer, [given], back)
+                found = rules[type(layer)](layer, [given.contiguous()], back)  # Opacus misreads channels_last
             if getattr(layer, "padding_idx", None) is not None:  # Opacus would train this row
                 found[layer.weight][:, layer.padding_idx] = 0
             for parameter, rows in found.items():
@@ -156,25 +200,26 @@ class Clipping:
 
         Returns the floats that a pass holds per example.
         """
-        device = self.parameters[0].device
-        with forked_generators(device):
+        if len(next(iter(batch.values()))) < 2:
+            raise FloatingPointError("this batch shows nothing")
+        with forked_generators(self.device):
             gradients = self._one_pass(batch, lambda losses: losses[0])
         norms = gradients.norms()
-        if not math.isfinite(norms.sum()) or norms[0] == 0 or len(norms) < 2:
+        if not math.isfinite(norms.sum()) or norms[0] == 0:
             raise FloatingPointError("this batch shows nothing")
-        with forked_generators(device):  # the same dropout
-            wanted = self._autograd(self._losses_of(_copy(batch, [0] * len(norms)))[0].mean())
+        with forked_generators(self.device):  # the same dropout
+            wanted = self._autograd(self._losses_of(rows_of(batch, [0] * len(norms)))[0].mean())
         found = gradients.sums(torch.ones_like(norms))
         if (norms[1:].any() or found.keys() != wanted.keys()
-                or not all(torch.dist(found[one], wanted[one]) <= self._tolerance * norms[0] for one in found)):
-            raise NoBatchesError(f"{_MIXES}, or a weight is used outside its layer")
-        return gradients.floats // len(norms)
+                or not all(torch.dist(found[one], wanted[one]) <= _TOLERANCE * norms[0] for one in found)):
+            raise NoBatchesError(f"{_MIXES}, a weight is used outside its layer, or a rule of Opacus does not fit")
+        return (gradients.floats + sum(rows.numel() for rows in gradients.rows.values())) // len(norms)
 
     def _check_alone(self, batch: Batch, losses: Tensor) -> None:
         """Checks that two losses are the same without the other examples. Only a rare example may show mixing."""
         def agrees(together: Tensor) -> bool:
             return all(loss.numel() == together[row].numel()
-                       and torch.allclose(loss.flatten(), together[row].flatten(), self._tolerance, 1e-6)
+                       and torch.allclose(loss.flatten(), together[row].flatten(), _TOLERANCE, 1e-6)
                        for row, loss in alone.items())
 
         modes = {layer: layer.training for layer in self._model.modules()}
@@ -182,7 +227,7 @@ class Clipping:
             for layer in modes:
                 layer.training = False
             try:
-                alone = {row: self._losses_of(_copy(batch, [row])) for row in (0, -1)}
+                alone = {row: self._losses_of(rows_of(batch, [row])) for row in (0, -1)}
             except Exception as error:
                 raise UsageError(f"a lot may have one example, which fails, as after squeeze(): {error}") from error
             if not agrees(losses) and not agrees(self._losses_of(batch)):  # once more, without dropout

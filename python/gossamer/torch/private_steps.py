@@ -1,56 +1,44 @@
 """One round of DP-SGD for a PyTorch module."""
 
-import copy
-import functools
-import inspect
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Literal
 
 import torch
 from torch import Tensor, nn
-from torch.utils.data import IterableDataset, TensorDataset, default_collate
+from torch.utils.data import IterableDataset, TensorDataset
 
 from .. import adapters, log
 from ..errors import UsageError
 from ..work import Work
-from .clipping import Batch, Clipping, NoBatchesError, Sums, forked_generators
+from .clipping import Batch, Clipping, NoBatchesError, Sums, forked_generators, rows_of
+from .example_losses import TARGET, ExampleLosses
+from .precision import full_precision
 
-_TARGET = "labels"
 _FIRST_FAILURES = 20  # so many examples without a success are a fault of the loop
 _FATAL = ("out of memory", "can't allocate memory", "CUDA error")
 
 
-def _dataset_of(data: Any) -> Any:
-    if isinstance(data, (tuple, list)) and data and all(hasattr(part, "shape") for part in data):
+def _dataset_of(data: Any, is_collated: bool) -> Any:
+    has_columns = isinstance(data, tuple) or (isinstance(data, list) and not is_collated)
+    if has_columns and data and all(hasattr(part, "shape") for part in data):
         if len(data) < 2 or len({len(part) for part in data}) > 1:
             raise UsageError("data: expected inputs and targets of equal length")
-        return TensorDataset(*map(torch.as_tensor, data))
+        return TensorDataset(*(part if isinstance(part, Tensor) else torch.as_tensor(part, device="cpu")
+                               for part in data))
     if isinstance(data, (IterableDataset, Mapping)) or hasattr(data, "dtype") or not hasattr(data, "__getitem__"):
         raise UsageError(f"data has type {type(data).__name__}; Gossamer draws the lots, so give (inputs, targets), or "
                          "a Dataset with indices, such as loader.dataset")
     return data
 
 
-def _with_tensors(item: Any) -> Any:
-    if isinstance(item, Mapping):
-        return {_TARGET if name == "label" else name: torch.as_tensor(part) for name, part in item.items()}
-    return [torch.as_tensor(part) for part in item]
+def _named(parts: Any, device: torch.device) -> Batch:
+    pairs = parts.items() if isinstance(parts, Mapping) else zip([*range(len(parts) - 1), TARGET], parts)
+    return {TARGET if name == "label" else name: torch.as_tensor(part, device=device) for name, part in pairs}
 
 
-def _loss_of_classes(outputs: Tensor, targets: Tensor) -> Tensor:
-    if targets.is_floating_point() or outputs.dim() != 2 or outputs.shape[1] < 2:
-        raise UsageError("the default loss needs an output per class, and one class number per example; give loss=, "
-                         "such as nn.BCEWithLogitsLoss() or nn.MSELoss()")
-    return nn.functional.cross_entropy(outputs, targets.long(), reduction="none")
-
-
-def _unreduced(loss: Any) -> Any:
-    if isinstance(getattr(loss, "reduction", None), str):
-        loss = copy.copy(loss)
-        loss.reduction = "none"
-    elif inspect.isfunction(getattr(loss, "func", loss)) and "reduction" in inspect.signature(loss).parameters:
-        return functools.partial(loss, reduction="none")
-    return loss
+def _joined(examples: dict[int, Batch]) -> tuple[list[int], Batch]:
+    rows = list(examples)
+    return rows, {name: torch.cat([one[name] for one in examples.values()]) for name in examples[rows[0]]}
 
 
 def _check_model(model: nn.Module, optimizer: torch.optim.Optimizer) -> None:
@@ -67,10 +55,10 @@ def _check_model(model: nn.Module, optimizer: torch.optim.Optimizer) -> None:
 class _LotSums:
     """Leaves out examples that fail, since an error would reveal them."""
 
-    def __init__(self, model: nn.Module, data: Any, loss: Any, clip_norm: float) -> None:
-        self._model, self._data, self._loss = model, data, loss
-        self._clipping = Clipping(model, self._losses_of, clip_norm)
-        self.parameters = self._clipping.parameters
+    def __init__(self, model: nn.Module, data: Any, loss: Any, collate_fn: Any, clip_norm: float) -> None:
+        self._model, self._data, self._collate_fn = model, data, collate_fn
+        self._clipping = Clipping(model, ExampleLosses(model, loss), clip_norm)
+        self.parameters, self.device = self._clipping.parameters, self._clipping.device
         self.failures: dict[int, str] = {}
         self._has_batches, self._has_success = True, False
         self._buffers = {name: buffer.clone() for name, buffer in model.named_buffers()}
@@ -78,31 +66,57 @@ class _LotSums:
     def of(self, lot: list[int]) -> list[Tensor]:
         versions = [parameter._version for parameter in self._model.parameters()]
         total: Sums = {}
-        while lot:
-            size = self._clipping.most_examples
-            self._add(lot[:size], total)
-            lot = lot[size:]
+        for rows, batch in self._batches(lot):
+            self._add(rows, batch, total)
         changed = [name for (name, one), old in zip(self._model.named_parameters(), versions) if one._version != old]
         changed += [name for name, one in self._model.named_buffers()
                     if name not in self._buffers or not torch.equal(one, self._buffers[name])]
         if changed:
             raise UsageError(f"tensor {changed[0]}: the forward pass changes it, so data would reach the model without "
                              "noise; use a layer that does not")
-        return [total[one] if one in total else torch.zeros(one.shape) for one in self.parameters]
+        return [total[one] if one in total else torch.zeros(one.shape, dtype=torch.float32, device="cpu")
+                for one in self.parameters]
 
-    def _add(self, rows: list[int], total: Sums) -> None:
-        sums = self._of_example(rows[0]) if len(rows) == 1 else self._of_batch(rows)
+    def _batches(self, lot: list[int]) -> Iterator[tuple[list[int], Batch]]:
+        """Joins only examples of equal shapes and types, since padding would make one depend on the others."""
+        while lot and type(self._data) is TensorDataset and not self._collate_fn:
+            size = self._clipping.most_examples(dict(enumerate(self._data.tensors)))
+            rows, lot = lot[:size], lot[size:]
+            yield rows, _named([part.index_select(0, torch.tensor(rows, device=part.device))
+                                for part in self._data.tensors], self.device)
+        groups: dict[object, dict[int, Batch]] = {}
+        for row in lot:
+            if example := self._unless_it_fails(row, lambda: self._example(row)):
+                kind = tuple((name, part.shape, part.dtype) for name, part in example.items())
+                groups.setdefault(kind, {})[row] = example
+                is_urgent = self.failures and not self._has_success  # or the failures would seem to be the first
+                if is_urgent or len(groups[kind]) >= self._clipping.most_examples(example):
+                    yield _joined(groups.pop(kind))
+        yield from map(_joined, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
+
+    def _example(self, row: int) -> Batch:
+        if not self._collate_fn:
+            return rows_of(_named(self._data[row], self.device), None)
+        example = _named(self._collate_fn([self._data[row]]), self.device)
+        if any(part.shape[:1] != (1,) for part in example.values()):  # each row would get a clip norm of its own
+            raise ValueError("collate_fn must return tensors with one row for one example")
+        return example
+
+    def _add(self, rows: list[int], batch: Batch, total: Sums) -> None:
+        sums = (self._of_batch(batch) if len(rows) > 1
+                else self._unless_it_fails(rows[0], lambda: self._clipping.of_example(batch)))
         if sums is None:
-            self._add(rows[:len(rows) // 2], total)
-            self._add(rows[len(rows) // 2:], total)
+            for half in (slice(len(rows) // 2), slice(len(rows) // 2, None)):
+                self._add(rows[half], rows_of(batch, half), total)
             return
+        wide = torch.float32 if self.device.type == "mps" else torch.float64  # similar examples round alike
         for parameter, part in sums.items():
-            total[parameter] = total[parameter].add_(part) if parameter in total else part
+            total[parameter] = total[parameter].to(wide).add_(part) if parameter in total else part
             self._has_success = True
 
-    def _of_batch(self, rows: list[int]) -> Sums | None:
+    def _of_batch(self, batch: Batch) -> Sums | None:
         try:
-            return self._clipping.of_batch(self._gather(rows)) if self._has_batches else None
+            return self._clipping.of_batch(batch) if self._has_batches else None
         except NoBatchesError as reason:
             log.warn_once(f"DP-SGD takes one pass per example, which is many times slower: {reason}")
             self._has_batches = False
@@ -114,9 +128,9 @@ class _LotSums:
             log.warn_once(f"DP-SGD splits batches that fail with {type(error).__name__}, which is slower")
         return None
 
-    def _of_example(self, row: int) -> Sums:
+    def _unless_it_fails(self, row: int, compute: Callable[[], dict[Any, Tensor]]) -> dict[Any, Tensor]:
         try:
-            return self._clipping.of_example(self._gather([row]))
+            return compute()
         except Exception as error:
             self.failures[row] = f"{type(error).__name__}: {error}"
             is_fatal = isinstance(error, (MemoryError, UsageError)) or any(text in str(error) for text in _FATAL)
@@ -124,32 +138,15 @@ class _LotSums:
                 raise
             return {}
 
-    def _gather(self, rows: list[int]) -> Batch:
-        if type(self._data) is TensorDataset:
-            index = torch.tensor(rows)
-            parts: Any = [part.index_select(0, index.to(part.device)) for part in self._data.tensors]
-        else:
-            parts = default_collate([_with_tensors(self._data[row]) for row in rows])
-        named = parts if isinstance(parts, Mapping) else dict(zip([*range(len(parts) - 1), _TARGET], parts))
-        return {name: part.to(self.parameters[0].device) for name, part in named.items()}
-
-    def _losses_of(self, batch: Batch) -> Tensor:
-        inputs = {name: part for name, part in batch.items() if name != _TARGET}
-        outputs = self._model(*inputs.values()) if 0 in inputs else self._model(**inputs)
-        targets = batch[_TARGET]
-        losses: Tensor = self._loss(getattr(outputs, "logits", outputs), targets)
-        if targets.dim() > 1 and targets.dtype == torch.int64 and losses.shape == targets.shape:
-            counted = targets != getattr(self._loss, "ignore_index", -100)
-            return losses.flatten(1).sum(1) / counted.flatten(1).sum(1).clamp(min=1)
-        return losses
-
 
 def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data: Any,
-           loss: Callable[[Any, Tensor], Tensor] | None = None) -> None:
+           loss: Callable[[Any, Tensor], Tensor] | Literal["model"] | None = None,
+           collate_fn: Callable[[list[Any]], Any] | None = None) -> None:
     """Makes a round's steps of DP-SGD, in a run with `privacy.placement = example`.
 
     Call it between `work.load()` and `work.submit()`. An example that fails, or whose gradient is not finite, is left
-    out with a warning. The error is raised if the first 20 all fail, or if memory or the GPU does.
+    out with a warning. The error is raised if the first 20 all fail, or if memory or the GPU does. Autocast applies
+    to the forward pass only, and TF32 is off during the call.
 
     Args:
         work: The round's work, which draws the lots and the noise.
@@ -158,19 +155,21 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
         data: A tuple of tensors whose last has the targets, or a `Dataset` of such tuples. Its items may also be dicts
             of the model's keyword arguments and `labels`.
         loss: Takes the outputs, or their `logits`, and the targets, and returns each example's loss; further axes are
-            averaged, without ignored targets. PyTorch's own losses are called with `reduction="none"`. By default
-            cross-entropy; a loss inside the model is not used.
+            averaged, without ignored targets. PyTorch's own losses are called with `reduction="none"`. `"model"` is the
+            model's own loss of each example alone. The default is cross-entropy, or `"model"` for dicts whose `labels`
+            are not one class number.
+        collate_fn: As a `DataLoader`'s, but it gets a list of one item. Results of equal shapes are batched.
 
     Raises:
         UsageError: The run has another placement, or the model has batch norm or changes itself in its forward pass.
     """
-    data = _dataset_of(data)
+    data = _dataset_of(data, collate_fn is not None)
     lots = work.lots(len(data))
     _check_model(model, optimizer)
-    sums = _LotSums(model, data, _unreduced(loss or _loss_of_classes), work.config["privacy.clip_norm"])
+    sums = _LotSums(model, data, loss, collate_fn, work.config["privacy.clip_norm"])
     tensors = adapters.named(model) if work.mask else {}
     masks = {tensors[name]: kept for name, kept in work.mask.items()}
-    with forked_generators(sums.parameters[0].device), torch.enable_grad():
+    with forked_generators(sums.device), torch.inference_mode(False), torch.enable_grad(), full_precision(sums.device):
         torch.manual_seed(work.seed)  # secret, since dropout goes by an example's place in its lot
         for lot in lots:
             for parameter, noisy in zip(sums.parameters, work.add_noise(sums.of(lot.tolist()))):

@@ -3,15 +3,18 @@
 
 Without noise a step equals plain autograd, clipped example by example. One more example, however odd, moves the sum by
 at most the clip norm, and changes nothing else that the server records. With Opacus, lots go through one pass.
+It also draws the caller's modes, large lots of similar examples, and texts of unequal length.
 
 Usage: loops.py FIRST_SEED [LAST_SEED]
 """
+import contextlib
 import copy
 import importlib.util
 import logging
 import random
 import sys
 import tempfile
+import types
 import warnings
 from unittest import mock
 
@@ -24,6 +27,8 @@ import gossamer
 import gossamer.torch
 
 WIDTH = 7  # also the size of the first batch, so that a wrong axis fits
+LARGE = 400
+MARGIN = 1 + 1e-5  # dp_sgd() clips so much more, which adds up in a large lot
 
 
 class Wired(nn.Module):
@@ -40,7 +45,11 @@ def dense():
 
 
 def spread(x):
-    return x[:, :, None] * torch.linspace(-1, 2, WIDTH)
+    return x[:, :, None] * torch.linspace(-1, 2, WIDTH, dtype=torch.float32, device=x.device).to(x.dtype)
+
+
+def fitted(x, norm):
+    return x.to(norm.weight.dtype)  # PyTorch 1's autocast does not
 
 
 ONE_PASS = {
@@ -48,9 +57,9 @@ ONE_PASS = {
     "twice": lambda: Wired(lambda x, f: f(f(x).tanh()), dense()),
     "unused": lambda: Wired(lambda x, f, _: f(x), dense(), dense()),
     "frozen": lambda: nn.Sequential(dense(), nn.BatchNorm1d(WIDTH).eval()).requires_grad_(False),
-    "sequence": lambda: Wired(lambda x, f, g: g(f(spread(x))).mean(1), dense(), nn.LayerNorm(WIDTH)),
-    "convolution": lambda: Wired(lambda x, f, g: g(f(spread(x)[:, None])).mean((1, 2)), nn.Conv2d(1, 4, 3, padding=1),
-                                 nn.GroupNorm(2, 4)),
+    "sequence": lambda: Wired(lambda x, f, g: g(fitted(f(spread(x)), g)).mean(1), dense(), nn.LayerNorm(WIDTH)),
+    "convolution": lambda: Wired(lambda x, f, g: g(fitted(f(spread(x)[:, None]), g)).mean((1, 2)),
+                                 nn.Conv2d(1, 4, 3, padding=1), nn.GroupNorm(2, 4)),
     "embedding": lambda: Wired(lambda x, f: x + f((x > 0).long()).mean(1), nn.Embedding(2, WIDTH)),
     "padding": lambda: Wired(lambda x, f: x + f((x > 1.5).long()).mean(1), nn.Embedding(2, WIDTH, padding_idx=1)),
 }
@@ -67,62 +76,135 @@ LOSSES = PLAIN_LOSSES | {"mean": lambda out, y: cross_entropy(out, y),
                          "broadcast": lambda out, y: (out[:, :1] - y) ** 2,
                          "by size": lambda out, y: cross_entropy(out, y, reduction="none") / len(y)}
 ODD = [(1, 0), (1e4, 1), (1e30, 2), (float("nan"), 0), (float("inf"), 1), (1, 99)]  # a factor and a label
+ODD_TEXTS = [[1], [2] * 50, [0] * 4, [2] * 4, [0, 0, 0, 2], [1, 99]]
+
+
+class Writer(nn.Module):
+    """A language model that sees its padding, and whose loss is a mean over the tokens of the whole batch."""
+
+    def __init__(self, body, shift, smoothing):
+        super().__init__()
+        self.embedding, self.body, self.shift, self.smoothing = nn.Embedding(3, WIDTH), body, shift, smoothing
+
+    def forward(self, tokens, labels):
+        x = self.embedding(tokens)
+        logits = self.body(x + x.mean(1, keepdim=True))
+        return types.SimpleNamespace(logits=logits, loss=cross_entropy(
+            logits[:, :tokens.shape[1] - self.shift].flatten(0, 1).float(), labels[:, self.shift:].flatten(),
+            label_smoothing=self.smoothing))
+
+
+def padded(texts):
+    tokens = nn.utils.rnn.pad_sequence(texts, batch_first=True)
+    return {"tokens": tokens, "labels": tokens.masked_fill(tokens == 0, -100)}
+
+
+@contextlib.contextmanager
+def switched(switch, value, usual):
+    switch(value)
+    try:
+        yield
+    finally:
+        switch(usual)
+
+
+MODES = {
+    "plain": contextlib.nullcontext,
+    "autocast": lambda: torch.autocast("cpu", torch.bfloat16),
+    "16-bit weights": contextlib.nullcontext,
+    "short products": lambda: switched(torch.set_float32_matmul_precision, "medium", "highest"),
+    "default bfloat16": lambda: switched(torch.set_default_dtype, torch.bfloat16, torch.float32),
+    "default float64": lambda: switched(torch.set_default_dtype, torch.float64, torch.float32),
+    "no_grad": torch.no_grad,
+    "inference": torch.inference_mode,
+} | ({"default device": lambda: torch.device("meta")} if hasattr(torch, "set_default_device") else {})
+HALVES = ["autocast", "16-bit weights"]
 
 
 def trained(net):
     return [parameter for parameter in net.parameters() if parameter.requires_grad]
 
 
-def by_autograd(net, loss, rows, clip):
-    total = torch.zeros_like(parameters_to_vector(trained(net)))
-    for x, y in rows:
-        parts = torch.autograd.grad(loss(net(x[None]), y[None]).mean(), trained(net), allow_unused=True)
-        gradient = torch.cat([(0 * one if part is None else part).flatten() for one, part in zip(trained(net), parts)])
-        total += gradient * (clip / gradient.norm()).clamp(max=1)
+def by_autograd(case, mode, clip):
+    parameters = trained(case.net)
+    total = torch.zeros_like(parameters_to_vector(parameters), dtype=torch.float64)
+    for row in case.rows:
+        with torch.autocast("cpu", torch.bfloat16, enabled=mode == "autocast"):
+            loss = case.loss_of(row)
+        parts = torch.autograd.grad(loss.mean(), parameters, allow_unused=True)
+        gradient = torch.cat([(0 * one if part is None else part).flatten() for one, part in zip(parameters, parts)])
+        total += gradient.double() * (clip / gradient.double().norm()).clamp(max=1)
     return total
 
 
-def released(first, loss, rows, clip):
+def released(case, mode, rows, clip):
     """Returns the lot's sum as the server gets it, and all else that it gets."""
     def train(work):
         work.load(net)
-        gossamer.torch.dp_sgd(work, net, torch.optim.SGD(trained(net), 1), rows, loss)
+        optimizer = torch.optim.SGD(trained(net), 1)
+        with mock.patch.object(work, "add_noise", wraps=work.add_noise) as add_noise, MODES[mode]():
+            gossamer.torch.dp_sgd(work, net, optimizer, rows, **case.arguments)
+        sums.extend(part.double().flatten() for part in add_noise.call_args.args[0])
         net.count += len(rows)
-        work.submit(net, len(rows), {"loss": sum(x.sum() for x, _ in rows), "rows": len(rows)})
+        work.submit(net, len(rows), {"loss": sum(row[0].sum().item() for row in rows), "rows": len(rows)})
 
-    net = copy.deepcopy(first)
+    net, sums = copy.deepcopy(case.net), []
     with tempfile.TemporaryDirectory() as folder:
         run = gossamer.simulate(train, net, examples=[1], workers=0, progress=False, config={
             "run": {"out": f"{folder}/run", "rounds": 1},
             "privacy": {"mechanism": "gaussian", "placement": "example", "clip_norm": clip, "noise_multiplier": 0,
                         "sampling_rate": 1, "lot_size": 4}})
         rest = [run.records[0].get(field) for field in ("train_loss", "samples", "metrics", "bytes_up")]
-    return (4 * (parameters_to_vector(trained(first)) - parameters_to_vector(trained(run.model))),
-            [*rest, run.model.count.item(), run.failures])
+    step = parameters_to_vector(trained(case.net)).double() - parameters_to_vector(trained(run.model))
+    # Weights of 16 bits round the step, but after the noise.
+    return torch.cat(sums) if mode == "16-bit weights" else 4 * step, [*rest, run.model.count.item(), run.failures]
+
+
+def table(rng, block, size, dtype):
+    blocks, loss = [block, rng.choice(list(ONE_PASS))], rng.choice([*LOSSES, *PLAIN_LOSSES])
+    rng.shuffle(blocks)
+    net = nn.Sequential(*(BLOCKS[name]() for name in blocks), nn.Linear(WIDTH, 3))
+    x, y = torch.randn(size, WIDTH), torch.randint(3, (size,)).sort()[0]
+    if size == LARGE:
+        x, y = x[0] + rng.choice([0, 0.1]) * x, 0 * y
+    return types.SimpleNamespace(
+        name=f"{blocks}, loss {loss}", net=net.to(dtype), rows=list(zip(x.to(dtype), y)),
+        odd=[((factor * torch.randn(WIDTH)).to(dtype), torch.tensor(label)) for factor, label in rng.sample(ODD, 2)],
+        arguments={"loss": LOSSES[loss]}, loss_of=lambda row: LOSSES[loss](net(row[0][None]), row[1][None]),
+        is_fast=set(blocks) <= set(ONE_PASS) and loss in PLAIN_LOSSES)
+
+
+def texts(rng, size, dtype):
+    block, shift, smoothing = rng.choice(["dense", "twice", "mixing"]), rng.choice([0, 1]), rng.choice([0, 0, 0.1])
+    net = Writer(nn.Sequential(BLOCKS[block](), nn.Linear(WIDTH, 3)), shift, smoothing)
+    return types.SimpleNamespace(
+        name=f"texts, {block}, shift {shift}, smoothing {smoothing}", net=net.to(dtype),
+        rows=[torch.tensor([*rng.choices(range(3), k=rng.choice([1, 3, 6])), 1]) for _ in range(size)],
+        odd=map(torch.tensor, rng.sample(ODD_TEXTS, 2)),
+        arguments={"loss": rng.choice([None, "model"]), "collate_fn": padded},
+        loss_of=lambda row: net(**padded([row])).loss, is_fast=block != "mixing" and not smoothing)
 
 
 def check(seed):
     rng = random.Random(seed)
     torch.manual_seed(seed)
-    blocks, loss = [list(BLOCKS)[seed % len(BLOCKS)], rng.choice(list(ONE_PASS))], rng.choice([*LOSSES, *PLAIN_LOSSES])
-    rng.shuffle(blocks)
-    net = nn.Sequential(*(BLOCKS[name]() for name in blocks), nn.Linear(WIDTH, 3))
-    net.register_buffer("count", torch.zeros(1))
-    clip, size = rng.choice([0.1, 1, 5]), rng.choice([0, 1, 7, 8, 30, 30, 30])
-    rows = list(zip(torch.randn(size, WIDTH), torch.randint(3, (size,)).sort()[0]))
-    case = f"seed {seed}: {blocks}, loss {loss}, {size} examples"
+    clip, size = rng.choice([0.1, 1, 5]), rng.choice([0, 1, 7, 8, 30, 30, 30, LARGE])
+    block, mode = [*BLOCKS, None, None, None][(seed - 1) % (len(BLOCKS) + 3)], rng.choice([*MODES, "autocast"])
+    dtype = torch.bfloat16 if mode == "16-bit weights" else torch.float32
+    case = table(rng, block, size, dtype) if block else texts(rng, size, dtype)
+    case.net.register_buffer("count", torch.zeros(1))
+    name = f"seed {seed}: {case.name}, {mode}, {size} examples"
     with mock.patch.object(gossamer.log, "warn_once") as slowed:
-        base, rest = released(net, LOSSES[loss], rows, clip)
-    if importlib.util.find_spec("opacus") and set(blocks) <= set(ONE_PASS) and loss in PLAIN_LOSSES:
-        assert not slowed.called, f"{case}: {slowed.call_args}"
-    error = torch.dist(base, by_autograd(net, LOSSES[loss], rows, clip)) / clip
-    assert error < 1e-3, f"{case}: the sum differs from autograd's by {error} clip norms"
-    for (factor, label), place in zip(rng.sample(ODD, 2), [0, rng.randint(0, size)]):
-        more = [*rows[:place], (factor * torch.randn(WIDTH), torch.tensor(label)), *rows[place:]]
-        other, other_rest = released(net, LOSSES[loss], more, clip)
+        base, rest = released(case, mode, case.rows, clip)
+    if importlib.util.find_spec("opacus") and case.is_fast and mode not in HALVES:
+        assert not slowed.called, f"{name}: {slowed.call_args}"
+    for odd, place in zip(case.odd, [0, rng.randint(0, size)]):
+        other, other_rest = released(case, mode, [*case.rows[:place], odd, *case.rows[place:]], clip)
         moved = torch.dist(base, other) / clip
-        assert moved < 1 + 1e-4, f"{case}: the example {factor, label} moves the sum by {moved} clip norms"
-        assert rest == other_rest, f"{case}: the server gets {other_rest} in place of {rest}"
+        assert moved < 1 + 1e-4, f"{name}: the sum moves by {moved} clip norms with the example {odd}"
+        assert rest == other_rest, f"{name}: the server gets {other_rest} in place of {rest}"
+    error = torch.dist(base, by_autograd(case, mode, clip / MARGIN)) / clip
+    assert error < 1e-3, f"{name}: the sum differs from autograd's by {error} clip norms"
 
 
 if __name__ == "__main__":

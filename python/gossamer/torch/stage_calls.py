@@ -162,6 +162,7 @@ class StageCalls:
                 _at(call.output, call.examples, outline.input).copy_(of_input)
         else:
             x = _at(call.input, call.examples, outline.input, self._input_type if call.stage == 0 else torch.float32)
+            torch.clear_autocast_cache()  # its copies of the weights outlive the library's steps
             y = stage.predict(x) if call.task == PREDICT else stage.forward(call.micro_batch, x, call.seed)
             if y.shape != (call.examples, *outline.output):
                 raise UsageError(f"stage {call.stage} has returned the shape {list(y.shape)}; expected "

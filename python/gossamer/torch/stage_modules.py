@@ -85,7 +85,7 @@ def outlines_of(makers: Sequence[Maker], example: Any) -> list[Outline]:
             seen[id(tensor)] = weakref.ref(tensor), spec.name
         module = tensor = None
         outlines.append(outline)
-        example = torch.zeros(outline.output)
+        example = torch.zeros(outline.output, dtype=torch.float32, device="cpu")
     return outlines
 
 
@@ -113,12 +113,12 @@ class Stage:
         if [spec for spec, _ in self._tensors] != outline.specs:
             raise TensorError(f"the function of stage {index} has made modules with different tensors")
         sizes = [tensor.numel() for _, tensor in self._tensors]
-        self.values = torch.empty(sum(sizes))
+        self.values = torch.empty(sum(sizes), dtype=torch.float32, device="cpu")
         self._views = [part.view(spec.shape) for part, spec in zip(self.values.split(sizes), outline.specs)]
         for (_, tensor), view in zip(self._tensors, self._views):
             tensor.data = view.copy_(tensor.detach())
         trained = [tensor for spec, tensor in self._tensors if spec.role == "parameter"]
-        self.gradient = torch.empty(sum(sizes[:len(trained)]))
+        self.gradient = self.values.new_empty(sum(sizes[:len(trained)]))
         for tensor, part in zip(trained, self.gradient.split(sizes[:len(trained)])):
             tensor.grad = part.view(tensor.shape)
             tensor.register_hook(functools.partial(_mark_as_used, part[:1]))

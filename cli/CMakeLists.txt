@@ -73,6 +73,7 @@ endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp fleet/keygen.cpp fleet/many_clients.cpp fleet/second_server.cpp fleet/site_commands.cpp server.cpp
                       fleet/status_page.cpp fleet/status_server.cpp fleet/site_model.cpp fleet/site_setup.cpp
+                      fleet/table_doubts.cpp
                       fleet/standby.cpp zmq_peers.cpp fleet/status_chart.cpp)
 endif()
 

@@ -15,7 +15,6 @@
 #include "cli/stages/split_run.h"
 #include "client/device.h"
 #include "client/participant.h"
-#include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "engine/adoption.h"
@@ -38,22 +37,6 @@ void check_standby(const CommandLine& line, const Options& options) {
   refuse_if(options.integer("server.shards") > 1, "server.shards = " + options.raw("server.shards"));
   refuse_if(options.text("sync.pull") == "on_request", "sync.pull = on_request, which has work at once");
   refuse_if(line.standby == nullptr, "a program that links libtorch");
-}
-
-void check_client_id(const Options& options) {
-  if (options.integer("client.id") < 0 && options.text("topology.name") == "tree")
-    throw ConfigError(
-        "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
-}
-
-void check_peer_address(const Options& options) {
-  const std::string& listen = options.text("client.listen");
-  check_reachable("client.listen", listen, "the other peers");
-  if (!parse_zmq_address("client.listen", listen).loopback && options.text("security.clients").empty() &&
-      !options.flag("security.insecure"))
-    throw ConfigError("client.listen = " + listen +
-                      ": listening beyond loopback needs security.key_file and security.clients, or "
-                      "security.insecure = true");
 }
 
 // The connection of a client that has waited on standby, once.
@@ -85,9 +68,7 @@ std::optional<RunDescription> description_for(const CommandLine& line, Site& rul
   }
   // Before the wait, as far as the site's own keys tell.
   if (line.options.flag("client.standby")) check_standby(line, line.options);
-  if (are_peers(line.options)) check_peer_address(line.options);
-  check_client_id(line.options);
-  check_site_files(line.options);
+  if (rules.failure().empty()) check_own_settings(line.options);  // else its owner may be replacing a file
   return rules.next_run([&] { return stop.requested(); }, line.follows_run);
 }
 
@@ -109,13 +90,32 @@ std::filesystem::path set_default_state_dir(Options& options) {
   return folder;
 }
 
+std::unique_ptr<Federation> admitted_site(const CommandLine& line, Site& rules, const RunDescription& run) {
+  rules.check_description(run);
+  std::unique_ptr<Federation> site = set_up_site(line, run);
+  rules.admit(site->options, run, data_of_site(*site, line.options, run));
+  return site;
+}
+
+// Throws the site's last failure if that still holds, without all that reading its data would log again.
+void try_again_quietly(const CommandLine& line, const Site& rules, const RunDescription& run) {
+  std::string failure;
+  set_up_logging(kErrorsOnly, false);
+  try {
+    Site trial(line.options, Site::Use::trial);
+    admitted_site(line, trial, run);
+  } catch (const Error& error) {
+    failure = error.what();
+  }
+  set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
+  if (failure == rules.failure()) throw ConfigError(failure);
+}
+
 int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescription>& run, bool by_its_state) {
   std::optional<Wakeup> wakeup = take_wakeup(line);
   if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
-  if (run) rules.check_named_columns(*run);
-  const std::unique_ptr<Federation> site = set_up_site(line, run);
+  const std::unique_ptr<Federation> site = run && !wakeup ? admitted_site(line, rules, *run) : set_up_site(line, run);
   Federation& federation = *site;
-  if (run) rules.admit(federation.options, *run, columns_read_by(federation));
   const std::filesystem::path passing_state = set_default_state_dir(federation.options);
   log_info(accepted_guarantee(federation.options));
   // Among several clients only the first has logged the warnings that hold for all.
@@ -127,7 +127,6 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
   }
   const Options& options = federation.options;
   const std::int64_t id = options.integer("client.id");
-  check_client_id(options);
   const ClientId client = wakeup ? wakeup->client : id_to_ask_for(options, by_its_state);
   const ZmqClientSettings settings = client_settings(options, zmq_limits(federation));
   const auto timeout = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s"));
@@ -205,13 +204,10 @@ int run_client(const CommandLine& line) {
     if (!run && was_stopped()) return 0;
     if (!run || !rules.stays()) return take_part(line, rules, run);
     try {
+      if (!rules.failure().empty()) try_again_quietly(line, rules, *run);
       take_part(line, rules, run);
-    } catch (const RunError& error) {
-      log_error(error.what());
-      rules.pause([&] { return stop.requested(); });
     } catch (const Error& error) {
-      log_error(error.what());
-      rules.decline(*run);
+      rules.fail(error);
     }
     if (was_stopped()) return 0;
   }

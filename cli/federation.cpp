@@ -21,6 +21,7 @@
 #include "core/cohort_size.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
+#include "core/settings/config_file.h"
 #include "core/system/launcher.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
@@ -39,6 +40,16 @@ double examples_a_client(const Options& options, const FederatedData& data) {
   for (ClientId client = 0; client < counted; ++client)
     examples += static_cast<double>(data.examples(client));
   return examples / static_cast<double>(counted);
+}
+
+// Whether the user has chosen data.fill. DP-SGD measures none, and needs that of model.initial at all sites.
+bool has_public_fill(const Options& given, const Options& options) {
+  const std::string& fill = given.text("data.fill");
+  if (fill.empty()) return options.text("privacy.placement") == "example";
+  if (fill == given.text("data.measured_fill")) return false;
+  if (!given.flag("run.resume")) return true;
+  const std::filesystem::path stored = RunFolder(resumed_folder(given)).config();
+  return !std::filesystem::exists(stored) || measured_fill_in(read_ini(stored.string())).empty();
 }
 
 // The scale that the clients would agree on. A resumed run keeps its own.
@@ -99,6 +110,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
   if (place != RunsIn::anywhere) check_metric(options, data->shape());
   keep_measured(options, data->shape());
+  options.set("data.measured_fill", has_public_fill(line.options, options) ? "" : options.text("data.fill"));
   const bool is_first = place != RunsIn::mpi || find_launch().value_or(Launch{}).rank == 0;
   if (place != RunsIn::anywhere && is_pipelined(options)) {
     outline_pipelines(*this);
@@ -114,9 +126,8 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (place != RunsIn::anywhere && !can_ask_clients(options))
     do_work_of_sites(given, options, *data, begins_run && is_first);
   if (place != RunsIn::anywhere) warn_of_unpooled_rows(options, *data, is_fill_given);
-  if (line.command == "server" && is_fill_given && options.flag("data.own") &&
-      options.text("privacy.placement") != "example")
-    log_info("data.fill stays at the server: a site without it fills in its own means");
+  if (line.command == "server" && is_fill_given && options.flag("data.own") && options.changed("data.measured_fill"))
+    log_warning("data.fill is an earlier run's, and may be measured, so it stays at the server; a site without it fills in its own means");
   examples.classes = data->shape().classes;
   if (scales_together(options)) examples.scale_width = shared_width(options, data->shape());
   examples.given_scale = given_scale(options);

@@ -91,6 +91,10 @@ void ClientHost::record(Parcel& answer) {
               std::to_string(answer.header().client) + " stays out of a secure sum: " + *reason);
 }
 
+bool ClientHost::stays() const {
+  return options_.schema().find("site.stay") != nullptr && options_.flag("site.stay");
+}
+
 void ClientHost::expect_returns() {
   states_.expect_returns();
   answers_.keep_in(options_.text("client.state_dir"));

@@ -57,6 +57,7 @@ class ClientHost {
   TurnGuard* turns() noexcept { return turns_.get(); }
   // sync.pull = on_request: clients train between their exchanges, and ask for each model.
   bool on_request() const noexcept { return on_request_; }
+  bool stays() const;  // site.stay
 
  private:
   Result<Opened> open_phase(const Parcel& question, std::int64_t task);

@@ -96,6 +96,12 @@ void ClientSession::leave(const std::string& reason) {
   end_ = reason;
 }
 
+void ClientSession::stop(const std::string& reason) {
+  if (end_ || !host_.stays()) return leave(reason);
+  static_cast<void>(transport_.flush(Clock::now() + kFlushTime));
+  end_ = reason;
+}
+
 // Takes in one message, if one comes.
 std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   for (const auto& due : handshake_.due(Clock::now())) {

@@ -76,6 +76,8 @@ class ClientSession {
   void request_model(ClientId client);
   // Tells the server that all clients leave, which ends the session.
   void leave(const std::string& reason);
+  // Likewise. But a site that stays says nothing, so that the server waits for its restart.
+  void stop(const std::string& reason);
 
   // The reason, once the run is over or no client is left in it.
   const std::optional<std::string>& end() const noexcept { return end_; }

@@ -43,7 +43,7 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
                          std::exchange(settings_.heard, {}), settings_.opened});
   while (!session.end()) {
     if (stop_requested()) {
-      session.leave("stopped by a signal");
+      session.stop("stopped by a signal");
       return "signal";
     }
     const auto work = session.next(Transport::Clock::now() + kPollInterval);

@@ -20,6 +20,7 @@ class FeatureSums {
   void add(const FeatureSums& others);
 
   double examples() const noexcept { return count_; }
+  double values(std::size_t feature) const { return count_ - missing_[feature]; }
   double mean(std::size_t feature) const { return means_[feature]; }
   // 0 for a feature that is the same everywhere.
   double deviation(std::size_t feature) const;

@@ -254,6 +254,10 @@ void AppendFile::sync() {
   if (is_synced_) return;
   // EINVAL: a file without a disk behind it, such as /dev/null.
   if (::fdatasync(file_.get()) != 0 && errno != EINVAL) cannot_write(path_, errno);
+  // An editor, rsync or a restore puts a new file in its place, which lacks all that is appended since.
+  struct stat open {}, named {};
+  if (::fstat(file_.get(), &open) == 0 && ::stat(path_.c_str(), &named) == 0 && open.st_ino != named.st_ino)
+    throw RunError(path_.string() + ": was replaced while this process wrote it; start the process again");
   if (!is_named_ && !sync_folder(path_.parent_path())) cannot_write(path_, errno);
   is_named_ = is_synced_ = true;
 }

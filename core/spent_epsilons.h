@@ -1,6 +1,10 @@
 #pragma once
 
+#include <cmath>
 #include <optional>
+#include <string>
+
+#include "core/text.h"
 
 namespace gossamer {
 
@@ -11,5 +15,8 @@ struct SpentEpsilons {
   // the server and the cohort.
   std::optional<double> outsiders{};
 };
+
+// For people, rounded up.
+inline std::string in_hundredths(double epsilon) { return shortest(std::ceil(100 * epsilon) / 100); }
 
 }  // namespace gossamer

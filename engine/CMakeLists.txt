@@ -15,7 +15,7 @@ if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
   list(APPEND sources pipeline_fleet.cpp disk_space.cpp
     site/audit.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
-    site/recorded.cpp site/site.cpp site/spending.cpp site/witness.cpp)
+    site/loop_site.cpp site/recorded.cpp site/site.cpp site/spending.cpp site/witness.cpp)
 endif()
 gossamer_library(gossamer_engine SETUP
   SOURCES ${sources}

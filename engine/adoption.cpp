@@ -28,16 +28,12 @@ bool is_of_chosen_method(const Options& options, const OptionSpec& spec) {
          });
 }
 
-// data.fill is a site's, since a server may have measured it on its own examples. DP-SGD measures none.
-Scope scope_in_run(const OptionSpec& spec, std::string_view placement) {
-  return spec.key == "data.fill" && placement == "example" ? Scope::by_default : scope_of(spec);
-}
-
 // Whether the site's value only says "work it out", as the server has done.
 bool is_left_open(const Options& given, const OptionSpec& spec, const std::string& theirs) {
   constexpr auto kWorkedOut = std::to_array<std::string_view>(
-      {"client.lr_schedule.cosine.rounds", "data.classes", "data.columns", "data.split", "privacy.lot_size",
-       "privacy.sampling_rate", "pruning.end_round", "pruning.start_round", "quantization.warmup_rounds"});
+      {"client.lr_schedule.cosine.rounds", "data.classes", "data.columns", "data.fill", "data.split",
+       "privacy.lot_size", "privacy.sampling_rate", "pruning.end_round", "pruning.start_round",
+       "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
   if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;  // the server may stand in
@@ -128,10 +124,10 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
                             std::uint64_t max_payload) {
   RunDescription run;
   for (const OptionSpec& spec : options.schema().specs()) {
-    if (scope_in_run(spec, options.raw("privacy.placement")) != Scope::site &&
-        is_of_chosen_method(options, spec))
+    if (scope_of(spec) != Scope::site && is_of_chosen_method(options, spec))
       run.keys[spec.key] = compared_value(options, spec.key);
   }
+  if (options.text("data.fill") == options.text("data.measured_fill")) run.keys.erase("data.fill");
   run.keys.insert(options.app().begin(), options.app().end());
   run.tensors = layout.tensors();
   run.digest = agreed_digest(options);
@@ -160,14 +156,12 @@ Options adopt(const Options& of_site, const RunDescription& run) {
   if (const auto topology = run.keys.find("topology.name");
       topology != run.keys.end() && topology->second == "gossip")
     compress_models_for_updates(given);  // as the server has done
-  const auto placement = run.keys.find("privacy.placement");
   Options adopted = given;
   Contradictions contradictions;
   // The site's own schema decides what is adopted, whatever else the server has sent.
   for (const OptionSpec& spec : given.schema().specs()) {
     const auto theirs = run.keys.find(spec.key);
-    const Scope scope =
-        scope_in_run(spec, placement == run.keys.end() ? std::string_view() : placement->second);
+    const Scope scope = scope_of(spec);
     if (theirs == run.keys.end() || scope == Scope::site) continue;
     if (!is_left_open(given, spec, theirs->second) || names_file(spec.key, theirs->second)) {
       // The site's data completes these two, so check_agreement() compares them.

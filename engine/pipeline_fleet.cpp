@@ -5,6 +5,7 @@
 #include "engine/limits.h"
 #include "engine/pipeline_run.h"
 #include "engine/security.h"
+#include "engine/site/witness.h"
 #include "pipeline/zmq_stages.h"
 
 namespace gossamer {
@@ -31,8 +32,9 @@ std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host) {
   const Node nodes = PipelinePlan(options).nodes();
   const ZmqServerSettings settings = stage_listener(options, model, "server.listen", server_keys(options));
   allow_connections(nodes);
-  const auto listener = describing(at_a_distance(options, make_zmq_server(settings)),
-                                   describe_run(options, layout, settings.limits.max_payload_bytes));
+  const auto listener =
+      describing(witnessing(at_a_distance(options, make_zmq_server(settings)), {}, "", nodes),
+                 describe_run(options, layout, settings.limits.max_payload_bytes));
   RunFolder folder = RunFolder::create(options);
   log_info("listening on " + listener->endpoint() + " for " + std::to_string(nodes) + " stages");
   const auto network = await_stages(options, layout, *listener, setup.stop_requested);

@@ -15,6 +15,7 @@
 #include "engine/rules/notices.h"
 #include "engine/second_link.h"
 #include "engine/tensor_server.h"
+#include "privacy/privacy_plan.h"
 #include "server/phases/scaling.h"
 #include "server/strategy/strategy.h"
 
@@ -34,6 +35,7 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
       !setup.options.flag("server.tensors_only") || setup.options.chosen("client.lr") || !rate.is_constant();
   if (is_known && !has_line_search(setup.options))
     services.learning_rate = [rate](Round round) { return rate.at(round); };
+  services.spent = setup.spent;
   services.strategy = setup.strategy;
   services.advisory_keys = setup.advisory_keys;
   services.save_model = [&](const Parameters& version, const std::filesystem::path& path) {
@@ -59,6 +61,14 @@ void announce_resumption(const RunFolder& folder, Round round, bool journaled) {
            (replays ? ", with the later updates in its journal" : ""));
 }
 
+// Each step of DP-SGD changes the model, and a client that skips or fails sends plain zeros. So the model
+// alone tells whether anybody has trained.
+std::string hash_if_steps_have_noise(const RunSetup& setup) {
+  const PrivacyPlan plan = privacy_plan(setup.options);
+  const bool applies = setup.initial && plan.placement == Placement::example && plan.noise_multiplier > 0;
+  return applies ? sha256(setup.initial->values) : std::string();
+}
+
 }  // namespace
 
 FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
@@ -77,6 +87,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
     settle_tensors(options, folder, *setup.initial->layout);
+  const std::string untrained = hash_if_steps_have_noise(setup);
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);
@@ -101,6 +112,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
              ", each with client.batch_size = " + options.raw("client.batch_size"));
   if (setup.may_be_killed && !options.chosen("server.checkpoint_every") && can_resume(options))
     keeper.add_extra_checkpoints();
+  if (const auto epsilon = setup.spent ? keeper.epsilon() : std::nullopt) setup.spent(*epsilon);
   if (setup.opened) setup.opened(keeper.folder());
   keeper.set_services(with_host(std::move(driving.services), setup, keeper));
 
@@ -127,6 +139,11 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   if (is_complete && summary.rounds > 0 && summary.samples_per_s == 0 &&
       options.flag("server.tensors_only") && options.text("privacy.mechanism") == "none")
     throw RunError("no update counted in " + std::to_string(summary.rounds) + " rounds");
+  // A resumed run may have been given its trained model as the first.
+  if (!untrained.empty() && summary.model_sha256 == untrained && summary.rounds > resumed &&
+      stopped_by != "signal")
+    throw RunError("no client has trained in " + std::to_string(summary.rounds - resumed) +
+                   " rounds, so the model is unchanged; their logs say why");
   announce_unpruned(options, summary);
   announce_spent_budget(options, summary);
   return {std::move(summary), current_model(subject, keeper), keeper.folder().path()};

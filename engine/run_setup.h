@@ -69,6 +69,8 @@ struct RunSetup {
   bool may_be_killed = false;
   // Before the first round. The folder has the earlier rounds of a resumed run.
   std::function<void(const RunFolder&)> opened{};
+  // The ledger's total, before `opened` and before each release.
+  std::function<void(double epsilon)> spent{};
 };
 
 }  // namespace gossamer

@@ -26,7 +26,7 @@ gossamer_library(gossamer_server
     driver/local_queue.cpp remote_states.cpp driver/farewell.cpp shards/shard_relay.cpp transport_driver.cpp
     optimizers/search_directions.cpp optimizers/step_search.cpp optimizers/line_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
-    phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp
+    phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp phases/column_units.cpp
     sums/plain_sum.cpp sums/second_server_turn.cpp sums/secure_sums.cpp sums/sum_exchange.cpp sums/sum_series.cpp
     sums/summed_phase.cpp sums/used_digests.cpp phases/calibration.cpp
     pruning/filters.cpp pruning/magnitude.cpp pruning/mask_choice.cpp pruning/pruner.cpp

@@ -69,6 +69,7 @@ struct Wake {
 // deviations.
 struct Scaled {
   std::vector<float> scale;
+  std::string warning{};  // for people; mostly empty
 };
 using Action = std::variant<SendModel, Abandon, Commit, Finish, Refuse, Report, Wake, Scaled>;
 using Actions = std::vector<Action>;

@@ -251,6 +251,11 @@ Arrived RunKeeper::ask_second_server(const SendModel& question) {
   return answer;
 }
 
+void RunKeeper::note(const Scaled& scaled) const {
+  services_.scaled(scaled.scale);
+  if (!scaled.warning.empty()) log_warning(scaled.warning);
+}
+
 void RunKeeper::note(ClientFault fault) { recorder_->note(std::move(fault)); }
 
 void RunKeeper::save_now(VersionedModel& subject) {
@@ -285,11 +290,9 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   }
   if (const auto seed = privacy_plan(options_).insecure_seed)
     summary.insecure_seed = static_cast<std::int64_t>(*seed);
-  if (summary.epsilon_outsiders) {
-    // The clients of a round that was stopped have sent their updates too.
-    summary.epsilon = epsilon();
-    summary.epsilon_outsiders = epsilon_outsiders();
-  }
+  // Rounds that were stopped, or lost in a restart, have released updates too.
+  summary.epsilon = epsilon();
+  summary.epsilon_outsiders = epsilon_outsiders();
   summary.processes = times_->processes();
   summary.straggler = times_->straggler();
   summary.not_covered = privacy_limits(options_);
@@ -375,6 +378,7 @@ bool RunKeeper::open_round(Round round) {
 // model, which see to it themselves: rounds may be shorter than a disk's answer.
 bool RunKeeper::noted(bool allowed) {
   if (allowed && clock_ != "virtual") privacy_->sync();
+  if (allowed && services_.spent) services_.spent(privacy_->epsilon());
   return allowed;
 }
 

@@ -53,6 +53,7 @@ struct RunServices {
   // make it complete, or 0 if it needs no further one. May be empty.
   std::function<std::uint64_t(Round version)> announce{};
   std::function<double(Round)> learning_rate{};  // empty if it is not known
+  std::function<void(double epsilon)> spent{};   // hears the ledger's total before each release; may be empty
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,
@@ -89,7 +90,7 @@ class RunKeeper {
 
   // For the summary.
   void note(ClientFault fault);
-  void note(const Scaled& scaled) const { services_.scaled(scaled.scale); }
+  void note(const Scaled& scaled) const;
 
   // What the earlier parts of a resumed run have used of the driver's clock.
   Seconds time_offset() const noexcept { return recorder_->time_s(); }

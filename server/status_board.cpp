@@ -79,6 +79,11 @@ void StatusBoard::recorded(const RoundMetrics& metrics) {
   add_point(status_.train_loss, metrics.round, metrics.train_loss);
 }
 
+void StatusBoard::spent(double epsilon) {
+  const std::lock_guard lock(mutex_);
+  status_.epsilon = epsilon;
+}
+
 StatusBoard::Status StatusBoard::status() const {
   const std::lock_guard lock(mutex_);
   return status_;

@@ -47,6 +47,7 @@ class StatusBoard {
     Measures measures{};                             // of the last evaluation
     std::vector<std::pair<Round, double>> test_loss{}, train_loss{};  // like `accuracy`
     TimeSpent seconds{};                                              // of all rounds
+    std::optional<double> epsilon{};                                  // with that of the open round
   };
 
   StatusBoard(std::int64_t population, Round rounds) {
@@ -62,6 +63,7 @@ class StatusBoard {
   void dropped_frame();
   void refused(ClientId client, const std::string& reason);
   void recorded(const RoundMetrics& metrics);
+  void spent(double epsilon);
   Status status() const;
 
  private:

@@ -22,6 +22,16 @@ std::filesystem::path default_site_file(const Options& options, ClientId client)
   return RunFolder::described(folder.model());
 }
 
+// model-1.safetensors, model-2.safetensors and so on.
+std::filesystem::path next_numbered(const std::filesystem::path& file) {
+  for (int number = 1;; ++number) {
+    auto path = file.parent_path() / (file.stem().string() + '-' + std::to_string(number) + ".safetensors");
+    if (!std::filesystem::exists(path) &&
+        !std::filesystem::exists(std::filesystem::path(path).replace_extension(".pt")))
+      return path;
+  }
+}
+
 }  // namespace
 
 void check_model_out(const Options& options) {
@@ -66,6 +76,11 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
   try {
     if (!is_asked_for) path = default_site_file(options, client);
     save_client_model(federation, model, received.value(), client, personal, path);
+    // The next run replaces that file.
+    if (options.flag("site.stay") && (is_asked_for || options.changed("run.out"))) {
+      path = next_numbered(path);
+      save_client_model(federation, model, received.value(), client, personal, path);
+    }
   } catch (const RunError& error) {
     if (is_asked_for) throw;
     log_warning(std::string("the final model is not kept: ") + error.what() +

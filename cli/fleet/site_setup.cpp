@@ -1,18 +1,40 @@
 #include "cli/fleet/site_setup.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <string_view>
 
 #include "cli/fleet/site_model.h"
+#include "cli/fleet/table_doubts.h"
 #include "client/datasets/feature_columns.h"
 #include "client/datasets/preparation/data_description.h"
+#include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "engine/adoption.h"
+#include "engine/coordinators.h"
+#include "engine/limits.h"
+#include "engine/security.h"
 
 namespace gossamer {
 namespace {
+
+void check_client_id(const Options& options) {
+  if (options.integer("client.id") < 0 && options.text("topology.name") == "tree")
+    throw ConfigError(
+        "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
+}
+
+void check_peer_address(const Options& options) {
+  const std::string& listen = options.text("client.listen");
+  check_reachable("client.listen", listen, "the other peers");
+  if (!parse_zmq_address("client.listen", listen).loopback && options.text("security.clients").empty() &&
+      !options.flag("security.insecure"))
+    throw ConfigError("client.listen = " + listen +
+                      ": listening beyond loopback needs security.key_file and security.clients, or "
+                      "security.insecure = true");
+}
 
 // A module is code, so it never travels.
 void check_site_module(const Options& adopted) {
@@ -40,31 +62,19 @@ std::unique_ptr<Federation> under_description(CommandLine line, const RunDescrip
     throw ConfigError("model.file = " + line.options.text("model.file") + ": a module with checksum " + ours +
                       " here, " + theirs + " at the server; give a copy of the server's, at any path");
   check_agreement(federation->options, *federation->initial->layout, run);
+  check_client_id(federation->options);
   return federation;
 }
 
 // The adopted key that names a column which this site's table lacks, if `error` says so. Other errors say
 // nothing of the layout: without data.label, another column might pass for the label.
-std::optional<std::string> missing_column_key(const ConfigError& error, const RunDescription& run,
+std::optional<std::string> missing_column_key(const Error& error, const RunDescription& run,
                                               const Options& given) {
   const std::string_view line = error.what();
   for (std::string key : {"data.label", "data.drop", "data.categorical", "data.client_column"}) {
     if (run.keys.contains(key) && !given.given(key) && line.starts_with(key + " = ")) return key;
   }
   return std::nullopt;
-}
-
-}  // namespace
-
-void check_site_files(const Options& given) {
-  check_model_out(given);
-  const bool draws_digits = given.given("data.dataset") && given.text("data.dataset") == "digits";
-  for (const std::string key : {"model.file", "data.path", "data.test_path", "distillation.teacher"}) {
-    if (draws_digits && key.starts_with("data.")) continue;
-    std::error_code error;
-    if (!given.text(key).empty() && !std::filesystem::exists(given.text(key), error) && !error)
-      throw FileError(key + " = " + given.text(key) + ": no such file or folder");
-  }
 }
 
 UsedColumns columns_read_by(const Federation& site) {
@@ -80,6 +90,31 @@ UsedColumns columns_read_by(const Federation& site) {
   return names;
 }
 
+// A missing feature could be that column too.
+bool has_one_possible_label(const Federation& site) {
+  const DataSource source = site.data->source();
+  return source.misfits.spare_columns == 0 && std::ranges::count(source.form.features, -1) == 0;
+}
+
+}  // namespace
+
+void check_own_settings(const Options& given) {
+  if (are_peers(given)) check_peer_address(given);
+  check_client_id(given);
+  check_model_out(given);
+  const bool draws_digits = given.given("data.dataset") && given.text("data.dataset") == "digits";
+  for (const std::string key : {"model.file", "data.path", "data.test_path", "distillation.teacher"}) {
+    if (draws_digits && key.starts_with("data.")) continue;
+    std::error_code error;
+    if (!given.text(key).empty() && !std::filesystem::exists(given.text(key), error) && !error)
+      throw FileError(key + " = " + given.text(key) + ": no such file or folder");
+  }
+}
+
+SiteData data_of_site(const Federation& site, const Options& given, const RunDescription& run) {
+  return {columns_read_by(site), doubts_about_table(site, given, run)};
+}
+
 std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::optional<RunDescription>& run) {
   if (!run) return std::make_unique<Federation>(line);
   if (run->tensors_only)
@@ -87,18 +122,29 @@ std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::opti
                       ": that server knows only the tensors of its model, so a client needs a training loop "
                       "of its own (gossamer.h)");
   // A site's table may have the run's features and classes under another layout than the server's.
-  for (RunDescription fitting = *run;;) {
+  std::unique_ptr<Federation> site;
+  std::string missing_label;
+  for (RunDescription fitting = *run; !site;) {
     try {
-      return under_description(line, fitting);
-    } catch (const ConfigError& error) {
+      site = under_description(line, fitting);
+    } catch (const Error& error) {
       const auto key = missing_column_key(error, fitting, line.options);
-      if (!key) throw;
-      log_warning(*key + " = " + fitting.keys.at(*key) +
-                  " at the server: this site's table has no such column, so it goes without; give its own " +
-                  *key + " to be sure");
+      if (!key && missing_label.empty()) throw;
+      if (!key) break;
+      if (*key == "data.label") {
+        missing_label = error.what();
+      } else {
+        log_warning(
+            *key + " = " + fitting.keys.at(*key) +
+            " at the server: this site's table has no such column, so it goes without; give its own " + *key +
+            " to be sure");
+      }
       fitting.keys.erase(*key);
     }
   }
+  if (!missing_label.empty() && !(site && has_one_possible_label(*site)))
+    throw ConfigError(missing_label + "; give this site's own data.label");
+  return site;
 }
 
 }  // namespace gossamer

@@ -102,9 +102,9 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
     if (!text.empty())
       page += figure("test " + std::string(metric.label), text.substr(metric.label.size() + 1));
   }
-  if (status.last && status.last->epsilon) {
+  if (status.epsilon) {
     char epsilon[32];
-    std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.last->epsilon);
+    std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.epsilon);
     page += figure("epsilon spent", epsilon);
   }
   if (lists_clients(status))
@@ -136,6 +136,7 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
   for (const ActivityName& activity : kActivities) {
     if (status.seconds.total() > 0) json[activity.field] = status.seconds.*activity.seconds;
   }
+  if (status.epsilon) json["epsilon"] = *status.epsilon;
   if (status.last) json["last"] = nlohmann::ordered_json::parse(to_json(*status.last));
   for (const auto& [id, client] : status.clients) {
     json["clients"].push_back({{"client", id},
@@ -183,7 +184,7 @@ std::string status_metrics(const StatusBoard::Status& status) {
       add("test_" + std::string(metric.name), "gauge", *value);
   }
   if (status.last) add("train_loss", "gauge", status.last->train_loss);
-  if (status.last && status.last->epsilon) add("epsilon", "gauge", *status.last->epsilon);
+  if (status.epsilon) add("epsilon", "gauge", *status.epsilon);
   return text;
 }
 

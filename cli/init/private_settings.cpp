@@ -13,6 +13,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text.h"
+#include "engine/rules/forecast.h"
 
 namespace gossamer::init {
 namespace {
@@ -133,22 +134,7 @@ void choose_private_rate(Draft& draft, const Options& resolved) {
       log_warning("client.lr is fitted to the noise only for fedavg with plain SGD; give your own");
     return;
   }
-  // The noise of all steps adds up to this deviation per weight. With more it hides the weights, and with
-  // less the steps are too short to reach them.
-  constexpr double kNoisePerWeight = 0.25;
-  constexpr double kLongestStep = 2;
-  const auto count = [&](const char* key) { return static_cast<double>(resolved.integer(key)); };
-  const double per_round =
-      count("client.local_steps") > 0
-          ? count("client.local_steps")
-          : count("client.local_epochs") * std::ceil(1 / resolved.real("privacy.sampling_rate"));
-  const double cohort = count("cohort.size") > 0
-                            ? count("cohort.size")
-                            : std::max(1.0, resolved.real("cohort.fraction") * count("data.clients"));
-  const double noise = resolved.real("privacy.noise_multiplier") / resolved.real("privacy.lot_size") *
-                       std::sqrt(per_round * count("run.rounds") / cohort);
-  const double step = std::min(kNoisePerWeight / noise, kLongestStep);
-  draft.prefer("client.lr", with_digits(step / resolved.real("privacy.clip_norm"), 2),
+  draft.prefer("client.lr", with_digits(fitted_step_length(resolved) / resolved.real("privacy.clip_norm"), 2),
                "Fits the noise. For another epsilon or number of rounds or sites, run gossamer init again.");
 }
 

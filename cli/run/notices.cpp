@@ -78,7 +78,7 @@ void warn_of_unpooled_rows(const Options& options, const FederatedData& data, bo
     warn("data.standardize = true: each site has its own scale",
          "false, and the pooled data.mean and data.deviation");
   if (options.text("data.missing") == "mean" && !is_fill_given && !(scale == "shared" && by_site))
-    warn("data.missing = mean: each site has its own means", "each site the pooled means as data.fill");
+    warn("data.missing = mean: each site has its own means", "the pooled means as data.fill");
 }
 
 void warn_of_overfitting(const Options& options, const RunFolder& folder, bool has_images) {

@@ -112,8 +112,9 @@ void ProgramRun::print_rounds() {
   progress = &printer_.emplace(std::cout, progress_style(verbosity), options.integer("run.rounds"));
   if (are_peers(options)) progress->between_peers();
   if (options.flag("run.timestamps")) progress->with_timestamps();
-  if (!options.text("server.status_listen").empty())
-    board_.emplace(options.integer("data.clients"), options.integer("run.rounds"));
+  if (options.text("server.status_listen").empty()) return;
+  StatusBoard& shown = board_.emplace(options.integer("data.clients"), options.integer("run.rounds"));
+  spent = [&shown](double epsilon) { shown.spent(epsilon); };
 }
 
 void ProgramRun::print_outcome(const RunResult& result, std::string_view models) const {
@@ -127,6 +128,7 @@ void ProgramRun::print_outcome(const RunResult& result, std::string_view models)
   if (const std::string measures = headline(measures_of(summary), find_metric(summary.metric));
       !measures.empty())
     std::cout << ", test " << measures;
+  if (summary.epsilon) std::cout << ", epsilon " << in_hundredths(*summary.epsilon);
   std::cout << ", " << readable_bytes(static_cast<double>(summary.bytes_up)) << " up, "
             << readable_bytes(static_cast<double>(summary.bytes_down))
             << " down\nresults: " << result.folder.string() << "/ (curve.svg, metrics.jsonl, summary.json, "

@@ -62,6 +62,7 @@ class Parser {
       table_.columns = std::ssize(plan_.features);
       if (plan_.label) table_.label_column = named_ ? kept[*plan_.label] : std::to_string(*plan_.label + 1);
       table_.label_found_by_name = plan_.label_found_by_name;
+      table_.spare = plan_.spare;
       columns_ = kept;
       for (std::size_t i = 0; i < plan_.features.size(); ++i) {
         if (plan_.features[i] == kAbsentColumn) table_.absent.push_back(name_of(i));

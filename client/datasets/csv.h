@@ -35,6 +35,7 @@ struct CsvTable {
   TableForm form{};
   std::vector<std::string> absent{};  // listed columns that the file lacks
   std::vector<bool> blank{};          // per field: empty in all rows
+  std::int64_t spare = 0;             // as in CsvPlan
 };
 
 // Whether the first of these rows, after skip_title(), has the names of the columns.

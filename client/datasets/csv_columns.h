@@ -60,6 +60,7 @@ struct CsvPlan {
   std::optional<std::size_t> client;
   std::vector<std::string> names;    // of the features; empty if the file has none
   bool label_found_by_name = false;  // although another column is the last one
+  std::int64_t spare = 0;            // columns that are neither used nor dropped
 };
 
 // `first`: the first row, whose fields are the columns' names if `named`. `blank`: columns without anything,

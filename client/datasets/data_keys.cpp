@@ -80,6 +80,12 @@ void add_missing_options(OptionSchema& schema) {
       text_option("data.fill", "",
                   "with data.missing = mean: replaces missing values, one number or one for each feature "
                   "with commas between them; empty: the means, which the run's config.ini then has")
+          .by_default()
+          .in(Mode::inputs));
+  schema.add(
+      text_option(
+          "data.measured_fill", "",
+          "set by the program: the value of data.fill if it was measured, and so is not sent to the sites")
           .local()
           .in(Mode::inputs));
 }

@@ -67,7 +67,8 @@ bool is_excepted(const WebAddress& server, std::string entry) {
   if (entry == "*" || entry == server.authority() || is_in_network(server.host, entry)) return true;
   if (entry.ends_with(':' + server.port)) entry.erase(entry.rfind(':'));
   entry.erase(0, entry.find_first_not_of("*."));
-  return !entry.empty() && ip_bytes(server.host).empty() && ('.' + server.host).ends_with('.' + entry);
+  if (entry.ends_with('.')) entry.pop_back();
+  return !entry.empty() && ip_bytes(server.host).empty() && ('.' + server.name()).ends_with('.' + entry);
 }
 
 std::string_view variable(const char* lower, const char* upper) {
@@ -91,6 +92,10 @@ std::optional<HostAndPort> split_host_and_port(std::string_view text, std::strin
 
 std::string WebAddress::authority() const {
   return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+}
+
+std::string WebAddress::name() const {
+  return host.size() > 1 && host.ends_with('.') ? host.substr(0, host.size() - 1) : host;
 }
 
 bool is_web_address(std::string_view text) noexcept {
@@ -123,7 +128,12 @@ std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
 }
 
 std::optional<Proxy> proxy_for(const WebAddress& server) {
-  return proxy_for(server, variable("https_proxy", "HTTPS_PROXY"), variable("no_proxy", "NO_PROXY"));
+  std::string_view proxy = variable("https_proxy", "HTTPS_PROXY");
+  // It often names a SOCKS proxy for other programs.
+  const std::string_view general = variable("all_proxy", "ALL_PROXY");
+  if (proxy.empty() && (in_lower_case(general).starts_with("http://") || general.find("://") == general.npos))
+    proxy = general;
+  return proxy_for(server, proxy, variable("no_proxy", "NO_PROXY"));
 }
 
 }  // namespace gossamer

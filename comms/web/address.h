@@ -23,6 +23,7 @@ struct WebAddress {
 
   // HOST:PORT
   std::string authority() const;
+  std::string name() const;  // the host without a final dot, which only DNS takes
   std::string text() const { return scheme + "://" + authority() + (target == "/" ? "" : target); }
 };
 

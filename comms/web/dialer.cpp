@@ -2,6 +2,7 @@
 
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <boost/asio/write.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http/read.hpp>
@@ -88,11 +89,24 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
                       });
   }
 
+  bool lacks_basic_authentication() const {
+    const auto [first, end] = answer_.get().equal_range(http::field::proxy_authenticate);
+    return first != end && std::none_of(first, end, [](const auto& offer) {
+             return in_lower_case(std::string(offer.value())).find("basic") != std::string::npos;
+           });
+  }
+
   void hear_proxy(NetError error) {
     const std::string proxy = "the proxy at " + first_.authority();
     if (error) return fail(LinkStep::proxy, proxy + " does not answer like an HTTP proxy; check HTTPS_PROXY");
     const unsigned status = answer_.get().result_int();
     if (status / 100 == 2) return start_tls();
+    if (status == 407 && lacks_basic_authentication())
+      return fail(LinkStep::proxy,
+                  proxy +
+                      " does not offer Basic authentication; NTLM and Kerberos need a local proxy such as Px "
+                      "or Cntlm",
+                  true);
     // Some proxies answer a wrong password with 401.
     if (status == 407 || status == 401)
       return fail(
@@ -111,13 +125,15 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
     tunnel_->close_after(kPerStep);
     if (route_.server.scheme == "tcp") return done_(std::nullopt);
     if (!route_.tls) return upgrade();
-    tunnel_->stream().start_tls(route_.tls, route_.server.host,
+    tunnel_->stream().start_tls(route_.tls, route_.server.name(),
                                 [self = shared_from_this()](NetError error, std::size_t) {
                                   error ? self->explain_tls() : self->upgrade();
                                 });
   }
 
   void explain_tls() {
+    constexpr const char* kGiveCa =
+        "; give the certificate of its CA, or of an inspecting proxy's, as security.ca_file";
     const std::string certificate = "the certificate of " + route_.server.host;
     switch (const auto verdict = tunnel_->stream().verdict()) {
       case X509_V_OK:
@@ -131,11 +147,22 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
       case X509_V_ERR_HOSTNAME_MISMATCH:
       case X509_V_ERR_IP_ADDRESS_MISMATCH:
         return fail(LinkStep::tls, certificate + " is for another name; use that name in the address", true);
-      default:
+      case X509_V_ERR_INVALID_PURPOSE:
         return fail(LinkStep::tls,
-                    certificate + " is not from a known CA (" + X509_verify_cert_error_string(verdict) +
-                        "); give the certificate of its CA, or of an inspecting proxy's, as security.ca_file",
-                    true);
+                    certificate + " is not for a TLS server; ask its operator for one with serverAuth", true);
+      case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+      case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+        return fail(LinkStep::tls,
+                    certificate + " is not from a known CA, or the server omits its chain" + kGiveCa, true);
+      case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+      case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+      case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+        return fail(LinkStep::tls, certificate + " is not from a known CA" + kGiveCa, true);
+      default:
+        return fail(
+            LinkStep::tls,
+            certificate + " is invalid (" + X509_verify_cert_error_string(verdict) + "); tell its operator",
+            true);
     }
   }
 

@@ -192,7 +192,7 @@ std::unique_ptr<Relay> make_client_relay(const WebAddress& server, const TlsFile
 
 std::unique_ptr<Relay> make_server_relay(const WebAddress& listen, const TlsFiles& tls, std::uint16_t port,
                                          std::chrono::milliseconds patience) {
-  const TlsContext context = listen.scheme == "wss" ? server_tls(tls) : nullptr;
+  const auto certificate = listen.scheme == "wss" ? std::make_shared<ServerTls>(tls) : nullptr;
   const int patience_ms = static_cast<int>(std::min<std::int64_t>(patience.count(), 1 << 30));
   return make_relay(listen, [=](Tcp::socket outer, ListeningRelay&) {
     setsockopt(outer.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof patience_ms);
@@ -200,11 +200,11 @@ std::unique_ptr<Relay> make_server_relay(const WebAddress& listen, const TlsFile
     auto tunnel = std::make_shared<Tunnel>(std::move(outer), std::move(local));
     tunnel->close_after(kForRequest);
     const auto acceptance = std::make_shared<Acceptance>(tunnel, port);
-    if (!context) {
+    if (!certificate) {
       acceptance->read_request();
       return tunnel;
     }
-    tunnel->stream().start_tls(context, "", [acceptance](NetError error, std::size_t) {
+    tunnel->stream().start_tls(certificate->context(), "", [acceptance](NetError error, std::size_t) {
       if (!error) acceptance->read_request();
     });
     return tunnel;

@@ -10,6 +10,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
+#include "core/logging.h"
 
 namespace gossamer {
 namespace {
@@ -53,6 +54,8 @@ void load_system_certificates(SSL_CTX* context) {
 TlsContext client_tls(const TlsFiles& files) {
   TlsContext context = make_tls(TLS_client_method());
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
+  // A trusted certificate need not be a root.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
   if (files.ca_file.empty()) {
     load_system_certificates(context.get());
   } else {
@@ -73,7 +76,30 @@ TlsContext server_tls(const TlsFiles& files) {
   SSL_CTX_use_PrivateKey_file(context.get(), files.certificate_key.c_str(), SSL_FILETYPE_PEM);
   require_loaded(SSL_CTX_check_private_key(context.get()), "security.certificate_key", files.certificate_key,
                  "the key of security.certificate, in PEM and without a password");
+  if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context.get()))) < 0)
+    log_warning("security.certificate = " + files.certificate +
+                ": has expired, so sites refuse it; a renewed file is read without a restart");
   return context;
+}
+
+ServerTls::ServerTls(TlsFiles files)
+    : files_(std::move(files)), times_(times()), context_(server_tls(files_)) {}
+
+const TlsContext& ServerTls::context() {
+  if (const Times now = times(); std::exchange(times_, now) != now) {
+    try {
+      context_ = server_tls(files_);
+    } catch (const Error& error) {
+      log_warning(std::string(error.what()) + "; the earlier certificate stays in use");
+    }
+  }
+  return context_;
+}
+
+ServerTls::Times ServerTls::times() const {
+  std::error_code ignored;
+  return {std::filesystem::last_write_time(files_.certificate, ignored),
+          std::filesystem::last_write_time(files_.certificate_key, ignored)};
 }
 
 void TlsStream::start_tls(const TlsContext& context, const std::string& host, Done done) {

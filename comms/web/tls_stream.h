@@ -4,6 +4,7 @@
 
 #include <array>
 #include <boost/asio/ip/tcp.hpp>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <string>
@@ -21,6 +22,21 @@ using TlsContext = std::shared_ptr<SSL_CTX>;
 // Both throw FileError, and ConfigError if a server's file is not named.
 TlsContext client_tls(const TlsFiles& files);
 TlsContext server_tls(const TlsFiles& files);
+
+// server_tls(), read again whenever its files have changed.
+class ServerTls {
+ public:
+  explicit ServerTls(TlsFiles files);
+  const TlsContext& context();
+
+ private:
+  using Times = std::array<std::filesystem::file_time_type, 2>;
+  Times times() const;
+
+  TlsFiles files_;
+  Times times_;
+  TlsContext context_;
+};
 
 // A TCP connection that may turn to TLS, as a stream for Beast. Unlike Asio's, it is one type for both, which
 // halves the time to compile, and it reads many records at once.

@@ -20,6 +20,15 @@ bool is_written_by_run(const std::vector<IniEntry>& entries, const OptionSchema&
 
 }  // namespace
 
+std::string measured_fill_in(const std::vector<IniEntry>& stored) {
+  const auto value_of = [&](std::string_view key, const std::string& fallback) {
+    const auto found = std::ranges::find(stored, key, &IniEntry::key);
+    return found == stored.end() ? fallback : found->value;
+  };
+  return value_of("data.measured_fill",
+                  value_of("privacy.placement", "") == "example" ? "" : value_of("data.fill", ""));
+}
+
 std::vector<std::string> read_config_file(const std::string& path, Options& options) {
   std::vector<IniEntry> entries;
   try {
@@ -42,6 +51,8 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
       throw ConfigError(place + e.what());
     }
   }
+  if (const std::string fill = is_stored ? measured_fill_in(entries) : ""; !fill.empty())
+    options.set("data.measured_fill", fill);
   return warnings;
 }
 

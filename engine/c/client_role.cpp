@@ -23,6 +23,7 @@
 #include "engine/rules/notices.h"
 #include "engine/security.h"
 #include "engine/server_connection.h"
+#include "engine/site/loop_site.h"
 #include "engine/site/site.h"
 #include "engine/site_privacy.h"
 
@@ -30,22 +31,6 @@ namespace gossamer {
 namespace {
 
 constexpr const char* kStopped = "its loop has stopped";
-
-void check_joining(const Options& options, bool evaluates) {
-  check_foreign_loop(options, {.side = ForeignLoop::Side::client, .evaluates = evaluates});
-  if (const std::string& out = options.text("model.out"); !out.empty())
-    throw ConfigError("model.out = " + out + ": the loop loads the final model at the end; leave it out");
-  if (options.text("server.evaluate") == "clients" && options.text("data.target") == "number")
-    throw ConfigError(
-        "server.evaluate = clients: a loop reports an accuracy, which data.target = number does not have; "
-        "use server or never");
-  if (options.integer("client.id") >= 0) return;
-  if (options.text("topology.name") == "tree")
-    throw ConfigError(
-        "client.id = -1: topology.name = tree needs it to find a client's aggregator; give one");
-  if (!options.text("client.state_dir").empty())
-    throw ConfigError("client.id = -1: client.state_dir keeps the state under a client's id; give one");
-}
 
 Options checked_for_joining(Options given, bool evaluates) {
   check_joining(given, evaluates);
@@ -57,7 +42,7 @@ Options checked_for_joining(Options given, bool evaluates) {
 void announce_preparation(const Options& options) {
   std::vector<std::string> keys;
   for (const char* key : {"data.columns", "data.classes", "data.merge_classes", "data.standardize",
-                          "data.standardize_target", "data.mean", "data.deviation"}) {
+                          "data.standardize_target", "data.mean", "data.deviation", "data.fill"}) {
     if (options.changed(key)) keys.emplace_back(key);
   }
   if (!keys.empty()) log_info("the loop has to prepare its examples by the run's " + joined(keys));
@@ -129,7 +114,7 @@ class ClientRole final : public LoopRole {
   ~ClientRole() override {
     is_closing_ = true;
     try {
-      if (member_) member_->session.leave("its loop has ended");
+      if (member_) member_->session.stop("its loop has ended");
     } catch (const std::exception&) {  // the server notices the lost connection
     }
   }
@@ -205,7 +190,7 @@ class ClientRole final : public LoopRole {
 
   void stop() override {
     is_closing_ = true;
-    if (member_) member_->session.leave(kStopped);
+    if (member_) member_->session.stop(kStopped);
   }
 
   bool allows_several() const override { return false; }
@@ -233,8 +218,7 @@ class ClientRole final : public LoopRole {
       adopt_run();
     } catch (const ConfigError& error) {
       if (!site_.stays()) throw;
-      log_error(error.what());
-      site_.decline(run_);
+      site_.fail(error);
       ask();
       return {};
     }
@@ -242,31 +226,27 @@ class ClientRole final : public LoopRole {
   }
 
   void adopt_run() {
+    site_.check_description(run_);
     options_ = adopt(site_.given(), run_);
     if (strategy_has(options_, kQuestionsPart) != has_questions_)
       throw ConfigError("server.connect = " + options_.text("server.connect") +
                         (has_questions_ ? ": that server trains a model; use join()"
                                         : ": that server asks questions, and has no model; use answer()"));
-    check_joining(options_, evaluates_);
-    if (options_.text("privacy.placement") == "example" && !run_.tensors_only)
-      throw ConfigError(
-          "privacy.placement = example: this server's guarantee is for Gossamer's own training loop; other "
-          "loops need gossamer.serve(), gossamer_serve() or server.tensors_only = true");
-    resolve(options_, RunsIn::zmq);
-    check_joining(options_, evaluates_);  // presets count too
-    check_agreement(options_, ParameterLayout(run_.tensors), run_);
-    list_loop_promises(options_);
-    site_.admit(options_, run_, columns_named_in(options_));
+    options_ = resolved_for_joining(options_, run_, evaluates_);
+    site_.admit(options_, run_, {columns_named_in(options_)});
     announce_preparation(options_);
     if (options_.text("attack.name") != "none") attackers_.emplace(options_, make_update_attack(options_));
   }
 
-  LoopRequest question() const {
+  LoopRequest question() {
     if (work_->terms.task != WorkTerms::kQuestion) throw RunError("the server asks this site to train");
-    const SharedBytes& bytes = work_->content;
-    return {.task = GOSSAMER_QUESTION,
-            .client = work_->client,
-            .settings = {reinterpret_cast<const char*>(bytes.bytes.data()), bytes.size()}};
+    const auto [text, sites] = read_question(work_->content);
+    if (text.empty() || sites >= site_.policy().least_cohort)
+      return {.task = GOSSAMER_QUESTION, .client = work_->client, .settings = std::string(text)};
+    log_warning("this site's policy refuses a question by its rule least_cohort: the server asks only " +
+                std::to_string(sites));
+    member_->session.reply(*work_, skipped());
+    return {};
   }
 
   void keep(const std::string& state, bool has_update) {

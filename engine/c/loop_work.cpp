@@ -49,7 +49,9 @@ LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
   if (std::holds_alternative<std::monostate>(answer.content)) throw SimulationStopped();
   if (std::holds_alternative<Skip>(answer.content) && work.terms.task == WorkTerms::kTrain)
     count_skip(work, answer);
+  has_first_round_ = has_first_round_ || work.round_of_schedules() == 1;
   if (std::holds_alternative<Update>(answer.content)) {
+    has_update_ = true;
     failures_.erase(work.client);
     skipped_examples_ = 0;
   }

@@ -36,6 +36,8 @@ class LoopWork {
   bool attack_needs_model() const { return attackers_ && attackers_->attack().estimates(); }
   void call_off(RequestQueue::Ticket ticket) { queue_.call_off(ticket); }
   std::size_t least_open() const { return queue_.least_open(); }
+  // Whether each training from the first round on was skipped, or has failed.
+  bool has_nobody_trained() const noexcept { return has_first_round_ && !has_update_; }
 
  private:
   void count_skip(const Assignment& work, LoopAnswer& answer);
@@ -48,7 +50,7 @@ class LoopWork {
   std::int64_t fewest_examples_;               // above 0
   std::map<ClientId, std::int64_t> failures_;  // in a row
   std::int64_t skipped_examples_ = 0;          // of all clients, since the last update
-  bool has_states_ = false;
+  bool has_states_ = false, has_first_round_ = false, has_update_ = false;
   std::optional<Attackers> attackers_;
 };
 

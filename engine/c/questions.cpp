@@ -1,6 +1,7 @@
 #include "engine/c/questions.h"
 
 #include <chrono>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -11,6 +12,11 @@
 
 namespace gossamer {
 namespace {
+
+SharedBytes with_count(SharedBytes question, std::int64_t sites) {
+  if (question.size() == 0) return question;
+  return in_memory(concatenated({std::move(question), {nullptr, std::as_bytes(std::span(&sites, 1))}}));
+}
 
 class QuestionPhase final : public RoundPhase {
  public:
@@ -37,8 +43,12 @@ class QuestionPhase final : public RoundPhase {
     // The poll's time counts from the coordinator's last event.
     const std::chrono::duration<double> waited = std::chrono::steady_clock::now() - began;
     if (poll.patience_s > 0) poll.patience_s += waited.count();
-    for (auto& [client, bytes] : questions)
-      poll.questions.push_back({{0, std::move(bytes)}, std::vector{client}});
+    std::map<const std::byte*, SharedBytes> sent;  // sites with the same question share one copy
+    for (const auto& [client, bytes] : questions) {
+      const auto [copy, is_new] = sent.try_emplace(bytes.bytes.data());
+      if (is_new) copy->second = with_count(bytes, std::ssize(questions));
+      poll.questions.push_back({{0, copy->second}, std::vector{client}});
+    }
     is_over_ = questions.empty();
     if (is_over_) view.cohort.clear();
     return poll;
@@ -70,6 +80,15 @@ class QuestionPhase final : public RoundPhase {
 
 }  // namespace
 
+ReceivedQuestion read_question(const SharedBytes& payload) {
+  ReceivedQuestion question;
+  if (payload.size() <= sizeof question.sites) return question;
+  const std::size_t length = payload.size() - sizeof question.sites;
+  read_bytes(payload, length, std::as_writable_bytes(std::span(&question.sites, 1)));
+  question.text = {reinterpret_cast<const char*>(payload.bytes.data()), length};
+  return question;
+}
+
 void set_up_questions(RunSetup& setup) {
   // A run whose last round has no update would count as failed.
   for (const auto& [key, value] : {std::pair{kStrategyKey, kQuestionsPart},
@@ -85,7 +104,7 @@ void set_up_questions(RunSetup& setup) {
   auto layout = std::make_shared<const ParameterLayout>(
       std::vector<TensorSpec>{{"none", {1}, 0, 0, TensorRole::parameter}});
   setup.initial = std::make_shared<const Parameters>(Parameters{std::move(layout), FloatBuffer(1, 0.0F)});
-  setup.least_payload_bytes = kMostQuestionBytes;
+  setup.least_payload_bytes = kMostQuestionBytes + sizeof(std::int64_t);
 }
 
 std::unique_ptr<Coordinator> make_question_coordinator(const RunSetup& setup, RequestQueue& queue) {

@@ -79,12 +79,18 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
   queue.tell_folder(folder.path().string());
   LoopWork loop(setup.options, queue, examples);
   ClientStates states = client_states_in(folder, setup.options);
+  // A private run's server cannot tell noise from training, but a simulation has all clients.
+  const auto if_trained = [&](RunResult result) {
+    if (loop.has_nobody_trained() && result.summary.epsilon && result.summary.stopped_by != "signal")
+      throw RunError("no client has trained, so the model has only noise");
+    return result;
+  };
   if (are_peers(setup.options)) {
     LoopPeers peers(setup, loop, states);
-    return simulate(setup, std::move(folder), peers, &states);
+    return if_trained(simulate(setup, std::move(folder), peers, &states));
   }
   LoopClients clients(setup, loop, std::move(states));
-  return simulate(setup, std::move(folder), clients, {.has_loop_states = true});
+  return if_trained(simulate(setup, std::move(folder), clients, {.has_loop_states = true}));
 }
 
 }  // namespace

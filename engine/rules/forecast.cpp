@@ -78,6 +78,16 @@ std::optional<double> known_step_length(const Options& options, const PrivacyPla
 
 }  // namespace
 
+double fitted_step_length(const Options& options) {
+  // The noise of all steps adds up to this deviation per weight. With more it hides the weights, and with
+  // less the steps are too short to reach them.
+  constexpr double kNoisePerWeight = 0.25;
+  constexpr double kLongestStep = 2;
+  const PrivacyPlan plan = privacy_plan(options);
+  const double steps = affordable_rounds(options, plan) * static_cast<double>(plan.steps);
+  return std::min(kNoisePerWeight / (noise_per_step(options, plan) * std::sqrt(steps)), kLongestStep);
+}
+
 Forecast forecast_of(const Options& options, std::size_t weights) {
   const PrivacyPlan plan = privacy_plan(options);
   const double directions = std::min(static_cast<double>(weights), kMostDirections);
@@ -92,6 +102,8 @@ Forecast forecast_of(const Options& options, std::size_t weights) {
     forecast.noise *= std::sqrt((1 + reach / kUsefulDistance) * (1 + update / kUsefulDistance));
   }
   forecast.first_weights = kFirstNorm / reach;
+  if (plan.placement == Placement::example && reach < 2 * kUsefulDistance)
+    forecast.rate_factor = fitted_step_length(options) / *length;
   return forecast;
 }
 

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <cmath>
+#include <sstream>
 #include <vector>
 
 #include "core/cohort_size.h"
@@ -120,6 +121,17 @@ bool has_unknown_lots(const Options& given) {
          given.integer("client.batch_size") > 0;
 }
 
+std::optional<std::string> warning_of_rate(const Options& options, double factor) {
+  if (!(factor >= 5) || std::isinf(factor) || options.changed("model.initial")) return std::nullopt;
+  std::ostringstream rate;
+  rate.precision(2);
+  rate << factor * options.real("client.lr");
+  return "client.lr = " + options.raw("client.lr") +
+         ": clipped gradients are short, so this private run learns slowly; " +
+         (options.changed("model.file") ? "unless the module is pretrained, " : "") +
+         "use client.lr = " + rate.str() + ", which fits its noise";
+}
+
 }  // namespace
 
 std::optional<std::string> forecast_warning(const PlannedRun& run) {
@@ -135,7 +147,7 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
       options.changed("model.file"))
     forecast.first_weights = 0;  // they may be trained, or zero
   const double ratio = ratio_of(forecast);
-  if (!(ratio > kWarnedRatio)) return std::nullopt;
+  if (!(ratio > kWarnedRatio)) return warning_of_rate(options, forecast.rate_factor);
   const std::string finding =
       std::string("this private run is unlikely to learn: its ") +
       (forecast.noise > forecast.first_weights ? "noise is"

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "core/printable.h"
+#include "core/spent_epsilons.h"
 #include "core/system/file_mapping.h"
 #include "core/tensors/safetensors.h"
 #include "core/tensors/tensor_type.h"
@@ -211,8 +212,7 @@ class Audit {
     say("    epsilon of all runs so far: " +
         (std::isinf(*visit.epsilon)
              ? "no bound, since not all that was sent has this site's noise for one unit"
-             : shortest(std::ceil(100 * *visit.epsilon) / 100) + " at delta " +
-                   shortest(number_in(start, "delta"))));
+             : in_hundredths(*visit.epsilon) + " at delta " + shortest(number_in(start, "delta"))));
   }
 
   const SiteCommand& command_;

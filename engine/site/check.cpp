@@ -2,12 +2,12 @@
 #include <array>
 
 #include "comms/link_check.h"
+#include "core/text.h"
 #include "engine/adoption.h"
-#include "engine/configuration.h"
 #include "engine/limits.h"
 #include "engine/security.h"
 #include "engine/site/commands.h"
-#include "engine/site/notices.h"
+#include "engine/site/loop_site.h"
 #include "engine/site/site.h"
 
 namespace gossamer {
@@ -36,10 +36,22 @@ void check_link(const Options& options, const SiteCommand& command) {
 }
 
 TriedSite try_loop(const Options& given, const RunDescription& run) {
-  Options options = adopt(given, run);
-  resolve(options, RunsIn::zmq);
-  check_agreement(options, ParameterLayout(run.tensors), run);
-  return {options, columns_named_in(options), "not tried, since your loop reads it"};
+  const Options options = resolved_for_joining(adopt(given, run), run, /*evaluates=*/true);
+  return {options, {columns_named_in(options)}};
+}
+
+// If the server is told none, each one counts.
+void check_doubts(const TriedSite& site, const SiteCommand& command) {
+  std::vector<std::string> failures;
+  for (const Doubt& doubt : site.data.doubts) {
+    if (doubt.is_grave || !may_report_doubts(site.options)) {
+      failures.push_back(doubt.text);
+    } else {
+      command.print("table: warning: " + doubt.text);
+    }
+  }
+  if (!failures.empty())
+    throw ConfigError("table: " + joined(failures, "; ") + "; if that is intended, the site can still join");
 }
 
 template <class Step>
@@ -56,30 +68,22 @@ auto named_step(const std::string& name, const Step& step) {
 void check_command(const SiteCommand& command, const TrySite& try_site) {
   Options given = command.options;
   if (!command.words.empty()) given.set("server.connect", command.words.front());
-  const SitePolicy policy = SitePolicy::of(given);
-  policy.check_server(given);
+  SitePolicy::of(given).check_server(given);
   check_link(given, command);
 
   const auto run = named_step("run", [&] { return ask_server(given, [] { return false; }); });
   if (!run) throw ConfigError(std::string("run: ") + kNoDescription);
   named_step("settings", [&] { return adopt(given, *run); });
   command.print("settings: ok");
-  const TriedSite site = named_step(
-      "data", [&] { return try_site && !run->tensors_only ? try_site(given, *run) : try_loop(given, *run); });
-  command.print("data: " + site.data);
-
-  if (!given.changed("site.policy") && !given.changed("site.record")) return;
-  named_step("policy", [&] {
-    check_site_settings(site.options, *run);
-    Spending spent;
-    if (const std::string& record = given.text("site.record"); std::filesystem::exists(record)) {
-      const auto read =
-          read_record(record, false, [&](const RecordLine& line, const std::string&) { spent.follow(line); });
-      if (!read.faults.empty()) throw FileError(record + ": " + read.faults.front());
-    }
-    policy.check_run(site.options, id_in(*run, kRunIdKey), site.columns, spent);
-  });
-  command.print("policy: ok");
+  Site rules = named_step("policy", [&] { return Site(given, Site::Use::trial); });
+  named_step("policy", [&] { rules.check_description(*run); });
+  const bool is_loop = !try_site || run->tensors_only;
+  TriedSite site =
+      named_step("data", [&] { return is_loop ? try_loop(given, *run) : try_site(given, *run); });
+  command.print(is_loop ? "data: not tried, since your loop reads it" : "data: ok");
+  named_step("policy", [&] { rules.admit(site.options, *run, site.data); });
+  if (given.changed("site.policy") || given.changed("site.record")) command.print("policy: ok");
+  check_doubts(site, command);
 }
 
 }  // namespace gossamer

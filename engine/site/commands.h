@@ -6,7 +6,7 @@
 
 #include "comms/run_description.h"
 #include "core/options.h"
-#include "engine/site/policy.h"
+#include "engine/site/site.h"
 
 // The commands for sites and their operator, which the program and the Python package share. They throw
 // gossamer::Error.
@@ -21,8 +21,7 @@ struct SiteCommand {
 // A site as it would take part in the run. Throws if it cannot.
 struct TriedSite {
   Options options;  // resolved
-  UsedColumns columns;
-  std::string data;  // what was tried of it, for people
+  SiteData data;
 };
 // Empty for a site with a loop of its own.
 using TrySite = std::function<TriedSite(const Options& given, const RunDescription& run)>;

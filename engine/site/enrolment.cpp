@@ -124,6 +124,18 @@ Options with_earlier_settings(const Options& given, const fs::path& file) {
   return all;
 }
 
+// A policy that names the site's copy of the server's key would follow any change of it.
+void check_permitted_key(const Options& site, const fs::path& copy, const std::string& key) {
+  const fs::path policy = site.text("site.policy");
+  if (!fs::exists(policy) || !fs::exists(copy) || read_public_key(copy) == key) return;
+  for (const std::string& entry : SitePolicy::of(site).servers.value_or(std::vector<std::string>())) {
+    if (std::error_code ignored; fs::equivalent(policy.parent_path() / entry, copy, ignored))
+      throw ConfigError("security.server_key: another key than " + copy.string() + ", which " +
+                        policy.string() +
+                        " permits; to permit this one, first write servers = " + ini_value(key) + " there");
+  }
+}
+
 // The given settings, and the files of the folder. All paths are absolute, so a service finds them.
 std::string settings_of_site(Options site, const KeyFolder& folder, ClientId client) {
   const fs::path top = folder.server_public().parent_path();
@@ -166,13 +178,15 @@ void enrol_command(const SiteCommand& command) {
     throw ConfigError("security.server_key = " + file + ": that is a secret key; expected server.pub");
   const std::string server_key = public_key_of_server(given);
   const KeyFolder folder(top);
+  check_permitted_key(given, folder.server_public(), server_key);
+  const std::string policy = SitePolicy::first_text(given);
   Enrolment site{client};
   site.signing = secure_sum::key_of_hex(make_site_key(folder, client).substr(std::to_string(client).size()))
                      .value_or(secure_sum::PublicKey{});
   zmq_z85_decode(site.curve.data(), folder.make_client_secret(client).public_key.c_str());
   write_atomically(folder.server_public(), server_key + '\n');
   write_atomically(settings, settings_of_site(given, folder, client));
-  if (!fs::exists(top / "policy.ini")) write_atomically(top / "policy.ini", SitePolicy::blank());
+  if (!fs::exists(top / "policy.ini")) write_atomically(top / "policy.ini", policy);
   command.print("# wrote " + settings.string() +
                 "; send the next line, which is public, to the server's operator");
   command.print(site.line());

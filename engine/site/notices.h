@@ -10,12 +10,13 @@
 namespace gossamer {
 
 // Entries of a run's description that are no settings, each a random_id(). The first stays if the run is
-// resumed and a site keeps a record. The second is new at each start of the server.
+// resumed and a site keeps a record or has sent kKeepRunId. The second is new at each start of the server.
 inline constexpr const char* kRunIdKey = "run.id";
 inline constexpr const char* kStartIdKey = "run.start";
 
-// The `sequence` of a FrameType::site. The payload of a refusal is the name of a rule.
-inline constexpr std::uint64_t kRecordEnd = 0, kRunRefused = 1;
+// The `sequence` of a FrameType::site. The payload of a refusal is the name of a rule, and that of doubts a
+// text for the operator.
+inline constexpr std::uint64_t kRecordEnd = 0, kRunRefused = 1, kDoubts = 2, kKeepRunId = 3;
 
 // The payload of kRecordEnd.
 struct RecordEnd {

@@ -6,10 +6,12 @@
 #include "comms/curve_keys.h"
 #include "core/cohort_size.h"
 #include "core/ini.h"
+#include "core/spent_epsilons.h"
 #include "core/strategy_rules.h"
 #include "core/text.h"
 #include "engine/security.h"
 #include "privacy/secure_sum/settings.h"
+#include "server/phases/evaluation.h"
 #include "server/run_privacy.h"
 
 namespace gossamer {
@@ -18,7 +20,7 @@ namespace {
 std::shared_ptr<const OptionSchema> policy_schema() {
   auto schema = std::make_shared<OptionSchema>();
   schema->add(
-      text_option("servers", "server.pub", "the permitted servers: addresses, or files with public keys"));
+      text_option("servers", "", "the permitted servers: addresses, public keys, or files with them"));
   schema->add(text_option("columns", "age, sex, outcome", "the columns that a run may read, with its label"));
   schema->add(text_option("questions", "count, mean", "the names of the questions that this site answers"));
   schema->add(integer_option("least_cohort", 3, "the fewest sites per round").at_least(1).at_most(1e6));
@@ -46,8 +48,6 @@ std::uint64_t planned_updates(const Options& run) {
   return std::min(
       planned, steps_for(make_accountants(run), plan.event(), plan.delta, *plan.target_epsilon) / plan.steps);
 }
-
-std::string in_hundredths(double epsilon) { return shortest(std::ceil(100 * epsilon) / 100); }
 
 void check_budget(const SitePolicy& policy, const Options& run, const std::string& id,
                   const Spending& spent) {
@@ -110,12 +110,23 @@ SitePolicy SitePolicy::of(const Options& site) {
           .protects = rules.text("protects")};
 }
 
-std::string SitePolicy::blank() {
+std::string SitePolicy::first_text(const Options& site) {
+  Options rules(policy_schema());
+  rules.set_default("servers", public_key_of_server(site));
+  const std::string& placement = site.text("privacy.placement");
+  const bool has_record = !site.given("site.record") || site.changed("site.record");
+  if (site.changed("privacy.target_epsilon") && (placement == "example" || placement == "client") &&
+      has_record) {
+    rules.set("epsilon", site.raw("privacy.target_epsilon"));
+    rules.set("delta", site.raw("privacy.delta"));
+    rules.set("protects", placement);
+  }
   std::string text =
       "# This site's rules. Remove the # before a rule to apply it; all others allow everything.\n";
-  const auto schema = policy_schema();
-  for (const OptionSpec& rule : schema->specs())
-    text += "\n# " + padded(rule.key + " = " + rule.default_value, 30) + "# " + rule.help;
+  for (const OptionSpec& rule : rules.schema().specs()) {
+    const std::string line = rule.key + " = " + ini_value(rules.raw(rule.key)) + ' ';
+    text += '\n' + padded((rules.given(rule.key) ? "" : "# ") + line, 32) + "# " + rule.help;
+  }
   return text + '\n';
 }
 
@@ -147,12 +158,16 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
     throw PolicyRefusal("questions", "it allows none");
   if (cohort_size(run) < least_cohort)
     throw PolicyRefusal("least_cohort", "a round has " + std::to_string(cohort_size(run)) + " sites");
+  if (evaluating_clients(run) < least_cohort)
+    throw PolicyRefusal("least_cohort", "an evaluation asks only " + std::to_string(evaluating_clients(run)));
   // Secure sums have their own limit, which Site::admit() sets.
   if (least_cohort > 1 && !secure_sum::is_chosen(run) &&
       (run.integer("cohort.min_size") < least_cohort || run.text("sync.mode") != "bsp" ||
        strategy_has(run, "plan")))
-    throw PolicyRefusal("least_cohort", "it needs secure sums, or sync.mode = bsp with cohort.min_size = " +
-                                            std::to_string(least_cohort) + " and without a strategy's plan");
+    throw PolicyRefusal(
+        "least_cohort",
+        "it needs secure sums, or sync.mode = bsp with cohort.min_size = " + std::to_string(least_cohort) +
+            " and without a strategy's plan; cohort.wait_for = each then keeps the wait for each site");
   if (secure_sums && !secure_sum::is_chosen(run))
     throw PolicyRefusal("secure_sums", "the server reads each update");
   if (epsilon) check_budget(*this, run, id, spent);

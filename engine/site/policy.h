@@ -41,8 +41,8 @@ std::vector<std::string> columns_named_in(const Options& run);
 struct SitePolicy {
   // Of site.policy, if that is set. Throws ConfigError.
   static SitePolicy of(const Options& site);
-  // A file in which each rule is a comment.
-  static std::string blank();
+  // The file of a new site. Each rule is a comment, but for the site's privacy.target_epsilon.
+  static std::string first_text(const Options& site);
 
   // These throw PolicyRefusal. `run` is resolved, and `id` names it in the record that `spent` has followed.
   void check_server(const Options& site) const;

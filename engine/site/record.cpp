@@ -104,22 +104,33 @@ ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signa
   return record;
 }
 
+ReadRecord read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
+                           const std::function<void(const RecordLine&)>& follow) {
+  const secure_sum::SigningKey key(secure_sum::read_secret_file(key_file));
+  if (!std::filesystem::exists(file)) return {};
+  ReadRecord record =
+      read_record(file, false, [&](const RecordLine& line, const std::string&) { follow(line); });
+  if (!record.faults.empty())
+    throw FileError(file.string() + ": " + record.faults.front() + "; restore the record, or name a new one");
+  if (record.last && record.last->key != key.public_key())
+    throw FileError(file.string() + ": is signed with another key than " + key_file.string() +
+                    "; name a new record");
+  return record;
+}
+
 RecordWriter::RecordWriter(const std::filesystem::path& file, const std::filesystem::path& key_file,
                            std::function<void(const RecordLine&)> follow)
-    : key_(secure_sum::read_secret_file(key_file)), follow_(std::move(follow)), last_{key_.public_key()} {
-  file_ = std::make_unique<AppendFile>(file, AppendFile::Start::at_end);
+    : path_(std::filesystem::absolute(file)),
+      key_(secure_sum::read_secret_file(key_file)),
+      follow_(std::move(follow)),
+      last_{key_.public_key()} {
+  file_ = std::make_unique<AppendFile>(path_, AppendFile::Start::at_end);
   lock_ = Descriptor(::open(file.c_str(), O_RDWR | O_CLOEXEC));
   if (flock(lock_.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
     throw ConfigError("site.record = " + file.string() +
                       ": another process writes this record; end it first");
-  const ReadRecord record =
-      read_record(file, false, [&](const RecordLine& line, const std::string&) { follow_(line); });
-  if (!record.faults.empty())
-    throw FileError(file.string() + ": " + record.faults.front() + "; restore the record, or name a new one");
+  const ReadRecord record = read_own_record(file, key_file, follow_);
   if (!record.last) return;
-  if (record.last->key != last_.key)
-    throw FileError(file.string() + ": is signed with another key than " + key_file.string() +
-                    "; name a new record");
   last_ = *record.last;
   // Nothing has left after a line that is not whole.
   std::filesystem::resize_file(file, record.whole_bytes);
@@ -133,6 +144,8 @@ RecordWriter::~RecordWriter() { flock(lock_.get(), LOCK_UN); }
 
 void RecordWriter::require_whole() const {
   if (!file_) throw FileError("site.record: a line could not be written; start the site again");
+  if (!std::filesystem::exists(path_))
+    throw FileError(path_.string() + ": was moved or deleted; restore the record");
 }
 
 void RecordWriter::append(const RecordLine& fields) {

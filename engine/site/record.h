@@ -45,11 +45,16 @@ struct ReadRecord {
 ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signature,
                        const std::function<void(const RecordLine&, const std::string& hash)>& use);
 
+// For a site that goes on with its record, which may be missing. Throws FileError if it is damaged or another
+// key's.
+ReadRecord read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
+                           const std::function<void(const RecordLine&)>& follow);
+
 // Appends to a record, and keeps other processes out of it.
 class RecordWriter {
  public:
-  // `follow` gets the lines that are there, and each new one. Throws FileError if the record is damaged or
-  // another key's, and ConfigError if it is in use.
+  // `follow` gets the lines that are there, and each new one. Throws like read_own_record(), and
+  // ConfigError if it is in use.
   RecordWriter(const std::filesystem::path& file, const std::filesystem::path& key_file,
                std::function<void(const RecordLine&)> follow);
   ~RecordWriter();
@@ -58,11 +63,12 @@ class RecordWriter {
 
   // Adds the time. The line is on disk afterwards. Throws RunError, and like require_whole().
   void append(const RecordLine& fields);
-  // Throws FileError if a line could not be written.
+  // Throws FileError if a line could not be written, or the file is gone.
   void require_whole() const;
   const SignedHash& last() const noexcept { return last_; }
 
  private:
+  std::filesystem::path path_;
   secure_sum::SigningKey key_;
   std::function<void(const RecordLine&)> follow_;
   Descriptor lock_;

@@ -6,13 +6,18 @@
 
 #include "comms/zmq_transport.h"
 #include "core/logging.h"
+#include "core/spent_epsilons.h"
+#include "core/split_learning.h"
 #include "core/tensors/narrow_form.h"
+#include "core/text.h"
 #include "engine/adoption.h"
 #include "engine/limits.h"
 #include "engine/security.h"
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"
 #include "engine/site_privacy.h"
+#include "pipeline/plan.h"
+#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -35,16 +40,12 @@ std::filesystem::path key_of_record(const Options& options) {
   return file.replace_extension(".sign");
 }
 
-}  // namespace
-
-std::string id_in(const RunDescription& run, const char* key) {
-  const auto found = run.keys.find(key);
-  return found != run.keys.end() && is_random_id(found->second) ? found->second : std::string();
-}
-
 void check_site_settings(const Options& options, const RunDescription& run) {
   const std::string own = first_site_setting(options);
   const std::string& topology = options.text("topology.name");
+  if (!own.empty() && (is_pipelined(options) || is_split_learning(options)))
+    throw ConfigError(own +
+                      ": does not cover pipelines and split learning, so this site stays out of the run");
   if (!own.empty() && topology != "parameter_server" && topology != "tree")
     throw ConfigError(own + ": does not cover the connections between peers of topology.name = " + topology);
   if (options.text("site.record").empty()) return;
@@ -54,61 +55,79 @@ void check_site_settings(const Options& options, const RunDescription& run) {
   if (id_in(run, kRunIdKey).empty()) throw ConfigError(own + ": this server keeps no signatures");
 }
 
-Site::Site(Options given) : given_(std::move(given)), policy_(SitePolicy::of(given_)) {
+}  // namespace
+
+std::string id_in(const RunDescription& run, const char* key) {
+  const auto found = run.keys.find(key);
+  return found != run.keys.end() && is_random_id(found->second) ? found->second : std::string();
+}
+
+bool may_report_doubts(const Options& options) {
+  return options.text("privacy.mechanism") == "none" && !secure_sum::is_chosen(options);
+}
+
+Site::Site(Options given, Use use) : given_(std::move(given)), use_(use), policy_(SitePolicy::of(given_)) {
   if (const std::string own = first_site_setting(given_);
       !own.empty() && (given_.flag("client.standby") || given_.integer("client.processes") > 1))
     throw ConfigError(own + ": not possible with client.standby or client.processes");
   policy_.check_server(given_);
-  if (const std::string& file = given_.text("site.record"); !file.empty())
-    record_.emplace(file, key_of_record(given_), [this](const RecordLine& line) { spent_.follow(line); });
+  const std::string& file = given_.text("site.record");
+  if (file.empty()) return;
+  const auto follow = [this](const RecordLine& line) { spent_.follow(line); };
+  if (use == Use::trial) {
+    read_own_record(file, key_of_record(given_), follow);
+  } else {
+    record_.emplace(file, key_of_record(given_), follow);
+  }
 }
 
 std::optional<RunDescription> Site::next_run(const Stop& stop, bool skips_ended_run) {
+  using std::chrono::milliseconds;
   if (record_) record_->require_whole();
-  std::optional<Options> patient;
-  if (stays()) {
-    patient.emplace(given_).set("client.server_timeout_s", "1e9");
+  if (std::exchange(has_failed_, false)) {
+    pause_ = std::clamp(2 * pause_, milliseconds(200), milliseconds(30'000));
+    const auto end = Transport::Clock::now() + pause_;
+    while (!stop() && Transport::Clock::now() < end) std::this_thread::sleep_for(milliseconds(50));
+  } else if (stays()) {
     log_info("waiting for a run at " + given_.text("server.connect"));
   }
-  for (;; pause(stop)) {
-    std::optional<RunDescription> run =
-        ask_server(patient ? *patient : given_, stop, skips_ended_run || stays());
-    if (const std::string own = first_site_setting(given_); !run && !own.empty() && !stop())
-      throw ConfigError(own + ": " + kNoDescription);
-    if (!run || declined_.empty() || declined_ != id_in(*run, kStartIdKey)) return run;
+  Options asking = given_;
+  if (stays()) asking.set("client.server_timeout_s", "1e9");
+  std::optional<RunDescription> run = ask_server(asking, stop, skips_ended_run || stays());
+  if (const std::string own = first_site_setting(given_); !run && !own.empty() && !stop())
+    throw ConfigError(own + ": " + kNoDescription);
+  if (run && start_ != id_in(*run, kStartIdKey)) {
+    start_ = id_in(*run, kStartIdKey);
+    failure_.clear();
+    pause_ = {};
   }
+  return run;
 }
 
-void Site::decline(const RunDescription& run) {
-  declined_ = id_in(run, kStartIdKey);
-  pause_ = {};
+void Site::fail(const Error& error) {
+  has_failed_ = true;
+  if (std::exchange(failure_, error.what()) != error.what()) log_error(failure_);
 }
 
-void Site::pause(const Stop& stop) {
-  using std::chrono::milliseconds;
-  pause_ = std::clamp(2 * pause_, milliseconds(200), milliseconds(30'000));
-  const auto end = Transport::Clock::now() + pause_;
-  while (!stop() && Transport::Clock::now() < end) std::this_thread::sleep_for(milliseconds(50));
-}
-
-void Site::check_named_columns(const RunDescription& run) {
-  const auto named = run.keys.find("data.columns");
-  if (named == run.keys.end()) return;
+void Site::check_description(const RunDescription& run) {
   try {
-    SitePolicy::of(given_).check_columns(columns_in(named->second));
+    if (const auto named = run.keys.find("data.columns"); named != run.keys.end())
+      SitePolicy::of(given_).check_columns(columns_in(named->second));
   } catch (const PolicyRefusal& refusal) {
     refuse(id_in(run, kRunIdKey), refusal);
     throw;
   }
+  // The general rules would advise a site to leave its policy out.
+  check_site_settings(adopt(given_, run), run);
 }
 
-void Site::admit(Options& options, const RunDescription& run, const UsedColumns& columns) {
+void Site::admit(Options& options, const RunDescription& run, const SiteData& data) {
   check_site_settings(options, run);
   const std::string id = id_in(run, kRunIdKey);
   policy_ = SitePolicy::of(given_);  // its owner may have changed it during the wait
   try {
     policy_.check_server(given_);
-    policy_.check_run(options, id, columns, spent_);
+    policy_.check_run(options, id, data.columns, spent_);
   } catch (const PolicyRefusal& refusal) {
     refuse(id, refusal);
     throw;
@@ -116,12 +135,28 @@ void Site::admit(Options& options, const RunDescription& run, const UsedColumns&
   if (policy_.least_cohort > options.integer("privacy.least_cohort") &&
       options.text("privacy.secure_aggregation") != "none")
     options.set("privacy.least_cohort", std::to_string(policy_.least_cohort));
-  if (const std::filesystem::path states = options.text("client.state_dir");
-      !states.empty() && (record_ || stays()))
-    options.set("client.state_dir", (states / (record_ ? id : std::to_string(run.digest))).string());
-  if (std::exchange(id_, id) != id) pause_ = {};
-  if (!record_) return;
+  if (use_ == Use::trial) return;
+  id_ = id;
+  choose_state_folder(options, run);
+  record_joining(options, run, data.columns);
+  report(data.doubts, may_report_doubts(options));
+  warn_of_target();
+}
 
+void Site::choose_state_folder(Options& options, const RunDescription& run) {
+  const std::filesystem::path top = options.text("client.state_dir");
+  if (top.empty() || (!record_ && !stays())) return;
+  // An aggregator does not know the run's id.
+  const std::filesystem::path by_settings = top / std::to_string(run.digest);
+  options.set("client.state_dir", (id_.empty() ? by_settings : top / id_).string());
+  if (record_ || id_.empty()) return;
+  tell_server(kKeepRunId, "");
+  std::error_code ignored;
+  std::filesystem::rename(by_settings, top / id_, ignored);  // as version 0.2.0 has named it
+}
+
+void Site::record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns) {
+  if (!record_) return;
   trained_ = {};
   noise_ = own_noise(options);
   delta_ = policy_.epsilon ? policy_.delta : options.real("privacy.delta");
@@ -140,17 +175,39 @@ void Site::admit(Options& options, const RunDescription& run, const UsedColumns&
                    {"salt", random_id()}});  // so that a hash tells this server nothing of earlier runs
 }
 
+void Site::report(const std::vector<Doubt>& doubts, bool tells_server) {
+  if (doubts.empty()) return;
+  std::string text;
+  for (const Doubt& doubt : doubts) text += (text.empty() ? "" : "; ") + doubt.text;
+  log_warning(text + (tells_server ? "; the server is told so" : "; in this run the server is not told"));
+  if (!tells_server) return;
+  if (record_) record_->append({{"run", id_}, {"kind", "warning"}, {"bytes", text.size()}, {"reason", text}});
+  tell_server(kDoubts, text);
+}
+
+void Site::warn_of_target() const {
+  if (!given_.changed("privacy.target_epsilon") || policy_.epsilon || (!record_ && !stays())) return;
+  log_warning("privacy.target_epsilon = " + given_.raw("privacy.target_epsilon") + ": holds per run" +
+              (record_ ? ", and the record has " + in_hundredths(spent_.epsilon(delta_)) + " so far" : "") +
+              "; the rule epsilon in site.policy limits all runs together");
+}
+
 void Site::refuse(const std::string& id, const PolicyRefusal& refusal) {
+  if (use_ == Use::trial || failure_ == refusal.what()) return;
   if (record_)
     record_->append({{"run", id},
                      {"kind", "refusal"},
                      {"server", given_.text("server.connect")},
                      {"rule", refusal.rule()}});
+  tell_server(kRunRefused, refusal.rule());
+}
+
+void Site::tell_server(std::uint64_t notice, const std::string& text) const {
   ZmqClientSettings settings = client_settings(given_, zmq_limits(given_, kMaxTextBytes));
   settings.limits.resume_timeout = {};
   const std::int64_t client = given_.integer("client.id");
-  Frame frame = encode_text(FrameType::site, 0, client < 0 ? kUnassignedClient : client, refusal.rule());
-  frame.header.sequence = kRunRefused;
+  Frame frame = encode_text(FrameType::site, 0, client < 0 ? kUnassignedClient : client, text);
+  frame.header.sequence = notice;
   const auto server = make_zmq_client(settings);
   static_cast<void>(server->send(0, frame));
   static_cast<void>(server->flush(Transport::Clock::now() + std::chrono::seconds(10)));

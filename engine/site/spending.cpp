@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "privacy/accountants/methods.h"
 #include "privacy/accountants/renyi.h"
 #include "privacy/privacy_plan.h"
 
@@ -17,11 +18,13 @@ RecordLine own_noise(const Options& options) {
   if (!is_added_here || moves_examples || plan.noise_multiplier == 0 || plan.insecure_seed ||
       plan.setup_noise > 0)
     return {};
-  return {{"protects", options.text("privacy.placement")},
-          {"mechanism", name_of(plan.noise)},
-          {"noise_multiplier", plan.noise_multiplier},
-          {"sampling_rate", plan.sampling_rate},
-          {"steps", plan.steps}};
+  RecordLine noise{{"protects", options.text("privacy.placement")},
+                   {"mechanism", name_of(plan.noise)},
+                   {"noise_multiplier", plan.noise_multiplier},
+                   {"sampling_rate", plan.sampling_rate},
+                   {"steps", plan.steps}};
+  if (options.text("privacy.accountant") == "pld") noise["accountant"] = "pld";
+  return noise;
 }
 
 void Spending::follow(const RecordLine& line) {
@@ -33,13 +36,23 @@ void Spending::follow(const RecordLine& line) {
 
 double Spending::epsilon(double delta, const RecordLine& noise, std::uint64_t more) const {
   std::optional<Cost> total = total_;
-  if (more > 0) add(total, cost_of(noise), static_cast<double>(more));
+  if (more > 0) add(total, cost_of(noise), more);
   if (!total) return 0;
   double least = std::numeric_limits<double>::infinity();
   for (std::size_t i = 0; i < total->divergences.size(); ++i)
     least =
         std::min(least, epsilon_of(renyi_orders()[i], total->divergences[i], delta, Conversion::improved));
-  return least;
+  return total->alike ? std::min(least, tight_epsilon(*total->alike, delta)) : least;
+}
+
+// Each update asks several times.
+double Spending::tight_epsilon(const PrivacyEvent& event, double delta) const {
+  const auto key =
+      std::tuple(event.mechanism, event.noise_multiplier, event.sampling_rate, event.steps, delta);
+  if (const auto known = tight_.find(key); known != tight_.end()) return known->second;
+  const auto accountant = make_pld(Options(std::make_shared<OptionSchema>()));
+  accountant->add(event);
+  return tight_[key] = accountant->epsilon(delta);
 }
 
 std::uint64_t Spending::updates_in(const std::string& run) const {
@@ -57,17 +70,26 @@ const Spending::Cost& Spending::cost_of(const RecordLine& noise) const {
         step.sampling_rate <= 0 || step.sampling_rate > 1 || steps < 1)
       continue;
     cost.unit = text_in(noise, "protects");
+    if (text_in(noise, "accountant") == "pld" && steps < 1e9)
+      cost.alike.emplace(step).steps = static_cast<std::uint64_t>(steps);
     for (const double order : renyi_orders())
       cost.divergences.push_back(steps * renyi_divergence(step, order));
   }
   return cost;
 }
 
-void Spending::add(std::optional<Cost>& total, const Cost& cost, double times) {
+void Spending::add(std::optional<Cost>& total, const Cost& cost, std::uint64_t times) {
+  const auto terms = [](const PrivacyEvent& event) {
+    return std::tie(event.mechanism, event.noise_multiplier, event.sampling_rate);
+  };
+  std::optional<PrivacyEvent> alike = cost.alike;
+  if (alike && total && (!total->alike || terms(*total->alike) != terms(*alike))) alike.reset();
+  if (alike) alike->steps = alike->steps * times + (total && total->alike ? total->alike->steps : 0);
   if (!total) total = Cost{cost.unit, std::vector<double>(cost.divergences.size())};
+  total->alike = alike;
   if (total->unit != cost.unit || total->divergences.size() != cost.divergences.size()) total = Cost{};
   for (std::size_t i = 0; i < total->divergences.size(); ++i)
-    total->divergences[i] += times * cost.divergences[i];
+    total->divergences[i] += static_cast<double>(times) * cost.divergences[i];
 }
 
 }  // namespace gossamer

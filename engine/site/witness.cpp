@@ -86,13 +86,7 @@ class Witness final : public ForwardingTransport {
     if (!unpaired_.insert(message.from).second) limit(message);
     const Frame& frame = message.frame;
     const ClientId client = frame.header.client;
-    if (frame.header.sequence == kRunRefused) {
-      const std::string rule = decode_text(frame).value_or("");
-      if (std::ranges::count(kPolicyRules, rule) > 0)
-        warnings_.warn((client < clients_ ? "client " + std::to_string(client) : "a site") +
-                       " refuses this run by its policy: " + rule);
-      return;
-    }
+    if (frame.header.sequence != kRecordEnd) return take_notice(frame);
     RecordEnd end{};
     if (client >= clients_ || frame.payload.bytes.size() != sizeof end) return;
     std::memcpy(&end, frame.payload.bytes.data(), sizeof end);
@@ -107,14 +101,27 @@ class Witness final : public ForwardingTransport {
     }
   }
 
+  void take_notice(const Frame& frame) {
+    const FrameHeader& header = frame.header;
+    const std::string site = header.client < clients_ ? "client " + std::to_string(header.client) : "a site";
+    const std::string text = decode_text(frame).value_or("");
+    if (header.sequence == kRunRefused && std::ranges::count(kPolicyRules, text) > 0)
+      warnings_.warn(site + " refuses this run by its policy: " + text);
+    if (header.sequence == kDoubts) warnings_.warn(site + " reports: " + text);
+    if (header.sequence == kKeepRunId && !folder_.empty()) keep_run_id();
+  }
+
+  void keep_run_id() {
+    if (models_) return;
+    models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
+    // An earlier process may have been killed within a line.
+    const bool is_new = std::filesystem::file_size(folder_ / kSentModelsFile) == 0;
+    models_->append((is_new ? "" : "\n") + RecordLine{{"run", run_id_}}.dump() + '\n');
+    models_->sync();
+  }
+
   void keep(ClientId client, const SignedHash& line) {
-    if (!models_) {
-      models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
-      // An earlier process may have been killed within a line.
-      const bool is_new = std::filesystem::file_size(folder_ / kSentModelsFile) == 0;
-      models_->append((is_new ? "" : "\n") + RecordLine{{"run", run_id_}}.dump() + '\n');
-      models_->sync();
-    }
+    keep_run_id();
     std::array<char, 2 * sizeof line.signature + 1> digits{};
     sodium_bin2hex(digits.data(), digits.size(), line.signature.data(), line.signature.size());
     signatures_[client] = RecordLine{

@@ -131,10 +131,11 @@ class Client:
         with contextlib.suppress(Error, SystemExit):  # the server or Python may be ending, and nobody could catch it
             if not work.called_off:
                 logger.error("%s: %s", work, reason)
-                work.fail(reason)
+                if not self._stay.goes_on:  # a signal's handler may have ended it, and the server waits for a restart
+                    work.fail(reason)
 
     def _finish(self, request: Request) -> None:
-        self.stopped_by = request.text
+        self.stopped_by, self.model = request.text, None
         handle = self._handle
         if not request.has_model:
             logger.warning("the run has ended (%s), and the server has sent no final model", request.text)

@@ -16,7 +16,7 @@ class Stay:
 
     def __init__(self) -> None:
         self.goes_on = False
-        self._pause_s = _FIRST_PAUSE_S
+        self._pause_s, self._failure = _FIRST_PAUSE_S, ""
 
     def follow(self, handle: Handle) -> None:
         """At DECLARE. Earlier errors are the site's own, and end it."""
@@ -27,10 +27,12 @@ class Stay:
         self.goes_on = False
         try:
             yield
-            self._pause_s = _FIRST_PAUSE_S
+            self._pause_s, self._failure = _FIRST_PAUSE_S, ""
         except (ConfigError, RunError, TensorError) as error:
             if not self.goes_on:
                 raise
-            logger.error("%s", error)
+            if str(error) != self._failure:
+                logger.error("%s", error)
+            self._failure = str(error)
             time.sleep(self._pause_s)
             self._pause_s = min(2 * self._pause_s, _LONGEST_PAUSE_S)

@@ -37,13 +37,6 @@ bool is_changed_if_known(const Options& options, const char* key) {
   return options.schema().find(key) != nullptr && options.changed(key);
 }
 
-std::int64_t evaluating_clients(const Options& options) {
-  const std::int64_t all = options.integer("data.clients");
-  if (!is_changed_if_known(options, "server.evaluate_fraction")) return all;
-  return std::max<std::int64_t>(
-      1, std::llround(options.real("server.evaluate_fraction") * static_cast<double>(all)));
-}
-
 void check_evaluated_fraction(const Options& options) {
   if (!is_changed_if_known(options, "server.evaluate_fraction")) return;
   const std::string setting = "server.evaluate_fraction = " + options.raw("server.evaluate_fraction") + ": ";
@@ -145,6 +138,13 @@ class EvaluationPhase final : public RoundPhase {
 };
 
 }  // namespace
+
+std::int64_t evaluating_clients(const Options& options) {
+  const std::int64_t all = options.integer("data.clients");
+  if (!is_changed_if_known(options, "server.evaluate_fraction")) return all;
+  return std::max<std::int64_t>(
+      1, std::llround(options.real("server.evaluate_fraction") * static_cast<double>(all)));
+}
 
 std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout,
                                                   std::int64_t classes) {

@@ -14,6 +14,8 @@ namespace gossamer {
 // its model, each on its own test examples. `classes`: those that a secure sum counts.
 std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout,
                                                   std::int64_t classes = 0);
+// The number of clients that it asks, if all are here.
+std::int64_t evaluating_clients(const Options& options);
 // Throws ConfigError if the configuration has no such evaluation.
 void check_evaluation(const Options& options);
 

@@ -48,7 +48,8 @@ bool has_evaluation_phase(const Options& options) { return options.text("server.
 RoundPhases make_round_phases(const Options& options, const ParameterLayout& layout, PhaseInputs inputs) {
   RoundPhases phases;
   if (inputs.features > 0 && has_scaling_phase(options))
-    phases.push_back(make_scaling_phase(inputs.features, std::move(inputs.scale)));
+    phases.push_back(make_scaling_phase(inputs.features, std::move(inputs.scale),
+                                        numeric_columns(options, inputs.features)));
   if (has_line_search(options)) phases.push_back(make_line_search_phase(options, layout));
   if (has_calibration(options) && !range_tensors(layout).empty())
     phases.push_back(make_calibration_phase(options, layout));

@@ -13,8 +13,8 @@ namespace {
 
 class ScalingPhase final : public RoundPhase {
  public:
-  ScalingPhase(std::size_t features, std::vector<float> scale)
-      : features_(features), scale_(std::move(scale)) {}
+  ScalingPhase(std::size_t features, std::vector<float> scale, NumericColumns columns)
+      : features_(features), columns_(std::move(columns)), scale_(std::move(scale)) {}
 
   Moment moment() const override { return Moment::prepare; }
   Poll ask(RoundView& view) override {
@@ -28,7 +28,7 @@ class ScalingPhase final : public RoundPhase {
       view.note = kNoFeatureSums;
       return Verdict::fail;
     }
-    announce(view);
+    announce(view, warning_of_units(answers, features_, columns_));
     return Verdict::next;
   }
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
@@ -51,11 +51,12 @@ class ScalingPhase final : public RoundPhase {
   void restore(const CheckpointReader& reader) override { scale_ = saved_scale(reader, features_); }
 
  private:
-  void announce(RoundView& view) {
-    if (!std::exchange(announced_, true)) view.actions.emplace_back(Scaled{scale_});
+  void announce(RoundView& view, std::string warning = {}) {
+    if (!std::exchange(announced_, true)) view.actions.emplace_back(Scaled{scale_, std::move(warning)});
   }
 
   const std::size_t features_;
+  const NumericColumns columns_;
   std::vector<float> scale_;  // empty: not settled
   bool announced_ = false;    // to the driver
   int misses_ = 0;
@@ -63,8 +64,9 @@ class ScalingPhase final : public RoundPhase {
 
 }  // namespace
 
-std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector<float> scale) {
-  return std::make_unique<ScalingPhase>(features, std::move(scale));
+std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector<float> scale,
+                                               NumericColumns columns) {
+  return std::make_unique<ScalingPhase>(features, std::move(scale), std::move(columns));
 }
 
 void check_scaling(const Options& options) {

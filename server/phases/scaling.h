@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "core/options.h"
+#include "server/phases/column_units.h"
 #include "server/phases/round_phase.h"
 
 namespace gossamer {
@@ -14,7 +15,8 @@ inline constexpr const char* kScaleSection = "feature_scale";
 
 // data.standardize = shared: before the first model leaves, all clients that are here send sums over their
 // features. The scale that follows from them is the run's Brief. `scale`: settled already, or empty.
-std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector<float> scale);
+std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector<float> scale,
+                                               NumericColumns columns = {});
 // Throws ConfigError if clients cannot agree on a scale in such a run.
 void check_scaling(const Options& options);
 

@@ -47,6 +47,8 @@ TEST(WebAddress, AProxyHasExceptions) {
   EXPECT_TRUE(has_proxy("10.128.0.1", "10.0.0.0/9,0.1,10.128.0.1/33"));
   EXPECT_FALSE(has_proxy("[fd00::1]", "fc00::/7"));
   EXPECT_FALSE(has_proxy("localhost", ""));
+  EXPECT_FALSE(has_proxy("a.study.org.", "study.org"));
+  EXPECT_FALSE(has_proxy("a.study.org", "study.org."));
 }
 
 TEST(WebAddress, AProxysPasswordIsDecodedAndInNoMessage) {

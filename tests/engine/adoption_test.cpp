@@ -100,6 +100,7 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
                                          "data.columns",
                                          "data.deviation",
                                          "data.drop",
+                                         "data.fill",
                                          "data.label",
                                          "data.mean",
                                          "data.merge_classes",

@@ -76,6 +76,20 @@ TEST(Forecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
               HasSubstr("privacy.lot_size = 200"));
 }
 
+TEST(Forecast, AdvisesTheRateThatFitsTheNoise) {
+  const auto warning = [](GivenKeys keys) {
+    keys.insert(keys.begin(),
+                {{"client.local_steps", "4"}, {"privacy.sampling_rate", "0.1"}, {"privacy.lot_size", "60"}});
+    return warning_of("example", keys);
+  };
+  EXPECT_THAT(warning({}), HasSubstr("learns slowly; use client.lr = 2,"));
+  EXPECT_THAT(warning({{"client.momentum", "0.5"}, {"privacy.clip_norm", "0.25"}}),
+              HasSubstr("use client.lr = 4,"));
+  EXPECT_EQ(warning({{"client.lr", "2"}}), "");
+  EXPECT_EQ(warning({{"client.local_steps", "100"}}), "");
+  EXPECT_EQ(warning({{"model.initial", "trained.pt"}}), "");
+}
+
 TEST(Forecast, IsSilentIfTheRunMayLearn) {
   EXPECT_EQ(warning_of("central", {{"cohort.fraction", "1"}}), "");
   EXPECT_EQ(warning_of("central", {}, 14), "");

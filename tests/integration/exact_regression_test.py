@@ -171,7 +171,7 @@ class Long(Regressions):
         self.assertIn("L2 penalty", self.simulate(f"{keys} --client.weight_decay 0.005", self.new_path()))
         server, sites = self.fleet(f"{keys} --data.missing mean", self.new_path())
         self.finish(server, *sites)
-        self.assertIn("each site the pooled means as data.fill", sites[0].said())
+        self.assertIn("the pooled means as data.fill", sites[0].said())
 
     def test_each_exchange_of_peers_takes_virtual_time(self):
         self.write_sites()

@@ -209,11 +209,11 @@ class Losses(Measured):
         self.check_step("--model.loss binary_cross_entropy --client.class_weights 1,4", 1, lambda z, y: (
             functional.binary_cross_entropy_with_logits(z[:, 0], y.double(), pos_weight=torch.tensor(4.0))))
 
-    def test_weights_come_before_the_clipping_of_examples(self):
+    def test_weights_are_divided_by_the_largest_before_examples_are_clipped(self):
         def clipped(z, y):
             x = torch.tensor(numpy.load(self.top / "data.npz")["x_train"]).double()
             norms = (z.softmax(1) - functional.one_hot(y)).norm(dim=1) * ((x ** 2).sum(1) + 1).sqrt()
-            factors = torch.minimum(1 + 4.0 * y, 2 / norms).detach()
+            factors = torch.minimum((1 + 4.0 * y) / 5, 2 / norms).detach()
             return (functional.cross_entropy(z, y, reduction="none") * factors).mean()
 
         self.check_step("--client.class_weights 1,5 --privacy.mechanism gaussian --privacy.placement example "

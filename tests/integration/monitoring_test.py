@@ -126,6 +126,21 @@ class Page(Runs):
             self.assertGreater(json.loads(status)["train_s"], 0)
             self.assertIn("\ngossamer_train_seconds_total ", metrics)
 
+    def test_a_resumed_server_shows_the_epsilon_of_lost_rounds(self):
+        folder, port = self.new_path(), self.free_port()
+        flags = f"{TWO} {PRIVATE} --server.checkpoint_every 3"
+        said, spent = self.simulate(flags, folder), summary_in(folder)["epsilon"]
+        self.assertRegex(said, f"done: .*, epsilon {math.ceil(100 * spent) / 100:g},")
+        max(folder.glob("checkpoint*/*")).unlink()
+        server = self.start("server", f"{flags} --run.resume --run.out {folder} --server.status_listen "
+                                      f"127.0.0.1:{port} --server.listen {address_of(self.free_port())}")
+        self.addCleanup(lambda: (server.process.terminate(), server.process.wait()))
+        self.wait_until(lambda: "status: " in server.said(), server)
+        connection = http.client.HTTPConnection("127.0.0.1", port)
+        connection.request("GET", "/status.json")
+        status = json.load(connection.getresponse())
+        self.assertEqual((status["last"]["round"], status["epsilon"]), (3, spent))
+
     def test_a_busy_port_does_not_stop_a_simulation(self):
         port = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
         self.assertIn("without its page",

@@ -180,6 +180,13 @@ class Projects(Federations):
         (self.top / "double.toml").write_text("step = 2")
         np.testing.assert_allclose(self.fleet(server=["--run-config", "double.toml"]), 2 * EXPECTED, atol=1e-6)
 
+    def test_a_strategy_finds_no_state_of_an_earlier_run_at_a_site_that_stays(self):
+        address = self.reserved_address()
+        for k in range(3):
+            self.command("--join", address, f"client.id={k}", "site.stay=true")
+        for _ in range(2):
+            np.testing.assert_allclose(self.printed(self.command("--serve", address)), EXPECTED, atol=1e-6)
+
     def test_queries_that_are_pushed_and_pulled(self):
         process = self.command("--clients=2", "--run-config=mode='query' rounds=1", "--node-config=data=a.csv")
         self.assertEqual(self.printed(process), 2 * [[0, 2, "a.csv"]] + 2 * [[1, 2, "a.csv"]])

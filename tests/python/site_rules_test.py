@@ -52,6 +52,35 @@ class Enrolment(Sites):
         self.assertIn("admitted: 0", self.command("admit", self.keys, f" {line[:70]}\r\n{line[70:]}"))
         self.assertEqual((self.keys / "roster.txt").read_text(), f"0 {line.split(':')[3]}\n")
 
+    def test_a_permitted_key_does_not_follow_a_second_enrolment(self):
+        file = self.enrol(0)
+        policy = file.parent / "policy.ini"
+        suggested = policy.read_text().replace("# servers", "servers")
+        policy.write_text(suggested)
+        self.join(config=file).close()
+        self.command("admit", "other")
+        policy.write_text("servers = server.pub")
+        again = ("enrol", "site0", "--security.server_key", "other/server.pub")
+        self.assertIn("first write servers =", self.command(*again, code=2))
+        policy.write_text(suggested)
+        self.command(*again)
+        self.refused(gossamer.ConfigError, "rule servers", self.join, config=file)
+
+    def test_a_sites_target_becomes_its_limit_with_either_accountant(self):
+        for accountant in "rdp", "pld":
+            file = self.enrol(0, "--privacy.placement=client", "--privacy.target_epsilon=3")
+            config = {"run.overwrite": True, "privacy": {"placement": "client", "mechanism": "gaussian", "clip_norm": 1,
+                                                         "target_epsilon": 3, "accountant": accountant}}
+            spent = self.study([file], config).summary["epsilon"]
+            self.assertAlmostEqual(max(line.get("epsilon", 0) for line in lines_of(file)), spent)
+            server = self.serve_at(self.address, small_model(), config)
+            self.refused(gossamer.ConfigError, "it would raise epsilon from 3 to", list, self.join(config=file))
+            self.site(config=[file, {"site.policy": ""}]).result(LIMIT_S)
+            server.result(LIMIT_S)
+            self.command("revoke", self.keys, 0)
+            shutil.rmtree(file.parent)
+        self.assertEqual(self.logged().count("holds per run, and the record has 3 so far"), 2)
+
     def test_a_resumed_study_gains_and_loses_sites_which_keep_their_states(self):
         def count(work):
             work.state["calls"] = work.state.get("calls", 0) + 1
@@ -119,6 +148,19 @@ class Policies(Sites):
         self.assertEqual([line["kind"] for line in lines_of(file)], ["join", "hello", "answer", "no answer"])
         self.assertRegex(self.command("audit", file.parent / "record.jsonl"),
                          '1 x answer "count".*1 x no answer "rows"')
+
+    def test_the_least_cohort_binds_questions_and_evaluations(self):
+        files = [self.enrol(client, policy="least_cohort = 2") for client in range(2)]
+        for file in files:
+            self.in_thread(gossamer.answer, None, {"echo": lambda text: text}, config=file)
+        with gossamer.sites(self.address, [self.keyed, {"data.clients": 2, "cohort.min_size": 2}]) as sites:
+            self.refused(gossamer.RunError, "it refuses by its policy: least_cohort", sites.ask, "echo", clients=[1])
+            self.assertEqual(sites.ask_each("echo", {0: "a", 1: "b"}), {0: "a", 1: "b"})
+        self.logged()
+        self.serve_apart({"data.clients": 2, "cohort.min_size": 2, "server.evaluate": "clients",
+                          "server.evaluate_fraction": 0.5})
+        self.refused(gossamer.ConfigError, "an evaluation asks only 1", list,
+                     self.join(config=files[0], evaluate_client=dict))
 
     def test_a_site_serves_three_runs_is_killed_between_two_and_refuses_the_fourth(self):
         def epsilon(updates):
@@ -266,6 +308,15 @@ class Audits(Sites):
             folder = self.top / f"run{number}"
             self.study(self.files, [config, {"run.out": folder}], rounds=6, body=train, **named)
             self.assertIn("is the final model", self.command("audit", folder, *self.both), config)
+
+    def test_nothing_leaves_once_the_record_is_replaced_or_moved(self):
+        def replace(record):
+            shutil.copy(record, self.top / "copy").replace(record)
+        self.serve_apart()
+        for change, message in (replace, "was replaced"), (lambda record: record.unlink(), "was moved or deleted"):
+            site = self.site(lambda work: (change(self.both[0]), add_one(work)), config=self.files[0])
+            self.refused(gossamer.Error, message, site.result, LIMIT_S)
+            self.assertEqual(self.records(), [])
 
     def test_what_a_record_cannot_cover_is_refused(self):
         with self.join(config=self.files[0]):

@@ -2,8 +2,10 @@
 
 import concurrent.futures
 import os
+import pathlib
 import subprocess
 import sys
+import tempfile
 import time
 
 import gossamer
@@ -48,6 +50,27 @@ class Studies(Federations):
         if server.done():
             server.result()
         return server
+
+    def serve_apart(self, config=None):
+        """In a process, for a run that need not end."""
+        settings = {key: str(value) for key, value in (self.server_keys() | self.keyed | (config or {})).items()}
+        return self.script("gossamer.serve({'w': np.zeros(1, 'float32')}, listen, config=config)", listen=self.address,
+                           config=settings)
+
+    def program(self, *words, settings=None):
+        """Starts the program. `said()` of the process returns its log so far."""
+        log = pathlib.Path(tempfile.mkdtemp(dir=self.top)) / "log"
+        flags = [f"--{key}={value}" for key, value in (settings or {}).items()]
+        with log.open("w") as file:
+            process = self.enterContext(subprocess.Popen([*PROGRAM, *map(str, words), *flags], stdout=file, stderr=file,
+                                                         cwd=self.top))
+        self.addCleanup(process.kill)
+        process.said = log.read_text
+        return process
+
+    def finish(self, *processes, code=0):
+        for process in processes:
+            self.assertEqual(process.wait(LIMIT_S), code, process.said())
 
     def wait_until(self, condition):
         deadline = time.monotonic() + LIMIT_S

@@ -8,11 +8,12 @@ import threading
 
 
 def make_certificates(folder, **certificates):
-    """Writes ca.pem, key.pem, and NAME.pem for each NAME=(subjectAltName, days)."""
+    """Writes ca.pem, key.pem, and NAME.pem for each NAME=(subjectAltName, days). The issuing CA is no root."""
     def openssl(words):
         subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
     new_key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-    openssl(f"req -x509 {new_key} -keyout ca.key -out ca.pem -subj /CN=authority")
+    openssl(f"req -x509 {new_key} -keyout root.key -out root.pem -subj /CN=root")
+    openssl(f"req -x509 {new_key} -keyout ca.key -out ca.pem -subj /CN=authority -CA root.pem -CAkey root.key")
     openssl(f"req {new_key} -keyout key.pem -out request.pem -subj /CN=server")
     for name, (names, days) in certificates.items():
         (folder / "names.cnf").write_text(f"subjectAltName={names}\n")
@@ -61,7 +62,7 @@ class Proxy(Listener):
     PASSWORD = "s3cr@t:word"
 
     def __init__(self):
-        self.is_away, self._open = False, []
+        self.is_away, self.offers, self._open = False, ["NTLM", "Basic realm=site"], []
         super().__init__()
 
     def url(self, password="s3cr%40t%3Aword"):
@@ -79,7 +80,8 @@ class Proxy(Listener):
         if self.is_away or not request:
             return
         if b"Basic " + base64.b64encode(f"site:{self.PASSWORD}".encode()) not in request:
-            return connection.sendall(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")
+            offers = "".join(f"Proxy-Authenticate: {offer}\r\n" for offer in self.offers)
+            return connection.sendall(f"HTTP/1.1 407 Who is it\r\n{offers}Content-Length: 0\r\n\r\n".encode())
         with socket.create_connection(("127.0.0.1", int(request.split()[1].split(b":")[1]))) as server:
             connection.sendall(b"HTTP/1.0 200 Connection established\r\n\r\n")
             threading.Thread(target=carry, args=(server, connection), daemon=True).start()

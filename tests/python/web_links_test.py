@@ -26,7 +26,8 @@ def add_own(work):
 class Links(Studies):
     def setUp(self):
         super().setUp()
-        web.make_certificates(self.top, good=("DNS:study.test,IP:127.0.0.1", 2), old=("IP:127.0.0.1", 0))
+        web.make_certificates(self.top, good=("DNS:study.test,IP:127.0.0.1", 2), old=("IP:127.0.0.1", 0),
+                              mail=("IP:127.0.0.1\nextendedKeyUsage=emailProtection", 2))
         self.proxy = self.enterContext(web.Proxy())
         self.port = int(self.reserved_address().rpartition(":")[2])
         self.listen, self.address = f"wss://127.0.0.1:{self.port}", f"wss://study.test:{self.port}/study"
@@ -122,6 +123,29 @@ class Links(Studies):
         server.result(LIMIT_S)
         self.address = old.replace("tcp", "wss")
         self.refused(gossamer.ConfigError, "has expired", list, self.join(config=site))
+
+    def test_a_renewed_certificate_is_read_without_a_restart(self):
+        site, file = self.enrol(0), self.top / "old.pem"
+        server = self.serve_at(self.listen, small_model(), self.tls("old"))
+        self.wait_until(lambda: "old.pem: has expired" in self.log.text)
+        for parts, authority, expected in [
+            ([], "ca", "has expired"), (["mail"], "ca", "is not for a TLS server"),
+            (["good"], "root", "the server omits its chain"), (["good", "ca"], "root", "policy: ok"),
+        ]:
+            file.write_text("".join((self.top / f"{part}.pem").read_text() for part in parts))
+            self.assertIn(expected, self.command("check", site, self.listen, f"--security.ca_file={authority}.pem",
+                                                 code=0 if len(parts) == 2 else 2))
+        self.site(config=site).result(LIMIT_S)
+        server.result(LIMIT_S)
+
+    def test_all_proxy_a_final_dot_and_ntlm(self):
+        site = self.enrol(0)
+        server = self.serve_at(self.listen, small_model(), self.tls())
+        self.command("check", site, self.address.replace(".test", ".test."), ALL_PROXY=self.proxy.url())
+        self.proxy.offers = ["NTLM", "Negotiate"]
+        self.assertIn("does not offer Basic", self.command("check", site, code=2, HTTPS_PROXY=self.proxy.url("other")))
+        self.site(config=site).result(LIMIT_S)
+        server.result(LIMIT_S)
 
     @unittest.skipUnless(PROGRAM[0], "GOSSAMER is not set")
     def test_the_program_checks_its_table_and_trains(self):

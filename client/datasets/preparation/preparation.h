@@ -38,6 +38,13 @@ struct DataSource {
   std::optional<FeatureKind> kind{};  // before scaling
   TableForm form{};
   std::string label{};  // the name of a table's column of labels; empty without a header
+  // Where a table fits data.columns badly.
+  struct Misfits {
+    std::vector<std::string> unusable, unlisted;  // columns without a usable value, and with other categories
+    std::int64_t spare_columns = 0;
+    bool has_doubtful_commas = false;
+  };
+  Misfits misfits{};
 };
 
 // The examples after these steps. Requires numbers, and sizes that fit the examples' shape.

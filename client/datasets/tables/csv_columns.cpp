@@ -67,6 +67,7 @@ class Planner {
       free_[*plan_.label] = false;
     }
     choose_features();
+    if (named_ && !wanted_.features.empty()) plan_.spare = std::ranges::count(free_, true);
     note_categorical();
     if (std::ranges::all_of(plan_.features, [](std::size_t i) { return i == kAbsentColumn; }))
       refuse_file(file_, 0,

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <cmath>
 #include <filesystem>
 #include <map>
 #include <memory>
@@ -144,6 +145,23 @@ void describe(const std::string& file, const CsvTable& table, const CsvColumns& 
     warn_of_first_class(file, table);
 }
 
+DataSource::Misfits misfits_of(const CsvTable& table) {
+  DataSource::Misfits misfits{{}, {}, table.spare, !table.doubtful_number.empty()};
+  const auto width = static_cast<std::size_t>(table.columns);
+  for (std::size_t f = 0; f < width; ++f) {
+    const FeatureColumn column = parse_column(table.names.empty() ? std::to_string(f + 1) : table.names[f]);
+    const bool may_be_unlisted = table.unknown > 0 && !column.categories.empty();
+    bool has_usable = false, has_unlisted = false;
+    for (std::size_t at = f; at < table.values.size() && (may_be_unlisted || !has_usable); at += width) {
+      if (!std::isnan(table.values[at]))
+        (may_be_unlisted && table.values[at] < 0 ? has_unlisted : has_usable) = true;
+    }
+    if (has_unlisted || !has_usable)
+      (has_usable ? misfits.unlisted : misfits.unusable).push_back(column.name);
+  }
+  return misfits;
+}
+
 void warn_of_other_files(const std::filesystem::path& place, const CsvFiles& files) {
   const auto names_of = [](const std::vector<std::filesystem::path>& paths) {
     std::vector<std::string> names;
@@ -257,6 +275,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
     refuse_file(what, 0, "one row; expected at least one to train and one to test on");
   DataSource source;
   source.form = table.form;
+  if (own) source.misfits = misfits_of(table);
   if (table.form.has_header) source.label = table.label_column;
   std::int64_t classes = table.classes;
   LabelledExamples test;

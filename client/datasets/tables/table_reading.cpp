@@ -233,6 +233,7 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
     append(all.values, table.values);
     append(all.labels, table.labels);
     append(all.owners, table.owners);
+    all.unknown += table.unknown;
     all.classes = std::max(all.classes, table.classes);
     std::erase_if(all.absent,
                   [&](const std::string& name) { return std::ranges::count(table.absent, name) == 0; });

@@ -8,6 +8,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/split_learning.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -70,7 +71,12 @@ ClassWeights::ClassWeights(const Options& options, const ExampleShape& shape)
     refuse_class_weights(options,
                          "with privacy.placement = example one example must not change the weights of the "
                          "others; list one weight per class, such as 1,5");
-  if (!is_balanced_) listed_ = listed_class_weights(options, shape.classes);
+  if (is_balanced_) return;
+  listed_ = listed_class_weights(options, shape.classes);
+  if (options.text("privacy.placement") != "example" || is_split_learning(options)) return;
+  // Clipping would undo a weight above 1.
+  const float largest = std::max(1.0F, std::ranges::max(listed_));
+  for (float& weight : listed_) weight /= largest;
 }
 
 const std::vector<float>& ClassWeights::of(ClientId client, const ExampleSet& examples) {

@@ -17,6 +17,7 @@ from flwr.common.config import flatten_dict
 
 from .. import errors, questions
 from ..log import logger
+from ..questions.site import answer_runs
 from ..simulation.placement import Placement, default_workers
 from . import nodes, runs, stock
 from .apps import Project, app_of, read_toml
@@ -108,7 +109,7 @@ class Command(contextlib.ExitStack):
         if self._args.join and self._args.engine:
             runs.run(self._args.folder, self._args.join, config=self._settings, node_config=self._node_config)
         elif self._args.join:
-            questions.answer(self._args.join, functions_of(self._node()), config=self._settings)
+            answer_runs(self._args.join, lambda: functions_of(self._node()), self._settings)
         elif self._args.engine:
             self._with_engine()
         else:

@@ -14,10 +14,13 @@ class Attempts:
     def __init__(self, function: Callable[[Work], Any]) -> None:
         self._function = function
         self._failures = 0
+        self._run: object = None
         self._last: Exception | None = None
         self._has_succeeded = False
 
     def __call__(self, work: Work) -> Any:
+        if work._source is not self._run:  # a site that stays
+            self._run, self._failures = work._source, 0
         try:
             result = self._function(work)
         except (RunError, UsageError):

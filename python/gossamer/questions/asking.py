@@ -26,6 +26,8 @@ def _read(data: bytes | None) -> tuple[bool, Any]:
     """Returns whether a site has answered, and its answer or else the reason."""
     if data is None:
         return False, "it is not connected, or has not answered in time"
+    if not data:
+        return False, "it refuses by its policy: least_cohort"
     try:
         match payloads.loads(data, "its answer"):
             case ["answer", value]:

@@ -60,9 +60,14 @@ def answer(address: str | None, functions: Functions, *, config: Config = None) 
         ConfigError: A setting is refused, or the server trains a model.
         RunError: The server has failed or is gone.
     """
-    functions, stay = checked(functions), Stay()
+    answer_runs(address, lambda: functions, config)
+
+
+def answer_runs(address: str | None, functions_of_run: Callable[[], Functions], config: Config) -> None:
+    stay = Stay()
     settings: Config = [config, None if address is None else {"server.connect": address}]
     while True:
+        functions = checked(functions_of_run())
         with stay.run(), Handle("join", settings, False) as handle:
             handle.use_questions()
             while (request := handle.next()).task != FINISHED:

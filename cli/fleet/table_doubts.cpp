@@ -1,0 +1,112 @@
+#include "cli/fleet/table_doubts.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "client/datasets/example_sets.h"
+#include "client/datasets/feature_columns.h"
+#include "client/datasets/missing.h"
+#include "client/datasets/preparation/preparation.h"
+#include "core/feature_sums.h"
+#include "core/pooled_data.h"
+#include "core/text.h"
+#include "server/phases/column_units.h"
+
+namespace gossamer {
+namespace {
+
+std::string value_in_run(const RunDescription& run, const char* key) {
+  const auto found = run.keys.find(key);
+  return found == run.keys.end() ? std::string() : found->second;
+}
+
+bool is_column_name(const std::string& text) {
+  return text.find_first_not_of("0123456789") != std::string::npos;
+}
+
+std::string some_columns(std::vector<std::string> names) {
+  constexpr std::size_t kMostNamed = 10;
+  if (names.size() > kMostNamed) {
+    names.resize(kMostNamed);
+    names.emplace_back("...");
+  }
+  return joined(names);
+}
+
+// Empty if names settle what each column is, or the site's owner has.
+std::string doubt_about_layout(const DataSource& table, const Options& given, const RunDescription& run) {
+  const std::string label = value_in_run(run, "data.label");
+  if (!table.form.has_header) {
+    const bool run_has_names =
+        (label.empty() || is_column_name(label)) &&
+        std::ranges::any_of(columns_in(value_in_run(run, "data.columns")), is_column_name);
+    return run_has_names && !given.changed("data.columns")
+               ? "the table has no header, so its columns are taken in the order of data.columns (add one)"
+               : "";
+  }
+  const std::string taken = plain_column_name(table.label);
+  if (given.changed("data.label") || taken == plain_column_name(label)) return {};
+  if (is_column_name(label))
+    return "the table has no column " + label +
+           ", so its only other one is taken as the label (give the site's data.label)";
+  const bool is_evident =
+      table.misfits.spare_columns == 0 || taken == "label" || taken == "class" || taken == "target";
+  return is_evident
+             ? ""
+             : "several columns could be the label, which is taken by its position (name it in data.label)";
+}
+
+bool fills_otherwise(const Federation& site, const RunDescription& run) {
+  const std::string theirs = value_in_run(run, "data.fill");
+  if (theirs.empty()) return site.is_fill_given && !site.options.changed("data.measured_fill");
+  Options of_run = site.options;
+  of_run.set("data.fill", theirs);
+  const auto rows = site.data->client(0);
+  return fill_of(of_run, "data.fill", *rows) != fill_of(site.options, "data.fill", *rows);
+}
+
+// A public range has four deviations. The server compares the sites of a shared scale.
+std::vector<std::string> columns_off_the_scale(const Federation& site) {
+  const auto width = static_cast<std::size_t>(site.data->shape().feature_count());
+  const auto is_per_feature = [&](const char* key) {
+    return site.options.changed(key) && split(site.options.text(key)).size() == width;
+  };
+  if (!is_per_feature("data.mean") || !is_per_feature("data.deviation")) return {};
+  FeatureSums scaled(width);
+  for_each_example(*site.data->client(0), [&](std::span<const float> row) { scaled.add(row); });
+  std::vector<std::string> names;
+  for (const auto& [feature, name] : numeric_columns(site.options, width)) {
+    const double deviation = scaled.deviation(feature);
+    if (std::abs(scaled.mean(feature)) > 2.5 || deviation > 10 || (deviation > 0 && deviation < 0.02))
+      names.push_back(name);
+  }
+  return names;
+}
+
+}  // namespace
+
+std::vector<Doubt> doubts_about_table(const Federation& site, const Options& given,
+                                      const RunDescription& run) {
+  std::vector<Doubt> doubts;
+  if (!site.options.flag("data.own") || has_pooled_data(site.options)) return doubts;
+  if (fills_otherwise(site, run))
+    doubts.push_back({"the site has its own data.fill, which is not the run's"});
+  if (site.options.text("data.dataset") != "csv") return doubts;
+  const DataSource table = site.data->source();
+  if (std::string text = doubt_about_layout(table, given, run); !text.empty())
+    doubts.push_back({std::move(text)});
+  if (const auto& names = table.misfits.unusable; !names.empty())
+    doubts.push_back({"no row has a usable value of " + some_columns(names) +
+                          " (compare names and categories with data.columns)",
+                      true});
+  if (const auto& names = table.misfits.unlisted; !names.empty())
+    doubts.push_back({"some categories of " + some_columns(names) + " are not in data.columns"});
+  if (table.misfits.has_doubtful_commas)
+    doubts.push_back({"commas that may stand between thousands are taken for decimal points"});
+  if (const auto names = columns_off_the_scale(site); !names.empty())
+    doubts.push_back({"the values of " + some_columns(names) +
+                      " do not fit data.mean and data.deviation (compare the units)"});
+  return doubts;
+}
+
+}  // namespace gossamer

@@ -62,7 +62,7 @@ void announce_resumption(const RunFolder& folder, Round round, bool journaled) {
 }
 
 // Each step of DP-SGD changes the model, and a client that skips or fails sends plain zeros. So the model
-// alone tells whether anybody has trained.
+// alone tells whether any real client has trained.
 std::string hash_if_steps_have_noise(const RunSetup& setup) {
   const PrivacyPlan plan = privacy_plan(setup.options);
   const bool applies = setup.initial && plan.placement == Placement::example && plan.noise_multiplier > 0;
@@ -87,7 +87,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
     settle_tensors(options, folder, *setup.initial->layout);
-  const std::string untrained = hash_if_steps_have_noise(setup);
+  const std::string untrained = driving.clock == "virtual" ? "" : hash_if_steps_have_noise(setup);
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);

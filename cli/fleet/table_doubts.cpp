@@ -47,8 +47,8 @@ std::string doubt_about_layout(const DataSource& table, const Options& given, co
   const std::string taken = plain_column_name(table.label);
   if (given.changed("data.label") || taken == plain_column_name(label)) return {};
   if (is_column_name(label))
-    return "the table has no column " + label +
-           ", so its only other one is taken as the label (give the site's data.label)";
+    return "the table has no column for data.label = " + label +
+           ", so its only other one is taken as the label (give the site's own)";
   const bool is_evident =
       table.misfits.spare_columns == 0 || taken == "label" || taken == "class" || taken == "target";
   return is_evident

@@ -80,6 +80,7 @@ void add_missing_options(OptionSchema& schema) {
       text_option("data.fill", "",
                   "with data.missing = mean: replaces missing values, one number or one for each feature "
                   "with commas between them; empty: the means, which the run's config.ini then has")
+          .local()
           .by_default()
           .in(Mode::inputs));
   schema.add(

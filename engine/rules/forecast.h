@@ -19,7 +19,7 @@ struct Forecast {
       1;  // if the steps of DP-SGD do not reach far: how much longer their noise allows them to be
 };
 
-// Of a resolved run with DP-SGD: the product of learning rate and clip norm that suits its noise.
+// The product of learning rate and clip norm that suits the noise of a resolved run with DP-SGD.
 double fitted_step_length(const Options& options);
 
 // From the settings of a resolved private run, and its number of trained weights.

@@ -47,7 +47,7 @@ class Site {
   std::optional<RunDescription> next_run(const Stop& stop, bool skips_ended_run = false);
   // Logs why the site could not take part in that run, unless that is failure() already.
   void fail(const Error& error);
-  // Of the last attempt at this start of the server; empty if there was none.
+  // The last failure since the server has started; empty if there was none.
   const std::string& failure() const noexcept { return failure_; }
 
   // Before data is read, so that a refusal does not tell whether a column exists. Throws like admit() and

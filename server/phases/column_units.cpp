@@ -19,7 +19,7 @@ struct ColumnSpread {
 // Pounds beside kilograms barely overlap, and milligrams beside grams have another spread.
 bool look_like_other_units(const ColumnSpread& a, const ColumnSpread& b) {
   const auto [narrow, wide] = std::minmax(a.deviation, b.deviation);
-  return std::abs(a.mean - b.mean) > 1.5 * (narrow + wide) || wide > 10 * narrow;
+  return std::abs(a.mean - b.mean) > 1.5 * (narrow + wide) || (narrow > 0 && wide > 6 * narrow);
 }
 
 std::string spread_text(const ColumnSpread& spread) {
@@ -62,7 +62,7 @@ std::string warning_of_units(const Answers& answers, std::size_t features, const
     if (!decoded) continue;
     const FeatureSums& sums = decoded.value();
     for (const auto& [f, name] : columns) {
-      if (sums.values(f) >= kFewestValues && sums.deviation(f) > 0)
+      if (sums.values(f) >= kFewestValues)
         spreads[f].push_back(
             {client, sums.mean(f), sums.deviation(f) * std::sqrt(sums.examples() / sums.values(f))});
     }
@@ -70,13 +70,15 @@ std::string warning_of_units(const Answers& answers, std::size_t features, const
   std::vector<std::string> found;
   for (auto& [feature, sites] : spreads) {
     std::ranges::stable_sort(sites, {}, &ColumnSpread::deviation);
-    const ColumnSpread& median = sites[(sites.size() - 1) / 2];
+    const auto constant = static_cast<std::size_t>(std::ranges::count(sites, 0, &ColumnSpread::deviation));
+    if (constant == sites.size()) continue;
+    const ColumnSpread& median = sites[(constant + sites.size() - 1) / 2];  // among those that vary
     const auto odd = std::ranges::find_if(
         sites, [&](const ColumnSpread& site) { return look_like_other_units(site, median); });
     if (odd != sites.end() && found.size() < kMostNamed)
       found.push_back(columns.at(feature) + " is " + spread_text(*odd) + ", and " + spread_text(median));
   }
-  return found.empty() ? "" : "the sites may use different units: " + joined(found, "; ");
+  return found.empty() ? "" : "the sites may use different units or codes: " + joined(found, "; ");
 }
 
 }  // namespace gossamer

@@ -128,12 +128,12 @@ class Page(Runs):
 
     def test_a_resumed_server_shows_the_epsilon_of_lost_rounds(self):
         folder, port = self.new_path(), self.free_port()
-        flags = f"{TWO} {PRIVATE} --server.checkpoint_every 3"
-        said, spent = self.simulate(flags, folder), summary_in(folder)["epsilon"]
+        flags = f"{TWO} {PRIVATE} --server.checkpoint_every 3 --model.name logistic --run.out {folder}"
+        said, spent = self.finish(self.launch(f"simulate {flags}")), summary_in(folder)["epsilon"]
         self.assertRegex(said, f"done: .*, epsilon {math.ceil(100 * spent) / 100:g},")
         max(folder.glob("checkpoint*/*")).unlink()
-        server = self.start("server", f"{flags} --run.resume --run.out {folder} --server.status_listen "
-                                      f"127.0.0.1:{port} --server.listen {address_of(self.free_port())}")
+        server = self.launch(f"server {flags} --run.resume --server.status_listen 127.0.0.1:{port} "
+                             f"--server.listen {address_of(self.free_port())}")
         self.addCleanup(lambda: (server.process.terminate(), server.process.wait()))
         self.wait_until(lambda: "status: " in server.said(), server)
         connection = http.client.HTTPConnection("127.0.0.1", port)

@@ -185,7 +185,7 @@ class Projects(Federations):
         for k in range(3):
             self.command("--join", address, f"client.id={k}", "site.stay=true")
         for _ in range(2):
-            np.testing.assert_allclose(self.printed(self.command("--serve", address)), EXPECTED, atol=1e-6)
+            np.testing.assert_allclose(self.printed(self.command("--serve", address, "--clients=3")), EXPECTED, 1e-6)
 
     def test_queries_that_are_pushed_and_pulled(self):
         process = self.command("--clients=2", "--run-config=mode='query' rounds=1", "--node-config=data=a.csv")

@@ -74,7 +74,7 @@ class Differences(Tables):
 
     def test_the_operator_is_warned(self):
         for table, settings, flags, code, expected in [
-            ({"header": "weight,dose,sex,diagnosis", "order": range(4)}, {}, [], 0, "has no column outcome"),
+            ({"header": "weight,dose,sex,diagnosis", "order": range(4)}, {}, [], 0, "data.label = outcome"),
             ({}, {"data.label": ""}, [], 0, "several columns could be the label"),
             ({"header": "", "order": (1, 0, 2, 3)}, {}, [], 0, "has no header"),
             ({"header": "mass,dose,sex,outcome,smoker"}, {}, [], 2, "no row has a usable value of weight "),
@@ -93,10 +93,11 @@ class Differences(Tables):
                 self.assertIn(expected, self.command("audit", "site1/record.jsonl"))
 
     def test_the_server_compares_the_units_of_a_shared_scale(self):
-        self.table(1, factor=2.2)
-        server = self.server()
-        self.train(server)
-        self.assertRegex(server.said(), r"units: weight is 16\d\.[^;]* client 1, and 7\d\.[^;]* client 0\n")
+        for factor, mean in (2.2, r"16\d"), (0, "0"):
+            self.table(1, factor=factor)
+            server = self.server()
+            self.train(server)
+            self.assertRegex(server.said(), rf"codes: weight is {mean}[^;]* client 1, and 7\d\.[^;]* client 0\n")
 
     def test_in_private_runs_and_secure_sums_check_fails_and_the_server_hears_nothing(self):
         self.table(1, sexes="fmM")

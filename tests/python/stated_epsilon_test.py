@@ -1,20 +1,25 @@
 """A private run's files after a kill, and a private run in which nobody has trained."""
 
 import json
+import multiprocessing
+import os
 import shutil
 import signal
+import threading
 import unittest
+
+import numpy as np
 
 import gossamer
 from federations import LIMIT_S, Federations, add_one, small_model
 
 ROUNDS, CLIENTS = 4, 3
-PLACEMENTS = {"example": {"sampling_rate": 0.5, "lot_size": 5}, "client": {}, "central": {},
+PLACEMENTS = {"example": {"sampling_rate": 1, "lot_size": 10}, "client": {}, "central": {},
               "distributed": {"secure_aggregation": "bonawitz", "colluding": 0, "lost": 0}}
-# The server evaluates each model before it records the round, so the last release is in no record.
-RUN = """
-    import threading
 
+
+def run(config, is_real, fatal, log):
+    """The server evaluates each model before it records the round, so the last release is in no record."""
     def train(work):
         w = work.arrays()["w"] + np.float32(1)
         for _ in work.lots(10) if work.config["privacy.placement"] == "example" else ():
@@ -23,7 +28,7 @@ RUN = """
 
     def evaluate(model):
         released.append(model)
-        print(model["w"].tobytes().hex(), flush=True)
+        print(model["w"].tobytes().hex(), file=log, flush=True)
         if len(released) == fatal:
             os.kill(os.getpid(), signal.SIGKILL)
         return {"loss": 1 / len(released)}
@@ -42,8 +47,6 @@ RUN = """
         gossamer.serve(model, "tcp://127.0.0.1:*", listening=start_sites, **common)
     else:
         gossamer.simulate(train, model, examples=[10] * config["data.clients"], workers=0, **common)
-    os._exit(0)
-    """
 
 
 def private(placement):
@@ -59,8 +62,13 @@ def epsilon_in(file):
 
 class Kills(Federations):
     def models_of(self, config, is_real=False, fatal=0):
-        process = self.script(RUN, config=config, is_real=is_real, fatal=fatal)
-        return set(self.end_of(process, -signal.SIGKILL if fatal else 0)[0].split())
+        with (self.top / "models").open("w") as log:
+            process = multiprocessing.get_context("fork").Process(target=run, args=(config, is_real, fatal, log))
+            process.start()
+        self.addCleanup(process.kill)
+        process.join(LIMIT_S)
+        self.assertEqual(process.exitcode, -signal.SIGKILL if fatal else 0)
+        return set((self.top / "models").read_text().split())
 
     def check(self, is_real):
         for placement in PLACEMENTS:

@@ -60,7 +60,8 @@ class PrivateCase(Case):
         sums = {parameter: torch.zeros_like(parameter) for parameter in trained}
         try:
             for example, self.y in zip(x.split(1), labels.split(1)):
-                loss = self.loss(module(example.clone()), self.weights)
+                largest = max(map(float, f"1,{self.weights or 1}".split(",")))
+                loss = self.loss(module(example.clone()), self.weights) / largest
                 found = torch.autograd.grad(loss, trained, allow_unused=True)
                 gradients = [(p, g.to_dense()) for p, g in zip(trained, found) if g is not None]
                 norm = norm_of(gradients)

@@ -91,6 +91,7 @@ nav:
   - Get started:
       - Overview: index.md
       - install.md
+      - libtorch.md
       - pytorch.md
       - hospitals.md
       - two_machines.md

@@ -65,6 +65,7 @@ class Grammar {
     if (const CommandFlag* flag = command_flag(name)) {
       return flag->value.empty() ? WordKind::on_off_switch : WordKind::valued;
     }
+    if (takes_config() && Options::is_app_key(name)) return WordKind::valued;
     const OptionSpec* key = takes_config() ? schema_.find(name) : nullptr;
     if (key == nullptr) refuse(name);
     return key->kind == OptionKind::flag ? WordKind::flag_key : WordKind::valued;

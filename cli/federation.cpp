@@ -22,6 +22,7 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/settings/config_file.h"
+#include "core/settings/sync_kind.h"
 #include "core/system/launcher.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
@@ -73,7 +74,7 @@ void do_work_of_sites(const Options& given, Options& options, const FederatedDat
   log_info(std::string("these rounds cannot ask the sites, so this process, which has all their data, ") +
            (measures ? "measures the shared scale" : "") + (measures && evaluates ? " and " : "") +
            (evaluates ? "evaluates on all held-out examples" : ""));
-  if (options.text("sync.mode") == "async" && !are_peers(options) && given.given("run.rounds"))
+  if (kind_of_sync(options) == SyncKind::single_updates && !are_peers(options) && given.given("run.rounds"))
     log_info("sync.mode = async: each round is a single update; run.rounds = " +
              std::to_string(options.integer("run.rounds") * cohort_size(options)) + " would train as much as bsp");
 }

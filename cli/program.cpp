@@ -127,6 +127,8 @@ extern "C" int gossamer_main(int argc, char** argv) { return gossamer_main_with(
 
 int gossamer::run_program(int argc, char** argv) {
   // OpenBLAS was loaded before main(). If this fails, the program is slower and does the same.
-  if (settle_environment()) execv("/proc/self/exe", argv);
+  // By the link's own path, ps would call the process "exe".
+  std::error_code ignored;
+  if (settle_environment()) execv(std::filesystem::read_symlink("/proc/self/exe", ignored).c_str(), argv);
   return gossamer_main(argc, argv);
 }

@@ -28,6 +28,7 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/run_ended.h"
+#include "core/settings/added_methods.h"
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
@@ -252,6 +253,9 @@ void check_same_data(const Federation& federation, const MpiSession& session) {
   const std::uint64_t own = federation.data->source().checksum.value_or(0);
   std::uint64_t first = own;
   broadcast_bytes(session, std::as_writable_bytes(std::span(&first, 1)));
+  if (first != own && !federation.options.flag("data.own"))
+    throw ConfigError("data.dataset = " + federation.options.text("data.dataset") +
+                      ": this rank has other examples than rank 0; all need the same, in one order");
   if (first != own)
     throw ConfigError(
         "data.own = true: the ranks of mpirun share one data set, but this one has other data than rank 0; "
@@ -262,7 +266,8 @@ int run_rank(CommandLine line, MpiSession& session) {
   fit_peers_to_ranks(line.options, session);
   Federation federation(line);
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;
-  if (federation.options.flag("data.own")) check_same_data(federation, session);
+  if (federation.options.flag("data.own") || is_added(federation.options, "data.dataset"))
+    check_same_data(federation, session);
   if (is_pipelined(federation.options)) {
     train_stages(federation, session);
     return 0;

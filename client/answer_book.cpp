@@ -4,6 +4,7 @@
 
 #include "comms/codec.h"
 #include "comms/final_model.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 namespace {
@@ -24,7 +25,7 @@ std::vector<std::uint64_t> marks_of_frames(const Parcel& question) {
 
 }  // namespace
 
-AnswerBook::AnswerBook(const Options& options) : lockstep_(options.text("sync.mode") == "bsp") {
+AnswerBook::AnswerBook(const Options& options) : lockstep_(in_lockstep(options)) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.target_epsilon && (plan.placement == Placement::client || plan.placement == Placement::example))
     ledger_.emplace(options, CountingPlan{});

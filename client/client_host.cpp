@@ -9,6 +9,7 @@
 #include "core/memory.h"
 #include "core/processors.h"
 #include "core/settings/agreed_digest.h"
+#include "core/settings/sync_kind.h"
 #include "privacy/sum_wire.h"
 
 namespace gossamer {
@@ -18,7 +19,7 @@ ClientHost::ClientHost(const Options& options, Journey& journey, HostedData data
       journey_(journey),
       data_(std::move(data)),
       on_request_(options.text("sync.pull") == "on_request"),
-      lockstep_(options.text("sync.mode") == "bsp"),
+      lockstep_(in_lockstep(options)),
       processors_(usable_threads()),
       memory_bytes_(usable_memory()),
       answers_(options),

@@ -11,6 +11,7 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 namespace {
@@ -99,9 +100,7 @@ void StateKeeper::save(Round version, std::span<const ClientId> clients) {
   save_rank_states(checkpoint_dir_, version, clients, states_);
 }
 
-void StateKeeper::expect_returns() {
-  expects_returns_ = in_checkpoints_ && options_.text("sync.mode") == "bsp";
-}
+void StateKeeper::expect_returns() { expects_returns_ = in_checkpoints_ && in_lockstep(options_); }
 
 ClientState* StateKeeper::with_first_layers(ClientState* state) const {
   if (state != nullptr && state->training.empty() && !first_layers_.empty())

@@ -25,7 +25,7 @@ set(comms_sources
   topologies/parameter_server.cpp
   topologies/registry.cpp
   topologies/ring.cpp
-  topologies/routes.cpp
+  topologies/routes.cpp topologies/route_checks.cpp
   topologies/topology.cpp
   topologies/tree.cpp
   flood_guard.cpp

@@ -3,16 +3,18 @@
 #include <algorithm>
 
 #include "comms/peer_codec.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 
 PeerPace::PeerPace(const Options& options)
-    : counts_rounds_(options.text("sync.mode") != "async"),
-      exchanges_together_(options.text("sync.mode") == "bsp" || options.text("topology.name") != "gossip"),
+    : counts_rounds_(kind_of_sync(options) != SyncKind::single_updates),
+      exchanges_together_(in_lockstep(options) || options.text("topology.name") != "gossip"),
       is_private_(options.text("privacy.mechanism") != "none"),
       rounds_(options.integer("run.rounds")),
-      staleness_(options.text("sync.mode") == "ssp" ? std::min(options.integer("sync.staleness"), rounds_)
-                                                    : 0),
+      staleness_(kind_of_sync(options) == SyncKind::bounded
+                     ? std::min(options.integer("sync.staleness"), rounds_)
+                     : 0),
       backups_(options.integer("sync.backup_workers")) {}
 
 // Private asynchronous peers may make a quarter more rounds than the mean, and two for the recorder's delay.

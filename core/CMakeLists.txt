@@ -49,7 +49,9 @@ set(sources
   byte_source.cpp
   tensors/narrow_form.cpp
   turn_list.cpp
-  metrics/stopwatch.cpp)
+  metrics/stopwatch.cpp
+  settings/added_methods.cpp
+  settings/sync_kind.cpp)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"

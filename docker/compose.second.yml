@@ -14,7 +14,7 @@ services:
       - second_public:/second_public:ro
 
   second:
-    image: gossamer
+    image: ${GOSSAMER_IMAGE:-gossamer}
     pull_policy: never
     restart: on-failure:3
     depends_on:

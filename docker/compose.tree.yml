@@ -10,7 +10,7 @@ services:
       AGGREGATORS: ${AGGREGATORS:-2}
 
   aggregator:
-    image: gossamer
+    image: ${GOSSAMER_IMAGE:-gossamer}
     pull_policy: never
     scale: ${AGGREGATORS:-2}
     restart: on-failure:3

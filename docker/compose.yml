@@ -7,7 +7,7 @@
 # folder that the containers see as /data, and in which they look for relative paths. The clients divide the data.
 # docs/fleet.md has the other variables, and how to start many clients.
 x-common: &common
-  image: gossamer
+  image: ${GOSSAMER_IMAGE:-gossamer}
   restart: on-failure:3
   stop_grace_period: 1m
 

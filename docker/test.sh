@@ -5,6 +5,7 @@
 # - the same below two aggregators, and with secure aggregation
 # - a client and a server that are killed in the middle of a run, a server that is restarted, and a fleet that is stopped
 # - a table of gossamer init, with plain compose and with scripts/fleet.sh; the status page
+# - the executable of examples/own_module
 #
 # Ends with 77 (skipped) where there is no Docker engine.
 set -euo pipefail
@@ -195,3 +196,11 @@ in_study simulate study.ini --run.out runs/study --run.overwrite
 DATA=$RESULTS/no_data timeout 900 ../scripts/fleet.sh 4
 expect_studys_model study-2
 echo "docker/test.sh: a table of gossamer init, the simulation's model, after a container was killed and on a ring"
+
+example=$(realpath ../examples/own_module)
+GOSSAMER_PROJECT=$example CONFIG=$example/stripes.ini DATA=$RESULTS/no_data timeout 1800 ../scripts/fleet.sh 4
+docker run --rm -v "$example:/example:ro" -v "$study:/results" "$COMPOSE_PROJECT_NAME-project" \
+  simulate /example/stripes.ini --run.out runs/study --run.overwrite
+docker rmi "$COMPOSE_PROJECT_NAME-project" >/dev/null
+expect_studys_model stripes
+echo "docker/test.sh: a module in C++, the simulation's model"

@@ -3,7 +3,7 @@ set(sources
   rules/check_aggregator.cpp rules/check_compression.cpp rules/check_pipeline.cpp rules/check_privacy.cpp
   rules/check_secure_sum.cpp rules/check_simulated.cpp rules/check_sync.cpp rules/check_topology.cpp
   rules/check_links.cpp rules/combinations.cpp rules/combinations_page.cpp rules/features.cpp rules/feature_pairs.cpp
-  rules/table/cut_models.cpp rules/table/feature_list.cpp rules/table/feature_table.cpp rules/table/own_loops.cpp
+  rules/table/added_methods.cpp rules/table/cut_models.cpp rules/table/feature_list.cpp rules/table/feature_table.cpp rules/table/own_loops.cpp
   rules/table/privacy.cpp rules/table/topologies.cpp rules/table/training.cpp rules/table/strategies.cpp
   rules/compression_notices.cpp rules/method_notices.cpp rules/privacy_notices.cpp rules/sum_notices.cpp
   rules/forecast.cpp rules/forecast_advice.cpp

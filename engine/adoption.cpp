@@ -172,7 +172,8 @@ Options adopt(const Options& of_site, const RunDescription& run) {
     try {
       adopted.set(spec.key, theirs->second);
     } catch (const ConfigError& error) {
-      throw ConfigError(std::string("the server has ") + error.what());
+      throw ConfigError(std::string("the server has ") + error.what() +
+                        (spec.choices.empty() ? "" : "; this executable lacks it, so run the server's"));
     }
   }
   contradictions.refuse_any();

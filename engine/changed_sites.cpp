@@ -36,7 +36,7 @@ void follow_change_of_clients(Options& options, RunsIn place) {
       {"privacy.placement", {"none", "example", "client"}},
       {"algorithm.name", {"fedavg", "fedprox", "fednova"}},
       {"topology.name", {"parameter_server"}},
-      {"sync.mode", {"bsp"}},
+      {"sync.mode", with_modes_of_their_kinds({"bsp"})},
       {"cohort.sampler", {"uniform", "poisson"}},
       {"server.shards", {"1"}}};
   for (const auto& [key, values] : independent) {

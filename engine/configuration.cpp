@@ -10,6 +10,8 @@
 #include "core/metrics/followed_metric.h"
 #include "core/pooled_data.h"
 #include "core/resumed_folder.h"
+#include "core/settings/added_methods.h"
+#include "core/settings/sync_kind.h"
 #include "engine/changed_sites.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
@@ -88,7 +90,8 @@ void set_optimizer_state(Options& options) {
   if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
   const bool may_keep = kind_of_topology(options.text("topology.name")) != TopologyKind::server &&
                         !is_momentum_secret(options) && !options.flag("server.tensors_only") &&
-                        !is_pipelined(options) && options.text("sync.late") != "finish";
+                        !is_added(options, "algorithm.name") && !is_pipelined(options) &&
+                        options.text("sync.late") != "finish";
   // set_default() would change the digest of stored runs that give the key.
   if (may_keep && !options.given(key)) options.set(key, "keep");
 }
@@ -139,18 +142,28 @@ AlgorithmTraits apply_presets(Options& options) {
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
                  with_value(options, "algorithm.name"));
   set_adaptive_rate(options, 1);
-  if (options.text("topology.name") == "gossip" && options.text("sync.mode") != "bsp")
+  if (options.text("topology.name") == "gossip" && !in_lockstep(options))
     options.set_default("topology.gossip.method", "pairwise");
   return traits;
 }
 
+// Unlike a loop in Python or C, it has the program's data, evaluation and transports.
+void check_added_loop(const Options& options) {
+  if (!is_added(options, "algorithm.name")) return;
+  check_feature(options, "added_loop");
+  check_feature(options, "foreign_loop");
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
+    check_feature(options, "foreign_loop_among_peers");
+}
+
 void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, double examples_a_client) {
   options.check_methods();
+  check_added_loop(options);
   if (is_pipelined(options))
     check_feature(options, "pipeline");  // before advice that pipelines cannot follow
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
-  if (options.text("topology.name") != "parameter_server" && options.text("sync.mode") != "bsp") {
+  if (options.text("topology.name") != "parameter_server" && !in_lockstep(options)) {
     // Likewise before the advice to use ssp or gossip.
     if (is_pipelined(options)) check_feature(options, "pipeline_ring");
     if (options.integer("topology.min_peers") > 0) check_feature(options, "elastic_peers");

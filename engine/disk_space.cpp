@@ -8,6 +8,7 @@
 #include "compression/structured_updates.h"
 #include "core/cohort_size.h"
 #include "core/logging.h"
+#include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
 #include "server/aggregators/aggregator.h"
@@ -21,7 +22,7 @@ double updates_per_round(const Options& options) {
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   const std::string& mode = options.text("sync.mode");
   std::int64_t updates = tree ? tree->root().children : cohort_size(options);
-  if (mode == "async") updates = 1;
+  if (kind_of_sync(mode) == SyncKind::single_updates) updates = 1;
   if (mode == "buffered") updates = options.integer("sync.buffer");
   return static_cast<double>(updates) / static_cast<double>(options.integer("server.shards"));
 }

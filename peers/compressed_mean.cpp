@@ -6,8 +6,10 @@
 #include <stdexcept>
 #include <string>
 
+#include "comms/topologies/route_checks.h"
 #include "compression/qsgd_schedule.h"
 #include "core/error.h"
+#include "core/settings/added_methods.h"
 #include "peers/payload_mean.h"
 #include "peers/shared_scaler_mean.h"
 
@@ -21,6 +23,8 @@ bool passes_chunks(const Topology& topology, int world_size) {
 
 bool can_take(MeanForm form, const Options& options, const Topology& topology, const ParameterLayout& layout,
               int world_size) {
+  if (is_added(options, "topology.name") && !reduces_then_copies(topology, world_size))
+    return form == MeanForm::gather;
   switch (form) {
     case MeanForm::gather:
       return true;

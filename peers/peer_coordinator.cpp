@@ -11,6 +11,7 @@
 #include "core/kept_momentum.h"
 #include "core/line_search.h"
 #include "core/metrics/reported_loss.h"
+#include "core/settings/sync_kind.h"
 #include "peers/elastic/membership.h"
 #include "peers/gaia_centre.h"
 #include "peers/peer_search.h"
@@ -31,7 +32,7 @@ std::string state_name(ClientId client) { return "peer " + std::to_string(client
 
 bool peers_show_more(const Options& options) {
   if (keeps_momentum(options) || has_line_search(options)) return true;
-  if (peers_are_centres(options)) return options.text("sync.mode") == "bsp";
+  if (peers_are_centres(options)) return in_lockstep(options);
   return kind_of(options) == TopologyKind::gossip ? sends_differences(options) : keeps_state(options);
 }
 

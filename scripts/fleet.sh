@@ -14,6 +14,8 @@ The environment chooses the rest:
   DATA       folder with the data sets (GOSSAMER_DATA, or data/ here; MNIST is downloaded if it is missing)
   RESULTS    where the run's folder goes (docker/results)
   RATE       what each client may send, such as 10mbit
+  GOSSAMER_PROJECT
+             folder of a CMake project whose executable takes the program's place (docs/libtorch.md)
 docs/fleet.md has further variables.
 USAGE
 }
@@ -90,6 +92,10 @@ free=$(awk '/^MemAvailable:/ { print int($2 / 1000) }' /proc/meminfo 2>/dev/null
 [[ -z $free || -n ${DOCKER_HOST:-} ]] || ((free >= needed)) ||
   fail "$clients clients need about $needed MB of memory, and $free MB are free; start fewer"
 
+project=${GOSSAMER_PROJECT:-}
+[[ -z $project || -f $project/CMakeLists.txt ]] || fail "GOSSAMER_PROJECT = $project: has no CMakeLists.txt"
+[[ -z $project || -n ${CONFIG:-} ]] || fail "GOSSAMER_PROJECT needs CONFIG, since the default trains a built-in model"
+
 export CLIENTS=$clients
 export CONFIG=${CONFIG:-$root/docker/mnist.ini} DATA=${DATA:-${GOSSAMER_DATA:-$root/data}} RESULTS=${RESULTS:-$root/docker/results}
 [[ -f $CONFIG ]] || fail "CONFIG = $CONFIG: no such file"
@@ -103,13 +109,22 @@ CONFIG=$(realpath "$CONFIG") DATA=$(realpath "$DATA") RESULTS=$(realpath "$RESUL
 # The image has a checksum of its sources, so that it is built again after an update of the project.
 sources=$(
   cd "$root"
-  find . \( -name '.?*' -o -path ./build -o -path ./data -o -path ./runs -o -path ./tests -o -path ./docker/results \) \
-    -prune -o -type f \( -name '*.cpp' -o -name '*.h' -o -name '*.cu' -o -name '*.cmake' \
+  find . \( -name '.?*' -o -path ./build -o -path ./data -o -path ./runs -o -path ./tests -o -path ./docker/results \
+    -o -path './examples/own_*' \) -prune -o -type f \( -name '*.cpp' -o -name '*.h' -o -name '*.cu' -o -name '*.cmake' \
     -o -name 'CMake*' -o -name Dockerfile -o -path './docker/*.sh' \) -exec cksum {} + | LC_ALL=C sort | cksum
 )
-if [[ $(docker image inspect --format '{{index .Config.Labels "sources"}}' gossamer 2>/dev/null) != "$sources" ]]; then
+# update_image NAME [FLAG...]
+update_image() {
+  [[ $(docker image inspect --format '{{index .Config.Labels "sources"}}' "$1" 2>/dev/null) != "$sources" ]] || return 0
   echo "building the image; this takes some minutes"
-  docker build --network=host --tag gossamer --label "sources=$sources" --file "$root/docker/Dockerfile" "$root"
+  docker build --network=host --tag "$@" --label "sources=$sources" --file "$root/docker/Dockerfile" "$root"
+}
+update_image gossamer
+if [[ -n $project ]]; then
+  update_image gossamer-build --target build
+  export GOSSAMER_IMAGE=$COMPOSE_PROJECT_NAME-project
+  docker build --network=host --tag "$GOSSAMER_IMAGE" --build-arg "PACKAGES=${GOSSAMER_PACKAGES:-}" \
+    --file "$root/docker/Dockerfile.project" "$project"
 fi
 
 # on_host PATH: the absolute path of a file that the configuration names, unless it means the containers' /data.
@@ -153,7 +168,8 @@ mounts() {
     echo ']'
   done
 }
-inputs=$(docker run --rm --network=none --entrypoint=gossamer --volume "$CONFIG:/host$CONFIG:ro" gossamer list --inputs "/host$CONFIG")
+inputs=$(docker run --rm --network=none --entrypoint=gossamer --volume "$CONFIG:/host$CONFIG:ro" \
+  "${GOSSAMER_IMAGE:-gossamer}" list --inputs "/host$CONFIG")
 
 end() {
   trap - EXIT

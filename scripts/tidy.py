@@ -61,7 +61,8 @@ def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
     if file.endswith(".c"):  # sees gossamer.h alone
         return Build(file, ("-std=c99", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # another project's, which sees the headers of the library
-        return Build(file, ("-std=c++20", f"-I{folder}/include"))
+        torch = (flag for flag in builds["core/model.cpp"].flags if not flag.startswith("-I"))
+        return Build(file, (*torch, f"-I{folder}/include"))
     if file.startswith("tests/fuzz/"):  # compiled by the preset asan alone
         return Build(file, ("-std=c++20", f"-I{ROOT}"))
     if file not in builds:

@@ -10,6 +10,7 @@
 #include "compression/qsgd_schedule.h"
 #include "core/error.h"
 #include "core/metrics/reported_loss.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/append.h"
@@ -47,7 +48,7 @@ std::string tree_sync_mode(const Options& options, const TreePlan& plan, const T
   const std::vector<std::string> modes = split(text);
   const auto known = sync_policies().names();
   for (const std::string& mode : modes) {
-    if (std::ranges::find(known, mode) == known.end())
+    if (std::ranges::find(known, mode) == known.end() || find_added("sync.mode", mode) != nullptr)
       throw ConfigError("topology.tree.sync = " + text +
                         ": expected bsp, ssp, async or buffered, or one of them per level, such as ssp,bsp");
   }
@@ -61,7 +62,7 @@ std::string tree_sync_mode(const Options& options, const TreePlan& plan, const T
 }
 
 bool can_resume_tree(const Options& options) {
-  const auto is_lockstep = [](const std::string& mode) { return mode == "bsp"; };
+  const auto is_lockstep = [](const std::string& mode) { return kind_of_sync(mode) == SyncKind::lockstep; };
   return is_lockstep(options.text("sync.mode")) && options.text("topology.tree.filter") == "none" &&
          !secure_sum::is_chosen(options) &&
          std::ranges::all_of(split(options.text("topology.tree.sync")), is_lockstep);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/settings/sync_kind.h"
 #include "core/straggler.h"
 #include "core/turn_list.h"
 #include "privacy/privacy_plan.h"
@@ -46,7 +47,7 @@ LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr
       deadline_s_(options.real("cohort.deadline_s")),
       straggler_fraction_(dropped_stragglers(options)),
       chosen_(make_round_terms_with_pruning(options, server_)),
-      sum_(sums ? std::move(sums) : make_plain_sum(options, sync_->backups() > 0)),
+      sum_(sums ? std::move(sums) : make_plain_sum(options, ends_rounds_early(options))),
       phases_(sum_->around(std::move(phases)), members_) {}
 
 void LockstepCoordinator::use(Strategy& strategy) {
@@ -279,7 +280,8 @@ Actions LockstepCoordinator::addressed(Actions sends) const {
 }
 
 Actions LockstepCoordinator::commit_if_ready(Seconds now) {
-  if (!sync_->ready(progress_) && !waits_only_for_stalled()) return refusals();
+  const bool is_over = progress_.deadline_passed || progress_.arrived + progress_.lost == progress_.started;
+  if (!is_over && !sync_->ready(progress_) && !waits_only_for_stalled()) return refusals();
   is_training_ = false;
   Abandon abandon{progress_.round, {}};
   for (auto& [client, participant] : participants_) {

@@ -7,6 +7,7 @@
 #include "comms/topologies/topology.h"
 #include "core/cohort_size.h"
 #include "core/error.h"
+#include "core/settings/sync_kind.h"
 #include "core/turn_list.h"
 #include "privacy/noise_shares.h"
 #include "privacy/secure_sum/settings.h"
@@ -43,7 +44,7 @@ std::uint64_t participations_in_flow(const Options& options, std::uint64_t round
 // its release.
 bool has_every_round(const Options& options, Counting counting) {
   return counting != Counting::participations ||
-         (options.text("sync.mode") == "bsp" && options.text("cohort.sampler") == "uniform" &&
+         (in_lockstep(options) && options.text("cohort.sampler") == "uniform" &&
           options.real("devices.straggler_fraction") == 0 && !secure_sum::is_chosen(options));
 }
 
@@ -58,7 +59,7 @@ AppendFile with_head(const std::filesystem::path& file, const std::string& head)
 CountingPlan counting_plan(const Options& options) {
   const auto rounds = static_cast<std::uint64_t>(options.integer("run.rounds"));
   const auto topology = topologies().make(options);
-  const bool lockstep = options.text("sync.mode") == "bsp";
+  const bool lockstep = in_lockstep(options);
   CountingPlan plan;
   if (topology->kind() != TopologyKind::server) {
     plan.by = Counting::grants;

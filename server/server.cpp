@@ -10,6 +10,7 @@
 #include "core/cohort_size.h"
 #include "core/error.h"
 #include "core/partial_note.h"
+#include "core/settings/sync_kind.h"
 #include "core/strategy_rules.h"
 #include "core/tensors/narrow_form.h"
 #include "privacy/clip.h"
@@ -37,7 +38,7 @@ void clear_extras(const ParameterLayout& layout, std::span<float> values) {
 // A client refuses to send one in further cases: see the feature partial_update.
 bool takes_partial_updates(const Options& options) {
   return options.text("server.aggregator") == "mean" && options.integer("server.neighbour_mixing") == 0 &&
-         options.text("sync.mode") == "bsp" && options.integer("server.shards") == 1 &&
+         in_lockstep(options) && options.integer("server.shards") == 1 &&
          !privacy_plan(options).is_private() && !strategy_has(options, "aggregate");
 }
 

@@ -9,6 +9,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/run_ended.h"
+#include "core/settings/sync_kind.h"
 #include "core/tie_break.h"
 #include "server/driver/farewell.h"
 #include "server/driver/stall_watch.h"
@@ -35,11 +36,11 @@ std::set<ClientId> absent_children(const Coordinator& coordinator) {
 }
 
 bool drops_late_clients(const Options& options) {
-  return options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0;
+  return ends_rounds_early(options) || options.real("cohort.deadline_s") > 0;
 }
 
 TimeBook::Pace pace_below(const Coordinator& coordinator, const Options& options) {
-  const bool lockstep = options.text("sync.mode") == "bsp";
+  const bool lockstep = in_lockstep(options);
   if (coordinator.children().are_aggregators) return {.lockstep = lockstep};
   // An aggregator has its share of the cohort.
   const std::int64_t cohort = cohort_size(options) * coordinator.population() / options.integer("data.clients");
@@ -340,7 +341,7 @@ void TransportDriver::flush_before_training() {
   const std::uint64_t sent = transport_.traffic().model_bytes;
   const auto bytes = static_cast<std::int64_t>(sent - std::exchange(flushed_model_bytes_, sent));
   Clock::duration patience = kDriverFlush;
-  if (drops_late_clients(options_) || options_.text("sync.mode") != "bsp")
+  if (drops_late_clients(options_) || !in_lockstep(options_))
     patience = std::min<Clock::duration>(patience, kHandshake + bytes * kPerByte);
   static_cast<void>(transport_.flush(Clock::now() + patience));
 }
@@ -368,7 +369,7 @@ void TransportDriver::say_goodbye(const Finish& end, const std::function<bool()>
   events_->log_update_counts();
   // Outside lockstep the other aggregators may finish a short run before this one's children have all come.
   // A run in lockstep that is stopped for lack of them ends at once.
-  const bool is_given_up = end.reason == "signal" && options_.text("sync.mode") == "bsp";
+  const bool is_given_up = end.reason == "signal" && in_lockstep(options_);
   if (parent_ != nullptr && !run_->has_begun() && end.success && !is_given_up)
     connections_->returning().expect(absent_children(run_->coordinator()));
   const bool has_foreign_loops =

@@ -10,6 +10,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/partial_note.h"
+#include "core/settings/sync_kind.h"
 #include "core/skip.h"
 #include "core/tau_report.h"
 #include "core/text.h"
@@ -45,7 +46,7 @@ EventLoop::EventLoop(const Options& options, VirtualClients& clients, Lengths up
   if (lockstep_ && options.text("sync.late") == "finish") busy_until_.emplace();
   if (options.flag("energy.modelled")) meter_ = std::make_shared<EnergyMeter>(devices_);
   const bool speed_counts = options.real("cohort.deadline_s") > 0 || options.text("cohort.sampler") == "utility";
-  if (options.integer("sync.backup_workers") > 0 || (speed_counts && lines_.limited()))
+  if (ends_rounds_early(options) || (speed_counts && lines_.limited()))
     tie_seed_ = static_cast<std::uint64_t>(options.integer("run.seed"));
 }
 

@@ -9,6 +9,7 @@
 #include "compression/compressor.h"
 #include "core/clip_report.h"
 #include "core/pruning_plan.h"
+#include "core/settings/sync_kind.h"
 #include "core/split_learning.h"
 #include "core/step_report.h"
 #include "core/strategy_rules.h"
@@ -21,7 +22,7 @@
 namespace gossamer {
 
 SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
-    : saves_under_way_(options.text("sync.mode") != "bsp"), states_(std::move(states)) {
+    : saves_under_way_(!in_lockstep(options)), states_(std::move(states)) {
   if (secure_sum::is_chosen(options))
     sums_ = std::make_shared<SiteSums>(options, SiteSums::Clients::simulated);
 }

@@ -61,7 +61,9 @@ std::optional<double> joules_in(const RoundMetrics& round) {
 // Without a server one peer receives what another sends, so only the sent bytes count.
 PlotField::Values traffic_so_far(const PlottedRun& run) {
   const std::string topology = run.setting("topology.name");
-  const bool peers = !topology.empty() && kind_of_topology(topology) != TopologyKind::server;
+  // An unknown one is the all-reduce of another executable.
+  const bool peers = !topology.empty() && (std::ranges::count(topologies().names(), topology) == 0 ||
+                                           kind_of_topology(topology) != TopologyKind::server);
   return running_sums(run, [peers](const RoundMetrics& round) {
     return static_cast<double>(round.bytes_up) + (peers ? 0 : static_cast<double>(round.bytes_down));
   });

@@ -24,7 +24,7 @@ class ConfigurationChecker {
     std::erase_if(inputs, [](const auto& entry) {
       const std::string& key = entry.first;
       return !key.starts_with("data.") && !key.starts_with("model.") && !key.starts_with("privacy.") &&
-             key != "devices.trace" && key != "topology.graph";
+             !Options::is_app_key(key) && key != "devices.trace" && key != "topology.graph";
     });
     if (const auto known = loaded_.find(inputs); known != loaded_.end() && resolves(keys, known->second))
       return;

@@ -16,6 +16,7 @@
 #include "core/key_scope.h"
 #include "core/metrics.h"
 #include "core/run_folder.h"
+#include "core/settings/added_methods.h"
 
 namespace gossamer::experiment {
 namespace {
@@ -103,7 +104,8 @@ const fs::path& Store::folder_of(const Keys& keys) {
   std::string identity;
   for (const auto& [key, value] : keys) {
     if (std::ranges::count(kWithoutEffect, key) > 0) continue;
-    const FileUse use = file_use_of(*options.schema().find(key), value);
+    const FileUse use =
+        Options::is_app_key(key) ? FileUse::none : file_use_of(*options.schema().find(key), value);
     identity += key + '=' + (use == FileUse::input || use == FileUse::model ? fingerprint(value) : value);
     if (std::error_code ignored; use == FileUse::model && fs::is_regular_file(twin_of(value), ignored))
       identity += fingerprint(twin_of(value));
@@ -111,6 +113,10 @@ const fs::path& Store::folder_of(const Keys& keys) {
   }
   if (const std::string& dataset = options.text("data.dataset"); dataset != "digits")
     identity += fingerprint(data_path(options, dataset));
+  // The user's code decides the result too.
+  for (const char* key : {"model.name", "data.dataset", "algorithm.name", "topology.name", "sync.mode"}) {
+    if (is_added(options, key)) identity += fingerprint("/proc/self/exe");
+  }
   return folders_[keys] = root_ / hexadecimal(checksum_of(identity));
 }
 
@@ -139,7 +145,7 @@ std::string Store::resolved(const Keys& keys, const std::string& key) {
       if (entry.key == key) return entry.value;
     }
   }
-  return defaults_.raw(key);
+  return Options::is_app_key(key) ? "" : defaults_.raw(key);
 }
 
 double Store::value_of(const Keys& keys, const Measure& measure) {

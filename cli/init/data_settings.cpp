@@ -22,6 +22,7 @@
 #include "client/datasets/pictures/picture_folders.h"
 #include "client/models/exported/exported_archive.h"
 #include "core/error.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer::init {
@@ -116,7 +117,7 @@ std::string kind_of_targets(const Draft& draft, const ArrayFile& labels) {
   if (extents.size() == 2 && std::ranges::all_of(values, [](float value) { return value <= 1; }))
     return "multi_label";
   // Only a module gives a class per pixel or token.
-  return extents.size() > 2 || !draft.given().text("model.file").empty() ? "classes" : "number";
+  return extents.size() > 2 || has_users_module(draft.given()) ? "classes" : "number";
 }
 
 void choose_array_target(Draft& draft, const ArrayFile& labels) {
@@ -132,7 +133,7 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
   }
   const std::string target = draft.options().text("data.target");
   if (target == "class") return;
-  if (target == "classes" && draft.given().text("model.file").empty())
+  if (target == "classes" && !has_users_module(draft.given()))
     throw ConfigError(
         labels.file +
         ": no built-in model gives a class per pixel or token; give --model.file, or --data.target "
@@ -154,7 +155,7 @@ void choose_for_arrays(Draft& draft, const fs::path& place) {
     const NpyArray array = parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
     may_miss = may_miss || has_floats(array.type);
     const bool are_pixels = array.type == NpyType::uint8 && array.shape.size() > 2;
-    const bool may_be_tokens = !has_floats(array.type) && !draft.given().text("model.file").empty();
+    const bool may_be_tokens = !has_floats(array.type) && has_users_module(draft.given());
     may_scale = may_scale && !are_pixels && !may_be_tokens;
   }
   if (may_miss) draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
@@ -231,7 +232,8 @@ void choose_kind(Draft& draft, const fs::path& place) {
                     ": a pipe or a device; expected a file or folder that a run can read again");
   const fs::path whole = whole_of(place);
   const Options& given = draft.given();
-  const std::string kind = given.given("data.dataset") ? given.text("data.dataset") : kind_at(whole);
+  const bool is_chosen = given.given("data.dataset") || is_added(given, "data.dataset");
+  const std::string kind = is_chosen ? given.text("data.dataset") : kind_at(whole);
   if (kind == "digits")
     throw ConfigError("data.dataset = digits: these are synthetic, and have no files; leave the setting out");
   draft.guess("data.dataset", kind);

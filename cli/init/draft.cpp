@@ -93,6 +93,7 @@ std::string Draft::text(const std::string& heading) const {
     if (given_.given(spec.key) && std::ranges::find(all, spec.key, &Setting::key) == all.end())
       all.push_back({spec.key, given_.raw(spec.key), ""});
   }
+  for (const auto& [key, value] : given_.app()) all.push_back({key, value, ""});
   std::vector<std::string> sections{"run", "data", "model", "client"};
   for (const Setting& setting : all) {
     if (std::ranges::find(sections, section_of(setting.key)) == sections.end())

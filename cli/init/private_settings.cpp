@@ -12,6 +12,7 @@
 #include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 #include "engine/rules/forecast.h"
 
@@ -121,7 +122,7 @@ void choose_private(Draft& draft, double epsilon, std::int64_t rows) {
   } else {
     draft.guess("server.evaluate", "server", "The rows of data.test_path are not protected.");
   }
-  if (given.text("model.file").empty())
+  if (!has_users_module(given))
     draft.guess("model.name", "logistic", "Every weight gets noise, so few weights learn best.");
   draft.guess("run.rounds", "40");
   if (!given.given("cohort.size")) draft.prefer("cohort.fraction", "1", "Every site trains in every round.");

@@ -11,6 +11,7 @@
 #include "client/datasets/data_options.h"
 #include "core/evaluator.h"
 #include "core/logging.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer::init {
@@ -120,14 +121,14 @@ std::string rounds_for(const Sizes& sizes, std::int64_t budget, std::int64_t mos
 }
 
 void choose_model(Draft& draft, const std::string& name) {
-  if (draft.given().text("model.file").empty()) draft.prefer("model.name", name);
+  if (!has_users_module(draft.given())) draft.prefer("model.name", name);
 }
 
 // With weight decay a small network is as good as a linear model on small tables, and better on others.
 void train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
   constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
   choose_model(draft, "mlp");
-  if (draft.given().text("model.file").empty())
+  if (!has_users_module(draft.given()))
     draft.prefer("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64",
                  "Units of each hidden layer.");
   draft.prefer("run.rounds", rounds_for(sizes, 1'500'000, 100));
@@ -153,7 +154,7 @@ void train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& siz
   choose_model(draft, "lenet");
   constexpr std::int64_t kFewPictures = 5000;
   if (sizes.examples < kFewPictures && draft.options().text("data.dataset") == "pictures" &&
-      draft.given().text("model.file").empty())
+      !has_users_module(draft.given()))
     draft.note("advice",
                "so few photos learn far better from a pretrained network; docs/images.md has a recipe");
   draft.prefer("run.rounds", rounds_for(sizes, 600'000, 50));

@@ -102,7 +102,7 @@ CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
   const ExampleShape& shape = saved.description.data.shape;
   if (!shape.has_label_array() && shape.arrays.size() < 2) return line;
   for (const auto& [key, value] : saved.description.keys) {
-    if (!line.options.given(key)) line.options.set(key, value);
+    if (Options::is_app_key(key) || !line.options.given(key)) line.options.set(key, value);
   }
   if (saved.description.is_torchscript) line.options.set("model.file", module_of(line.options, saved));
   return line;

@@ -112,6 +112,7 @@ Options reading_plainly(Options options, const SavedModel& saved) {
       (options.text("data.dataset") == "npy" && dataset_of(saved) == "npy")) {
     for (const auto& [key, value] : saved.description.keys) {
       if (key.starts_with("data.") && !options.given(key)) options.set(key, value);
+      if (Options::is_app_key(key) && !options.app().contains(key)) options.set(key, value);
     }
   }
   const std::string name = options.text("data.dataset");

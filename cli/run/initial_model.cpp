@@ -9,6 +9,7 @@
 #include "client/models/files/described_model.h"
 #include "client/models/files/weight_names.h"
 #include "core/error.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -29,9 +30,8 @@ void take_unless_given(Options& options, const std::string& key, const std::stri
 
 void take_described_keys(const ModelDescription& description, std::string_view section, Options& options) {
   for (const auto& [key, value] : description.keys) {
-    const OptionSpec* const spec = options.schema().find(key);
-    if (spec == nullptr || !is_key_of_model_file(*spec))
-      throw ConfigError(key + " is not a setting that this program accepts in a model file");
+    check_key_of_model_file(options.schema(), key);
+    if (Options::is_app_key(key) && !options.app().contains(key)) options.set(key, value);
     if (key.starts_with(section)) take_unless_given(options, key, value);
   }
 }
@@ -101,7 +101,7 @@ std::optional<ModelDescription> description_of_initial(const Options& options) {
 bool serves_bare_tensors(const Options& options) {
   if (options.given("server.tensors_only")) return options.flag("server.tensors_only");
   if (!options.text("model.initial").ends_with(".safetensors") || names_data(options) ||
-      gives_any_of(options, {"model.name", "model.file"}))
+      has_users_module(options) || gives_any_of(options, {"model.name", "model.file"}))
     return false;
   const std::optional<ModelDescription> description = description_of_initial(options);
   return !description || description->is_torchscript;

@@ -11,6 +11,7 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/not_covered.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 
@@ -67,6 +68,9 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
     if (spec.choosers.empty() || options.raw(chooser) == spec.method)
       description.keys[spec.key] = options.raw(spec.key);
   }
+  if (is_added(options, "model.name")) description.keys["run.seed"] = options.raw("run.seed");
+  if (is_added(options, "model.name") || is_added(options, "data.dataset"))
+    description.keys.insert(options.app().begin(), options.app().end());
   description.data = describe_data(options, *federation.data, client);
   Preparation& preparation = description.data.preparation;
   if (!federation.has_data && federation.initial_kind == FeatureKind::pixels)

@@ -9,6 +9,7 @@
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
 #include "core/pooled_data.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -68,7 +69,8 @@ std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
     for (const std::string& column : split(columns)) shape.names.push_back(column_text(parse_column(column)));
     shape.features = {std::ssize(feature_names(shape.names))};
   } else if (const std::string& features = options.text("data.features"); !features.empty()) {
-    if (options.text("data.dataset") == "npy") {
+    if (options.text("data.dataset") == "npy" ||
+        (is_added(options, "data.dataset") && features.ends_with(":integers"))) {
       set_arrays(described_arrays(options), shape);
       if (shape.arrays.size() == 1 && shape.arrays[0].type == InputArray::Type::bytes)
         shape.kind = FeatureKind::pixels;

@@ -27,6 +27,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/pooled_data.h"
+#include "core/settings/added_methods.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
 
@@ -58,7 +59,7 @@ void spell_columns(Options& options) {
 void check_test_examples(const Options& options) {
   const std::string& name = options.text("data.dataset");
   if (const std::string& path = options.text("data.test_path");
-      !path.empty() && name != "csv" && name != "pictures")
+      !path.empty() && name != "csv" && name != "pictures" && !is_added(options, "data.dataset"))
     throw ConfigError("data.test_path = " + path + ": only used with data.dataset = csv or pictures; " +
                       (name == "npy" ? "npy has the arrays x_test and y_test" : "leave it out"));
   if (options.real("data.validation_fraction") == 0) return;
@@ -86,7 +87,7 @@ void check_target(Options& options) {
   if (!has_numbers(options) && options.flag("data.standardize_target"))
     throw ConfigError("data.standardize_target = true: only used with data.target = number, but " + chosen);
   if (!has_numbers(options)) return;
-  if (name != "csv" && name != "npy")
+  if (name != "csv" && name != "npy" && !is_added(options, "data.dataset"))
     throw ConfigError(chosen + ": data.dataset = " + name + " has classes; use csv or npy");
   if (!options.text("data.classes").empty())
     throw ConfigError("data.classes = " + options.text("data.classes") + ": with " + chosen +
@@ -116,6 +117,7 @@ bool has_numbers(const Options& options) { return options.text("data.target") ==
 
 std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   settle_dataset(options);
+  set_implied_settings(options);
   const std::string& name = options.text("data.dataset");
   check_target(options);
   check_array_options(options);

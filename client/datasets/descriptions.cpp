@@ -1,6 +1,7 @@
 #include "client/descriptions.h"
 #include "client/datasets/arrays/emnist_splits.h"
 #include "client/datasets/methods.h"
+#include "core/settings/added_methods.h"
 
 namespace gossamer {
 
@@ -11,7 +12,9 @@ std::vector<std::string> emnist_splits() {
   return names;
 }
 
-MethodGroup dataset_descriptions() {
+namespace {
+
+MethodGroup built_in_datasets() {
   return {
       "datasets",
       "data.dataset",
@@ -114,5 +117,9 @@ MethodGroup dataset_descriptions() {
                 .by_default()}},
       }};
 }
+
+}  // namespace
+
+MethodGroup dataset_descriptions() { return with_added(built_in_datasets()); }
 
 }  // namespace gossamer

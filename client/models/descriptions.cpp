@@ -1,6 +1,8 @@
 #include "client/descriptions.h"
 #include "client/models/model_options.h"
 
+#include "core/settings/added_methods.h"
+
 namespace gossamer {
 namespace {
 
@@ -15,9 +17,7 @@ const char* const kTemperedSigmoids =
 const char* const kEasgd = "Zhang, Choromanska, LeCun: Deep learning with elastic averaging SGD, 2015";
 const char* const kResNet = "He, Zhang, Ren, Sun: Deep residual learning for image recognition, 2016";
 
-}  // namespace
-
-MethodGroup model_descriptions() {
+MethodGroup built_in_models() {
   return {"models",
           "model.name",
           "lenet",
@@ -47,6 +47,10 @@ MethodGroup model_descriptions() {
                     .newer()}},
           }};
 }
+
+}  // namespace
+
+MethodGroup model_descriptions() { return with_added(built_in_models()); }
 
 std::vector<std::string> loss_names() {
   return {"cross_entropy", "mse", "nll", "squared_error", "binary_cross_entropy"};

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "core/settings/added_methods.h"
+
 namespace gossamer {
 
 void choose_default_model(Options& options, const ExampleShape& shape) {
   constexpr std::int64_t kSmallestImage = 16;  // lenet's
-  if (!options.text("model.file").empty()) return;
+  if (has_users_module(options)) return;
   const auto& extents = shape.features;
   if (shape.kind == FeatureKind::tokens) {
     options.set_default("model.name", "char_lstm");

@@ -6,14 +6,25 @@
 #include "core/error.h"
 
 namespace gossamer {
+namespace {
 
-Network describe_named(const std::string& name, const Options& options, const ExampleShape& outputs) {
+const auto& named_networks() {
   static const std::map<std::string, Network (*)(const Options&, const ExampleShape&)> table{
       {"logistic", describe_logistic},   {"mlp", describe_mlp},           {"cnn", describe_cnn},
       {"lenet", describe_lenet},         {"dp_cnn", describe_dp_cnn},     {"easgd_cnn", describe_easgd_cnn},
       {"char_lstm", describe_char_lstm}, {"resnet18", describe_resnet18},
   };
-  return table.at(name)(options, outputs);
+  return table;
+}
+
+}  // namespace
+
+bool is_network(const std::string& name) { return named_networks().contains(name); }
+
+Network describe_named(const std::string& name, const Options& options, const ExampleShape& outputs) {
+  if (!is_network(name))
+    throw ConfigError("model.name = " + name + ": its layers are not known; this needs a built-in model");
+  return named_networks().at(name)(options, outputs);
 }
 
 Network describe_network(const Options& options, const ExampleShape& shape) {

@@ -16,6 +16,7 @@ Network describe_easgd_cnn(const Options& options, const ExampleShape& shape);
 Network describe_char_lstm(const Options& options, const ExampleShape& shape);
 Network describe_resnet18(const Options& options, const ExampleShape& shape);
 Network describe_named(const std::string& name, const Options& options, const ExampleShape& outputs);
+bool is_network(const std::string& name);
 
 // Throws ConfigError if model.loss wants one logit and the data has not two classes.
 void check_one_logit(const Options& options, const ExampleShape& shape);

@@ -1,5 +1,6 @@
 #include "client/models/on_device.h"
 
+#include <ATen/Context.h>
 #include <ATen/core/grad_mode.h>
 #include <c10/core/DeviceGuard.h>
 #include <torch/version.h>
@@ -75,6 +76,12 @@ OnDevice::OnDevice(Model& model, at::Device device)
 OnDevice::~OnDevice() { replace_tensors(model_, host_); }
 
 void OnDevice::fetch(std::size_t tensor) const { host_[tensor].copy_(model_.tensors()[tensor].detach()); }
+
+void seed_gpu(at::Device device, std::uint64_t seed) {
+  at::Generator generator = at::globalContext().defaultGenerator(device);
+  const std::scoped_lock lock(generator.mutex());
+  generator.set_current_seed(seed);
+}
 
 at::Tensor forward_on(at::Device device, Model& model, const at::Tensor& features) {
   const at::NoGradGuard no_grad;

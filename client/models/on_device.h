@@ -33,6 +33,9 @@ class OnDevice {
   std::vector<at::Tensor> host_;
 };
 
+// The generator of a GPU is this thread's during its turn.
+void seed_gpu(at::Device device, std::uint64_t seed);
+
 // A single forward pass without gradients, whose result stays on the device.
 at::Tensor forward_on(at::Device device, Model& model, const at::Tensor& features);
 

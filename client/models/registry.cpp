@@ -23,6 +23,7 @@ const Registry<Model, const ExampleShape&>& models() {
     const MethodGroup group = model_descriptions();
     std::map<std::string, Registry<Model, const ExampleShape&>::Factory> factories;
     for (const MethodInfo& method : group.methods) {
+      if (!is_network(method.name)) continue;
       factories[method.name] = [name = method.name](const Options& options, const ExampleShape& shape) {
         return make_named(name, options, shape);
       };
@@ -33,9 +34,9 @@ const Registry<Model, const ExampleShape&>& models() {
 }
 
 std::unique_ptr<Model> make_model(const Options& options, const ExampleShape& shape) {
-  if (options.text("model.file").empty()) return models().make(options, built_in_outputs(options, shape));
+  if (!has_users_module(options)) return models().make(options, built_in_outputs(options, shape));
   check_one_logit(options, shape);
-  return make_script_model(options, shape);
+  return is_added(options, "model.name") ? models().make(options, shape) : make_script_model(options, shape);
 }
 
 std::unique_ptr<Model> make_logistic(const Options& options, const ExampleShape& shape) {

@@ -13,6 +13,7 @@
 #include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "client/models/model_file.h"
+#include "client/models/on_device.h"
 #include "client/models/script_rewrite.h"
 #include "client/models/stages/script_part.h"
 #include "client/models/torch_reason.h"
@@ -187,15 +188,10 @@ class ScriptModel final : public Model {
     return run(function, features);
   }
 
-  // The GPU's generator is this thread's during its turn (OnDevice).
   at::Tensor run_on_gpu(const at::Tensor& features) {
     const torch::jit::Method method = module_.get_method("forward");
     if (!on_gpu_) on_gpu_ = with_graph(method, for_device(*method.graph(), features.device()));
-    if (effects_.may_draw) {
-      at::Generator generator = at::globalContext().defaultGenerator(features.device());
-      const std::scoped_lock lock(generator.mutex());
-      generator.set_current_seed(is_training_ ? randomness().bits64() : kFixedSeed);
-    }
+    if (effects_.may_draw) seed_gpu(features.device(), is_training_ ? randomness().bits64() : kFixedSeed);
     return run_seeded(*on_gpu_, features);
   }
 

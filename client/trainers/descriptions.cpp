@@ -3,6 +3,7 @@
 #include "client/trainers/training_rules.h"
 #include "core/error.h"
 #include "core/kept_momentum.h"
+#include "core/settings/added_methods.h"
 
 namespace gossamer {
 namespace {
@@ -36,16 +37,18 @@ std::vector<OptionSpec> diloco_options() {
               .in(Mode::data_parallel)};
 }
 
-// All get their gradients from run.device.
-std::vector<AlgorithmRules> on_any_device(std::vector<AlgorithmRules> table) {
+// The built-in ones get their gradients from run.device.
+std::vector<AlgorithmRules> with_added_loops(std::vector<AlgorithmRules> table) {
   for (AlgorithmRules& rules : table) rules.traits.trains_on_device = true;
+  for (const AddedMethod& loop : added_methods("algorithm.name"))
+    table.push_back({.info = loop.info, .plain_training = true});
   return table;
 }
 
 }  // namespace
 
 const std::vector<AlgorithmRules>& algorithm_rules() {
-  static const std::vector<AlgorithmRules> table = on_any_device({
+  static const std::vector<AlgorithmRules> table = with_added_loops({
       {.info = {"fedavg", "epochs of local SGD, models averaged by examples", kFedAvg, {}},
        .plain_training = true},
       {.info = {"fedsgd", "one full-batch gradient step per round", kFedAvg, {}},

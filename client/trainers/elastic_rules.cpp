@@ -1,5 +1,6 @@
 #include "client/trainers/presets.h"
 #include "core/error.h"
+#include "core/settings/sync_kind.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -42,7 +43,7 @@ void preset_elastic(Options& options, const std::string& method) {
                       ": times data.clients this is above 1, " +
                       "where the centre overshoots; give at most " + shortest(1 / clients));
   }
-  const bool async = options.text("sync.mode") == "async";
+  const bool async = kind_of_sync(options) == SyncKind::single_updates;
   if (async) {
     options.preset("sync.pull", "on_request", method);
     options.preset("sync.staleness_weight", "constant", method);

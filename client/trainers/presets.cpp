@@ -5,8 +5,17 @@
 
 #include "core/error.h"
 #include "core/resumed_folder.h"
+#include "core/settings/added_methods.h"
 
 namespace gossamer {
+namespace {
+
+void preset_sync_kind(Options& options, const std::string& mode, const char* algorithm) {
+  if (!is_added(options, "sync.mode") || kind_of_sync(options) != kind_of_sync(mode))
+    options.preset("sync.mode", mode, algorithm);
+}
+
+}  // namespace
 
 void preset_whole_cohort(Options& options, const std::string& algorithm) {
   const std::int64_t size = options.integer("cohort.size");
@@ -56,7 +65,7 @@ void preset_scaffold(Options& options) {
     throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
                       ": algorithm.name = scaffold sends control variates, which no noise protects; use "
                       "algorithm.name = fedavg");
-  options.preset("sync.mode", "bsp", "scaffold");
+  preset_sync_kind(options, "bsp", "scaffold");
   options.preset("server.weighting", "uniform", "scaffold");
   // The common variate has to stay the mean of the clients' own.
   options.preset("server.aggregator", "mean", "scaffold");
@@ -79,7 +88,7 @@ void preset_feddyn(Options& options) {
     throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
                       ": algorithm.name = feddyn sends sums of earlier updates, which no noise protects; use "
                       "algorithm.name = fedavg");
-  options.preset("sync.mode", "bsp", "feddyn");
+  preset_sync_kind(options, "bsp", "feddyn");
   options.preset("server.weighting", "uniform", "feddyn");
   // The common sum has to stay the mean of the clients' own.
   options.preset("server.aggregator", "mean", "feddyn");
@@ -122,7 +131,7 @@ void preset_eamsgd(Options& options) {
 }
 
 void preset_downpour(Options& options) {
-  options.preset("sync.mode", "async", "downpour");
+  preset_sync_kind(options, "async", "downpour");
   options.preset("sync.correction", "none", "downpour");
   preset_plain_steps(options, "downpour");
   preset_local_steps(options, "downpour");
@@ -131,7 +140,7 @@ void preset_downpour(Options& options) {
 // FedAsync (Xie, Koyejo, Gupta: "Asynchronous federated optimization", 2019): FedAvg's local work; the server
 // mixes each client's model into its own as it comes in, the less the staler it is.
 void preset_fedasync(Options& options) {
-  options.preset("sync.mode", "async", "fedasync");
+  preset_sync_kind(options, "async", "fedasync");
   options.preset("sync.correction", "mixing", "fedasync");
   options.set_default("sync.staleness_weight", "polynomial");
   preset_plain_sum(options, "fedasync");
@@ -141,7 +150,7 @@ void preset_fedasync(Options& options) {
 // asynchronous aggregation", AISTATS 2022): FedAvg's local work; the mean of every K updates, each weighted
 // by (1 + staleness)^-1/2, makes a new model.
 void preset_fedbuff(Options& options) {
-  options.preset("sync.mode", "buffered", "fedbuff");
+  preset_sync_kind(options, "buffered", "fedbuff");
   options.preset("sync.correction", "none", "fedbuff");
   options.set_default("sync.staleness_weight", "polynomial");
 }
@@ -150,7 +159,7 @@ void preset_fedbuff(Options& options) {
 // compensation", ICML 2017): one plain step of local work, whose gradient the server takes to where the model
 // is by then.
 void preset_dc_asgd(Options& options) {
-  options.preset("sync.mode", "async", "dc_asgd");
+  preset_sync_kind(options, "async", "dc_asgd");
   options.preset("sync.correction", "delay_compensation", "dc_asgd");
   options.preset("sync.staleness_weight", "constant", "dc_asgd");
   preset_plain_steps(options, "dc_asgd");
@@ -162,7 +171,7 @@ void preset_dc_asgd(Options& options) {
 
 void preset_adaptive_tau(Options& options) {
   preset_whole_cohort(options, "adaptive_tau");
-  options.preset("sync.mode", "bsp", "adaptive_tau");
+  preset_sync_kind(options, "bsp", "adaptive_tau");
   options.preset("sync.local_steps", "adaptive", "adaptive_tau");
   preset_plain_steps(options, "adaptive_tau");
   preset_constant_rate(options, "adaptive_tau");

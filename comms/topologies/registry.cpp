@@ -1,5 +1,7 @@
 #include "comms/topologies/methods.h"
 
+#include "core/settings/added_methods.h"
+
 namespace gossamer {
 
 const Registry<Topology>& topologies() {
@@ -8,6 +10,7 @@ const Registry<Topology>& topologies() {
       "topology.name",
       "parameter_server",
       "the communication topology: a server, a tree, all-reduce or gossip",
+      with_added<Topology>("topology.name",
       {{{"parameter_server", "clients send updates to a server, which sends them its model", "", {}},
         make_parameter_server},
        {{"tree", "a server, aggregators below it on one or more levels, and clients below these",
@@ -44,7 +47,7 @@ const Registry<Topology>& topologies() {
          "Decentralized stochastic optimization and gossip algorithms with compressed communication, 2019; "
          "Hsieh et al.: Gaia: geo-distributed machine learning approaching LAN speeds, 2017",
          gossip_options()},
-        make_gossip}}};
+        make_gossip}})};
   return table;
 }
 

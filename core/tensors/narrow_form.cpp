@@ -6,6 +6,7 @@
 
 #include "core/byte_source.h"
 #include "core/checksum.h"
+#include "core/settings/sync_kind.h"
 #include "core/strategy_rules.h"
 
 namespace gossamer {
@@ -50,7 +51,8 @@ bool has_narrow_models(const Options& options, std::span<const TensorSpec> tenso
 
 bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors) {
   return has_narrow_models(options, tensors) && is_set_to(options, "compression.up", "none") &&
-         is_set_to(options, "privacy.mechanism", "none") && is_set_to(options, "sync.mode", "bsp") &&
+         is_set_to(options, "privacy.mechanism", "none") &&
+         (options.schema().find("sync.mode") == nullptr || in_lockstep(options)) &&
          is_at_most_one(options, "server.shards") && is_set_to(options, "attack.name", "none");
 }
 

@@ -11,6 +11,7 @@
 #include "comms/final_model.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/sync_kind.h"
 #include "core/skip.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
@@ -264,8 +265,7 @@ class ClientRole final : public LoopRole {
     }
     if (skipping.error) log_warning(located(work_->client, work_->round, *skipping.error));
     // An asynchronous server asks again at once, and would send its model as fast as the link allows.
-    const std::string& mode = options_.text("sync.mode");
-    const bool is_asked_at_once = (mode == "async" || mode == "buffered") && !member_->journey.is_private();
+    const bool is_asked_at_once = has_unbounded_staleness(options_) && !member_->journey.is_private();
     if (std::exchange(has_skipped_, true) && is_asked_at_once) {
       skip_due_ = Clock::now() + std::chrono::seconds(1);
     } else {

@@ -6,6 +6,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/sync_kind.h"
 #include "core/skip.h"
 #include "privacy/privacy_plan.h"
 #include "server/keeper/privacy_limits.h"
@@ -97,7 +98,7 @@ void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
     log_warning(located(work.client, work.round, *error) + "; it misses this round");
   }
   // Where only updates end a round, the run would never end.
-  const bool waits = options_.text("sync.mode") != "bsp" || options_.text("topology.name") == "tree";
+  const bool waits = !in_lockstep(options_) || options_.text("topology.name") == "tree";
   skipped_examples_ += examples(work.client);
   if (waits && !is_private && skipped_examples_ / most_examples_ > 100 * std::ssize(examples_))
     throw RunError("no update has come in hundreds of requests; the clients skip them all");

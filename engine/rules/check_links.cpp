@@ -1,4 +1,5 @@
 #include "core/cohort_size.h"
+#include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"
 
@@ -8,7 +9,7 @@ bool needs_each_site(const Options& options) {
   // A larger cohort that is drawn by chance is one of devices, which come and go.
   constexpr std::int64_t kMostSampledSites = 30;
   const std::int64_t clients = options.integer("data.clients");
-  return options.flag("data.own") && options.text("sync.mode") == "bsp" &&
+  return options.flag("data.own") && in_lockstep(options) &&
          (clients <= kMostSampledSites || cohort_size(options) == clients) &&
          options.real("cohort.deadline_s") == 0 && !options.changed("cohort.min_size");
 }

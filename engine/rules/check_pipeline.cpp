@@ -2,6 +2,7 @@
 #include "compression/compressor.h"
 #include "core/kept_momentum.h"
 #include "core/not_covered.h"
+#include "core/settings/sync_kind.h"
 #include "core/split_learning.h"
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
@@ -24,8 +25,7 @@ void set_pipeline_defaults(Options& options) {
       options.integer("data.clients") == 1 && options.integer("server.shards") == 1 && averages;
   options.set_default("topology.name", is_alone ? "ring" : "parameter_server");
   // A round is only an epoch here. set_default() would change the digest of stored runs that give the key.
-  if (averages && options.text("sync.mode") == "bsp" && has_momentum(options) &&
-      !options.given("client.optimizer_state"))
+  if (averages && in_lockstep(options) && has_momentum(options) && !options.given("client.optimizer_state"))
     options.set("client.optimizer_state", "keep");
 }
 

@@ -4,6 +4,7 @@
 #include "compression/compressor.h"
 #include "core/not_covered.h"
 #include "core/resumed_folder.h"
+#include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/edge_aggregator.h"
 #include "server/run_privacy.h"
@@ -48,9 +49,8 @@ void list_run_limits(Options& options) {
   const TopologyKind kind = kind_of_topology(options.text("topology.name"));
   const bool sums_in_order = kind != TopologyKind::server && kind != TopologyKind::gossip;
   set_not_covered(options, "timing",
-                  (options.text("sync.mode") != "bsp" && !sums_in_order) ||
-                      options.real("cohort.deadline_s") > 0 || options.integer("sync.backup_workers") > 0 ||
-                      options.text("compression.up") == "auto");
+                  (!in_lockstep(options) && !sums_in_order) || options.real("cohort.deadline_s") > 0 ||
+                      options.integer("sync.backup_workers") > 0 || options.text("compression.up") == "auto");
   set_not_covered(options, "repeats", options.integer("privacy.repeats") > 1);
   // A foreign loop's first model is always given, and mostly random.
   set_not_covered(options, "initial",

@@ -70,7 +70,7 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     return;
   }
   // A round is one model version here, so as many as the cohort's are one round's work.
-  if (mode == "async") {
+  if (policy->applies_single_updates()) {
     const std::int64_t cohort = at_work(options, tree);
     // Whole updates of a cohort at work would add up to many times their mean; mixing has a rate of its own.
     // An algorithm that adds them up does so if the user has chosen a rate of the clients for it.

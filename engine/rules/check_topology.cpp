@@ -1,6 +1,9 @@
 #include "client/trainers/presets.h"
 #include "comms/copies/copy_codec.h"
+#include "comms/topologies/route_checks.h"
 #include "compression/model_codec.h"
+#include "core/settings/added_methods.h"
+#include "core/settings/sync_kind.h"
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
@@ -22,6 +25,10 @@ void check_peers(Options& options, const Topology& topology) {
   preset_whole_cohort(options, chosen);
   preset_plain_sum(options, chosen);
   static_cast<void>(topology.all_reduce_routes(0, static_cast<int>(clients)));  // throws where they cannot
+  if (is_added(options, "topology.name")) {
+    if (const auto fault = fault_of_routes(topology, static_cast<int>(clients)))
+      refuse(chosen + ", with " + with_value(options, "data.clients") + ": " + *fault);
+  }
   if (topology.kind() != TopologyKind::gossip) return;
   options.preset("server.weighting", "uniform", chosen);
   if (options.text("topology.gossip.method") == "gaia")
@@ -58,7 +65,7 @@ void check_tree(const Options& options, const TreePlan& plan) {
 
 bool can_resume(const Options& options) {
   if (options.text("topology.name") == "tree") return can_resume_tree(options) && !sends_differences(options);
-  return options.text("topology.gossip.method") != "gaia" || options.text("sync.mode") == "bsp";
+  return options.text("topology.gossip.method") != "gaia" || in_lockstep(options);
 }
 
 void check_shards(const Options& options) {

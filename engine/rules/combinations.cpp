@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "comms/topologies/topology.h"
+#include "core/settings/added_methods.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 
@@ -65,6 +66,15 @@ std::vector<std::string> modes_for_whole_rounds() {
   return modes;
 }
 
+std::vector<std::string> with_modes_of_their_kinds(std::vector<std::string> modes) {
+  for (const AddedMethod& added : added_methods("sync.mode")) {
+    if (std::ranges::any_of(modes,
+                            [&](const std::string& mode) { return kind_of_sync(mode) == added.kind(); }))
+      modes.push_back(added.info.name);
+  }
+  return modes;
+}
+
 std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
                                                   const std::string& algorithm, RunsIn place) {
   const AlgorithmTraits& traits = rules_of_algorithm(algorithm).traits;
@@ -94,12 +104,12 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
            (kind == TopologyKind::server ? " needs a server right above its clients;" : " needs a server;") +
            " use topology.name = parameter_server, or algorithm.name = " + traits.alternative;
   }
-  if (!traits.sync_modes.empty() && !holds(traits.sync_modes, mode)) {
+  if (!traits.sync_modes.empty() && !holds(with_modes_of_their_kinds(traits.sync_modes), mode)) {
     return "sync.mode = " + mode + ": algorithm.name = " + algorithm +
            " works with sync.mode = " + enumerated(traits.sync_modes) + " only, since " + traits.why;
   }
   const TopologyModes of_topology = modes_of(kind);
-  if (!holds(of_topology.modes, mode)) {
+  if (!holds(with_modes_of_their_kinds(of_topology.modes), mode)) {
     return "sync.mode = " + mode + ": not with topology.name = " + topology + ", where " + of_topology.why +
            "; use sync.mode = " + enumerated(of_topology.modes) +
            ", or topology.name = " + (mode == "async" ? "gossip or " : "") + "parameter_server";

@@ -29,6 +29,8 @@ inline void refuse_if(bool unfit, const Options& options, const std::string& key
 std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait);
 // The sync modes in which updates do not change the model singly.
 std::vector<std::string> modes_for_whole_rounds();
+// These built-in sync modes, and the added ones that have the traits of one of them.
+std::vector<std::string> with_modes_of_their_kinds(std::vector<std::string> modes);
 
 // The key that makes clients keep a state from round to round, with its value.
 std::string key_of_client_state(const Options& options);

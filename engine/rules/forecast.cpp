@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "core/cohort_size.h"
+#include "core/settings/added_methods.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/noise_shares.h"
 #include "server/run_privacy.h"
@@ -72,7 +73,9 @@ std::optional<double> known_step_length(const Options& options, const PrivacyPla
   if (weights < kFewWeights) return std::nullopt;
   const double length = plan.clip_norm * options.real("server.lr");
   if (plan.placement != Placement::example) return length;
-  if (options.flag("server.tensors_only") || !is("client.optimizer", "sgd")) return std::nullopt;
+  if (options.flag("server.tensors_only") || is_added(options, "algorithm.name") ||
+      !is("client.optimizer", "sgd"))
+    return std::nullopt;
   return length * options.real("client.lr") / (1 - options.real("client.momentum"));
 }
 

@@ -5,6 +5,7 @@
 
 #include "core/cohort_size.h"
 #include "core/logging.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
@@ -128,7 +129,7 @@ std::optional<std::string> warning_of_rate(const Options& options, double factor
   rate << factor * options.real("client.lr");
   return "client.lr = " + options.raw("client.lr") +
          ": clipped gradients are short, so this private run learns slowly; " +
-         (options.changed("model.file") ? "unless the module is pretrained, " : "") +
+         (has_users_module(options) ? "unless the module is pretrained, " : "") +
          "use client.lr = " + rate.str() + ", which fits its noise";
 }
 
@@ -143,8 +144,7 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
       !options.text("split.cut").empty() || has_unknown_lots(run.given))
     return std::nullopt;
   Forecast forecast = forecast_of(options, run.layout.parameter_count());
-  if (options.flag("server.tensors_only") || options.changed("model.initial") ||
-      options.changed("model.file"))
+  if (options.flag("server.tensors_only") || options.changed("model.initial") || has_users_module(options))
     forecast.first_weights = 0;  // they may be trained, or zero
   const double ratio = ratio_of(forecast);
   if (!(ratio > kWarnedRatio)) return warning_of_rate(options, forecast.rate_factor);

@@ -11,6 +11,8 @@
 #include "core/logging.h"
 #include "core/metrics/measures.h"
 #include "core/search_report.h"
+#include "core/settings/added_methods.h"
+#include "core/settings/sync_kind.h"
 #include "core/text.h"
 #include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
@@ -87,7 +89,7 @@ void announce_cosine(const Options& options) {
 void announce_cohort(const Options& options) {
   const std::int64_t clients = options.integer("data.clients");
   if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
-      options.changed("cohort.size") || options.text("sync.mode") != "bsp" ||
+      options.changed("cohort.size") || !in_lockstep(options) ||
       options.text("topology.name") != "parameter_server")
     return;
   log_warning(with_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
@@ -148,7 +150,8 @@ std::string percent_text(double share) { return shortest(std::round(share * 1000
 // The default suits clients that rarely take part, for many steps.
 void announce_reset_optimizers(const Options& options) {
   if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options)) return;
-  const bool is_split = !options.text("split.cut").empty(), is_bsp = options.text("sync.mode") == "bsp";
+  if (is_added(options, "algorithm.name")) return;
+  const bool is_split = !options.text("split.cut").empty(), is_bsp = in_lockstep(options);
   const bool has_server = kind_of_topology(options.text("topology.name")) == TopologyKind::server;
   const bool may_keep = !is_split && options.text("sync.late") != "finish" &&
                         (has_server || !is_momentum_secret(options)) &&
@@ -167,6 +170,16 @@ void announce_reset_optimizers(const Options& options) {
       options.text("algorithm.name") == "local_sgd" || options.integer("data.clients") == 1;
   if (is_like_one_process && is_bsp && may_keep)
     log_warning(start + "unlike in one process; give keep or reset");
+}
+
+void announce_advice_to_loop(const Options& options) {
+  if (!is_added(options, "algorithm.name")) return;
+  for (const char* key :
+       {"client.optimizer", "client.momentum", "client.weight_decay", "client.clip_gradients",
+        "client.class_weights", "client.local_steps", "model.label_smoothing"}) {
+    if (options.changed(key))
+      log_warning(with_value(options, key) + ": has no effect unless the loop reads it from work.options");
+  }
 }
 
 // Staleness is a momentum of its own (Mitliagkas et al. 2016), and a buffer's mean is applied in full.
@@ -227,6 +240,7 @@ void announce_choices(const Options& options) {
   announce_unused_defaults(options);
   announce_reset_optimizers(options);
   announce_stale_momentum(options);
+  announce_advice_to_loop(options);
   announce_cohort(options);
   announce_wait(options);
   announce_aggregator(options);

@@ -3,15 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/settings/sync_kind.h"
 #include "core/split_learning.h"
 #include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 
 bool avoids_stalled_ranks(const Options& options) {
-  const std::string& mode = options.text("sync.mode");
-  const bool has_spare_clients =
-      mode == "async" || mode == "buffered" || options.integer("sync.backup_workers") > 0;
+  const bool has_spare_clients = has_unbounded_staleness(options) || ends_rounds_early(options);
   // Epsilon and the thresholds of secure sums rest on how clients are drawn.
   return has_spare_clients && options.text("topology.name") == "parameter_server" &&
          options.text("privacy.mechanism") == "none" && !secure_sum::is_chosen(options) &&

@@ -7,6 +7,7 @@
 #include "core/feature_sums.h"
 #include "core/line_search.h"
 #include "core/metrics/site_report.h"
+#include "core/settings/sync_kind.h"
 #include "core/tensors/value_range.h"
 #include "core/text.h"
 #include "privacy/secure_sum/settings.h"
@@ -20,7 +21,9 @@ namespace {
 // Empty if there is none, here and below.
 std::string obstacle_in_modes(const Options& options, const std::string& key) {
   const std::string& modes = options.text(key);
-  if (std::ranges::all_of(split(modes), [](const std::string& mode) { return mode == "bsp"; })) return {};
+  if (std::ranges::all_of(split(modes),
+                          [](const std::string& mode) { return kind_of_sync(mode) == SyncKind::lockstep; }))
+    return {};
   // A preset is given, and is the default too.
   if (key == "sync.mode" && options.given(key) && !options.changed(key))
     return "with algorithm.name = " + options.text("algorithm.name") +

@@ -3,20 +3,22 @@
 #include <algorithm>
 
 #include "core/cohort_size.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 
 StaleStatistics::StaleStatistics(const Options& options, const ParameterLayout& layout) {
   const std::string& mode = options.text("sync.mode");
   // With a bound of 0 all updates of a round have one base, and their shares add up to the mean.
-  const bool is_lockstep = mode == "bsp" || (mode == "ssp" && options.integer("sync.staleness") == 0);
+  const bool is_lockstep = in_lockstep(options) || (mode == "ssp" && options.integer("sync.staleness") == 0);
   if (is_lockstep || options.text("sync.correction") == "mixing") return;
   for (const TensorSpec& tensor : layout.tensors()) {
     if (tensor.role != TensorRole::buffer) continue;
     if (size_ == 0) offset_ = tensor.offset;
     size_ += tensor.size;
   }
-  if (mode != "async") return;  // the others divide by their workers or their buffer
+  if (kind_of_sync(mode) != SyncKind::single_updates)
+    return;  // the others divide by their workers or their buffer
   const float share = 1 / static_cast<float>(cohort_size(options));
   if (options.text("sync.pull") == "on_request") {
     of_drift_ = share;  // an elastic update has its own factor, which is at most this share

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 
@@ -46,10 +47,8 @@ void ValueStaleness::commit() {
 
 // Lockstep has no stale updates, and ssp bounds staleness instead of weighing it.
 std::unique_ptr<ValueStaleness> make_value_staleness(const Options& options) {
-  const std::string& mode = options.text("sync.mode");
   const bool wanted = options.text("compression.up") == "adacomp" &&
-                      options.flag("compression.adacomp.staleness") &&
-                      (mode == "async" || mode == "buffered");
+                      options.flag("compression.adacomp.staleness") && has_unbounded_staleness(options);
   return wanted ? std::make_unique<ValueStaleness>() : nullptr;
 }
 

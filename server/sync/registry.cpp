@@ -1,5 +1,7 @@
 #include "server/sync/methods.h"
 
+#include "core/settings/added_methods.h"
+
 namespace gossamer {
 
 const Registry<SyncPolicy>& sync_policies() {
@@ -8,6 +10,7 @@ const Registry<SyncPolicy>& sync_policies() {
       "sync.mode",
       "bsp",
       "when a round is complete",
+      with_added<SyncPolicy>("sync.mode",
       {{{"bsp",
          "every participant of the round answers, is lost, or misses the deadline",
          "Valiant, A bridging model for parallel computation, 1990; backup workers: Chen, Pan, Monga, "
@@ -62,7 +65,7 @@ const Registry<SyncPolicy>& sync_policies() {
          "asynchronous "
          "aggregation, 2022",
          {integer_option("sync.buffer", 10, "updates per new model version (K)").at_least(1)}},
-        make_buffered}}};
+        make_buffered}})};
   return table;
 }
 

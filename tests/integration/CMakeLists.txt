@@ -113,6 +113,20 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Slow Ranks)
     set_property(TEST integration.gpu_stand_in integration.gpu_stand_in_slow APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})
+
+    add_executable(test_own_module own_module/main.cpp)
+    target_link_libraries(test_own_module PRIVATE test_flags Gossamer::gossamer integration_support)
+    target_compile_options(test_own_module PRIVATE ${GOSSAMER_OPTIMISE_TESTS})
+    # It starts as quickly as the program does (cmake/GossamerEmptyLibraries.cmake).
+    target_link_options(test_own_module PRIVATE -Wl,--disable-new-dtags)
+    set_target_properties(test_own_module PROPERTIES BUILD_RPATH ${PROJECT_BINARY_DIR}/empty)
+    add_dependencies(test_programs test_own_module)
+    gossamer_python_test(own_module own_module)
+    set_property(TEST integration.own_module APPEND PROPERTY ENVIRONMENT
+                 GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN} OWN_MODULE=$<TARGET_FILE:test_own_module>)
+    gossamer_python_test(libtorch_tutorial libtorch_tutorial SLOW)
+    set_property(TEST integration.libtorch_tutorial APPEND PROPERTY ENVIRONMENT GOSSAMER_BUILD=${PROJECT_BINARY_DIR})
+    set_tests_properties(integration.libtorch_tutorial PROPERTIES RESOURCE_LOCK installation)
   endif()
   if(GOSSAMER_WITH_BENCHMARKS)
     gossamer_test(bench_tests ${in_program} LABELS integration mpi zmq TIMEOUT 600 SOURCES bench_test.cpp)

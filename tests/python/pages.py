@@ -37,6 +37,8 @@ LONGER_TESTS = {
     "mpirun -n 4 --oversubscribe build/release/gossamer train experiments/cluster/ring.ini":
         (USES, 'command("mpirun")'),
     "scripts/fleet.sh 100": ("tests/scripts/fleet_test.sh", "scripts/fleet.sh"),  # with a stand-in for Docker
+    "GOSSAMER_PROJECT=examples/own_module CONFIG=examples/own_module/stripes.ini scripts/fleet.sh 4":
+        ("docker/test.sh", "GOSSAMER_PROJECT=$example CONFIG=$example/stripes.ini"),
     "scripts/get_data.sh cifar10_fifth data/cifar10":
         ("tests/client/datasets/get_data_test.sh", '"$script" cifar10_fifth'),
     "experiments/fedavg_vs_easgd.sh --only curves": (USES, 'command("experiments/fedavg_vs_easgd.sh")'),

@@ -2,7 +2,7 @@
 import json
 import unittest
 
-from pages import Page, PageTest
+from pages import ROOT, Page, PageTest
 
 
 def example():
@@ -12,6 +12,7 @@ def example():
 class Readme(PageTest):
     def test_the_example_learns_and_draws_its_curve(self):
         page = self.page("README.md")
+        self.assertEqual(page.block("cpp main.cpp"), (ROOT / "examples/own_module/main.cpp").read_text())
         self.save(page, "python first.py")
         curve = self.shell(page.command("python first.py"))
         metrics, = self.top.glob("runs/*/metrics.jsonl")

@@ -40,6 +40,8 @@ expect 1 'no Docker engine answers' env DOCKER_HOST="unix://$work/nobody" script
 export PATH=$work:$PATH
 expect 1 'no fleet runs here' scripts/fleet.sh --clients
 expect 1 'clients need about' scripts/fleet.sh 99999
+expect 1 'has no CMakeLists.txt' env GOSSAMER_PROJECT=docs scripts/fleet.sh 1
+expect 1 'needs CONFIG' env GOSSAMER_PROJECT=examples/own_module scripts/fleet.sh 1
 
 # The image is built once per state of the sources.
 mkdir -p "$work/project/scripts"

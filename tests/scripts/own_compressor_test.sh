@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the example examples/own_compressor outside of the tree, with an installed Gossamer or with one that git fetches,
-# and runs it. With an installed one it also builds examples/c_client.
+# and runs it. With an installed one it also builds examples/c_client, and with a fetched one examples/own_module.
 #
 #   own_compressor_test.sh installed|fetched SOURCE_DIR BUILD_DIR
 set -euo pipefail
@@ -20,6 +20,8 @@ if [[ $how == installed ]]; then
   printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(older NONE)' 'find_package(Gossamer 0.1 REQUIRED)' \
     >"$work/older/CMakeLists.txt"
   cmake -S "$work/older" -B "$work/older/build" -G Ninja "${options[@]}" || fail "a project that asks for 0.1 is refused"
+  printf '%s\n' '#include <gossamer/core/model.h>' 'at::Tensor best(const at::Tensor& x) { return x.argmax(1); }' \
+    >>"$work/example/main.cpp"  # links only with libtorch
   cmake -S "$source/examples/c_client" -B "$work/c_build" -G Ninja "${options[@]}"
   cmake --build "$work/c_build"
   read -ra flags < <(PKG_CONFIG_PATH=$work/prefix/lib/pkgconfig pkg-config --cflags --libs gossamer)
@@ -47,4 +49,11 @@ status=0
 "$program" simulate --compression.up powers_of_two --compression.powers_of_two.rounding up 2>"$work/log" || status=$?
 if ((status != 2)) || ! grep -q 'expected one of nearest, down' "$work/log"; then
   fail "a wrong value ended with $status: $(<"$work/log")"
+fi
+
+if [[ $how == fetched ]]; then  # in the same folder, so that ccache has Gossamer's objects
+  rm -rf build
+  cmake -S "$source/examples/own_module" -B build -G Ninja "${options[@]}"
+  cmake --build build --target own_module
+  MODEL=net "$source/tests/scripts/three_ways.sh" build/own_module "$source/examples/own_module/stripes.ini"
 fi

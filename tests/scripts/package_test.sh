@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes the Debian package, installs it in a fresh container without the checkout, and runs the program there as an
-# ordinary user. Then builds and runs the example of a program that uses the library, which find_package() finds in the
+# ordinary user. Then builds and runs the examples of programs that use the library, which find_package() finds in the
 # package. Ends with 77 (skipped) without Docker.
 #
 #   tests/scripts/package_test.sh [RELEASE=this machine's]    bookworm, trixie: another release builds in its container
@@ -58,7 +58,7 @@ else
   rm -rf "$work/package/_CPack_Packages"
 fi
 dpkg-deb --info "$work"/package/gossamer_*.deb
-cp -r tests/scripts/three_ways.sh examples/own_compressor "$work/package"
+cp -r tests/scripts/three_ways.sh examples/own_compressor examples/own_module "$work/package"
 
 docker run --detach --init --network=host --name "$container" "$image" sleep infinity >/dev/null
 docker cp "$work/package" "$container:/package"
@@ -77,3 +77,7 @@ as_user 'bash /package/three_ways.sh gossamer /usr/share/gossamer/federation.ini
 install --no-install-recommends g++ cmake ninja-build
 as_user 'cmake -G Ninja -S /package/own_compressor -B example && cmake --build example'
 as_user 'bash /package/three_ways.sh example/own_compressor --compression.up powers_of_two'
+
+install --no-install-recommends libtorch-dev
+as_user 'cmake -G Ninja -S /package/own_module -B module && cmake --build module'
+as_user 'MODEL=net bash /package/three_ways.sh module/own_module /package/own_module/stripes.ini'

@@ -2,11 +2,11 @@
 # A small federation as a simulation, as MPI ranks, and as a server with two clients over loopback: each must end with the
 # same model. Runs wherever the program does, without the checkout.
 #
-#   three_ways.sh PROGRAM [gossamer's words: a configuration, flags]
+#   [MODEL=logistic] three_ways.sh PROGRAM [gossamer's words: a configuration, flags]
 set -euo pipefail
 program=$1
 shift
-words=("$@" --data.clients 2 --cohort.fraction 1 --run.rounds 2 --model.name logistic)
+words=("$@" --data.clients 2 --cohort.fraction 1 --run.rounds 2 --model.name "${MODEL:-logistic}")
 
 work=$(mktemp -d)
 cleanup() {

@@ -10,6 +10,7 @@
 
 #include "client/datasets/data_options.h"
 #include "core/error.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -42,7 +43,7 @@ void check_array_options(Options& options) {
                         ": only used with data.target = classes or multi_label, but " + target);
     return;
   }
-  if (dataset != "npy")
+  if (dataset != "npy" && !is_added(options, "data.dataset"))
     throw ConfigError(target + ": data.dataset = " + dataset + " has no arrays of labels; use npy");
   if (options.text("data.target") != "multi_label") return;
   if (const std::string& classes = options.text("data.classes"); !classes.empty() && classes != "2")

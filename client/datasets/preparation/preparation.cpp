@@ -16,6 +16,7 @@
 #include "core/error.h"
 #include "core/feature_sums.h"
 #include "core/logging.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -135,8 +136,7 @@ void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSe
   const auto sample = evenly_spaced(training);
   // A module may take integers for tokens, which have no scale.
   const bool may_be_tokens = std::ranges::any_of(shape.arrays, [&](const InputArray& array) {
-    return array.type == InputArray::Type::integers && options.schema().find("model.file") != nullptr &&
-           !options.text("model.file").empty();
+    return array.type == InputArray::Type::integers && has_users_module(options);
   });
   if (options.raw("data.standardize") == "false" && Normalisation(options).is_identity() && !may_be_tokens) {
     const auto width = static_cast<std::size_t>(shape.feature_count());

@@ -11,6 +11,7 @@
 #include "client/models/files/weight_files.h"
 #include "client/models/model_file.h"
 #include "client/models/models.h"
+#include "client/models/networks.h"
 #include "client/models/torchscript/script_file.h"
 #include "core/error.h"
 #include "core/system/file_mapping.h"
@@ -45,6 +46,12 @@ std::optional<ModelDescription> description_in_archive(const std::string& path) 
   return std::nullopt;
 }
 
+// A file without a name gets the default.
+bool has_built_in_network(const ModelDescription& description) {
+  const auto name = description.keys.find("model.name");
+  return !description.is_torchscript && (name == description.keys.end() || is_network(name->second));
+}
+
 // The model is built before its tensors are compared with the file's, so a few bytes must not ask for much.
 void check_enough_weights(const std::string& path, const ModelDescription& description, double floats) {
   const auto key = [&](const std::string& name) {
@@ -67,7 +74,7 @@ void check_enough_weights(const std::string& path, const ModelDescription& descr
   } else if (name != "resnet18" && shape.features.size() > 1) {
     least = std::max(least, static_cast<double>(shape.feature_count()) / 16);
   }
-  if (!description.is_torchscript && least > floats)
+  if (has_built_in_network(description) && least > floats)
     throw FileError(path + ": has fewer weights than the model of its description");
 }
 
@@ -80,6 +87,13 @@ bool is_key_of_model_file(const OptionSpec& spec) {
     if (spec.key == key) return true;
   }
   return std::ranges::find(spec.choosers, "model.name") != spec.choosers.end();
+}
+
+void check_key_of_model_file(const OptionSchema& schema, const std::string& key) {
+  if (Options::is_app_key(key) || key == "run.seed") return;  // an added module is made from these
+  const OptionSpec* const spec = schema.find(key);
+  if (spec == nullptr || !is_key_of_model_file(*spec))
+    throw ConfigError(key + " is not a setting that this program accepts in a model file");
 }
 
 std::string weights_sha256(const ParameterLayout& layout, std::span<const float> values) {
@@ -165,9 +179,7 @@ Options options_of_described_model(const Options& given, const ModelDescription&
   }
   try {
     for (const auto& [key, value] : description.keys) {
-      const OptionSpec* const spec = given.schema().find(key);
-      if (spec == nullptr || !is_key_of_model_file(*spec))
-        throw ConfigError(key + " is not a setting that this program accepts in a model file");
+      check_key_of_model_file(given.schema(), key);
       options.set(key, value);
     }
   } catch (const ConfigError& error) {

@@ -15,6 +15,8 @@ namespace gossamer {
 
 // Whether a model file carries this key of the configuration, and so may set it. None of these names a file.
 bool is_key_of_model_file(const OptionSpec& spec);
+// Throws ConfigError for a setting that a description must not have.
+void check_key_of_model_file(const OptionSchema& schema, const std::string& key);
 
 inline constexpr const char* kDescriptionFile = "gossamer.json";
 

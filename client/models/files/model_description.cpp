@@ -10,6 +10,7 @@
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -291,7 +292,10 @@ std::string to_json(const ModelDescription& description) {
   root["torchscript"] = description.is_torchscript;
   root["input"] = input_json(data);
   // A built-in model takes any single array with as many values.
-  if (data.shape.arrays.size() > (description.is_torchscript ? 0U : 1U))
+  const auto model = description.keys.find("model.name");
+  const bool is_added_model =
+      model != description.keys.end() && find_added(model->first, model->second) != nullptr;
+  if (data.shape.arrays.size() > (description.is_torchscript || is_added_model ? 0U : 1U))
     root["input"]["arrays"] = arrays_json(data.shape.arrays);
   DescriptionJson& output = root["output"];
   if (data.shape.has_label_array()) {

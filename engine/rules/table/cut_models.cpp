@@ -26,7 +26,7 @@ void add_split_features(FeatureList& t) {
   t.require("privacy.secure_aggregation", "none", "with {} the edge reads each device's activations");
   t.require("compression.up", "none", "with {} split.compression compresses the activations");
   t.require("compression.down", "none", "with {} split.gradient_compression compresses the gradients");
-  t.require("sync.mode", "bsp", "with {} rounds are synchronous");
+  t.require("sync.mode", modes_like("bsp"), "with {} rounds are synchronous");
   t.require("topology.name", "parameter_server", "with {} the one server is the edge");
   t.require_declared(Mode::split, "not possible with {}");
 

@@ -41,6 +41,10 @@ Condition is_topology(TopologyKind kind) {
   return is("topology.name", joined(names, " "));
 }
 
+std::string modes_like(const std::string& modes) {
+  return joined(with_modes_of_their_kinds(words_in(modes)), " ");
+}
+
 std::string algorithms_that(bool (*fits)(const AlgorithmRules&)) {
   std::string names;
   for (const AlgorithmRules& rules : algorithm_rules()) names += fits(rules) ? rules.info.name + ' ' : "";

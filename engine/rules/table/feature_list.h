@@ -25,9 +25,11 @@ Condition stated(const std::string& key, FeatureTest test, const std::string& st
 Condition is(const char* key, const std::string& values);
 Condition is_set(const char* key);
 Condition is_topology(TopologyKind kind);
+// These sync modes, and the added ones of their kinds.
+std::string modes_like(const std::string& modes);
 inline Condition known_to_caller(const std::string& text) { return {"", nullptr, text}; }
 inline Condition has_noise_mechanism() { return !is("privacy.mechanism", "none"); }
-inline Condition has_synchronous_rounds() { return is("sync.mode", "bsp"); }
+inline Condition has_synchronous_rounds() { return is("sync.mode", modes_like("bsp")); }
 
 std::vector<std::string> words_in(const std::string& text);
 std::string algorithms_that(bool (*fits)(const AlgorithmRules&));
@@ -66,6 +68,7 @@ struct FeatureList {
   std::string topic;
 };
 
+void add_library_features(FeatureList& t);
 void add_split_features(FeatureList& t);
 void add_pipeline_features(FeatureList& t);
 void add_topology_features(FeatureList& t);

@@ -6,6 +6,7 @@ const std::vector<Feature>& feature_table() {
   using namespace table;
   static const std::vector<Feature> features = [] {
     FeatureList list;
+    add_library_features(list);
     add_split_features(list);
     list.when = Checked::after_presets;
     add_strategy_features(list);

@@ -30,7 +30,8 @@ void add_privacy_features(FeatureList& t) {
   t.feature("central_privacy", is(placement, "central") && noise, example_of_noise("central"));
   t.require("topology.name", "parameter_server", "with {} one server bounds every update and adds the noise",
             per_example);
-  t.require("sync.mode", "bsp", "with {} a client must count once in each noisy sum", per_example);
+  t.require("sync.mode", modes_like("bsp"), "with {} a client must count once in each noisy sum",
+            per_example);
   t.require("server.shards", "1", "with {} the server needs an update's whole norm");
   t.require("server.aggregator", linear_aggregators(), "with {} the noise is for a sum");
   t.require("cohort.min_size", "1", "with {} whether a round had so many would be released without noise");
@@ -56,7 +57,8 @@ void add_privacy_features(FeatureList& t) {
             "needs the clients' losses, which a private run does not release");
 
   t.feature("private_tree", noise && is("topology.name", "tree"));
-  t.require("sync.mode", "bsp", "with {} the releases of asynchronous trees are not counted", kOneServer);
+  t.require("sync.mode", modes_like("bsp"), "with {} the releases of asynchronous trees are not counted",
+            kOneServer);
 }
 
 void add_secure_sum_features(FeatureList& t) {

@@ -17,7 +17,7 @@ void add_strategy_features(FeatureList& t) {
   t.topic = "Strategies";
   t.feature("strategy", is_set(kStrategyKey));
   t.require("topology.name", kServerTopologies, "a strategy needs a server");
-  t.require("sync.mode", "bsp", "a strategy needs synchronous rounds");
+  t.require("sync.mode", modes_like("bsp"), "a strategy needs synchronous rounds");
   t.require_default("server.shards", "a strategy needs the whole model in one process");
 
   t.feature("strategy_plan", strategy_with("plan"));
@@ -58,7 +58,7 @@ void add_update_features(FeatureList& t) {
   t.feature("own_weight", known_to_caller("an update has a `weight`"));
   t.require(kNoiseAndMasks, "none", "an update's own weight could give its client away");
   t.require("server.aggregator", "mean", ignores);
-  t.require("sync.mode", "bsp", "an update's own weight needs synchronous rounds");
+  t.require("sync.mode", modes_like("bsp"), "an update's own weight needs synchronous rounds");
   t.require("topology.name", kServerTopologies, "an update's own weight needs a server");
   t.require_default("topology.tree.sync", "an update's own weight needs synchronous rounds");
   t.require("server.weighting", "examples", ignores);
@@ -68,7 +68,7 @@ void add_update_features(FeatureList& t) {
   t.require(kNoiseAndMasks, "none", "with " + partial + ", a value may have a single sender");
   t.require("topology.name", "parameter_server", partial + " needs one server");
   t.require_default("server.shards", partial + " needs one server");
-  t.require("sync.mode", "bsp", partial + " needs synchronous rounds");
+  t.require("sync.mode", modes_like("bsp"), partial + " needs synchronous rounds");
   t.require("server.aggregator", "mean", partial + " can only be averaged");
   t.require_default("server.neighbour_mixing", partial + " can only be averaged");
   t.require("compression.up pruning.method attack.name", "none", partial + " travels as it is");

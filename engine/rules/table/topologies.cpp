@@ -46,7 +46,7 @@ void add_topology_features(FeatureList& t) {
 
   t.feature("elastic_peers", elastic, {{"topology.name", "ring"}, {"topology.min_peers", "2"}});
   t.require("topology.name", "ring all_to_all", "has no memberships, which {} needs");
-  t.require("sync.mode", "bsp", "with {} peers agree on each all-reduce before they train on");
+  t.require("sync.mode", modes_like("bsp"), "with {} peers agree on each all-reduce before they train on");
   t.require_default("sync.backup_workers", "with {} peers agree on who takes part in a round");
   t.require("privacy.placement", "none",
             "with {} a restarted peer may release a round twice, and epsilon counts each round once");
@@ -126,11 +126,11 @@ void add_round_features(FeatureList& t) {
   const std::string draws = "{} draws the cohorts of one server's synchronous rounds";
   const std::string uniform = "cohort.sampler = uniform";
   t.topic = "Rounds and cohorts";
-  t.feature("bounded_staleness", is("sync.mode", "bsp ssp"));
+  t.feature("bounded_staleness", is("sync.mode", modes_like("bsp ssp")));
   t.require("sync.staleness_weight", "constant", "{} bounds staleness in place of weighing it", weighing);
   t.require("sync.correction", "none", "{} bounds staleness in place of correcting it", weighing);
 
-  t.feature("stale_synchronous", is("sync.mode", "ssp"), {{"sync.mode", "ssp"}});
+  t.feature("stale_synchronous", is("sync.mode", modes_like("ssp")), {{"sync.mode", "ssp"}});
 
   t.feature("backup_workers", is_set("sync.backup_workers"), {{"sync.backup_workers", "1"}});
 
@@ -147,7 +147,7 @@ void add_round_features(FeatureList& t) {
 
   t.feature("special_sampler", !is("cohort.sampler", "uniform"));
   t.require("topology.name", "parameter_server", draws, uniform);
-  t.require("sync.mode", "bsp", draws, uniform);
+  t.require("sync.mode", modes_like("bsp"), draws, uniform);
 
   t.feature("poisson_cohorts", is("cohort.sampler", "poisson"));
   t.require_default("sync.backup_workers", "with {} everybody who was drawn counts", uniform);

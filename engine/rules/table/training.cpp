@@ -13,7 +13,7 @@ void add_compression_features(FeatureList& t) {
 
   t.feature("automatic_compression", is("compression.up", "auto"));
   t.require("topology.name", "parameter_server", "{} needs one server that times rounds and chooses");
-  t.require("sync.mode", "bsp", "{} times synchronous rounds");
+  t.require("sync.mode", modes_like("bsp"), "{} times synchronous rounds");
   t.require("server.shards", "1", "{} would time an update's parts together");
   t.require("sync.local_steps", "configured", "{} compares rounds with equal numbers of steps");
   t.exclude("compression.error_feedback", "off", "{} goes from method to method by their residual");
@@ -34,7 +34,7 @@ void add_compression_features(FeatureList& t) {
 
   const Condition gossip = is_topology(TopologyKind::gossip), lockstep = has_synchronous_rounds();
   t.feature("differences_of_a_server", differences && !gossip);
-  t.require("sync.mode", "bsp", sends + "each client would hold a version of its own", whole);
+  t.require("sync.mode", modes_like("bsp"), sends + "each client would hold a version of its own", whole);
 
   t.feature("synchronous_differences", differences && gossip && lockstep);
   t.require("topology.gossip.method", "d_psgd", sends + "a peer's neighbours would change", whole);
@@ -57,7 +57,7 @@ void add_pruning_features(FeatureList& t) {
 
   t.feature("pruning", is(method, "magnitude filters"), {{method, "magnitude"}});
   t.require("topology.name", "parameter_server", "{} needs one server that sends the mask");
-  t.require("sync.mode", "bsp", "{} changes the mask of all clients between two rounds");
+  t.require("sync.mode", modes_like("bsp"), "{} changes the mask of all clients between two rounds");
   t.require("algorithm.name", "fedavg fedsgd fedprox scaffold fednova feddyn diloco local_sgd",
             "{} needs local steps from the server's newest model");
   t.require("sync.late", "cancel", "{} cannot read an update under an earlier mask");

@@ -1,0 +1,127 @@
+// <gossamer/torch.h>: your own libtorch module, data set, loop, topology or sync mode in the program
+// (docs/library.md). Add them in main(), and then call run_program(). Adding one later, or a name twice,
+// throws std::logic_error.
+#pragma once
+
+#include <torch/torch.h>
+
+#include <sstream>
+
+#include "cli/added/adapters.h"
+#include "cli/program.h"
+
+namespace gossamer {
+
+// Returns the setting app.NAME, or `otherwise` if it is not given. Throws ConfigError if it is no T.
+template <class T>
+T app_setting(const Options& options, const std::string& name, T otherwise) {
+  const auto given = options.app().find("app." + name);
+  if (given == options.app().end()) return otherwise;
+  if constexpr (std::is_arithmetic_v<T>) {
+    std::istringstream text(given->second);
+    if (text >> std::boolalpha >> otherwise && text.peek() == EOF &&
+        (std::is_signed_v<T> || !given->second.starts_with('-')))
+      return otherwise;
+    const char* const number = std::is_integral_v<T> ? "a whole number" : "a number";
+    throw ConfigError(given->first + " = " + given->second + ": expected " +
+                      (std::is_same_v<T, bool> ? "true or false" : number));
+  } else {
+    return given->second.c_str();
+  }
+}
+
+// Adds a choice of model.name; the first becomes the default.
+//
+// make(const ExampleShape&, const Options&) returns a new module in a shared_ptr or a holder such as
+// Sequential. Its forward() takes one tensor, and returns the prediction, or a tuple that begins with it.
+// loss(output, target) or loss(net, output, target) returns the mean over a batch, in place of model.loss.
+template <class Make, class Loss = std::nullptr_t>
+void add_model(const std::string& name, Make make, Loss loss = nullptr) {
+  detail::add_module(name, !std::is_null_pointer_v<Loss>,
+                     [=](const ExampleShape& shape, const Options& options) {
+                       return detail::adapt_module(detail::pointer_to(make(shape, options)), loss);
+                     });
+}
+
+// The same for a module or holder whose constructor needs no arguments.
+template <class Net>
+void add_model(const std::string& name) {
+  add_model(name, [](const ExampleShape&, const Options&) {
+    if constexpr (std::is_base_of_v<torch::nn::Module, Net>) {
+      return std::make_shared<Net>();
+    } else {
+      return Net();
+    }
+  });
+}
+
+// Adds a choice of data.dataset; the first becomes the default. `classes` is 0 if the targets are numbers.
+//
+// make(const Options&, bool test) returns a torch::data::Dataset of Example<>, with any transforms. With
+// make(const Options&), data.test_fraction is held out. Examples are read on demand, by one thread at a time;
+// they must have one shape, and be the same each time.
+template <class Make>
+void add_dataset(const std::string& name, std::int64_t classes, Make make) {
+  constexpr bool kHasTest = std::is_invocable_v<Make, const Options&, bool>;
+  detail::add_examples(name, classes, kHasTest, [=](const Options& options, [[maybe_unused]] bool test) {
+    if constexpr (kHasTest) {
+      return detail::adapt_dataset(make(options, test));
+    } else {
+      return detail::adapt_dataset(make(options));
+    }
+  });
+}
+
+// One client's round. It is also that client's data, in stacked batches, for torch::data::make_data_loader().
+// Neither it nor a copy may outlive the call of the loop.
+class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Example<>> {
+ public:
+  using Reader = std::function<torch::data::Example<>(at::ArrayRef<std::size_t>)>;
+  Work(const Options& settings, std::size_t examples, Reader read)
+      : options(settings), examples_(examples), read_(std::move(read)) {}
+
+  torch::optional<std::size_t> size() const override { return examples_; }
+  // Throws if the server has cancelled the round; let that pass.
+  torch::data::Example<> get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
+
+  const Options& options;
+  std::int64_t client = 0, round = 0;  // from 0, and from 1
+  double lr = 0;                       // client.lr, after its schedule
+  std::size_t batch_size = 0;          // client.batch_size; all examples if that is 0
+  std::int64_t epochs = 0;             // client.local_epochs
+
+ private:
+  std::size_t examples_;
+  Reader read_;
+};
+
+// Adds a choice of algorithm.name: FedAvg with your own local steps. loop(Net&, Work&) trains the module of
+// add_model(), which has the global weights, and returns the mean loss. Several threads call it at once, each
+// with its own module. DP-SGD is refused with it.
+template <class Loop>
+void add_loop(const std::string& name, Loop loop) {
+  detail::add_steps(name, detail::adapt_loop(name, std::function(std::move(loop))));
+}
+
+// Adds a choice of topology.name: an all-reduce. The constructor takes nothing, or const Options&.
+template <std::derived_from<Topology> Method>
+void add_topology(const std::string& name) {
+  detail::add_all_reduce(name, detail::construct<Method>);
+}
+
+// Likewise a choice of sync.mode, which private runs and secure sums refuse.
+template <std::derived_from<SyncPolicy> Method>
+void add_sync_mode(const std::string& name) {
+  detail::add_policy(name, detail::construct<Method>);
+}
+
+// Copies the weights of a run's model.pt or model.safetensors, of a state_dict, or of torch::save() into the
+// module. Throws FileError if they do not fit; the module is then unchanged.
+void load(torch::nn::Module& net, const std::string& file);
+template <class Pointer>
+requires(!std::is_base_of_v<torch::nn::Module, Pointer>) void load(const Pointer& net,
+                                                                   const std::string& file) {
+  load(*detail::pointer_to(net), file);
+}
+
+}  // namespace gossamer

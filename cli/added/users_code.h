@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+
+#include "client/machine_fault.h"
+#include "client/models/torch_reason.h"
+#include "core/error.h"
+
+namespace gossamer {
+
+// Returns call(). If the user's code throws, that becomes a `Refusal` of one line, which begins with `place`.
+template <class Refusal>
+auto run_users_code(const std::string& place, const auto& call) {
+  try {
+    return call();
+  } catch (const Error&) {
+    throw;
+  } catch (const std::exception& error) {
+    if (machine_fault_line(error)) throw;
+    throw Refusal(place + ": " + torch_reason(error));
+  }
+}
+
+}  // namespace gossamer

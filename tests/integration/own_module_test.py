@@ -1,0 +1,245 @@
+#!/usr/bin/python3
+"""An executable with <gossamer/torch.h>: own_module/main.cpp, which OWN_MODULE names."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import numpy as np
+
+from fleets import PROGRAM, Runs, Started, address_of, column_in, model_in, summary_in
+
+KEYS = "--data.clients 3 --cohort.fraction 1 --run.rounds 3 --run.threads 2"
+BY_HAND = ("--model.name seeded --data.partition shards --data.shards_per_client 1 --client.batch_size 0 "
+           "--client.local_epochs 2 --client.momentum 0.9")
+NOISE = "--privacy.mechanism gaussian --privacy.clip_norm 1 --privacy.noise_multiplier 1 --privacy.placement"
+DP_SGD = f"{NOISE} example --privacy.sampling_rate 0.5 --privacy.lot_size 20"
+MPIRUN = ("mpirun", "--allow-run-as-root", "--oversubscribe", "-n", "3")
+ON_GPU = ("env", f"LD_PRELOAD={os.environ['GOSSAMER_STAND_IN']}")
+
+
+def setUpModule():
+    socket = unittest.enterModuleContext(tempfile.TemporaryDirectory()) + "/socket"
+    forks = unittest.enterModuleContext(subprocess.Popen([OwnRuns.program, "forks", socket], stdout=subprocess.PIPE))
+    unittest.addModuleCleanup(forks.kill)
+    assert forks.stdout.readline() == b"ready\n"
+    OwnRuns.fork = ("env", f"GOSSAMER_RANK_SOCKET={socket}", PROGRAM)
+
+
+class OwnRuns(Runs):
+    program = os.environ["OWN_MODULE"]
+
+    def own(self, words, launcher=()):
+        may_fork = "env" not in launcher and words.split()[0] not in ("by-hand", "save", "experiment")
+        started = Started([*launcher, *(self.fork if may_fork else [self.program]), *words.split()], self.new_path())
+        self.addCleanup(started.kill)
+        return started
+
+    def trained(self, keys, command="simulate", launcher=()):
+        folder = self.new_path()
+        self.said = self.finish(self.own(f"{command} {KEYS} {keys} --run.out {folder}", launcher))
+        return folder
+
+    def serve(self, keys):
+        folder, address = self.new_path(), address_of(self.free_port())
+        server = self.own(f"server {KEYS} {keys} --run.out {folder} --server.listen {address}")
+        return folder, server, f"client --server.connect {address}"
+
+    def in_fleet(self, keys):
+        folder, server, client = self.serve(keys)
+        self.finish(server, *(self.own(f"{client} --client.id {k} --run.out {folder}-sites") for k in range(3)))
+        return folder
+
+    def expect_one_model(self, keys):
+        expected = model_in(self.trained(keys))
+        self.assertEqual(model_in(self.trained(keys, "train", MPIRUN)), expected)
+        self.assertEqual(model_in(self.in_fleet(keys)), expected)
+        folder = self.trained(f"{keys} --run.rounds 1 --run.threads 1")
+        self.assertNotEqual(model_in(folder), expected)
+        self.finish(self.own(f"simulate {folder}/config.ini --run.out {folder} --run.resume --run.rounds 3"))
+        self.assertEqual(model_in(folder), expected)
+        return expected
+
+    def expect_same(self, ours, built_in, both=""):
+        with self.subTest(f"{ours} {both}"):
+            self.assertEqual(model_in(self.trained(f"{ours} {both}")), model_in(self.trained(f"{built_in} {both}")))
+
+    def expect_refusals(self, keys, cases, code=2):
+        for more, words in cases.items():
+            with self.subTest(more):
+                run = self.own(f"simulate {KEYS} {keys} {more} --run.out {self.new_path()}")
+                self.assertIn(words, self.finish(run, code=code))
+
+    def distance_from_hand(self, file):
+        return float(self.finish(self.own(f"by-hand {file}")).split()[-1])
+
+
+class Modules(OwnRuns):
+    def test_one_model_on_threads_ranks_sockets_and_after_resuming(self):
+        self.expect_one_model("--client.optimizer adam")
+
+    def test_fedavg_equals_plain_libtorch_also_on_a_gpu(self):
+        folder = self.trained(BY_HAND)
+        for file in (folder / "model.pt", folder / "model.safetensors",
+                     self.trained(f"{BY_HAND} --run.device cuda", launcher=ON_GPU) / "model.pt"):
+            self.assertLess(self.distance_from_hand(file), 1e-5)
+        self.assertGreater(self.distance_from_hand(self.trained(f"{BY_HAND} --run.rounds 2") / "model.pt"), 1e-3)
+        damaged = bytearray((folder / "model.safetensors").read_bytes())
+        damaged[-3] ^= 1
+        (folder / "model.safetensors").write_bytes(damaged)
+        self.assertIn("damaged", self.finish(self.own(f"by-hand {folder}/model.safetensors"), code=4))
+
+    def test_dropout_repeats_on_a_gpu(self):
+        first, second = (self.trained("--run.device cuda --client.optimizer adam", launcher=ON_GPU) for _ in range(2))
+        self.assertEqual(model_in(first), model_in(second))
+
+    def test_a_run_begins_with_a_file_of_torch_save(self):
+        self.finish(self.own(f"save {self.top}/net.pt"))
+        losses = column_in(self.trained(f"{BY_HAND} --run.rounds 4"), "test_loss")
+        later = column_in(self.trained(f"{BY_HAND} --run.rounds 1 --model.initial {self.top}/net.pt"), "test_loss")
+        self.assertAlmostEqual(later[-1], losses[-1], 4)
+
+    def test_the_model_file_has_what_builds_the_module_again(self):
+        np.save(self.top / "x.npy", np.zeros((2, 1, 16), np.float32))
+        for keys in ("--run.seed 9", "--model.name dense --app.width 5 --app.tests 8"):
+            folder = self.trained(keys)
+            measured = self.finish(self.own(f"evaluate --model {folder}/model.safetensors -q")).split()
+            self.assertAlmostEqual(float(measured[3]), column_in(folder, "test_loss")[-1], 4)
+        rows = self.finish(self.own(f"predict --model {folder}/model.pt --input {self.top}/x.npy -q"))
+        self.assertEqual(len(rows.splitlines()), 3, rows)
+
+    def test_an_experiment_sweeps_own_settings_and_notices_new_code(self):
+        file, program = self.top / "widths.experiment", shutil.copy(self.program, self.top)
+        file.write_text("[run]\nrounds = 1\n[data]\nclients = 3\n[model]\nname = dense\n[app]\ntests = 8\n"
+                        "[sweep.widths]\neach.app.width = 2, 3\n")
+        self.program = program
+        for appended, runs in ((b"", 2), (b"", 2), (b"new", 4)):
+            with open(program, "ab") as executable:
+                executable.write(appended)
+            self.finish(self.own(f"experiment run {file} --out {self.top}/out --runs {self.top}/runs"))
+            models = [model_in(summary.parent) for summary in self.top.glob("runs/*/summary.json")]
+            self.assertEqual((len(models), len(set(models))), (runs, 2))
+
+    def test_twice_the_loss_is_twice_the_rate(self):
+        for data in ("waves", "sums"):
+            own, plain = (column_in(self.trained(f"--data.dataset {data} --model.name {keys}"), "test_loss")
+                          for keys in ("doubled --client.lr 0.05", "dense"))
+            np.testing.assert_allclose(own, 2 * np.array(plain), rtol=1e-4)
+            self.assertLess(plain[-1], plain[0])
+
+    def test_other_algorithms_and_built_in_data_learn(self):
+        for keys in ("--algorithm.name easgd", DP_SGD, "--topology.name ring --compression.up terngrad",
+                     "--data.dataset digits --data.digits.test_samples 100"):
+            with self.subTest(keys):
+                losses = column_in(self.trained(f"--model.name dense --run.rounds 10 {keys}"), "test_loss")
+                self.assertLess(losses[-1], 0.95 * losses[0])
+
+    def test_mistakes_are_named(self):
+        self.expect_refusals("--model.name flawed --app.flaw", {
+            "unregistered": "neither trained nor saved", "view": "first.weight shares its memory",
+            "doubles": "first.weight is Double", "throws": "model.name = flawed: no such backbone",
+            "moves": "gives out.bias new memory", "shape": "forward() fails on a batch of [2, 1, 16]",
+            "shared": "belongs to an earlier module", f"state {DP_SGD}": "past the clipping"})
+        for flaw, words in {"state": "depends on earlier calls", "counter": "changes calls"}.items():
+            self.trained(f"--model.name flawed --app.flaw {flaw}")
+            self.assertIn(words, self.said)
+        self.expect_refusals("", {
+            DP_SGD: "batch norm", "--model.loss module": "added without the loss",
+            "--model.name dense --app.width 2.5": "app.width = 2.5: expected a whole number",
+            **dict.fromkeys(("--split.cut conv", "--pipeline.stages 2", "--pruning.method filters",
+                             "--quantization.method calibrate"), "model.name = mixed is compiled code")})
+        self.assertIn("name is built in", self.finish(self.own("list", ("env", "FURTHER_MODEL=cnn")), code=2))
+
+
+class Data(OwnRuns):
+    def test_tokens_learn_at_sites_whose_server_has_no_data(self):
+        folder = self.in_fleet("--model.name reader --data.dataset counting --data.target classes --client.lr 0.5 "
+                               "--data.own --server.evaluate clients --data.features 5:integers --data.target_shape 5")
+        self.assertGreater(column_in(folder, "test_accuracy")[-1], 0.9)
+
+    def test_examples_are_read_on_demand(self):
+        folder = self.trained("--model.name dense --data.dataset endless --data.test_fraction 0.0001 "
+                              "--client.local_steps 2")
+        self.assertEqual(column_in(folder, "samples"), [60] * 3)
+
+    def test_mistakes_are_named(self):
+        self.expect_refusals("--app.flaw", {"random": "client.random_crop and client.random_flip"})
+        self.expect_refusals("--app.flaw", {
+            "length": "example 7: is Float [1, 9], and the first [1, 16]", "label": "example 7: has the target 4",
+            "nan": "example 7: has a value that is not finite", "file": "example 7: 7.wav is missing",
+            "none --data.dataset counting": "give data.target = classes"}, code=4)
+        ranks = self.own(f"train {KEYS} --app.flaw rank --run.out {self.new_path()}", MPIRUN)
+        self.assertIn("other examples than rank 0", self.finish(ranks, code=2))
+
+
+class Loops(OwnRuns):
+    def test_one_model_on_a_compressed_ring(self):
+        self.expect_one_model("--algorithm.name steps --topology.name ring --compression.up one_bit "
+                              "--compression.min_size 1")
+
+    def test_it_equals_plain_libtorch_also_with_workers_and_on_a_gpu(self):
+        for keys, launcher in (("--app.workers 2", ()), ("--app.device cuda", ON_GPU)):
+            folder = self.trained(f"{BY_HAND} --algorithm.name steps {keys}", launcher=launcher)
+            self.assertIn("client.momentum = 0.9: has no effect unless", self.said)
+            self.assertLess(self.distance_from_hand(folder / "model.pt"), 1e-5)
+            self.assertEqual(column_in(folder, "samples"), [240] * 3)
+
+    def test_a_stated_epsilon_has_its_noise(self):
+        keys = "--model.name dense --algorithm.name rests"
+        unmoved = model_in(self.trained(keys))
+        for placement in ("client", "central"):
+            folder = self.trained(f"{keys} {NOISE} {placement}")
+            self.assertGreater(summary_in(folder)["epsilon"], 0)
+            self.assertNotEqual(model_in(folder), unmoved)
+        self.expect_refusals(keys, {DP_SGD: "neither clipping nor noise"})
+
+    def test_refusals(self):
+        self.expect_refusals("--algorithm.name steps", {
+            "--model.name mlp": "only a module of add_model()", "--model.name dense": "the loop takes no",
+            "--topology.name ring --sync.backup_workers 1": "late peers",
+            "--sync.mode async --sync.correction delay_compensation": "one plain gradient step",
+            "--client.optimizer_state keep": "makes its own optimizer"})
+        self.expect_refusals("--algorithm.name steps", {"--app.flaw thaws": "has changed frozen.weight"}, code=3)
+
+
+class Exchanges(OwnRuns):
+    WIDE = "--model.name dense --app.width 128"  # short vectors do not go around a ring
+
+    def test_a_ring_and_a_barrier_give_the_built_in_hashes(self):
+        self.assertEqual(self.expect_one_model(f"{self.WIDE} --topology.name circle --sync.mode barrier"),
+                         model_in(self.trained(f"{self.WIDE} --topology.name ring")))
+        for keys in ("--compression.up terngrad", "--compression.up one_bit", "--algorithm.name sync_sgd"):
+            self.expect_same("--topology.name circle", "--topology.name ring", f"{self.WIDE} {keys}")
+
+    def test_each_kind_of_sync_mode_gives_the_built_in_hash(self):
+        for keys in ("--algorithm.name scaffold --server.evaluate clients", "--devices.dropout 0.3",
+                     "--topology.name tree --data.clients 4"):
+            self.expect_same("--sync.mode barrier", "", keys)
+        for ours, built_in in {"at_once": "async", "leash": "ssp --sync.staleness 1",
+                               "pairs": "buffered --sync.buffer 2", "quorum": "bsp --sync.backup_workers 1"}.items():
+            self.expect_same(f"--sync.mode {ours}", f"--sync.mode {built_in}")
+
+    def test_routes_that_sum_at_every_rank_gather_compressed_updates(self):
+        self.expect_same("--topology.name butterfly", "--topology.name all_to_all",
+                         f"{self.WIDE} --data.clients 4 --compression.up int8")
+
+    def test_refusals(self):
+        self.expect_refusals("", {
+            "--topology.name butterfly": "data.clients = 3: all_reduce_routes() does not give every rank the sum",
+            f"--sync.mode barrier {NOISE} client": "no accountant knows",
+            "--sync.mode barrier --privacy.secure_aggregation bonawitz": "too few to hide among",
+            "--sync.mode quorum --topology.name ring": "only a single server asks",
+            "--sync.mode quorum --algorithm.name easgd": "does not wait for all",
+            "--topology.name tree --topology.tree.sync barrier": "expected bsp"})
+
+    def test_a_process_that_lacks_a_method_says_so(self):
+        built_in = "--model.name logistic --data.dataset digits"
+        for key, name in {"model.name": "dense", "sync.mode": "barrier", "topology.name": "circle"}.items():
+            _, _, client = self.serve(f"{built_in} --{key} {name}")
+            self.assertRegex(self.finish(self.launch(client), code=2), f"{key} = {name}.*this executable lacks it")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -8,6 +8,7 @@
 #include <optional>
 #include <thread>
 
+#include "cli/added/chosen_additions.h"
 #include "cli/commands.h"
 #include "cli/failure.h"
 #include "cli/federation.h"
@@ -24,6 +25,7 @@
 #include "comms/mpi_transport.h"
 #include "comms/split_transport.h"
 #include "comms/topologies/topology.h"
+#include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
@@ -248,21 +250,34 @@ void fit_peers_to_ranks(Options& options, const MpiSession& session) {
   options.set("data.clients", std::to_string(ranks));
 }
 
-// Ranks divide one data set, so most rows of a rank's own file would be left out.
-void check_same_data(const Federation& federation, const MpiSession& session) {
-  const std::uint64_t own = federation.data->source().checksum.value_or(0);
+bool is_as_at_first_rank(std::uint64_t own, const MpiSession& session) {
   std::uint64_t first = own;
   broadcast_bytes(session, std::as_writable_bytes(std::span(&first, 1)));
-  if (first != own && !federation.options.flag("data.own"))
+  return first == own;
+}
+
+// Two executables may have different defaults.
+void check_same_additions(const Options& options, const MpiSession& session) {
+  std::string own = chosen_additions(options);
+  for (const auto& [key, value] : options.app()) own += (own.empty() ? "" : ", ") + key + " = " + value;
+  if (!is_as_at_first_rank(checksum_of(own), session))
+    throw ConfigError("has " + (own.empty() ? "only built-in methods" : own) +
+                      ", unlike rank 0; start one executable with the same settings on all ranks");
+}
+
+// Ranks divide one data set, so most rows of a rank's own file would be left out.
+void check_same_data(const Federation& federation, const MpiSession& session) {
+  if (is_as_at_first_rank(federation.data->source().checksum.value_or(0), session)) return;
+  if (!federation.options.flag("data.own"))
     throw ConfigError("data.dataset = " + federation.options.text("data.dataset") +
                       ": this rank has other examples than rank 0; all need the same, in one order");
-  if (first != own)
-    throw ConfigError(
-        "data.own = true: the ranks of mpirun share one data set, but this one has other data than rank 0; "
-        "clients with files of their own are started with gossamer client");
+  throw ConfigError(
+      "data.own = true: the ranks of mpirun share one data set, but this one has other data than rank 0; "
+      "clients with files of their own are started with gossamer client");
 }
 
 int run_rank(CommandLine line, MpiSession& session) {
+  check_same_additions(line.options, session);
   fit_peers_to_ranks(line.options, session);
   Federation federation(line);
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;

@@ -16,7 +16,10 @@ add_custom_target(gossamer_headers DEPENDS ${headers}/written)
 add_dependencies(gossamer_cli gossamer_headers)
 target_include_directories(gossamer_cli SYSTEM INTERFACE $<BUILD_INTERFACE:${headers}>)
 target_compile_features(gossamer_cli INTERFACE cxx_std_20)
-target_link_libraries(gossamer_cli INTERFACE $<BUILD_INTERFACE:gossamer_torch>)
+target_link_libraries(gossamer_cli INTERFACE $<BUILD_INTERFACE:$<LINK_ONLY:gossamer_torch>>)
+target_include_directories(gossamer_cli SYSTEM INTERFACE "$<BUILD_INTERFACE:${TORCH_INCLUDE_DIRS}>")
+target_compile_definitions(gossamer_cli INTERFACE
+  $<BUILD_INTERFACE:$<TARGET_PROPERTY:gossamer_torch,INTERFACE_COMPILE_DEFINITIONS>>)
 set_target_properties(gossamer_cli PROPERTIES EXPORT_NAME gossamer)
 add_library(Gossamer::gossamer ALIAS gossamer_cli)
 

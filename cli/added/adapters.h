@@ -93,7 +93,7 @@ AnyLoop adapt_loop(const std::string& name, std::function<Result(Net&, Work&)> l
   return [name, loop = std::move(loop)](torch::nn::Module& module, Work& work) -> double {
     auto* const net = module.as<Net>();
     if (net == nullptr)
-      throw ConfigError("algorithm.name = " + name + ": the loop takes no " + module.name() +
+      throw ConfigError("algorithm.name = " + name + ": the loop's first argument is not a " + module.name() +
                         "; give the model.name of its module");
     if constexpr (std::is_base_of_v<torch::nn::Module, Net>) {
       return loop(*net, work);

@@ -81,7 +81,7 @@ class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Examp
       : options(settings), examples_(examples), read_(std::move(read)) {}
 
   torch::optional<std::size_t> size() const override { return examples_; }
-  // Throws if the server has cancelled the round; let that pass.
+  // Throws if the server has cancelled the round, unless a loader's worker calls it. Let that pass.
   torch::data::Example<> get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
 
   const Options& options;

@@ -6,6 +6,7 @@
 #include <set>
 #include <sstream>
 
+#include "cli/added/chosen_additions.h"
 #include "client/datasets/data_options.h"
 #include "comms/topologies/topology.h"
 #include "core/checksum.h"
@@ -16,7 +17,6 @@
 #include "core/key_scope.h"
 #include "core/metrics.h"
 #include "core/run_folder.h"
-#include "core/settings/added_methods.h"
 
 namespace gossamer::experiment {
 namespace {
@@ -114,9 +114,7 @@ const fs::path& Store::folder_of(const Keys& keys) {
   if (const std::string& dataset = options.text("data.dataset"); dataset != "digits")
     identity += fingerprint(data_path(options, dataset));
   // The user's code decides the result too.
-  for (const char* key : {"model.name", "data.dataset", "algorithm.name", "topology.name", "sync.mode"}) {
-    if (is_added(options, key)) identity += fingerprint("/proc/self/exe");
-  }
+  if (!chosen_additions(options).empty()) identity += fingerprint("/proc/self/exe");
   return folders_[keys] = root_ / hexadecimal(checksum_of(identity));
 }
 

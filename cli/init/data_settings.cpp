@@ -232,7 +232,8 @@ void choose_kind(Draft& draft, const fs::path& place) {
                     ": a pipe or a device; expected a file or folder that a run can read again");
   const fs::path whole = whole_of(place);
   const Options& given = draft.given();
-  const bool is_chosen = given.given("data.dataset") || is_added(given, "data.dataset");
+  const bool is_chosen =
+      given.given("data.dataset") || (is_added(given, "data.dataset") && !dataset_at(whole));
   const std::string kind = is_chosen ? given.text("data.dataset") : kind_at(whole);
   if (kind == "digits")
     throw ConfigError("data.dataset = digits: these are synthetic, and have no files; leave the setting out");

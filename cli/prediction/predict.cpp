@@ -149,6 +149,7 @@ int predict_command(const CommandLine& line) {
     log_warning(lack_of_personal_layers(saved));
   }
   const std::string& input = line.extra.at("input");
+  check_form_of_input(saved, input);
   NewExamples found = read_new_examples(saved.description.data, input);
   const auto out = line.extra.find("out");
   std::string text;

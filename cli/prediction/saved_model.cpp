@@ -12,6 +12,7 @@
 #include "client/models/files/described_model.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -185,6 +186,15 @@ SavedModel describe_saved_model(const CommandLine& line, const std::string& file
 Options options_of_saved_model(const Options& given, const SavedModel& saved) {
   return options_of_described_model(given, saved.description, saved.file,
                                     saved.description.is_torchscript ? module_of(given, saved) : "");
+}
+
+void check_form_of_input(const SavedModel& saved, const std::string& input) {
+  const auto dataset = saved.description.keys.find("data.dataset");
+  if (dataset != saved.description.keys.end() && find_added(dataset->first, dataset->second) != nullptr &&
+      !input.ends_with(".npy"))
+    throw ConfigError("--input = " + input +
+                      ": would miss the transforms of data.dataset = " + dataset->second +
+                      "; evaluate takes it as data.path, and predict a .npy file of what get() returns");
 }
 
 std::string lack_of_personal_layers(const SavedModel& saved) {

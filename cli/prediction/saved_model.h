@@ -40,4 +40,7 @@ std::string lack_of_personal_layers(const SavedModel& saved);
 // A site's own configuration reads its file as that site does.
 DataUser reader_of_configuration(const Options& options);
 
+// Throws ConfigError if the model has an added data set, which the built-in readers would bypass.
+void check_form_of_input(const SavedModel& saved, const std::string& input);
+
 }  // namespace gossamer

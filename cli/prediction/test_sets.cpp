@@ -85,6 +85,7 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
   const DataDescription& data = saved.description.data;
   if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
     throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
+  check_form_of_input(saved, input);
   LabelledExamples raw;
   if (dataset_of(saved) == "pictures") {
     ExampleShape shape = data.shape;
@@ -222,6 +223,7 @@ std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedMode
 }
 
 std::shared_ptr<const ExampleSet> unlabelled_set_for(const SavedModel& saved, const std::string& file) {
+  check_form_of_input(saved, file);
   LabelledExamples examples;
   examples.set = read_new_examples(saved.description.data, file).examples;
   return test_set_of(saved, file, examples).examples;

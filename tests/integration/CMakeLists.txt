@@ -114,12 +114,15 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     set_property(TEST integration.gpu_stand_in integration.gpu_stand_in_slow APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})
 
-    add_executable(test_own_module own_module/main.cpp)
-    target_link_libraries(test_own_module PRIVATE test_flags Gossamer::gossamer integration_support)
-    target_compile_options(test_own_module PRIVATE ${GOSSAMER_OPTIMISE_TESTS})
+    # A library with its main(), which the oracle of combinations loads too.
+    add_library(own_methods SHARED own_module/main.cpp)
+    target_link_libraries(own_methods PRIVATE test_flags Gossamer::gossamer integration_support)
+    target_compile_options(own_methods PRIVATE ${GOSSAMER_OPTIMISE_TESTS})
     # It starts as quickly as the program does (cmake/GossamerEmptyLibraries.cmake).
-    target_link_options(test_own_module PRIVATE -Wl,--disable-new-dtags)
-    set_target_properties(test_own_module PROPERTIES BUILD_RPATH ${PROJECT_BINARY_DIR}/empty)
+    target_link_options(own_methods PRIVATE -Wl,--disable-new-dtags)
+    set_target_properties(own_methods PROPERTIES BUILD_RPATH ${PROJECT_BINARY_DIR}/empty)
+    add_executable(test_own_module ${PROJECT_SOURCE_DIR}/cli/empty.cpp)
+    target_link_libraries(test_own_module PRIVATE own_methods)
     add_dependencies(test_programs test_own_module)
     gossamer_python_test(own_module own_module)
     set_property(TEST integration.own_module APPEND PROPERTY ENVIRONMENT

@@ -117,8 +117,8 @@ class InitialWeights(Runs):
 
     def test_changes_that_would_not_reach_the_clients_are_refused(self):
         state = self.module_and_other_weights().state_dict()
-        for name, reason in [("base.bias", "base.bias differs from that of model.file"),
-                             ("mask", "mask differs from that of model.file"), ("second.weight", "ties them")]:
+        for name, reason in [("base.bias", "base.bias differs from the module's own"),
+                             ("mask", "mask differs from the module's own"), ("second.weight", "ties them")]:
             torch.save({**state, name: state[name] + 1}, self.top / "changed.pt")
             self.assertIn(reason, self.simulate("--model.file net.pt --model.initial changed.pt", 4))
 

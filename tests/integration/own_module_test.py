@@ -9,7 +9,7 @@ import unittest
 
 import numpy as np
 
-from fleets import PROGRAM, Runs, Started, address_of, column_in, model_in, summary_in
+from fleets import PROGRAM, Runs, Started, address_of, column_in, model_in, setting_in, summary_in
 
 KEYS = "--data.clients 3 --cohort.fraction 1 --run.rounds 3 --run.threads 2"
 BY_HAND = ("--model.name seeded --data.partition shards --data.shards_per_client 1 --client.batch_size 0 "
@@ -109,6 +109,17 @@ class Modules(OwnRuns):
             self.assertAlmostEqual(float(measured[3]), column_in(folder, "test_loss")[-1], 4)
         rows = self.finish(self.own(f"predict --model {folder}/model.pt --input {self.top}/x.npy -q"))
         self.assertEqual(len(rows.splitlines()), 3, rows)
+        (self.top / "x.csv").write_text("a,label\n" + "".join(f"{i},{i % 2}\n" for i in range(60)))
+        for command in ("predict", "evaluate"):
+            refused = self.own(f"{command} --model {folder}/model.pt --input {self.top}/x.csv")
+            self.assertIn("would miss the transforms", self.finish(refused, code=2))
+
+    def test_init_reads_a_table_for_the_module(self):
+        (self.top / "x.csv").write_text("a,label\n" + "".join(f"{i % 10 / 3},{i % 10 // 5}\n" for i in range(200)))
+        self.finish(self.own(f"init {self.top}/x.csv --out {self.top}/x.ini --model.name dense --app.width 5"))
+        folder = self.trained(f"{self.top}/x.ini")
+        self.assertEqual([setting_in(folder, key) for key in ("data.dataset", "model.name", "app.width")],
+                         ["csv", "dense", "5"])
 
     def test_an_experiment_sweeps_own_settings_and_notices_new_code(self):
         file, program = self.top / "widths.experiment", shutil.copy(self.program, self.top)
@@ -159,6 +170,12 @@ class Data(OwnRuns):
                                "--data.own --server.evaluate clients --data.features 5:integers --data.target_shape 5")
         self.assertGreater(column_in(folder, "test_accuracy")[-1], 0.9)
 
+    def test_predict_keeps_the_axes_of_get(self):
+        folder = self.trained("--model.name dense --data.dataset channels_last --client.lr 1 --client.local_epochs 5")
+        np.save(self.top / "x.npy", np.eye(12, dtype=np.float32).reshape(12, 2, 2, 3))
+        rows = self.finish(self.own(f"predict --model {folder}/model.pt --input {self.top}/x.npy -q")).split()
+        self.assertEqual([int(row.split(",")[0]) for row in rows[1:]], list(range(12)), rows)
+
     def test_examples_are_read_on_demand(self):
         folder = self.trained("--model.name dense --data.dataset endless --data.test_fraction 0.0001 "
                               "--client.local_steps 2")
@@ -197,7 +214,7 @@ class Loops(OwnRuns):
 
     def test_refusals(self):
         self.expect_refusals("--algorithm.name steps", {
-            "--model.name mlp": "only a module of add_model()", "--model.name dense": "the loop takes no",
+            "--model.name mlp": "only a module of add_model()", "--model.name dense": "argument is not a",
             "--topology.name ring --sync.backup_workers 1": "late peers",
             "--sync.mode async --sync.correction delay_compensation": "one plain gradient step",
             "--client.optimizer_state keep": "makes its own optimizer"})
@@ -239,6 +256,9 @@ class Exchanges(OwnRuns):
         for key, name in {"model.name": "dense", "sync.mode": "barrier", "topology.name": "circle"}.items():
             _, _, client = self.serve(f"{built_in} --{key} {name}")
             self.assertRegex(self.finish(self.launch(client), code=2), f"{key} = {name}.*this executable lacks it")
+        words = f"train {KEYS} --run.out {self.new_path()}"
+        ranks = self.own(f"{words} : -n 1 {PROGRAM} {words}", MPIRUN)
+        self.assertIn("rank 3: has only built-in methods, unlike rank 0", self.finish(ranks, code=2))
 
 
 if __name__ == "__main__":

@@ -19,6 +19,9 @@ foreach(kept pipelines peers)
     COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --${kept})
   set_tests_properties(oracles.${kept} PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)
 endforeach()
+add_test(NAME oracles.added
+  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:test_own_module> 1-150 --added)
+set_tests_properties(oracles.added PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 3600)
 if(NOT GOSSAMER_SANITIZE)
   add_test(NAME oracles.gpu_stand_in
     COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-90

@@ -56,6 +56,10 @@ std::shared_ptr<const ExampleSet> read_new_array(const DataDescription& descript
         file.string(), 0,
         "examples of " + said(features.shape) + "; expected " + said(shape) + " as in the training data");
   }
+  // An added data set may have its channels last, and keeps them there.
+  if (InputArray array = features.shape.arrays.front();
+      has_channels_last(array) && array.extents == shape.features && ending_of(file) == ".npy")
+    features.values = read_ordered({file.string(), read_data_file(file, kMostNewArrayBytes)}, array.extents);
   features.shape = shape;
   std::vector<std::int32_t> labels(static_cast<std::size_t>(features.examples));
   return make_examples(std::move(features), std::move(labels));

@@ -76,8 +76,8 @@ WeightPlaces match_weight_names(const WeightNames& of_model, const WeightNames& 
 
 std::string differs_from_module_clause(const std::string& tensor) {
   return "tensor " + tensor +
-         " differs from that of model.file, and frozen or constant tensors do not travel; load it into the "
-         "module before you save that";
+         " differs from the module's own, and frozen or constant tensors do not travel; load it into the "
+         "module before you save or add that";
 }
 
 }  // namespace gossamer

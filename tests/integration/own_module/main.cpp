@@ -133,6 +133,9 @@ void add_data() {
     const torch::Tensor tokens = torch::randint(7, {100, 1}, torch::kLong) + torch::arange(5);
     return Rows(tokens % 7, (tokens + 1) % 7);
   });
+  gossamer::add_dataset("channels_last", 12, [](const Options&) {
+    return Rows(torch::eye(12).repeat({20, 1}).view({-1, 2, 2, 3}), torch::arange(12).repeat(20));
+  });
   gossamer::add_dataset("endless", 2, [](const Options&) { return Endless(); });
 }
 
@@ -149,13 +152,7 @@ int compare_with_hand(const std::string& file) try {
 }  // namespace
 }  // namespace own
 
-int main(int argc, char** argv) {
-  const std::string command = argc == 3 ? argv[1] : "";
-  if (command == "by-hand") return own::compare_with_hand(argv[2]);
-  if (command == "save") {
-    torch::save(own::fedavg_by_hand(), argv[2]);
-    return 0;
-  }
+extern "C" void add_own_methods() {
   own::add_modules();
   own::add_data();
   gossamer::add_topology<own::Circle>("circle");
@@ -165,6 +162,16 @@ int main(int argc, char** argv) {
   gossamer::add_sync_mode<own::AtOnce>("at_once");
   gossamer::add_sync_mode<own::Leash>("leash");
   gossamer::add_sync_mode<own::Pairs>("pairs");
+}
+
+int main(int argc, char** argv) {
+  const std::string command = argc == 3 ? argv[1] : "";
+  if (command == "by-hand") return own::compare_with_hand(argv[2]);
+  if (command == "save") {
+    torch::save(own::fedavg_by_hand(), argv[2]);
+    return 0;
+  }
+  add_own_methods();
   if (command == "forks") {
     const int listener = gossamer::testing::listen_at(argv[2]);
     std::cout << "ready" << std::endl;

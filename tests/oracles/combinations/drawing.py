@@ -350,6 +350,22 @@ class Straggling(Pipelined):
         super().follow(refusal)
 
 
+class Added(Draw):
+    """Random features beside the methods of tests/integration/own_module."""
+
+    def compose(self):
+        replaced = ("module", "taught", "data.dataset", "client.lr")  # the loop's momentum diverges at high rates
+        self.candidates = [name for name in self.candidates if name not in replaced]
+        super().compose()
+        self.recipe.pop("model.file", None)
+        jobs = [{"model.name": "dense"}, {"model.name": "doubled"}, {"model.name": "doubled", "data.dataset": "sums"}]
+        if "data.dataset" not in self.keys:
+            jobs += [{"model.name": "mixed"}, {"model.name": "mixed", "algorithm.name": "steps"}]
+        exchanges = [{}, *({"topology.name": name} for name in ("circle", "butterfly")),
+                     *({"sync.mode": name} for name in ("barrier", "quorum", "at_once", "leash", "pairs"))]
+        self.small.update({**self.pick("added job", jobs), **self.pick("added exchange", exchanges)})
+
+
 def mended_cases():
     """Returns the lines of mended.txt by their seeds, such as m5 for line 5."""
     lines = Path(__file__).with_name("mended.txt").read_text().splitlines()

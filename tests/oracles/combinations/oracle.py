@@ -18,7 +18,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from drawing import SMALL, Draw, Mended, Pipelined, Schema, Straggling, as_words, mended_cases
+from drawing import SMALL, Added, Draw, Mended, Pipelined, Schema, Straggling, as_words, mended_cases
 from inputs import scratch_with_inputs
 from processes import LIMIT_S, Finding, Process, load, settle_environment
 from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
@@ -28,7 +28,7 @@ MOST_STEPS = 10  # per round; some algorithms have hundreds by default
 ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
 OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
-SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all")
+SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all", "circle", "butterfly")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
@@ -37,7 +37,7 @@ TRAFFIC = ("bytes_up", "bytes_down")
 
 
 def in_lockstep(plan):
-    return plan.keys["sync.mode"] == "bsp" and plan.keys.get("topology.tree.sync", "bsp") == "bsp"
+    return plan.keys["sync.mode"] in ("bsp", "barrier") and plan.keys.get("topology.tree.sync", "bsp") == "bsp"
 
 
 def goes_by_the_clock(plan):
@@ -56,6 +56,8 @@ def times_the_scale(plan):
 def resumes_exactly(plan, way):
     if times_the_scale(plan):
         return False
+    if plan.keys["sync.mode"] == "quorum" and plan.keys["compression.down"] != "none":
+        return False  # after resuming all get a whole model in place of differences, so another client is the last
     if way is not Simulation:
         return in_lockstep(plan) and not goes_by_the_clock(plan)
     # No checkpoint has the work under way among peers, the queue on a server's line, or a client in its training.
@@ -280,7 +282,9 @@ class Trial:
             return
         if self.plan.floats > MOST_FLOATS:
             return self.note("only planned")
-        if not self.plan.keys["model.file"] and self.draw.rng("model.initial").random() < INITIAL_SHARE:
+        # The frozen layer of "mixed" follows from the seed, so the model of another one is refused.
+        takes_weights = not self.plan.keys["model.file"] and self.plan.keys["model.name"] != "mixed"
+        if takes_weights and self.draw.rng("model.initial").random() < INITIAL_SHARE:
             self.check("a run for model.initial", self.begin_with_a_trained_model)
         expected = self.check("simulate", self.straight, Simulation)
         if not expected:
@@ -338,6 +342,7 @@ def try_seed(seed):
     mended = isinstance(seed, str)
     ways = (Cluster, Fleet) if (mended or seed % ALL_WAYS_EVERY == 0) and not arguments.simulate_only else ()
     kind = Mended if mended else Pipelined if arguments.pipelines else Straggling if arguments.peers else Draw
+    kind = Added if arguments.added else kind
     Trial(become, kind(schema, seed, folder / "inputs"), verdict).run(ways)
     os.chdir(folder)
     if not arguments.keep:
@@ -374,6 +379,7 @@ def parse_arguments():
     parser.add_argument("--simulate-only", action="store_true", help="for builds without MPI or ZeroMQ")
     parser.add_argument("--pipelines", action="store_true", help="cut every model into stages")
     parser.add_argument("--peers", action="store_true", help="rings and gossip with ssp, async or backup workers")
+    parser.add_argument("--added", action="store_true", help="the program is test_own_module, with methods of its own")
     parser.add_argument("--gpu", metavar="LIBRARY:LIBRARY", help="train on this stand-in for a GPU")
     parser.add_argument("--keep", type=path, help="a new folder that keeps inputs, runs, commands and logs")
     parser.add_argument("--verbose", action="store_true", help="print every configuration and refusal")
@@ -390,7 +396,7 @@ def report(verdict, arguments):
         print("    FOUND", finding)
     if verdict.findings:
         schema = ["--schema", arguments.schema] if arguments.schema else []
-        schema += ["--pipelines"] * arguments.pipelines + ["--peers"] * arguments.peers
+        schema += ["--pipelines"] * arguments.pipelines + ["--peers"] * arguments.peers + ["--added"] * arguments.added
         schema += ["--gpu", arguments.gpu] * bool(arguments.gpu)
         print("    to repeat it:", Path(__file__).resolve(), arguments.program, verdict.seed, *schema,
               f"--keep seed-{verdict.seed}")
@@ -409,7 +415,7 @@ def main():
             ctypes.CDLL(library, os.RTLD_GLOBAL)
     counts, ran = collections.Counter(), set()
     with scratch_with_inputs(arguments.keep) as folder:
-        CONTEXT = arguments, load(arguments.program), schema, folder
+        CONTEXT = arguments, load(arguments.program, arguments.added), schema, folder
         with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
             for verdict in pool.imap_unordered(try_seed, arguments.seeds):
                 report(verdict, arguments)

@@ -27,9 +27,12 @@ def settle_environment(program):
         os.execve(sys.executable, [sys.executable, *sys.argv], {**os.environ, **wanted})
 
 
-def load(program):
+def load(program, has_own_methods=False):
     """Returns a function that turns a forked process into the program."""
-    library = ctypes.CDLL(str(program.parent / "libgossamer_cli.so"), os.RTLD_NOW | os.RTLD_GLOBAL)
+    name = "libown_methods.so" if has_own_methods else "libgossamer_cli.so"
+    library = ctypes.CDLL(str(program.parent / name), os.RTLD_NOW | os.RTLD_GLOBAL)
+    if has_own_methods:
+        library.add_own_methods()
 
     def become(words):
         os.environ["PATH"] = "/nonexistent"  # gnuplot's curve would take longer than the run

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/settings/added_methods.h"
+#include "core/text.h"
+
+namespace gossamer {
+
+// Such as "model.name = net, data.dataset = scans"; empty if all chosen methods are built in.
+inline std::string chosen_additions(const Options& options) {
+  std::vector<std::string> chosen;
+  for (const std::string key :
+       {"model.name", "data.dataset", "algorithm.name", "topology.name", "sync.mode"}) {
+    if (is_added(options, key)) chosen.push_back(key + " = " + options.text(key));
+  }
+  return joined(chosen);
+}
+
+}  // namespace gossamer

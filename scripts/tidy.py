@@ -28,6 +28,8 @@ REMEMBERED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / 
 REMEMBERED_SECONDS = 60 * 24 * 3600
 # A quarter of the time, for rare faults.
 SLOW_CHECKS = ["bugprone-reserved-identifier", "bugprone-stringview-nullptr", "bugprone-undelegated-constructor"]
+# Clang cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
+TORCH_FIRST = ("-include", "ATen/core/ivalue.h")
 
 
 class Build(NamedTuple):
@@ -62,15 +64,14 @@ def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
         return Build(file, ("-std=c99", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # another project's, which sees the headers of the library
         torch = (flag for flag in builds["core/model.cpp"].flags if not flag.startswith("-I"))
-        return Build(file, (*torch, f"-I{folder}/include"))
+        return Build(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
     if file.startswith("tests/fuzz/"):  # compiled by the preset asan alone
         return Build(file, ("-std=c++20", f"-I{ROOT}"))
     if file not in builds:
         sys.exit(f"{file}: no target of {folder} compiles it")
     build = builds[file]
     if re.search(r"^#include <(torch|ATen/ops)/", (ROOT / file).read_text(), re.M):
-        # Clang 14 cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
-        return Build(build.group, build.flags + ("-include", "ATen/core/ivalue.h"))
+        return Build(build.group, build.flags + TORCH_FIRST)
     return build
 
 

@@ -25,7 +25,7 @@ struct ForwardPass {
 
 struct AnyNet {
   std::shared_ptr<torch::nn::Module> module;
-  std::function<ForwardPass(at::Tensor)> forward;
+  std::function<ForwardPass(at::Tensor&&)> forward;
 };
 
 struct AnyDataset {
@@ -55,7 +55,7 @@ std::shared_ptr<Net> pointer_to(const torch::nn::ModuleHolder<Net>& net) {
 
 template <class Net, class Loss>
 AnyNet adapt_module(const std::shared_ptr<Net>& net, const Loss& loss) {
-  const auto forward = [=](at::Tensor input) {
+  const auto forward = [=](at::Tensor&& input) {
     const auto output = net->forward(input);
     ForwardPass pass;
     if constexpr (std::is_convertible_v<decltype(output), at::Tensor>) {

@@ -70,8 +70,8 @@ class DatasetExamples final : public ExampleSet {
 
   // Reads every example.
   std::vector<std::int32_t> single_labels() const {
-    std::vector<std::int32_t> labels;
-    for (std::int64_t index = 0; index < size(); ++index) labels.push_back(read(index).second.front());
+    std::vector<std::int32_t> labels(data_.size);
+    for (std::int64_t index = 0; index < size(); ++index) labels[index] = read(index).second.front();
     if (shape_.has_label_array()) labels.clear();
     return labels;
   }

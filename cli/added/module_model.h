@@ -55,7 +55,7 @@ class ModuleModel final : public Model {
   std::vector<std::int64_t> predicted_;  // the extents of a prediction for kTrialBatch examples
   std::optional<ModelLoss> loss_;        // not set: the module's own
   detail::ForwardPass latest_;           // for that loss
-  std::uint64_t seed_ = 0;               // of the latest pass
+  std::uint64_t seed_ = 0;               // the latest pass has drawn from it
   std::string warning_;
   std::int64_t smallest_batch_ = 1;
   bool is_training_ = true;

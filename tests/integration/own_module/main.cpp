@@ -105,8 +105,8 @@ void add_modules() {
   gossamer::add_model<Reader>("reader");
   gossamer::add_model("seeded", [](auto&, auto&) { return seeded_net(); });
   gossamer::add_model("flawed", [](auto&, const Options& options) {
-    static const auto kFirst = std::make_shared<Flawed>("");
-    return flaw_of(options) == "shared" ? kFirst : std::make_shared<Flawed>(flaw_of(options));
+    static const auto first = std::make_shared<Flawed>("");
+    return flaw_of(options) == "shared" ? first : std::make_shared<Flawed>(flaw_of(options));
   });
   gossamer::add_model("dense", dense_net);
   gossamer::add_model("doubled", dense_net, [](const torch::Tensor& output, const torch::Tensor& target) {

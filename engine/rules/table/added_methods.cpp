@@ -27,7 +27,7 @@ void add_library_features(FeatureList& t) {
   t.feature("added_loop", loop);
   t.exclude("privacy.placement", "example", "the steps of {} have neither clipping nor noise",
             "algorithm.name = fedavg");
-  t.advise("client central");
+  t.advise("central");
   t.require("client.optimizer_state", "reset", "{} makes its own optimizer");
 
   t.feature("added_loop_without_module", !model && loop);

@@ -7,6 +7,7 @@ project(gossamer VERSION 0.2.0 LANGUAGES C CXX
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 include(GossamerOptions)       # switches, language level, warnings, sanitizers
+include(GossamerConda)         # where packages are searched
 include(GossamerDependencies)  # every package, or one line that says how to install it
 include(GossamerTargets)       # gossamer_library(): layering, and compiling in groups
 

@@ -128,6 +128,7 @@ nav:
           - fleet.md
           - monitoring.md
           - cuda.md
+          - without_root.md
           - packages.md
           - library.md
       - Small devices:

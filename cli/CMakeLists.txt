@@ -96,7 +96,7 @@ gossamer_library(gossamer_cli SHARED SETUP
   LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
         gossamer_engine gossamer_export gossamer_split
-  PACKAGES Boost::program_options gossamer_page_files)
+  PACKAGES Boost::program_options gossamer_page_files ${CMAKE_DL_LIBS})
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
 set_source_files_properties(bench.cpp fleet/status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GOSSAMER_SANITIZE MATCHES thread)  # as in comms/web
@@ -107,6 +107,9 @@ if(NOT GOSSAMER_SANITIZE)
   target_link_options(gossamer_cli PRIVATE -Wl,--no-undefined)
 endif()
 target_compile_definitions(gossamer_cli PRIVATE GOSSAMER_VERSION="${PROJECT_VERSION}")
+if(GOSSAMER_CONDA)
+  target_compile_definitions(gossamer_cli PRIVATE GOSSAMER_GNUPLOT="${GOSSAMER_CONDA}/bin/gnuplot")
+endif()
 set_target_properties(gossamer_cli PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 # The installed program finds the libtorch of its build.
 cmake_path(GET GOSSAMER_TORCH_LOCATION PARENT_PATH torch_folder)

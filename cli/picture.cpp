@@ -312,7 +312,10 @@ std::string run_gnuplot(const std::string& script) {
   std::array<char, 3> no_settings{"-d"};
   std::array<char*, 3> arguments{program.data(), no_settings.data(), nullptr};
   pid_t child = 0;
-  const int error = ::posix_spawnp(&child, program.data(), &actions, nullptr, arguments.data(), environ);
+  int error = ::posix_spawnp(&child, program.data(), &actions, nullptr, arguments.data(), environ);
+#ifdef GOSSAMER_GNUPLOT
+  if (error != 0) error = ::posix_spawn(&child, GOSSAMER_GNUPLOT, &actions, nullptr, arguments.data(), environ);
+#endif
   posix_spawn_file_actions_destroy(&actions);
   if (error == ENOENT) {
     throw RunError(

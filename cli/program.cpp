@@ -10,11 +10,13 @@
 #include <set>
 
 #include "cli/commands.h"
+#include "cli/drawing/report_page.h"
 #include "cli/failure.h"
 #include "cli/help/help.h"
 #include "cli/list.h"
 #include "cli/plot.h"
 #include "cli/stop_signal.h"
+#include "client/datasets/pictures/formats/stb.h"
 #include "core/end_process.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -79,6 +81,8 @@ int run(int argc, char** argv, Standby* standby) {
   line.standby = standby;
   if (line.version) {
     std::cout << "gossamer " GOSSAMER_VERSION "\n";
+    if (!has_stb()) std::cout << "built without stb\n";
+    if (!can_write_pages()) std::cout << "built without Chart.js\n";
     return 0;
   }
   if (line.help) {

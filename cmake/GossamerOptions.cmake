@@ -66,6 +66,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # library's own code for a fault of ours (GCC bugs 105329, 105651, 105593).
   target_compile_options(gossamer_flags INTERFACE -fpch-preprocess -Wno-maybe-uninitialized -Wno-array-bounds
                                                   -Wno-stringop-overflow -Wno-restrict -Wno-alloc-size-larger-than)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)  # it suspects any reference that is looked up by a temporary key
+    target_compile_options(gossamer_flags INTERFACE -Wno-dangling-reference)
+  endif()
   # The program is a library (cli/CMakeLists.txt) whose functions nobody else replaces: calls may be inlined.
   target_compile_options(gossamer_flags INTERFACE -fno-semantic-interposition)
   # The compiler collects its garbage from 1 GiB on, instead of 128 MiB.
@@ -81,6 +84,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQUAL "Release")
   set(loops -ftree-vectorize -fvect-cost-model=dynamic -ftree-loop-distribute-patterns -fstrict-aliasing)
   set(GOSSAMER_OPTIMISE -O2 -funswitch-loops ${loops})
   set(GOSSAMER_OPTIMISE_SETUP -O1 ${loops})
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13 AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # As from -O2 on, or the precompiled header does not fit.
+    list(APPEND GOSSAMER_OPTIMISE_SETUP -munroll-only-small-loops -mvzeroupper)
+  endif()
   set(GOSSAMER_OPTIMISE_KERNELS -O3)
 endif()
 if(GOSSAMER_SANITIZE)

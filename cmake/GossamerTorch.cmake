@@ -12,7 +12,8 @@ if(NOT GOSSAMER_TORCH_PACKAGE)
   if(NOT hints)
     find_path(named_torch share/cmake/Torch/TorchConfig.cmake PATH_SUFFIXES ../.. NO_CMAKE_SYSTEM_PATH NO_CACHE)
   endif()
-  if(EXISTS ${named_torch}/lib/libtorch_cuda.so)  # its own CMake files would need CUDA's whole toolkit
+  # Its own CMake files would need CUDA's whole toolkit, or parts that conda-forge leaves out.
+  if(EXISTS ${named_torch}/lib/libtorch_cuda.so OR EXISTS ${named_torch}/conda-meta)
     file(REAL_PATH ${named_torch} GOSSAMER_TORCH_PACKAGE)
     set(Torch_DIR ${GOSSAMER_TORCH_PACKAGE}/share/cmake/Torch CACHE PATH "libtorch's CMake files" FORCE)
   elseif(EXISTS ${named_torch}/share/cmake/Caffe2)  # or it would take the distribution's libraries
@@ -36,7 +37,7 @@ separate_arguments(GOSSAMER_TORCH_FLAGS UNIX_COMMAND "${TORCH_CXX_FLAGS}")
 target_compile_options(gossamer_torch INTERFACE ${GOSSAMER_TORCH_FLAGS})
 
 # Debian's libtorch calls libblas.so.3, whichever library the alternatives system put there.
-file(REAL_PATH /usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/libblas.so.3 GOSSAMER_BLAS)
+get_filename_component(GOSSAMER_BLAS /usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/libblas.so.3 REALPATH)
 get_target_property(GOSSAMER_TORCH_LOCATION torch_cpu LOCATION)
 if(GOSSAMER_TORCH_LOCATION MATCHES "^/usr/lib" AND GOSSAMER_BLAS MATCHES "/blas/libblas")
   message(WARNING " libtorch uses the reference BLAS (${GOSSAMER_BLAS}), which trains 3 to 4 times slower. "

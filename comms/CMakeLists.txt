@@ -51,6 +51,7 @@ if(GOSSAMER_HAVE_MPI)
 endif()
 
 gossamer_library(gossamer_comms SOURCES ${comms_sources} LINKS gossamer_core ${comms_links} PACKAGES ${comms_packages})
+target_link_libraries(gossamer_comms PRIVATE rt)  # shm_open(), before glibc 2.34
 if(GOSSAMER_HAVE_ZMQ)
   target_compile_definitions(gossamer_comms PUBLIC GOSSAMER_HAVE_ZMQ)
 endif()

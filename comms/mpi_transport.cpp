@@ -336,15 +336,16 @@ class MpiTransport final : public Transport {
   Clock::time_point last_look_{};
 };
 
-// Containers may forbid reading another process's memory. Open MPI 4 tries it for each long message all the
+// Containers may forbid reading another process's memory. Open MPI tries it for each long message all the
 // same, and prints a line for each failure.
 void use_permitted_copies() {
   char from = 0;
   char to = 0;
   const iovec source{&from, 1};
   const iovec target{&to, 1};
-  if (process_vm_readv(getpid(), &target, 1, &source, 1, 0) != 1)
-    setenv("OMPI_MCA_btl_vader_single_copy_mechanism", "none", 0);
+  if (process_vm_readv(getpid(), &target, 1, &source, 1, 0) == 1) return;
+  setenv("OMPI_MCA_btl_vader_single_copy_mechanism", "none", 0);
+  setenv("OMPI_MCA_smsc", "^cma", 0);  // the same from version 5 on
 }
 
 }  // namespace

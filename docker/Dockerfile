@@ -5,7 +5,7 @@
 
 FROM debian:bookworm-slim AS build
 WORKDIR /src
-COPY scripts/install_deps.sh scripts/
+COPY scripts/install_deps.sh scripts/conda.sh scripts/
 RUN scripts/install_deps.sh \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends patchelf
 COPY . .

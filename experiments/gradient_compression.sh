@@ -24,7 +24,7 @@ for way in floats one_bit auto; do
     one_bit) keys=(--algorithm.sync_sgd.factors never --compression.up one_bit) ;;
     auto) keys=() ;;
   esac
-  "$GOSSAMER_ON_HOST" host0 mpirun --mca plm rsh --mca plm_rsh_agent "$GOSSAMER_ON_HOST" --mca pml ob1 --mca btl tcp,self \
+  "$GOSSAMER_ON_HOST" host0 mpirun --mca plm ^slurm --mca plm_rsh_agent "$GOSSAMER_ON_HOST" --mca pml ob1 --mca btl tcp,self \
     --mca btl_tcp_if_include "$GOSSAMER_SUBNET" --mca oob_tcp_if_include "$GOSSAMER_SUBNET" --host "${GOSSAMER_HOSTS// /,}" \
     --bind-to none -n 2 "$gossamer" train --data.dataset mnist --data.clients 2 --algorithm.name sync_sgd --topology.name ring \
     --model.name cnn --client.batch_size 10 --client.lr 0.05 --client.local_steps $((STEPS / 2)) --run.rounds 2 \

@@ -5,6 +5,8 @@
 #   scripts/configure.sh [-DOPTION=VALUE...]
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source scripts/conda.sh
+enter_environment
 
 [[ ! -f build/release/build.ninja ]] || exec cmake build/release "$@"
 options=(-DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WITH_BENCHMARKS=OFF -DGOSSAMER_WARNINGS=OFF)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what Gossamer is built from, out of the distribution's packages (Debian 12, Ubuntu 24.04).
 # Touches nothing, and needs neither root nor a network, when everything is there.
+# Where they cannot be installed, conda-forge's packages of environment.yml go into build/conda (scripts/conda.sh).
 #
 # Ubuntu 24.04 has no package of libtorch: there PyTorch's own build is unpacked into .libtorch/, where the
 # configuration finds it. Where Torch_DIR or CMAKE_PREFIX_PATH is set, that libtorch is used and none installed.
@@ -10,8 +11,11 @@
 #   scripts/install_deps.sh --tests    and what scripts/test.sh needs
 #   scripts/install_deps.sh --ci       and what scripts/test.sh --ci needs: linters, clang, Dask and mpi4py
 #   scripts/install_deps.sh --slow     and what its slow tests need: a Slurm cluster on one machine, arm64
+#   scripts/install_deps.sh --conda    conda-forge's packages, even where the distribution's could be installed
 #   scripts/install_deps.sh --list     only print the packages that are missing
 set -euo pipefail
+# shellcheck source=scripts/conda.sh
+source "$(dirname "$0")/conda.sh"
 
 packages=(
   g++ cmake ninja-build ccache pkg-config ca-certificates curl dpkg-dev file
@@ -40,23 +44,42 @@ fail() {
   exit 1
 }
 
-list_only=false
+list_only=false wants_conda=false conda_serves=true
 for argument in "$@"; do
   case $argument in
-    --python) packages=("${wheel_packages[@]}" python3-venv) ;;
+    --python) packages=("${wheel_packages[@]}" python3-venv) conda_serves=false ;;
     --tests) packages+=("${test_packages[@]}") ;;
-    --ci) packages+=("${test_packages[@]}" "${ci_packages[@]}") ;;
-    --slow) packages+=("${test_packages[@]}" "${ci_packages[@]}" "${slow_packages[@]}") ;;
+    --ci) packages+=("${test_packages[@]}" "${ci_packages[@]}") conda_serves=false ;;
+    --slow) packages+=("${test_packages[@]}" "${ci_packages[@]}" "${slow_packages[@]}") conda_serves=false ;;
+    --conda) wants_conda=true ;;
     --list) list_only=true ;;
     *)
-      echo "usage: scripts/install_deps.sh [--python | --tests | --ci | --slow] [--list]   (unknown: $argument)" >&2
+      echo "usage: scripts/install_deps.sh [--python | --tests | --ci | --slow] [--conda | --list]   (unknown: $argument)" >&2
       exit 2
       ;;
   esac
 done
 
+can_use_conda() { $conda_serves && ! $list_only && conda_tool >/dev/null; }
+
+# turn_to_conda REASON: ends the script.
+turn_to_conda() {
+  if can_use_conda; then
+    install_from_conda
+    exit
+  fi
+  ! $conda_serves || fail "install micromamba, mamba or conda, and run this again; otherwise $1"
+  fail "$1 (docs/without_root.md has another way)"
+}
+
+if $conda_serves && ! $list_only && { $wants_conda || has_conda_environment; }; then
+  install_from_conda
+  exit
+fi
+! $wants_conda || fail "--conda works alone or with --tests; for the Python package run scripts/build_wheel.sh --conda"
+
 command -v dpkg-query >/dev/null ||
-  fail "this system has no dpkg; install these packages' counterparts by hand: ${packages[*]}"
+  turn_to_conda "this system, which has no dpkg, needs these packages' counterparts: ${packages[*]}"
 
 # An installed package counts under its own name and under every name that it provides.
 installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}, ${Provides}\n' |
@@ -80,9 +103,11 @@ fi
 ((${#missing[@]})) || exit 0
 
 as_root=()
-if ((EUID != 0)); then
-  command -v sudo >/dev/null ||
-    fail "root or sudo is needed to run: apt-get install ${missing[*]}"
+if (($(id -u) != 0)); then
+  # Clusters have sudo too, where it asks for a password and then reports the user.
+  if ! command -v sudo >/dev/null || ! { id -nG | grep -qwE 'sudo|wheel|admin' || sudo -nl &>/dev/null; }; then
+    turn_to_conda "root or sudo is needed to run: apt-get install ${missing[*]}"
+  fi
   as_root=(sudo)
 fi
 
@@ -92,6 +117,7 @@ trap 'rm -rf "$work"' EXIT
 log=$work/log
 apt() {
   "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q "$@" </dev/null >"$log" 2>&1 && return
+  if grep -qE '^E: (Unable to locate|.* has no installation candidate)' "$log" && can_use_conda; then turn_to_conda ""; fi
   tail -n 20 "$log" >&2
   # The first complaint of apt says what is wrong; the rest follows from it.
   fail "apt-get $1 failed: $(grep -m1 -E '^(E|W|Err)' "$log" || tail -n 1 "$log")"

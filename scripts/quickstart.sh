@@ -3,28 +3,53 @@
 # trains the default federation into runs/quickstart and draws its accuracy.
 # What is already there is not done again; `rm -r runs/quickstart` to train once more.
 #
-#   scripts/quickstart.sh [--torch PYTHON]     with the libtorch of that Python's PyTorch, as a GPU needs
+#   scripts/quickstart.sh [--conda] [--mpi MPICC] [--torch PYTHON]
+#
+#   --conda          with conda-forge's packages, which it takes by itself if Debian's cannot be installed
+#   --mpi MPICC      with the Open MPI of that mpicc, such as a cluster's own
+#   --torch PYTHON   with the libtorch of that Python's PyTorch, as a GPU needs
+#
+# These choices hold until `build` is removed.
 set -euo pipefail
-options=()
-if [[ $# == 2 && $1 == --torch ]]; then
-  torch=$("$2" -c 'import importlib.util as u; print(u.find_spec("torch").submodule_search_locations[0])' 2>/dev/null) || {
-    echo "quickstart.sh: --torch $2: expected a Python that has PyTorch, as after: python3 -m pip install torch" >&2
-    exit 2
-  }
-  options=("-DGOSSAMER_TORCH_PACKAGE=$torch")
-  export Torch_DIR=$torch/share/cmake/Torch  # so that no other libtorch is installed
-elif (($#)); then
-  echo "usage: scripts/quickstart.sh [--torch PYTHON]" >&2
+refuse() {
+  echo "$1" >&2
   exit 2
-fi
+}
+options=() source=() own=()
+while (($#)); do
+  if [[ $1 == --conda ]]; then
+    source=(--conda)
+  elif [[ $1 == --mpi && $# -ge 2 ]]; then
+    shift
+    [[ $("$1" --showme:version 2>&1) == *"Open MPI"* ]] ||
+      refuse "quickstart.sh: --mpi $1: expected the mpicc of an Open MPI, as after: module load openmpi"
+    mpicc=$(realpath --no-symlinks "$(command -v "$1")")
+    options+=(-U 'MPI*' "-DMPI_C_COMPILER=$mpicc" "-DMPIEXEC_EXECUTABLE=${mpicc%mpicc*}mpiexec${mpicc##*mpicc}"
+      -DGOSSAMER_WITH_MPI=ON)
+    own+=(openmpi)
+  elif [[ $1 == --torch && $# -ge 2 ]]; then
+    shift
+    torch=$("$1" -c 'import importlib.util as u; print(u.find_spec("torch").submodule_search_locations[0])' 2>/dev/null) ||
+      refuse "quickstart.sh: --torch $1: expected a Python that has PyTorch, as after: python3 -m pip install torch"
+    options+=("-DGOSSAMER_TORCH_PACKAGE=$torch")
+    export Torch_DIR=$torch/share/cmake/Torch  # so that no other libtorch is installed
+    own+=(libtorch pytorch)
+  else
+    refuse "usage: scripts/quickstart.sh [--conda] [--mpi MPICC] [--torch PYTHON]"
+  fi
+  shift
+done
 cd "$(dirname "$0")/.."
+source scripts/conda.sh
 source experiments/resume.sh
 
 run=runs/quickstart
 program=build/release/gossamer
 library=build/release/libgossamer_cli.so
 
-scripts/install_deps.sh
+((${#own[@]} == 0)) || leave_to_user "${own[@]}"
+scripts/install_deps.sh "${source[@]}"
+enter_environment
 
 mkdir -p build/logs
 log=build/logs/quickstart.log
@@ -55,3 +80,4 @@ set title "test accuracy"
 plot [1:] [0:1] "$csv" using 2:3 every ::1 with points
 GNUPLOT
 echo "Results: $run (summary.json, metrics.jsonl, model.pt); curve: $run/curve.svg"
+[[ ! -x $conda_prefix/bin/mpirun ]] || echo "Before you use mpirun: export PATH=$conda_prefix/bin:\$PATH"

@@ -3,6 +3,7 @@
 # The last line is "N passed, N failed, N skipped" over all suites; the exit code is 0 if nothing failed.
 #
 #   scripts/test.sh                  the tests of the program, the libraries and the Python package
+#   scripts/test.sh --conda          the same with conda-forge's packages, as for scripts/quickstart.sh
 #   scripts/test.sh --ci             linters, the manual, a build without warnings, those tests and some with PyPI's
 #                                    frameworks, until a step fails
 #   scripts/test.sh --only REGEX[:CASES] [--repeat N]
@@ -13,20 +14,22 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 exec </dev/null
+source scripts/conda.sh
 
 # Each has a function part_NAME or an entry in slow_tests.
 all_parts=(quick lint site asan tsan fuzz cuda current current-libtorch wheel pythons slow oracles network chaos kills
-  experiments-{fedavg,methods,privacy} asan-torch tsan-torch package package-debian-13 arm64 docker fresh-machine)
+  experiments-{fedavg,methods,privacy} asan-torch tsan-torch package package-debian-13 arm64 docker fresh-machine
+  without-root)
 
 refuse() {
-  echo "usage: scripts/test.sh [--ci | --only REGEX[:CASES] [--repeat N] | --all [PART...] | --chaos | --parts]   ($1)" >&2
+  echo "usage: scripts/test.sh [--conda | --ci | --only REGEX[:CASES] [--repeat N] | --all [PART...] | --chaos | --parts]   ($1)" >&2
   exit 2
 }
 
 tier=${1:-}
 parts=("${@:2}")
 case $tier in
-  '' | --ci | --chaos | --parts) (($# < 2)) || refuse "unknown: $2" ;;
+  '' | --conda | --ci | --chaos | --parts) (($# < 2)) || refuse "unknown: $2" ;;
   --all) for part in "${parts[@]}"; do [[ " ${all_parts[*]} " == *" $part "* ]] || refuse "unknown: $part"; done ;;
   --only)
     [[ ${2:-} == [^:-]* ]] || refuse "REGEX is missing"
@@ -39,11 +42,18 @@ case $tier in
   --chaos) tier=--all parts=(chaos kills) ;;
   --all) ((${#parts[@]})) || parts=("${all_parts[@]}") ;;
 esac
-case $tier in
-  --all) scripts/install_deps.sh --slow ;;
-  --ci | --only) scripts/install_deps.sh --ci ;;
-  *) scripts/install_deps.sh --tests ;;
-esac || exit 1
+if [[ $tier == --conda ]] || has_conda_environment; then
+  [[ $tier != --ci && $tier != --all ]] || refuse "$1 needs Debian's packages, in a clone without build/conda"
+  needs=--conda tier=${tier#--conda}
+else
+  case $tier in
+    --all) needs=--slow ;;
+    --ci | --only) needs=--ci ;;
+    *) needs=--tests ;;
+  esac
+fi
+scripts/install_deps.sh "$needs" || exit 1
+enter_environment
 
 jobs=$(nproc)
 reports=$PWD/build/reports
@@ -215,6 +225,10 @@ part_arm64() {
 }
 part_docker() { script docker docker/test.sh; }
 part_fresh-machine() { script fresh-machine tests/scripts/fresh_machine_test.sh; }
+part_without-root() {
+  begin without-root
+  build release gossamer && run_script tests/scripts/without_root_test.sh "${current_python%/*}/without_root"
+}
 
 # The cheapest steps come first. Tests with the label `pages` compare the manual with the program.
 ci() {

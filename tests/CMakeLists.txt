@@ -3,6 +3,10 @@ set(GOSSAMER_CURRENT_PYTHON ${PROJECT_BINARY_DIR}/current_python CACHE PATH
     "Folder for a Python environment with the current packages of PyPI, which slow tests make")
 set(GOSSAMER_PINNED_PYTHON ${PROJECT_BINARY_DIR}/pinned_python CACHE PATH
     "Folder for a Python environment with the versions of tests/python/pinned.txt, which the tests labelled `pinned` make")
+set(GOSSAMER_TEST_PYTHON /usr/bin/python3)
+if(GOSSAMER_CONDA)
+  set(GOSSAMER_TEST_PYTHON ${GOSSAMER_CONDA}/bin/python3)
+endif()
 # What is preloaded for libtorch's device on a CPU (gpu/CMakeLists.txt).
 set(GOSSAMER_STAND_IN $<TARGET_FILE:c10_stand_in>:$<TARGET_FILE:torch_stand_in>)
 add_subdirectory(support)

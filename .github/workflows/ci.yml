@@ -158,13 +158,15 @@ jobs:
           restore-keys: ccache-
       # The runner's engine would not see the folders that these tests mount from inside this container.
       - name: Start a Docker engine
-        if: matrix.part == 'docker' || matrix.part == 'fresh-machine' || startsWith(matrix.part, 'package')
+        if: contains('docker fresh-machine without-root', matrix.part) || startsWith(matrix.part, 'package')
         run: |
           apt-get install --yes --no-install-recommends apparmor docker.io docker-compose
           export DOCKER_HOST=unix:///run/test-engine.sock
           echo "DOCKER_HOST=$DOCKER_HOST" >>"$GITHUB_ENV"
           setsid dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/dockerd.log; exit 1; }
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.part == 'without-root'
       - name: Install nvcc
         if: matrix.part == 'cuda'
         run: |

@@ -221,11 +221,13 @@ ReportTable last_values(const Figure& figure) {
   return table;
 }
 
+bool can_write_pages() { return !page_files::chart_library().empty(); }
+
 void write_page(const ReportPage& report, const std::filesystem::path& out) {
-  if (page_files::chart_library().empty())
-    throw RunError(
-        "cannot write " + out.string() +
-        ": this program was built without Chart.js; apt-get install libjs-chart.js, and build it again");
+  if (!can_write_pages())
+    throw RunError("cannot write " + out.string() +
+                   ": this program was built without Chart.js (libjs-chart.js in Debian), so it writes no "
+                   "HTML; choose .svg, .png or .csv");
   std::string body = text_element("h1", report.title) +
                      "<noscript><p>The charts need JavaScript.</p></noscript>\n" + contents_html(report);
   for (std::size_t i = 0; i < report.sections.size(); ++i) body += section_html(report.sections[i], i);

@@ -46,5 +46,6 @@ ReportTable last_values(const Figure& figure);
 // One HTML file that needs no network; it is whole or absent. Throws RunError if it cannot be written, or if
 // the program was built without Chart.js.
 void write_page(const ReportPage& report, const std::filesystem::path& out);
+bool can_write_pages();
 
 }  // namespace gossamer

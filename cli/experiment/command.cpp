@@ -125,8 +125,11 @@ void print_backlog(const Backlog& backlog) {
 }
 
 void write_report(const CommandLine& line, const ReportPage& report, const std::filesystem::path& out) {
-  write_page(report, out / "index.html");
-  if (line.verbosity >= 0) std::cout << "results: " << printable((out / "index.html").string()) << '\n';
+  const bool has_page = can_write_pages();
+  if (has_page) write_page(report, out / "index.html");
+  if (line.verbosity < 0) return;
+  std::cout << "results: " << printable((has_page ? out / "index.html" : out).string())
+            << (has_page ? "\n" : " (no index.html: this program was built without Chart.js)\n");
 }
 
 int conclude(const CommandLine& line, const Plan& plan, Store& store) {

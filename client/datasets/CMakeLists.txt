@@ -13,7 +13,12 @@ gossamer_library(gossamer_datasets
     pictures/picture_folders.cpp pictures/picture_reader.cpp pictures/formats/bmp.cpp pictures/formats/exif.cpp
     pictures/formats/formats.cpp pictures/formats/gif.cpp pictures/formats/jpeg.cpp pictures/formats/png.cpp
     pictures/formats/pnm.cpp pictures/formats/raster.cpp pictures/formats/recognise.cpp pictures/formats/tga.cpp
-    pictures/formats/tiff.cpp pictures/formats/webp.cpp
+    pictures/formats/tiff.cpp pictures/formats/webp.cpp pictures/formats/stb.cpp pictures/fast_scaler.cpp
+    pictures/scaling.cpp
   LINKS gossamer_core gossamer_descriptions
-  PACKAGES PkgConfig::STB PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
+  PACKAGES PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
 target_link_libraries(gossamer_datasets PRIVATE PkgConfig::JPEG PkgConfig::PNG PkgConfig::TIFF PkgConfig::WEBP)
+if(TARGET PkgConfig::STB)
+  target_link_libraries(gossamer_datasets PUBLIC PkgConfig::STB)
+  target_compile_definitions(gossamer_datasets PRIVATE GOSSAMER_HAVE_STB)
+endif()

@@ -18,6 +18,7 @@
 #include "client/datasets/one_client_data.h"
 #include "client/datasets/own_data.h"
 #include "client/datasets/partition.h"
+#include "client/datasets/pictures/scaling.h"
 #include "client/datasets/preparation/merged_classes.h"
 #include "client/datasets/preparation/preparation.h"
 #include "client/datasets/shared_examples.h"
@@ -126,6 +127,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   spell_columns(options);
   check_missing(options);
   settle_split(options);
+  settle_scaler(options);
   const bool own = options.flag("data.own");
   if (user == DataUser::server && needs_no_data(options)) {
     auto absent = make_absent_data(options);

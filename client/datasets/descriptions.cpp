@@ -110,6 +110,12 @@ MethodGroup built_in_datasets() {
                 .at_least(0)
                 .at_most(4096)
                 .newer(),
+            text_option(
+                "data.pictures.scaler", "auto",
+                "the code that resizes images, whose results differ in their rounding; auto: that of the "
+                "resumed run, else stb if the build has it")
+                .one_of({"auto", "stb", "fast"})
+                .newer(),
             text_option("data.pictures.channels", "auto",
                         "1: grey; 3: colour; auto: colour if any training image has it")
                 .one_of({"auto", "1", "3"})

@@ -1,6 +1,5 @@
 #include "core/system/input_memory.h"
 
-#include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 #include "core/error.h"
 #include "core/memory.h"
 #include "core/progress.h"
+#include "core/system/heap.h"
 
 namespace gossamer {
 namespace {
@@ -25,11 +25,7 @@ struct HeldMemory {
 HeldMemory held_memory() {
   std::uint64_t mapped = 0, resident = 0, of_files = 0, unused = 0, data = 0;
   std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files >> unused >> unused >> data;
-#ifdef __GLIBC__
-  const std::uint64_t kept = mallinfo2().fordblks;
-#else
-  const std::uint64_t kept = 0;
-#endif
+  const std::uint64_t kept = heap_use().kept;
   const auto bytes = [&](std::uint64_t pages) {
     const std::uint64_t all = pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
     return all - std::min(all, kept);

@@ -21,8 +21,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = os.environ.get("GOSSAMER", str(ROOT / "build/release/gossamer"))
 RANKS, SLOWDOWN, ROUNDS = 4, 4, 10
 RUNNING_S = 0.002  # between two stops
-MPIRUN = ["mpirun", "-n", str(RANKS), "--allow-run-as-root", "--oversubscribe", "--bind-to", "none",
-          "--mca", "btl_tcp_if_include", "lo", "--mca", "oob_tcp_if_include", "lo"]
+MPIRUN = ["env", "OMPI_MCA_oob_tcp_if_include=lo", "mpirun", "-n", str(RANKS), "--allow-run-as-root",
+          "--oversubscribe", "--bind-to", "none", "--mca", "btl_tcp_if_include", "lo"]
 SETTINGS = ["--data.dataset", "mnist", "--model.name", "mlp", "--topology.name", "ring", "--client.batch_size", "10",
             "--client.local_steps", "1000", "--run.rounds", str(ROUNDS), "--run.eval_every", str(ROUNDS), "-q"]
 

@@ -17,6 +17,9 @@
 #SBATCH --open-mode=append
 set -euo pipefail
 
+# The clone's program needs the mpirun that it was built with.
+[[ -n ${GOSSAMER:-} || ! -x build/conda/bin/mpirun ]] || PATH=$PWD/build/conda/bin:$PATH
+
 # Ranks are bound to whole cores, so Slurm must not count the threads of a core as CPUs (--hint above).
 keys=(--bind-to core --map-by "slot:PE=${SLURM_CPUS_PER_TASK:-1}")
 if [[ -n ${NETWORK:-} ]]; then

@@ -213,6 +213,7 @@ TEST_F(Plot, ASweepHasMeansDeviationsAndATickPerValue) {
 }
 
 TEST_F(Plot, EveryTextOfAPageIsEscaped) {
+  if (!can_write_pages()) GTEST_SKIP() << "built without Chart.js";
   const auto text = [](int number) { return "<x" + std::to_string(number) + "\">"; };
   const ReportSection section{text(0),
                               text(1),

@@ -3,11 +3,11 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <malloc.h>
 #include <mpi.h>
 
 #include <cstdint>
 
+#include "core/system/heap.h"
 #include "tests/comms/transport_conformance.h"
 
 namespace gossamer {
@@ -82,7 +82,7 @@ TEST(MpiTransport, APayloadBeyondTheLimitIsRefusedBeforeItIsAllocated) {
 TEST(MpiTransport, LargeFramesAreReceivedAFewAtATime) {
   constexpr std::size_t kBytes = 40'000'000, kFrames = 6;
   const auto transport = make_mpi_transport(*mpi_session, kBytes);
-  const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const auto allocated = [] { return heap_use().allocated; };
   const std::size_t before = allocated();
   if (mpi_session->rank() == 1) {
     const Frame frame = update_frame(1, 1, random_bytes(kBytes, 1));

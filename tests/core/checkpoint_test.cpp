@@ -2,13 +2,13 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <malloc.h>
 
 #include <array>
 #include <stdexcept>
 
 #include "core/error.h"
 #include "core/files.h"
+#include "core/system/heap.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {
@@ -223,7 +223,7 @@ TEST(PruneCheckpoints, DeletesOlderRoundsAndTheirLeftovers) {
 
 #ifndef GOSSAMER_SANITIZED  // sanitizers have an allocator of their own
 TEST(CheckpointReader, FreesTheSectionThatItForgets) {
-  const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const auto allocated = [] { return heap_use().allocated; };
   constexpr std::size_t kBytes = 1'000'000;
   const TemporaryFolder folder;
   CheckpointWriter writer;

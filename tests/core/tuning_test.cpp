@@ -3,20 +3,21 @@
 #include <gtest/gtest.h>
 
 #ifdef __GLIBC__
-#include <malloc.h>
 
 #include <cstdlib>
 #include <memory>
+
+#include "core/system/heap.h"
 
 namespace gossamer {
 namespace {
 
 TEST(Tuning, LargeBlocksComeFromTheHeap) {
   tune_allocator();
-  const auto mapped = mallinfo2().hblks;
+  const auto mapped = heap_use().mapped_blocks;
   const std::unique_ptr<void, decltype(&std::free)> block(std::malloc(24 << 20), &std::free);
   EXPECT_NE(block.get(), nullptr);
-  EXPECT_EQ(mallinfo2().hblks, mapped);
+  EXPECT_EQ(heap_use().mapped_blocks, mapped);
 }
 
 TEST(Tuning, LeavesWhatTheUserHasSet) {

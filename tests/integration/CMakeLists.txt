@@ -42,7 +42,7 @@ function(gossamer_python_test name file)
   set(sessions OMPI_MCA_orte_tmpdir_base=${PROJECT_BINARY_DIR}/mpi/${name})  # as in tests/support/process.cpp
   set(report GOSSAMER_TEST_REPORT=${PROJECT_BINARY_DIR}/results/integration.${name})
   add_test(NAME integration.${name}
-    COMMAND ${launcher} /usr/bin/python3 ${support}/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file}_test.py ${ARG_CASES})
+    COMMAND ${launcher} ${GOSSAMER_TEST_PYTHON} ${support}/runner.py ${CMAKE_CURRENT_SOURCE_DIR}/${file}_test.py ${ARG_CASES})
   set_tests_properties(integration.${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;PYTHONDONTWRITEBYTECODE=1;${sessions};${report}")
   if(NOT ARG_SLOW)

@@ -1,7 +1,7 @@
 #include "integration/fleet.h"
 
 #include <poll.h>
-#include <sys/syscall.h>
+#include "tests/support/pidfd.h"
 #include <unistd.h>
 
 #include <algorithm>
@@ -118,7 +118,7 @@ JobRank::JobRank(const Process& job, int number) {
       if (variable == mark) id_ = std::stoi(name);
     }
   }
-  if (id_ > 0) descriptor_ = static_cast<int>(syscall(SYS_pidfd_open, id_, 0));
+  if (id_ > 0) descriptor_ = open_pidfd(id_);
 }
 
 JobRank::~JobRank() {

@@ -1,6 +1,7 @@
 """Runs of the program in its three ways, for tests in Python."""
 
 import configparser
+import functools
 import json
 import os
 import pathlib
@@ -14,6 +15,11 @@ PROGRAM = os.environ["GOSSAMER"]
 LIMIT_S = 240  # a test that waits so long has failed
 SMALL = ("--model.name mlp --model.mlp.hidden 8 --data.digits.samples_per_client 10 --data.digits.test_samples 20 "
          "--run.eval_every 1000 --run.threads 1 --server.client_timeout_s 200 --client.server_timeout_s 200 -q")
+
+
+@functools.cache
+def lacks(library):
+    return f"built without {library}" in subprocess.check_output([PROGRAM, "--version"], text=True)
 
 
 def address_of(port):

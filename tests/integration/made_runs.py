@@ -23,5 +23,8 @@ class MadeRuns(fleets.Runs):
         """Returns the file, or the error if `code` is not 0."""
         done = subprocess.run([fleets.PROGRAM, "plot", *words, "--out", self.top / out], capture_output=True,
                               errors="replace", timeout=fleets.LIMIT_S)
+        if out.endswith(".html") and fleets.lacks("Chart.js"):
+            self.assertRegex(done.stderr, "built without Chart.js")
+            self.skipTest("built without Chart.js")
         self.assertEqual(done.returncode, code, done.stderr)
         return done.stderr if code else self.top / out

@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """Folders of pictures train the model of arrays that hold the pixels which a viewer shows."""
 
+import pathlib
+import shutil
 import subprocess
 import unittest
 
 import numpy as np
 
 import made_pictures
-from fleets import LIMIT_S, PROGRAM, Runs, model_in
+from fleets import LIMIT_S, PROGRAM, Runs, address_of, lacks, model_in, setting_in
 from made_pictures import as_floats, noise, pnm, saved
 
 
@@ -52,7 +54,8 @@ class Pictures(Runs):
         self.fail(f"{cases[0][0]} is not read as it is shown")
 
     def test_formats_of_8_bits(self):
-        self.check_cases(list(made_pictures.of_8_bits()))
+        unread = (".gif", ".tga") if lacks("stb") else ()
+        self.check_cases([case for case in made_pictures.of_8_bits() if not case[0].endswith(unread)])
 
     def test_formats_of_16_bits_among_others(self):
         others = [("a.pgm", pnm(noise()), noise()), ("z.ppm", pnm(noise(3)), noise(3))]
@@ -87,6 +90,42 @@ class Pictures(Runs):
                       self.train("pictures", folder, f"--data.test_path {others}", code=4)[1])
         self.assertIn("its images are trained on",
                       self.train("pictures", folder, f"--data.test_path {folder}", code=2)[1])
+
+    def scaled_run(self):
+        folder = self.folder_of({f"{name}/{i}.png": saved(noise(3), "PNG") for name in "ab" for i in range(20)})
+        return (f"--data.dataset pictures --data.path {folder} --data.pictures.size 8 --data.clients 1 "
+                "--model.name logistic --server.checkpoint_every 1")
+
+    def test_a_run_keeps_its_scaler(self):
+        keys, whole, parts = self.scaled_run(), self.new_path(), self.new_path()
+        for out, rounds in ((whole, 2), (parts, 1)):
+            self.finish(self.launch(f"simulate {keys} --data.pictures.scaler fast --run.out {out} --run.rounds {rounds}"))
+        resume = f"simulate {keys} --run.resume {parts} --run.rounds 2"
+        self.assertIn("data.pictures.scaler", self.finish(self.launch(f"{resume} --data.pictures.scaler stb"), code=2))
+        self.finish(self.launch(resume))
+        self.assertEqual((setting_in(parts, "data.pictures.scaler"), model_in(parts)), ("fast", model_in(whole)))
+
+    def test_a_released_run_goes_on_with_stb_alone(self):
+        stored = pathlib.Path(__file__).resolve().parents[1] / "released/ba1adabc/scaled"
+        out = shutil.copytree(stored / "run", self.new_path())
+        resume = f"simulate {out}/config.ini --run.resume {out} --run.rounds 2"
+        place = ("env", "-C", str(stored))
+        self.assertIn("data.pictures.scaler = fast: the run was begun with stb",
+                      self.finish(self.launch(f"{resume} --data.pictures.scaler fast", place), code=2))
+        if lacks("stb"):
+            self.assertIn("built without stb", self.finish(self.launch(resume, place), code=2))
+        else:
+            self.finish(self.launch(resume, place))
+        self.assertEqual(setting_in(out, "data.checksum"), setting_in(stored / "run", "data.checksum"))
+
+    def test_a_site_takes_the_scaler_of_its_server(self):
+        keys = f"{self.scaled_run()} --run.rounds 1"
+        for chosen, settled in (("auto", "fast" if lacks("stb") else "stb"), ("fast", "fast")):
+            address, served, simulated = address_of(self.free_port()), self.new_path(), self.new_path()
+            run = f"{keys} --data.pictures.scaler {chosen} --run.out"
+            self.finish(self.launch(f"client {keys} --server.connect {address}"), self.launch(f"simulate {run} {simulated}"),
+                        self.launch(f"server {run} {served} --server.listen {address}"))
+            self.assertEqual((setting_in(served, "data.pictures.scaler"), model_in(served)), (settled, model_in(simulated)))
 
 
 if __name__ == "__main__":

@@ -67,6 +67,9 @@ class Plots(made_runs.MadeRuns):
         self.assertEqual((len(page.all("script")), page.all("img")), (2, []))
         self.assertIn("</pre></script><img>3", page.all("td"))
         self.assertFalse([element for element in page.elements if "onclick" in element])
+
+    def test_names_stay_text_in_pictures(self):
+        runs = [self.make_run(name, [0.5, 0.6], {"client.lr": number}) for number, name in enumerate(NAMES, 1)]
         svg = self.plot(os.fsdecode(b"it's\n\xff.svg"), *runs)
         self.assertEqual(texts_in(svg)[-len(NAMES):], list(NAMES.values()))
 

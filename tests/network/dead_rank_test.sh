@@ -11,7 +11,8 @@ job=
 trap '[[ -z $job ]] || kill -TERM $job 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 echo "localhost slots=2" >"$work/hosts"
 export GOSSAMER OMP_NUM_THREADS=1 OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
-export OMPI_MCA_orte_default_hostfile=$work/hosts OMPI_MCA_btl=self,vader OMPI_MCA_oob_tcp_if_include=lo
+export OMPI_MCA_orte_default_hostfile=$work/hosts PRTE_MCA_prte_default_hostfile=$work/hosts
+export OMPI_MCA_btl=self,vader OMPI_MCA_oob_tcp_if_include=lo
 
 fail() {
   echo "dead_rank_test.sh: $*" >&2

@@ -111,7 +111,7 @@ over_mpi() { # OUT KEYS...
   shift
   # Each rank is alone on its host as far as Open MPI knows, and would be bound to the first core.
   OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 on host0 timeout -k 5 180 mpirun \
-    --mca plm rsh --mca plm_rsh_agent "$GOSSAMER_ON_HOST" --mca pml ob1 --mca btl tcp,self \
+    --mca plm ^slurm --mca plm_rsh_agent "$GOSSAMER_ON_HOST" --mca pml ob1 --mca btl tcp,self \
     --mca btl_tcp_if_include "$GOSSAMER_SUBNET" --mca oob_tcp_if_include "$GOSSAMER_SUBNET" \
     --host "${GOSSAMER_HOSTS// /,}" --bind-to none -n $hosts \
     "$gossamer" train "$@" --run.out "$out" >"$out.log" 2>&1

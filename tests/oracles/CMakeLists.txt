@@ -6,7 +6,7 @@ endif()
 # gossamer_oracle(NAME SCRIPT FEW arguments... MANY arguments...), with the Python that has Debian's torch.
 function(gossamer_oracle name script)
   cmake_parse_arguments(ARG "" "" "FEW;MANY" ${ARGN})
-  set(command /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}/${script} $<TARGET_FILE:gossamer>)
+  set(command ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}/${script} $<TARGET_FILE:gossamer>)
   add_test(NAME oracles.${name} COMMAND ${command} ${ARG_FEW})
   add_test(NAME oracles.${name}_long COMMAND ${command} ${ARG_MANY})
   set_tests_properties(oracles.${name} PROPERTIES LABELS "integration;mpi;zmq" TIMEOUT 900)
@@ -16,33 +16,33 @@ endfunction()
 gossamer_oracle(combinations oracle.py FEW mended,1-15 MANY 16-900)
 foreach(kept pipelines peers)
   add_test(NAME oracles.${kept}
-    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --${kept})
+    COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --${kept})
   set_tests_properties(oracles.${kept} PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)
 endforeach()
 add_test(NAME oracles.added
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:test_own_module> 1-150 --added)
+  COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:test_own_module> 1-150 --added)
 set_tests_properties(oracles.added PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 3600)
 if(NOT GOSSAMER_SANITIZE)
   add_test(NAME oracles.gpu_stand_in
-    COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-90
+    COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-90
             --gpu ${GOSSAMER_STAND_IN})
   set_tests_properties(oracles.gpu_stand_in PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800 PROCESSORS 2)
 endif()
 gossamer_oracle(neighbours neighbours.py FEW --pairs 15 MANY --pairs 630 --seed 1000)
 gossamer_oracle(pytorch oracle.py FEW --modules 12 MANY --first 13 --modules 1038)
 add_test(NAME oracles.optimizers
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/optimizers.py $<TARGET_FILE:gossamer>)
+  COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/optimizers.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.arrays
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
+  COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.small_models
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/small_models.py $<TARGET_FILE:gossamer>)
+  COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/small_models.py $<TARGET_FILE:gossamer>)
 set_tests_properties(oracles.arrays oracles.optimizers oracles.small_models PROPERTIES LABELS integration TIMEOUT 300)
 
 add_test(NAME oracles.split_learning
-  COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/split_learning.py $<TARGET_FILE:gossamer>)
+  COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/split_learning.py $<TARGET_FILE:gossamer>)
 set_tests_properties(oracles.split_learning PROPERTIES LABELS "integration;zmq" TIMEOUT 900)
 
-set(private_steps /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/private_steps.py $<TARGET_FILE:gossamer>)
+set(private_steps ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/private_steps.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.private_steps COMMAND ${private_steps})
 add_test(NAME oracles.private_steps_long COMMAND ${private_steps} --first 13 --modules 500)
 set_tests_properties(oracles.private_steps PROPERTIES LABELS integration TIMEOUT 300)
@@ -68,7 +68,7 @@ set_tests_properties(oracles.pytorch_current oracles.arrays_current oracles.pret
 set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)
 
 if(TARGET gossamer_c)
-  set(pairs /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/pairs.py $<TARGET_FILE:gossamer>)
+  set(pairs ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/pairs.py $<TARGET_FILE:gossamer>)
   add_test(NAME oracles.pairs COMMAND ${pairs} --every 7)
   add_test(NAME oracles.pairs_long COMMAND ${pairs})
   set_tests_properties(oracles.pairs PROPERTIES LABELS "integration;zmq" TIMEOUT 900 PROCESSORS 2)
@@ -79,10 +79,10 @@ endif()
 if(TARGET gossamer_c)
   set(frameworks ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/oracle.py)
   set(package PYTHONPATH=${PROJECT_SOURCE_DIR}/python GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c>)
-  add_test(NAME oracles.frameworks COMMAND /usr/bin/python3 -B ${frameworks} pytorch 2-7)
+  add_test(NAME oracles.frameworks COMMAND ${GOSSAMER_TEST_PYTHON} -B ${frameworks} pytorch 2-7)
   set_tests_properties(oracles.frameworks PROPERTIES LABELS "integration;zmq" TIMEOUT 300 ENVIRONMENT "${package}")
   set(loops ${CMAKE_CURRENT_SOURCE_DIR}/neighbours/loops.py)
-  add_test(NAME oracles.neighbours_of_loops COMMAND /usr/bin/python3 -B ${loops} 1 13)
+  add_test(NAME oracles.neighbours_of_loops COMMAND ${GOSSAMER_TEST_PYTHON} -B ${loops} 1 13)
   add_test(NAME oracles.neighbours_of_loops_long COMMAND ${current_python} ${loops} 1 600)
   set_tests_properties(oracles.neighbours_of_loops PROPERTIES LABELS integration TIMEOUT 300 ENVIRONMENT "${package}")
   gossamer_start_quickly(oracles.frameworks oracles.neighbours_of_loops)

@@ -237,7 +237,7 @@ if __name__ == "__main__":
     with MPIPoolExecutor() as executor:
         simulate("run", note, executor=executor, workers=None, **{RESIDUALS})
 """)
-        mpirun = ('"$GOSSAMER_ON_HOST" host0 mpirun --allow-run-as-root --mca plm rsh --mca plm_rsh_agent '
+        mpirun = ('"$GOSSAMER_ON_HOST" host0 mpirun --allow-run-as-root --mca plm ^slurm --mca plm_rsh_agent '
                   '"$GOSSAMER_ON_HOST" --mca pml ob1 --mca btl tcp,self --mca btl_tcp_if_include $GOSSAMER_SUBNET '
                   '--mca oob_tcp_if_include $GOSSAMER_SUBNET --host host0,host1,host2 --bind-to none -n 3 "$@"')
         job = subprocess.run([TESTS / "network/hosts.sh", "3", "sh", "-c", mpirun, "sh", sys.executable, "-m",

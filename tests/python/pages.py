@@ -22,8 +22,9 @@ import check_docs  # noqa: E402
 
 LIMIT_S = 240  # a test that waits so long has failed
 ADDRESS = re.compile(r"tcp://[\d.]+:5555")
-MPIRUN_ON_LOOPBACK = "--mca btl_tcp_if_include lo --mca oob_tcp_if_include lo".split()
+MPIRUN_ON_LOOPBACK = "--mca btl_tcp_if_include lo".split()
 MPIRUN_FLAGS = "--allow-run-as-root --oversubscribe --bind-to none".split() + MPIRUN_ON_LOOPBACK
+os.environ["OMPI_MCA_oob_tcp_if_include"] = "lo"  # as a flag, Open MPI 5 refuses it
 
 ARM64, FRESH, PACKAGE, WHEEL = (f"tests/scripts/{name}_test.sh"
                                 for name in ("arm64", "fresh_machine", "package", "wheel"))

@@ -37,5 +37,5 @@ again=$(step scripts/quickstart.sh | tee -a /dev/stderr)
   exit 1
 }
 read -ra cluster < <(sed -n 's/^mpirun //p' "$clone/gossamer/README.md")
-step mpirun --allow-run-as-root --mca btl_tcp_if_include lo --mca oob_tcp_if_include lo "${cluster[@]}"
+step env OMPI_MCA_{btl,oob}_tcp_if_include=lo mpirun --allow-run-as-root "${cluster[@]}"
 step scripts/test.sh

@@ -9,7 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/tree/scripts" "$work/bin"
 script=$work/tree/scripts/install_deps.sh
-cp "$1/scripts/install_deps.sh" "$script"
+cp "$1"/scripts/{conda,install_deps}.sh "$work/tree/scripts"
 
 fail() {
   echo "install_deps_test.sh: $*" >&2
@@ -31,7 +31,7 @@ grep -qx libzmq3-dev <<<"$all" || fail "could not read the package list of $scri
 } >"$work/packages"
 pretend dpkg-query "cat $work/packages"
 # shellcheck disable=SC2016  # expanded when the stand-in runs
-pretend sudo 'exec "$@"'
+pretend sudo '[ "$1" = -nl ] || exec "$@"'
 pretend apt-get "echo \"\$*\" >>$work/calls"
 
 pretend apt-cache 'echo "clang-tidy-22 - a linter"'
@@ -55,11 +55,11 @@ sed -i '/ libtiff-dev, $/d' "$work/packages"
 [[ $("$script" --python --list) == libxxhash-dev ]] || fail "--python asks for: $("$script" --python --list)"
 echo "installed libtiff-dev, " >>"$work/packages"
 
-pretend apt-get 'echo "E: Unable to locate package libxxhash-dev" >&2; exit 100'
+pretend apt-get 'echo "E: Failed to fetch libxxhash-dev" >&2; exit 100'
 if "$script" >"$work/out" 2>"$work/err"; then
   fail "a failing apt-get went unnoticed"
 fi
-[[ $(tail -n 1 "$work/err") == "install_deps.sh: apt-get update failed: E: Unable to locate package libxxhash-dev" ]] ||
+[[ $(tail -n 1 "$work/err") == "install_deps.sh: apt-get update failed: E: Failed to fetch libxxhash-dev" ]] ||
   fail "the last line is: $(tail -n 1 "$work/err")"
 
 echo "installed libxxhash-dev, " >>"$work/packages"

@@ -5,7 +5,7 @@ set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/scripts" "$work/bin"
-cp "$1"/scripts/{test.sh,test_report.py} "$work/scripts/"
+cp "$1"/scripts/{conda.sh,test.sh,test_report.py} "$work/scripts/"
 cd "$work"
 unset "${!GOSSAMER_TEST_@}"
 export CALLS=$work/calls
@@ -15,7 +15,7 @@ program() {
   printf '#!/bin/bash\necho "${0##*/} $*" >>"$CALLS"\n%s\n' "$2" >"$1"
   chmod +x "$1"
 }
-ln -s /usr/bin/python3 bin/python3
+ln -s "$(python3 -c 'import sys; print(sys.executable)')" bin/python3
 program scripts/install_deps.sh true
 program scripts/configure.sh true
 # shellcheck disable=SC2016
@@ -59,7 +59,7 @@ END
 done
 cat >>build/release/CTestTestfile.cmake <<END
 add_test(link_tests $work/bin/cases --each_apart)
-add_test(python.file /usr/bin/python3 $1/tests/support/runner.py $work/file_test.py)
+add_test(python.file $work/bin/python3 $1/tests/support/runner.py $work/file_test.py)
 set_tests_properties(link_tests PROPERTIES LABELS zmq)
 set_tests_properties(python.file PROPERTIES LABELS integration ENVIRONMENT GOSSAMER_TEST_REPORT=results/python.file)
 declare(oracles.a integration)

@@ -13,9 +13,9 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "tests/support/pidfd.h"
 
 #include <algorithm>
 #include <chrono>
@@ -144,7 +144,7 @@ void start(Group& group) {
     std::perror("a test cannot be started");
     std::exit(1);
   }
-  group.ended = static_cast<int>(syscall(SYS_pidfd_open, group.id, 0));
+  group.ended = gossamer::open_pidfd(group.id);
 }
 
 std::string content(int file) {

@@ -6,7 +6,7 @@
 #include <spawn.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
+#include "tests/support/pidfd.h"
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -57,7 +57,7 @@ Process::Process(const std::vector<std::string>& argv, const std::filesystem::pa
     execvp(words[0], words.data());
     _exit(127);
   }
-  pidfd_ = static_cast<int>(syscall(SYS_pidfd_open, pid_, 0));
+  pidfd_ = open_pidfd(pid_);
   if (pidfd_ < 0) throw std::runtime_error("pidfd_open failed");
 }
 

@@ -3,15 +3,16 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <filesystem>
+#include <vector>
+#include "tests/support/pidfd.h"
 
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <sstream>
-#include <vector>
 
 #include "support/process.h"
 #include "support/program.h"
@@ -31,7 +32,10 @@ std::vector<std::string> strings_of(pid_t process, const char* name) {
 [[noreturn]] void be_rank(int connection, pid_t asking) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (!take_outputs(connection)) _exit(1);
-  closefrom(STDERR_FILENO + 1);
+  for (const auto& open :
+       std::vector<std::filesystem::path>(std::filesystem::directory_iterator("/proc/self/fd"), {})) {
+    if (const int descriptor = std::stoi(open.filename()); descriptor >= STDERR_FILENO + 1) close(descriptor);
+  }
   std::vector<std::string> words = strings_of(asking, "cmdline");
   std::vector<std::string> variables = strings_of(asking, "environ");
   std::filesystem::current_path(std::filesystem::path("/proc") / std::to_string(asking) / "cwd");
@@ -84,7 +88,7 @@ void serve_ranks(int listener) {
     if (rank < 0) _exit(1);
     if (rank == 0) be_rank(connection, peer_of(connection));
     send_number(connection, rank);
-    ranks.push_back({connection, rank, static_cast<int>(syscall(SYS_pidfd_open, rank, 0))});
+    ranks.push_back({connection, rank, open_pidfd(rank)});
   }
 }
 

@@ -97,7 +97,7 @@ class PictureReader {
                       extents_text(extents_.width, extents_.height) +
                       " as the first training image (data.pictures.size = N scales all to N x N)");
     }
-    raster = scaled_to(raster, extents_.width, extents_.height);
+    raster = scaled_to(raster, extents_.width, extents_.height, extents_.scaler);
   }
 
   // For all pictures at once, so that a set that is too large is refused at its first one.

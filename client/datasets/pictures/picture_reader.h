@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/datasets/dataset.h"
+#include "client/datasets/pictures/scaling.h"
 
 namespace gossamer {
 
@@ -15,6 +16,7 @@ namespace gossamer {
 struct PictureExtents {
   int channels = 0, height = 0, width = 0;
   bool scales = false;  // otherwise a picture of another size is refused
+  Scaler scaler = usual_scaler();
 };
 
 // The files as examples with these labels, and `shape` with their extents. Pictures of 16 bits keep them.

@@ -88,11 +88,12 @@ PictureExtents extents_of_model(const ExampleShape& shape, const std::filesystem
 }
 
 std::shared_ptr<const ExampleSet> read_test_pictures(const PictureFolders& folders, const ExampleShape& shape,
-                                                     bool scales) {
+                                                     const PictureExtents& chosen) {
   const bool has_part = !folders.test_place.empty();
   const std::filesystem::path& place = has_part ? folders.test_place : folders.train_place;
   PictureExtents extents = extents_of_model(shape, place);
-  extents.scales = scales;
+  extents.scales = chosen.scales;
+  extents.scaler = chosen.scaler;
   LabelledFiles test = labelled_files(has_part ? folders.test : folders.train, shape.class_names);
   if (test.files.empty())
     throw FileError(place.string() + ": no images; expected a folder for each class, with its images");
@@ -102,15 +103,15 @@ std::shared_ptr<const ExampleSet> read_test_pictures(const PictureFolders& folde
 PictureExtents chosen_extents(const Options& options) {
   const auto size = static_cast<int>(options.integer("data.pictures.size"));
   const std::string& channels = options.text("data.pictures.channels");
-  return {channels == "auto" ? 0 : std::stoi(channels), size, size, size > 0};
+  return {channels == "auto" ? 0 : std::stoi(channels), size, size, size > 0, chosen_scaler(options)};
 }
 
 // Null if there are none.
 std::shared_ptr<const ExampleSet> test_pictures(const Options& options, const PictureFolders& folders,
                                                 const ExampleShape& shape) {
-  const bool scales = chosen_extents(options).scales;
+  const PictureExtents chosen = chosen_extents(options);
   const std::string& path = options.text("data.test_path");
-  if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, scales);
+  if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, chosen);
   const PictureFolders others = folders_at(path, "data.test_path");
   const std::filesystem::path& place = others.test_place.empty() ? others.train_place : others.test_place;
   const auto is_place = [&](const std::filesystem::path& folder) {
@@ -122,7 +123,7 @@ std::shared_ptr<const ExampleSet> test_pictures(const Options& options, const Pi
                       folders.train_place.string());
   if (!folders.test_place.empty() && !is_place(folders.test_place)) warn_of_left_out({folders.test_place});
   warn_of_left_out(others.left_out);
-  return read_test_pictures(others, shape, scales);
+  return read_test_pictures(others, shape, chosen);
 }
 
 }  // namespace
@@ -177,7 +178,7 @@ std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& sha
   // A model that was trained on arrays has numbers for classes.
   for (std::int64_t i = 0; shape.class_names.empty() && i < shape.classes; ++i)
     named.class_names.push_back(std::to_string(i));
-  return read_test_pictures(folders, named, true);
+  return read_test_pictures(folders, named, {.scales = true});
 }
 
 }  // namespace gossamer

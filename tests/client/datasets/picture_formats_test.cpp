@@ -1,11 +1,16 @@
 // Damaged pictures. tests/integration/pictures_test.py compares the pixels of whole ones.
 #include <gmock/gmock.h>
+#include <hwy/targets.h>
 
 #include <filesystem>
+#include <random>
 #include <string>
 #include <string_view>
 
 #include "client/datasets/pictures/formats/raster.h"
+#include "client/datasets/pictures/formats/stb.h"
+#include "client/datasets/pictures/scaling.h"
+#include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "tests/support/folders.h"
@@ -34,6 +39,12 @@ TEST(PictureFormats, AFileCutAnywhereIsRefusedOrHasAllItsPixels) {
   for (const auto& entry : std::filesystem::directory_iterator(sample_pictures())) {
     if (!entry.path().has_extension()) continue;  // a finding of the fuzzer
     const std::string name = entry.path().filename().string(), content = read_text(entry.path());
+    if (!has_stb() && (name.ends_with(".gif") || name.ends_with(".tga"))) {
+      EXPECT_THAT([&] { picture_in(name, content); },
+                  ::testing::ThrowsMessage<FileError>(::testing::HasSubstr("built without stb")));
+      ++files;
+      continue;
+    }
     const Raster whole = picture_in(name, content);
     for (std::size_t size = 0; size < content.size(); ++size) {
       try {
@@ -72,9 +83,44 @@ TEST(PictureFormats, OthersAreRefusedByTheirName) {
 }
 
 TEST(PictureFormats, ScalingAndGreyKeep16Bits) {
-  const Raster grey = scaled_to(in_grey(picture_in("x", "P3 1 1 65535 1000 2000 3000")), 2, 3);
+  const Raster grey =
+      scaled_to(in_grey(picture_in("x", "P3 1 1 65535 1000 2000 3000")), 2, 3, usual_scaler());
   ASSERT_EQ(grey.samples(), 6U);
   EXPECT_NEAR(grey.at(5), 0.299 * 1000 + 0.587 * 2000 + 0.114 * 3000, 4);
+}
+
+// Noise of all kinds and of sizes from one pixel on, shrunk and enlarged.
+std::vector<std::uint32_t> scaled_noise(Scaler scaler) {
+  std::mt19937 random(1);
+  const auto extent = [&] { return 1 + static_cast<int>(random() % 60); };
+  std::vector<std::uint32_t> samples;
+  for (int i = 0; i < 200; ++i) {
+    const int width = extent(), height = extent(), new_width = extent(), new_height = extent();
+    Raster raster = blank_raster(width, height, i % 2 == 0 ? 1 : 3, i % 4 < 2);
+    for (std::uint8_t& byte : raster.bytes) byte = static_cast<std::uint8_t>(random());
+    const Raster scaled = scaled_to(raster, new_width, new_height, scaler);
+    for (std::size_t sample = 0; sample < scaled.samples(); ++sample) samples.push_back(scaled.at(sample));
+  }
+  return samples;
+}
+
+TEST(PictureScalers, DifferOnlyInRounding) {
+  if (!has_stb()) GTEST_SKIP() << "built without stb";
+  const std::vector<std::uint32_t> fast = scaled_noise(Scaler::fast), stb = scaled_noise(Scaler::stb);
+  for (std::size_t i = 0; i < fast.size(); ++i) ASSERT_NEAR(fast[i], stb[i], 1) << i;
+}
+
+// Stored runs have checksums of such pixels.
+TEST(PictureScalers, TheFastOneHasTheSameBitsEverywhere) {
+  for (const std::int64_t target : hwy::SupportedAndGeneratedTargets()) {
+    hwy::SetSupportedTargetsForTest(target);
+    hwy::GetChosenTarget().Update(hwy::SupportedTargets());
+    const std::vector<std::uint32_t> samples = scaled_noise(Scaler::fast);
+    EXPECT_EQ(checksum_of(std::as_bytes(std::span(samples))), 13232848438465995584U)
+        << hwy::TargetName(target);
+  }
+  hwy::SetSupportedTargetsForTest(0);
+  hwy::GetChosenTarget().Update(hwy::SupportedTargets());
 }
 
 }  // namespace

@@ -8,3 +8,4 @@ gossamer_test(model_tests LABELS unit TORCH TIMEOUT 300
   ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
 gossamer_test(stage_tests IN model_tests LABELS unit TORCH SOURCES stages_test.cpp LINKS gossamer_client gossamer_datasets
   ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/lsan.supp")
+target_compile_definitions(model_tests PRIVATE GOSSAMER_TEST_PYTHON="${GOSSAMER_TEST_PYTHON}")

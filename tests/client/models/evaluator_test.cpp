@@ -25,19 +25,19 @@ class Examples final : public ExampleSet {
   std::int64_t size() const override { return batch_.features.size(0); }
   const ExampleShape& shape() const override { return shape_; }
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    copy(batch_.features, indices, shape_.feature_count(), features);
-    copy(batch_.labels, indices, shape_.labels, labels);
+    copy_rows(batch_.features, indices, shape_.feature_count(), features);
+    copy_rows(batch_.labels, indices, shape_.labels, labels);
   }
   void gather(std::span<const std::int64_t> indices, std::int64_t* tokens,
               std::int64_t* labels) const override {
-    copy(batch_.features, indices, shape_.feature_count(), tokens);
-    copy(batch_.labels, indices, shape_.labels, labels);
+    copy_rows(batch_.features, indices, shape_.feature_count(), tokens);
+    copy_rows(batch_.labels, indices, shape_.labels, labels);
   }
   const testing::Batch& batch() const { return batch_; }
 
  private:
   template <class T>
-  static void copy(const at::Tensor& tensor, std::span<const std::int64_t> indices, std::int64_t width,
+  static void copy_rows(const at::Tensor& tensor, std::span<const std::int64_t> indices, std::int64_t width,
                    T* out) {
     for (std::int64_t index : indices) out = std::copy_n(tensor.data_ptr<T>() + index * width, width, out);
   }

@@ -52,7 +52,7 @@ class ModelFile : public ::testing::TestWithParam<std::string> {
   };
   Output python(const std::string& program) const {
     std::ofstream(path("program.py")) << program;
-    const std::string command = "/usr/bin/python3 '" + path("program.py") + "' 2>&1";
+    const std::string command = GOSSAMER_TEST_PYTHON " '" + path("program.py") + "' 2>&1";
     std::FILE* pipe = ::popen(command.c_str(), "r");
     std::string text;
     std::array<char, 4096> buffer{};

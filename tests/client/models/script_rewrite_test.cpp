@@ -44,11 +44,12 @@ std::int64_t count_operators(const std::string& file, std::string_view name) {
 }
 
 TEST(FastLayers, ComputeTheSameAsLibtorchs) {
-  if (std::system("/usr/bin/python3 -c 'import torch'") != 0)
+  if (std::system(GOSSAMER_TEST_PYTHON " -c 'import torch'") != 0)
     GTEST_SKIP() << "no python3-torch on this machine";
   const TemporaryFolder folder;
   const std::string script = source_folder() / "tests/client/models/script_networks.py";
-  ASSERT_EQ(std::system(("/usr/bin/python3 '" + script + "' '" + folder.path().string() + "'").c_str()), 0);
+  ASSERT_EQ(std::system((GOSSAMER_TEST_PYTHON " '" + script + "' '" + folder.path().string() + "'").c_str()),
+            0);
   for (const auto& file : std::filesystem::directory_iterator(folder.path())) {
     SCOPED_TRACE(file.path().filename());
     const auto fast = results_of_script(file.path(), "true"), plain = results_of_script(file.path(), "false");

@@ -242,8 +242,8 @@ void expect_odd_archives_to_be_read_or_refused(const TemporaryFolder& folder, co
 TEST(Stages, AreCutFromTorchScriptSequences) {
   const TemporaryFolder folder;
   const std::string script = source_folder() / "tests/client/models/script_sequences.py";
-  if (std::system(("/usr/bin/python3 '" + script + "' '" + folder.path().string() + "'").c_str()) != 0) {
-    ASSERT_NE(std::system("/usr/bin/python3 -c 'import torch'"), 0);
+  if (std::system((GOSSAMER_TEST_PYTHON " '" + script + "' '" + folder.path().string() + "'").c_str()) != 0) {
+    ASSERT_NE(std::system(GOSSAMER_TEST_PYTHON " -c 'import torch'"), 0);
     GTEST_SKIP() << "no python3-torch on this machine";
   }
   const ExampleShape shape{FeatureKind::pixels, {3, 12, 14}, 1, 10};

@@ -72,7 +72,7 @@ class Process:
             finally:
                 os._exit(127)
         os.close(errors)
-        self.ended = os.pidfd_open(self.id)
+        self.ended = LIBC.syscall(434, self.id, 0)  # pidfd_open(), which conda-forge's Python lacks
 
     def poll(self, seconds=0):
         """Returns the exit code, 128 + the signal that ended the process, or None if it is still running."""

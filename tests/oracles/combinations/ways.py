@@ -14,7 +14,8 @@ from processes import Finding, Gate, Process, execute, wait_until
 
 PATIENT = ["--server.client_timeout_s", "400", "--client.server_timeout_s", "400"]
 MPIRUN = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--bind-to", "none", "--mca", "pml", "ob1",
-          "--mca", "btl", "self,vader", "--mca", "oob_tcp_if_include", "lo", "--mca", "odls_base_sigkill_timeout", "0"]
+          "--mca", "btl", "self,vader", "--mca", "odls_base_sigkill_timeout", "0"]
+os.environ["OMPI_MCA_oob_tcp_if_include"] = "lo"  # as a flag, Open MPI 5 refuses it
 REFUSALS = (2, 4)  # exit codes: of a configuration, of a file
 FAILURE = 3
 

@@ -55,6 +55,8 @@ class PairDraw:
                 self.keys["pruning.end_round"] = 0
         if "turns" in schema.values("cohort.sampler") and random.Random(f"{seed} turns").random() < 0.25:
             self.keys["cohort.sampler"] = "turns"
+        if form == "pictures" and random.Random(f"{seed} scaler").random() < 0.5:
+            self.keys.update({"data.pictures.size": 5, "data.pictures.scaler": "fast"})
         if form in ("images", "pictures") and rng.random() < 0.5:
             self.keys.update(rng.choice([{"client.random_crop": 1}, {"client.random_flip": "true"}]))
 

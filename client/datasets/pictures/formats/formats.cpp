@@ -1,11 +1,6 @@
 // The parts that decoders share.
 #include "client/datasets/pictures/formats/formats.h"
 
-#include <stb_image.h>
-
-#include <algorithm>
-#include <memory>
-
 #include "core/error.h"
 #include "core/system/input_memory.h"
 
@@ -46,17 +41,6 @@ Raster PictureFile::raster(std::int64_t width, std::int64_t height, int channels
       std::string(name) + ", of " + std::to_string(width) + " x " + std::to_string(height) + " pixels",
       static_cast<std::uint64_t>(kCopies * width * height * channels * (is_deep ? 2 : 1)));
   return blank_raster(static_cast<int>(width), static_cast<int>(height), channels, is_deep);
-}
-
-void decode_with_stb(const PictureFile& file, Raster& raster) {
-  int width = 0, height = 0, stored_channels = 0;
-  const std::unique_ptr<stbi_uc, void (*)(void*)> pixels(
-      stbi_load_from_memory(file.bytes.data(), static_cast<int>(file.bytes.size()), &width, &height,
-                            &stored_channels, raster.channels),
-      stbi_image_free);
-  if (!pixels) file.refuse(stbi_failure_reason() == nullptr ? "it is damaged" : stbi_failure_reason());
-  if (width != raster.width || height != raster.height) file.refuse("an invalid header");
-  std::copy_n(pixels.get(), raster.bytes.size(), raster.bytes.begin());
 }
 
 bool ends_without_jump(std::jmp_buf& way_out, const std::function<void()>& calls) {

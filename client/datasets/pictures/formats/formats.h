@@ -41,10 +41,6 @@ Raster decode_tga(const PictureFile& file);
 Raster decode_tiff(const PictureFile& file);
 Raster decode_webp(const PictureFile& file);
 
-// stb_image takes missing bytes for zeros, so the caller checks the length first. Fills `raster`, which has
-// the extents of the file's header.
-void decode_with_stb(const PictureFile& file, Raster& raster);
-
 // The orientation in a block of EXIF data; 1 if it has none, or is damaged.
 int exif_orientation(std::span<const std::uint8_t> exif);
 

@@ -1,9 +1,6 @@
 #include "client/datasets/pictures/formats/raster.h"
 
-#include <stb_image_resize.h>
-
 #include <algorithm>
-#include <new>
 #include <utility>
 
 namespace gossamer {
@@ -87,16 +84,6 @@ Raster in_grey(const Raster& raster) {
   for (std::size_t i = 0; i < grey.pixels(); ++i)
     grey.set(i, (77 * raster.at(3 * i) + 150 * raster.at(3 * i + 1) + 29 * raster.at(3 * i + 2)) / 256);
   return grey;
-}
-
-Raster scaled_to(const Raster& raster, int width, int height) {
-  Raster scaled = blank_raster(width, height, raster.channels, raster.is_deep);
-  if (stbir_resize(raster.bytes.data(), raster.width, raster.height, 0, scaled.bytes.data(), width, height, 0,
-                   raster.is_deep ? STBIR_TYPE_UINT16 : STBIR_TYPE_UINT8, raster.channels,
-                   STBIR_ALPHA_CHANNEL_NONE, 0, STBIR_EDGE_CLAMP, STBIR_EDGE_CLAMP, STBIR_FILTER_DEFAULT,
-                   STBIR_FILTER_DEFAULT, STBIR_COLORSPACE_LINEAR, nullptr) == 0)
-    throw std::bad_alloc();
-  return scaled;
 }
 
 }  // namespace gossamer

@@ -55,9 +55,8 @@ Raster blank_raster(int width, int height, int channels, bool is_deep);
 
 // Upright, on a white ground (1 or 3 channels), and with 8 bits if these lose nothing.
 Raster as_shown(Raster raster);
-// These two require 1 or 3 channels.
+// Requires 1 or 3 channels.
 Raster in_grey(const Raster& raster);
-Raster scaled_to(const Raster& raster, int width, int height);
 
 inline constexpr int kMostPictureExtent = 1 << 14;
 

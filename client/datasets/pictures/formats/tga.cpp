@@ -1,5 +1,6 @@
 // TGA, by stb_image, once the file is known to be whole.
 #include "client/datasets/pictures/formats/formats.h"
+#include "client/datasets/pictures/formats/stb.h"
 
 namespace gossamer {
 namespace {

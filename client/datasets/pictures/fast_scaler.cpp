@@ -1,0 +1,147 @@
+// Rows are blended first, since their samples lie side by side, and then the pixels of each new row.
+#include "client/datasets/pictures/fast_scaler.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <numeric>
+
+#undef HWY_TARGET_INCLUDE
+#define HWY_TARGET_INCLUDE "client/datasets/pictures/fast_scaler.cpp"
+#include <hwy/foreach_target.h>
+#include <hwy/highway.h>
+
+HWY_BEFORE_NAMESPACE();
+namespace gossamer::HWY_NAMESPACE {
+namespace {
+namespace hn = hwy::HWY_NAMESPACE;
+
+// Mitchell and Netravali, Reconstruction filters in computer graphics, 1988; six times its value.
+double cubic_filter(double x, double b) {
+  const double c = (1 - b) / 2;
+  if (x < 1) return ((12 - 9 * b - 6 * c) * x + 12 * b + 6 * c - 18) * x * x + 6 - 2 * b;
+  return x < 2 ? (((-b - 6 * c) * x + 6 * b + 30 * c) * x - 12 * b - 48 * c) * x + 8 * b + 24 * c : 0;
+}
+
+// Along one axis, new pixel i is the sum of `count` weighted old ones, from first[i] on.
+struct FilterTaps {
+  std::size_t count;
+  std::vector<std::size_t> first{};
+  std::vector<float> weights{};
+};
+
+FilterTaps filter_taps(int from, int to) {
+  const double step = static_cast<double>(from) / to, stretch = std::max(step, 1.0);
+  const int reach = static_cast<int>(std::ceil(4 * stretch)), count = std::min(reach, from);
+  FilterTaps taps{static_cast<std::size_t>(count)};
+  std::vector<double> weights(taps.count);
+  for (int i = 0; i < to; ++i) {
+    const double centre = (i + 0.5) * step - 0.5;
+    const int begin = static_cast<int>(std::ceil(centre - 2 * stretch)),
+              first = std::clamp(begin, 0, from - count);
+    std::ranges::fill(weights, 0);
+    for (int at = begin; at < begin + reach; ++at)  // beyond an edge its pixel is repeated
+      weights[static_cast<std::size_t>(std::clamp(at, 0, from - 1) - first)] +=
+          cubic_filter(std::abs(at - centre) / stretch, to > from ? 0 : 1.0 / 3);
+    const double sum = std::accumulate(weights.begin(), weights.end(), 0.0);
+    for (const double weight : weights) taps.weights.push_back(static_cast<float>(weight / sum));
+    taps.first.push_back(static_cast<std::size_t>(first));
+  }
+  return taps;
+}
+
+// A pixel's channels, and the samples after them, which are computed and overwritten.
+constexpr std::size_t kPixelLanes = 4;
+using PixelLanes = float __attribute__((vector_size(kPixelLanes * sizeof(float))));
+// These rows share each weight, and their sums do not wait for each other.
+constexpr std::size_t kRowsAtOnce = 8;
+using FloatRows = std::array<std::vector<float>, kRowsAtOnce>;
+
+void blend_pixels(const FloatRows& wide, const FilterTaps& taps, std::size_t channels, FloatRows& narrow) {
+  for (std::size_t x = 0; x < taps.first.size(); ++x) {
+    std::array<PixelLanes, kRowsAtOnce> sums{};
+    for (std::size_t tap = 0; tap < taps.count; ++tap) {
+      for (std::size_t row = 0; row < kRowsAtOnce; ++row) {
+        PixelLanes pixel;
+        std::memcpy(&pixel, &wide[row][(taps.first[x] + tap) * channels], sizeof pixel);
+        sums[row] += taps.weights[x * taps.count + tap] * pixel;
+      }
+    }
+    for (std::size_t row = 0; row < kRowsAtOnce; ++row)
+      std::memcpy(&narrow[row][x * channels], &sums[row], sizeof(PixelLanes));
+  }
+}
+
+// Goes on from sample `i` while kVectors vectors are left, and returns where it has stopped. Products are
+// rounded, since not all processors can fuse them.
+template <class Sample, std::size_t kVectors, class Floats>
+std::size_t blend_rows(Floats floats, const Raster& raster, const FilterTaps& taps, std::size_t y,
+                       std::size_t i, float* blended) {
+  const std::size_t length = raster.row_bytes() / sizeof(Sample), lanes = hn::Lanes(floats),
+                    count = taps.count;
+  const Sample* const rows = reinterpret_cast<const Sample*>(raster.bytes.data()) + taps.first[y] * length;
+  const float* const weights = &taps.weights[y * count];
+  for (; i + kVectors * lanes <= length; i += kVectors * lanes) {
+    std::array<hn::Vec<Floats>, kVectors> sums;
+    for (auto& sum : sums) sum = hn::Zero(floats);
+    for (std::size_t tap = 0; tap < count; ++tap) {
+      for (std::size_t v = 0; v < kVectors; ++v) {
+        const auto samples = hn::LoadU(hn::Rebind<Sample, Floats>(), rows + tap * length + i + v * lanes);
+        const auto values = hn::ConvertTo(floats, hn::PromoteTo(hn::Rebind<std::int32_t, Floats>(), samples));
+        sums[v] = hn::Add(sums[v], hn::Mul(values, hn::Set(floats, weights[tap])));
+      }
+    }
+    for (std::size_t v = 0; v < kVectors; ++v) hn::StoreU(sums[v], floats, blended + i + v * lanes);
+  }
+  return i;
+}
+
+template <class Sample>
+void round_row(const float* __restrict sums, std::size_t y, Raster& scaled) {
+  const std::size_t length = scaled.row_bytes() / sizeof(Sample);
+  const auto white = static_cast<int>(scaled.white());
+  std::uint8_t* const row = &scaled.bytes[y * scaled.row_bytes()];
+  for (std::size_t i = 0; i < length; ++i) {
+    const auto sample =
+        static_cast<Sample>(std::min(std::max((static_cast<int>(2 * sums[i]) + 1) >> 1, 0), white));
+    std::memcpy(row + i * sizeof sample, &sample, sizeof sample);
+  }
+}
+
+template <class Sample>
+void scale_samples(const Raster& raster, Raster& scaled) {
+  const FilterTaps across = filter_taps(raster.width, scaled.width),
+                   down = filter_taps(raster.height, scaled.height);
+  FloatRows wide, narrow;
+  wide.fill(std::vector<float>(raster.row_bytes() / sizeof(Sample) + kPixelLanes));
+  narrow.fill(std::vector<float>(scaled.row_bytes() / sizeof(Sample) + kPixelLanes));
+  for (std::size_t top = 0; top < down.first.size(); top += kRowsAtOnce) {
+    const std::size_t rows = std::min(kRowsAtOnce, down.first.size() - top);
+    for (std::size_t row = 0; row < rows; ++row) {
+      float* const blended = wide[row].data();
+      std::size_t i = blend_rows<Sample, 4>(hn::ScalableTag<float>(), raster, down, top + row, 0, blended);
+      i = blend_rows<Sample, 1>(hn::CappedTag<float, 4>(), raster, down, top + row, i, blended);
+      blend_rows<Sample, 1>(hn::CappedTag<float, 1>(), raster, down, top + row, i, blended);
+    }
+    blend_pixels(wide, across, static_cast<std::size_t>(raster.channels), narrow);
+    for (std::size_t row = 0; row < rows; ++row) round_row<Sample>(narrow[row].data(), top + row, scaled);
+  }
+}
+
+void scale_raster(const Raster& raster, Raster& scaled) {
+  (raster.is_deep ? scale_samples<std::uint16_t> : scale_samples<std::uint8_t>)(raster, scaled);
+}
+
+}  // namespace
+}  // namespace gossamer::HWY_NAMESPACE
+HWY_AFTER_NAMESPACE();
+
+#if HWY_ONCE
+namespace gossamer {
+
+HWY_EXPORT(scale_raster);
+
+void scale_fast(const Raster& raster, Raster& scaled) { HWY_DYNAMIC_DISPATCH(scale_raster)(raster, scaled); }
+
+}  // namespace gossamer
+#endif

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstdint>
+
+#include "client/datasets/pictures/formats/raster.h"
+#include "core/options.h"
+
+namespace gossamer {
+
+// data.pictures.scaler. Both shrink with Mitchell's cubic filter and enlarge with Catmull-Rom's, but they
+// round differently, and checksums and splits by content hash the pixels.
+enum class Scaler : std::uint8_t { stb, fast };
+
+// stb's if the build has it.
+Scaler usual_scaler();
+Scaler chosen_scaler(const Options& options);
+// Replaces `auto`, so that the run records its scaler.
+void settle_scaler(Options& options);
+
+// Requires 1 or 3 channels. Throws ConfigError if the build lacks the scaler.
+Raster scaled_to(const Raster& raster, int width, int height, Scaler scaler);
+
+}  // namespace gossamer

@@ -42,6 +42,11 @@ std::string gnuplot_text(const std::string& text, bool png) {
   std::string inside;
   for (const char c : printable_label(text)) {
     if (c == '\'') inside += '\'';
+    // gnuplot 6 reads \U+0041 as a letter, even there. U+2060 is invisible.
+    if (c == '+' && inside.ends_with("\\U")) {
+      inside += png ? "\u2060+" : "&#x2B;";
+      continue;
+    }
     if (!png && (c == '&' || c == '>')) {
       inside += c == '&' ? "&#x26;" : "&#x3E;";
     } else {

@@ -158,7 +158,7 @@ fs::path resumed_folder(const Options& options) {
 }
 
 std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback) {
-  if (!options.flag("run.resume")) return std::nullopt;
+  if (options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return std::nullopt;
   const RunFolder folder(resumed_folder(options));
   if (!fs::exists(folder.config()) || !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
   return value_in(folder, key, std::move(fallback));

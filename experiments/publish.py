@@ -74,7 +74,7 @@ def replaced(block: re.Match[str], report: pathlib.Path) -> str:
 
 
 def main() -> None:
-    if len(sys.argv) != 2 or not (report := pathlib.Path(sys.argv[1])).joinpath("index.html").exists():
+    if len(sys.argv) != 2 or not (report := pathlib.Path(sys.argv[1])).is_dir():
         sys.exit("usage: experiments/publish.py DIR, a folder that gossamer experiment report has written")
     page = ROOT / "docs" / "results.md"
     text = page.read_text(encoding="utf-8")

@@ -53,9 +53,9 @@ install_from_conda() {
   grep -qsF "=$conda_prefix/bin/g++" "$cache" || rm -rf "$cache" "${cache%/*}"/{CMakeFiles,build.ninja}
 }
 
-# enter_environment [PREFIX]
+# enter_environment PREFIX: does nothing if there is none.
 enter_environment() {
-  local prefix=${1:-$conda_prefix}
+  local prefix=$1
   [[ -d $prefix ]] || return 0
   # Each installation gives the compiler a new date.
   export PATH=$prefix/bin:$PATH CC=$prefix/bin/gcc CXX=$prefix/bin/g++ CCACHE_COMPILERCHECK=content

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 COMPILED_IN = {"cereal", "cppzmq", "fmt", "libboost-headers", "libstdcxx", "nlohmann_json", "spdlog"}
-HEADING = """This wheel contains code of these packages of conda-forge, whose licences are in the folders beside this file.
+HEADING = """This wheel contains code of these packages of conda-forge, whose licences are in the folders here.
 The libraries in gossamer.libs/ differ from conda-forge's only in their names and search paths, and can be replaced.
 """
 

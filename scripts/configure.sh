@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/conda.sh
-enter_environment
+enter_environment "$conda_prefix"
 
 [[ ! -f build/release/build.ninja ]] || exec cmake build/release "$@"
 options=(-DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WITH_BENCHMARKS=OFF -DGOSSAMER_WARNINGS=OFF)

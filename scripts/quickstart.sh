@@ -49,7 +49,7 @@ library=build/release/libgossamer_cli.so
 
 ((${#own[@]} == 0)) || leave_to_user "${own[@]}"
 scripts/install_deps.sh "${source[@]}"
-enter_environment
+enter_environment "$conda_prefix"
 
 mkdir -p build/logs
 log=build/logs/quickstart.log

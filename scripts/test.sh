@@ -53,7 +53,7 @@ else
   esac
 fi
 scripts/install_deps.sh "$needs" || exit 1
-enter_environment
+enter_environment "$conda_prefix"
 
 jobs=$(nproc)
 reports=$PWD/build/reports

@@ -58,8 +58,7 @@ void TrainerPool::push(std::function<void(Client&)> job) {
 }
 
 void TrainerPool::work(Client& client) {
-  at::set_num_threads(1);  // per thread: the pool is the parallelism
-  for (;;) {
+  for (bool is_first = true;; is_first = false) {
     std::function<void(Client&)> job;
     {
       std::unique_lock lock(mutex_);
@@ -68,6 +67,9 @@ void TrainerPool::work(Client& client) {
       job = std::move(jobs_.front());
       jobs_.pop_front();
     }
+    // Per thread: the pool is the parallelism. Not before all threads have started, since glibc aborts if
+    // their stacks leave no memory for libtorch's thread-local variables.
+    if (is_first) at::set_num_threads(1);
     job(client);
   }
 }

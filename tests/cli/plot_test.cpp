@@ -256,9 +256,13 @@ TEST_F(Plot, WithoutGnuplotOnlyPicturesAreMissing) {
   const std::string csv = refusal({{run}, {"round"}, {"test_accuracy"}, root_ / "c.csv"});
   draw_curve(RunFolder(run));
   ASSERT_EQ(::setenv("PATH", path.c_str(), 1), 0);
+#ifdef GOSSAMER_GNUPLOT  // the build's own
+  EXPECT_EQ(reason, "drawn");
+#else
   EXPECT_THAT(reason, HasSubstr("apt-get install gnuplot-nox"));
-  EXPECT_EQ(csv, "drawn");
   EXPECT_FALSE(fs::exists(run / "curve.svg"));
+#endif
+  EXPECT_EQ(csv, "drawn");
   EXPECT_FALSE(fs::exists(temporary_path(run / "curve.svg")));
 }
 

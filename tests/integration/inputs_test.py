@@ -53,6 +53,10 @@ class Memory(Inputs):
         self.assertIn("rows.csv: needs 900 MB of memory", self.refusal("csv", "rows.csv"))
 
     def test_a_limit_without_room_for_the_buffer_of_openblas(self):
+        loaded = subprocess.run([PROGRAM, "--version"], env={"LD_DEBUG": "files"}, capture_output=True, text=True)
+        if "libmkl" in loaded.stderr:
+            self.skipTest("this libtorch multiplies with MKL")
+
         def limit():
             resource.setrlimit(resource.RLIMIT_DATA, (150 * 10**6,) * 2)
             resource.setrlimit(resource.RLIMIT_CPU, (20, 20))

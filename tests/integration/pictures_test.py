@@ -55,7 +55,7 @@ class Pictures(Runs):
 
     def test_formats_of_8_bits(self):
         unread = (".gif", ".tga") if lacks("stb") else ()
-        self.check_cases([case for case in made_pictures.of_8_bits() if not case[0].endswith(unread)])
+        self.check_cases([case for case in made_pictures.of_8_bits() if not case[0].lower().endswith(unread)])
 
     def test_formats_of_16_bits_among_others(self):
         others = [("a.pgm", pnm(noise()), noise()), ("z.ppm", pnm(noise(3)), noise(3))]
@@ -99,8 +99,9 @@ class Pictures(Runs):
     def test_a_run_keeps_its_scaler(self):
         keys, whole, parts = self.scaled_run(), self.new_path(), self.new_path()
         for out, rounds in ((whole, 2), (parts, 1)):
-            self.finish(self.launch(f"simulate {keys} --data.pictures.scaler fast --run.out {out} --run.rounds {rounds}"))
-        resume = f"simulate {keys} --run.resume {parts} --run.rounds 2"
+            run = f"simulate {keys} --data.pictures.scaler fast --run.out {out} --run.rounds {rounds}"
+            self.finish(self.launch(run))
+        resume = f"simulate {keys} --run.resume --run.out {parts} --run.rounds 2"
         self.assertIn("data.pictures.scaler", self.finish(self.launch(f"{resume} --data.pictures.scaler stb"), code=2))
         self.finish(self.launch(resume))
         self.assertEqual((setting_in(parts, "data.pictures.scaler"), model_in(parts)), ("fast", model_in(whole)))
@@ -108,7 +109,7 @@ class Pictures(Runs):
     def test_a_released_run_goes_on_with_stb_alone(self):
         stored = pathlib.Path(__file__).resolve().parents[1] / "released/ba1adabc/scaled"
         out = shutil.copytree(stored / "run", self.new_path())
-        resume = f"simulate {out}/config.ini --run.resume {out} --run.rounds 2"
+        resume = f"simulate {out}/config.ini --run.resume --run.out {out} --run.rounds 2"
         place = ("env", "-C", str(stored))
         self.assertIn("data.pictures.scaler = fast: the run was begun with stb",
                       self.finish(self.launch(f"{resume} --data.pictures.scaler fast", place), code=2))
@@ -123,9 +124,11 @@ class Pictures(Runs):
         for chosen, settled in (("auto", "fast" if lacks("stb") else "stb"), ("fast", "fast")):
             address, served, simulated = address_of(self.free_port()), self.new_path(), self.new_path()
             run = f"{keys} --data.pictures.scaler {chosen} --run.out"
-            self.finish(self.launch(f"client {keys} --server.connect {address}"), self.launch(f"simulate {run} {simulated}"),
+            self.finish(self.launch(f"client {keys} --server.connect {address}"),
+                        self.launch(f"simulate {run} {simulated}"),
                         self.launch(f"server {run} {served} --server.listen {address}"))
-            self.assertEqual((setting_in(served, "data.pictures.scaler"), model_in(served)), (settled, model_in(simulated)))
+            self.assertEqual(setting_in(served, "data.pictures.scaler"), settled)
+            self.assertEqual(model_in(served), model_in(simulated))
 
 
 if __name__ == "__main__":

@@ -55,7 +55,8 @@ class TwoBuilds(unittest.TestCase):
                     self.skipTest(f"no stored runs in {ARCHIVE}")
                 for program, out in ((self.here, f"{name}.here"), (self.there, f"{name}.there")):
                     shutil.copytree(self.top / name, self.top / out)
-                    self.run_together((program, f"simulate {name}/config.ini --run.resume {out} --run.rounds {rounds}"))
+                    keys = f"{name}/config.ini --run.resume --run.out {out} --run.rounds {rounds}"
+                    self.run_together((program, f"simulate {keys}"))
                 self.expect_close(name)
 
     def test_a_mixed_fleet(self):

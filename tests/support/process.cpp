@@ -86,7 +86,11 @@ std::optional<int> Process::wait(std::chrono::milliseconds limit) {
 
 void Process::signal(int number) const { kill(pid_, number); }
 
-std::string Process::output() const { return read_file(log_); }
+std::string Process::output() const {
+  std::string text = read_file(log_);
+  std::erase(text, '\0');  // Open MPI 5 writes one after its notices
+  return text;
+}
 
 TemporaryFolder::TemporaryFolder() {
   std::string pattern = (std::filesystem::temp_directory_path() / "gossamer-test-XXXXXX").string();

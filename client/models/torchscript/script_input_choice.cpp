@@ -1,6 +1,8 @@
 #include "client/models/torchscript/script_input_choice.h"
 
 #include <ATen/CPUGeneratorImpl.h>
+#include <ATen/record_function.h>
+#include <c10/util/ScopeExit.h>
 #include <torch/torch.h>
 
 #include <algorithm>
@@ -18,13 +20,33 @@ struct Misfit {
   bool has_run = false;  // on some batch
 };
 
+// From libtorch 2 on, an LSTM runs in oneDNN, which takes an input of any shape and reads a part of it. The
+// check is in Python, and a trace leaves it out.
+at::Tensor with_checked_lstms(const InputTrial& predict, const ScriptInputs& inputs,
+                              const at::Tensor& features) {
+  thread_local bool fits = true;
+  const auto watch = [](const at::RecordFunction& call) -> std::unique_ptr<at::ObserverContext> {
+    if (std::string_view(call.name()) != "aten::mkldnn_rnn_layer") return nullptr;
+    const at::Tensor &input = call.inputs()[0].toTensor(), &weights = call.inputs()[1].toTensor();
+    fits = fits && input.dim() == 3 && input.size(2) == weights.size(1);
+    return nullptr;
+  };
+  fits = true;
+  const at::CallbackHandle handle =
+      at::addThreadLocalCallback(at::RecordFunctionCallback(watch).needsInputs(true));
+  const auto removal = c10::make_scope_exit([&] { at::removeCallback(handle); });
+  at::Tensor prediction = predict(inputs, features);
+  if (!fits) throw std::runtime_error("an LSTM expects three axes, of which the last has its input_size");
+  return prediction;
+}
+
 // Two batch sizes, since torch.jit.trace() can write the one that it saw into the module.
 std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outputs,
                                 const InputTrial& predict) {
   for (const std::int64_t examples : {2, 3}) {
     at::Tensor prediction;
     try {
-      prediction = predict(inputs, inputs.zeros(examples));
+      prediction = with_checked_lstms(predict, inputs, inputs.zeros(examples));
     } catch (const std::exception& error) {
       if (const auto clause = lacking_operator_in(error)) return Misfit{*clause, true};
       const std::string reason =
@@ -46,7 +68,7 @@ bool predicts_otherwise(const ScriptInputs& chosen, const ScriptInputs& other, c
   constexpr double kRounding = 1e-4;
   const at::Tensor features = other.random(2, at::detail::createCPUGenerator(1));
   try {
-    const at::Tensor first = predict(chosen, features), second = predict(other, features);
+    const at::Tensor first = predict(chosen, features), second = with_checked_lstms(predict, other, features);
     return first.squeeze().sizes() == second.squeeze().sizes() &&
            !at::allclose(first.squeeze(), second.squeeze(), kRounding, kRounding, /*equal_nan=*/true);
   } catch (const std::exception&) {

@@ -20,7 +20,9 @@ std::vector<at::Tensor> lstm_results(const ScriptLstmCase& given, bool replaced)
   const auto unit = torch::jit::compile(
       "def f(x, h: List[Tensor], w: List[Tensor], b: bool, layers: int, p: float, both: bool, first: bool):\n"
       "  y, hidden, cell = torch.lstm(x, h, w, b, layers, p, True, both, first)\n"
-      "  return [y.mul_(2), hidden, cell]\n");
+      "  return [y." +
+      std::string(replaced ? "mul_" : "mul") +  // oneDNN's layer needs its output unchanged
+      "(2), hidden, cell]\n");
   auto graph = torch::jit::toGraphFunction(unit->get_function("f")).graph()->copy();
   const auto fast = with_fast_layers(*graph);
   EXPECT_NE(fast, nullptr);

@@ -377,7 +377,7 @@ TEST_F(ScriptModel, SaysWhichOperatorIsMissing) {
     save_module(module, "        return torch.newer_relu(torch.matmul(torch.flatten(x, 1), self.w.t()))\n");
   }
   EXPECT_THAT(refusal(path("module.pt")), AllOf(HasSubstr("needs the operator aten::newer_relu"),
-                                                HasSubstr("libtorch 1."), Not(HasSubstr("\n"))));
+                                                ::testing::ContainsRegex("libtorch [0-9]+\\."), Not(HasSubstr("\n"))));
 }
 
 TEST_F(ScriptModel, AnUnknownOperatorMattersOnlyIfItRuns) {

@@ -35,7 +35,7 @@ def load(program, has_own_methods=False):
         library.add_own_methods()
 
     def become(words):
-        os.environ["PATH"] = "/nonexistent"  # gnuplot's curve would take longer than the run
+        os.environ["PATH"] = str(program.parent / "no_gnuplot")  # gnuplot's curve would take longer than the run
         argv = (ctypes.c_char_p * (len(words) + 2))(bytes(program), *map(os.fsencode, words), None)
         code = library.gossamer_main(len(words) + 1, argv)
         LIBC.fflush(None)

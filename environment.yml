@@ -35,6 +35,7 @@ dependencies:
   - onnx
   - gnuplot
   - curl
+  - make
   # The tests
   - gtest
   - gmock

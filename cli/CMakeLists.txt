@@ -129,6 +129,15 @@ else()
   include(GossamerEmptyLibraries)
 endif()
 
+# One search path serves the build and an installation. CMake would pad the former with empty entries, which stand for the
+# current folder.
+if(GOSSAMER_CONDA)
+  foreach(target gossamer gossamer_cli)
+    set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN" ${GOSSAMER_CONDA}/lib)
+    set_target_properties(${target} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
+  endforeach()
+endif()
+
 # A library of their own, so that adding them to a build compiles nothing but bench.cpp again.
 if(GOSSAMER_WITH_BENCHMARKS)
   set(sources bench_aggregation.cpp bench_clipping.cpp bench_compression.cpp bench_privacy.cpp bench_secagg.cpp

@@ -24,10 +24,11 @@ exec 3>&1 >&2
 
 if $from_conda; then
   tools=$root/build/conda_wheel
-  mapfile -t packages < <(sed '/# The program/q' environment.yml | listed_packages | grep -vxE 'zeromq|libhwy')
-  # Later builds of these two need the C++ library of GCC 12, which Rocky 8 and 9 lack.
-  create_environment "$tools" "${packages[@]}" zeromq=4.3.4 libhwy=1.1
+  mapfile -t packages < <(sed '/# The program/q' environment.yml | listed_packages | grep -vx zeromq)
+  # Later builds of ZeroMQ need the C++ library of GCC 12, which Rocky 8 and 9 lack.
+  create_environment "$tools" "${packages[@]}" zeromq=4.3.4
   enter_environment "$tools"
+  export SKBUILD_BUILD_DIR=$tools/objects
 else
   scripts/install_deps.sh --python
   tools=$root/build/wheel_tools
@@ -38,6 +39,14 @@ PATH=$tools/bin:$PATH
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+
+# Highway needs one function of the libgcc of GCC 12. Under another name, auditwheel bundles it.
+if $from_conda; then
+  highway=$(realpath "$tools/lib/libhwy.so")
+  patchelf --set-soname libgcc_for_hwy.so.1 --output "$tools/lib/libgcc_for_hwy.so.1" "$tools/lib/libgcc_s.so.1"
+  patchelf --replace-needed libgcc_s.so.1 libgcc_for_hwy.so.1 --output "$highway.new" "$highway"
+  mv "$highway.new" "$highway" # not in place, since other environments share the file
+fi
 
 CC=${CC:-cc} CXX=${CXX:-c++} pip wheel --no-deps --wheel-dir "$work/plain" .
 auditwheel repair --wheel-dir "$work/repaired" "$work"/plain/*.whl

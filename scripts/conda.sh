@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # conda-forge's packages in place of Debian's. Once build/conda exists, the scripts that source this file build with it.
-conda_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+conda_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 conda_prefix=$conda_root/build/conda
 
 has_conda_environment() { [[ -d $conda_prefix ]]; }
@@ -22,11 +22,16 @@ create_environment() {
   else
     echo "Installing conda-forge's packages into $1, with ${tool##*/}"
     mkdir -p "${log%/*}"
+    # The earlier one comes back if this fails, as on a node without a network.
+    [[ ! -f $1/wanted ]] || { rm -rf "$1.earlier" && mv "$1" "$1.earlier"; }
     rm -rf "$1"
     if "$tool" create --yes --prefix "$1" --override-channels --channel conda-forge "${@:2}" </dev/null >"$log" 2>&1; then
       echo "$*" >"$1/wanted"
+      rm -rf "$1.earlier"
       return
     fi
+    rm -rf "$1"
+    [[ ! -d $1.earlier ]] || mv "$1.earlier" "$1"
     tail -n 20 "$log" >&2
     reason="${tool##*/} failed; see $log"
   fi
@@ -59,6 +64,7 @@ enter_environment() {
   [[ -d $prefix ]] || return 0
   # Each installation gives the compiler a new date.
   export PATH=$prefix/bin:$PATH CC=$prefix/bin/gcc CXX=$prefix/bin/g++ CCACHE_COMPILERCHECK=content
-  # A cluster's modules and other environments set these, for other compilers.
+  # A cluster's modules and other environments set these, for other compilers and Pythons.
   unset CFLAGS CXXFLAGS LDFLAGS CPATH C_INCLUDE_PATH CPLUS_INCLUDE_PATH LIBRARY_PATH PKG_CONFIG_PATH CMAKE_PREFIX_PATH
+  unset PYTHONHOME PYTHONPATH
 }

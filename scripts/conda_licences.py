@@ -18,6 +18,7 @@ The libraries in gossamer.libs/ differ from conda-forge's only in their names an
 def main(wheel: Path, licences: Path) -> None:
     # auditwheel adds a hash to each name.
     bundled = {"lib/" + re.sub(r"-[0-9a-f]{8}\.", ".", file.name) for file in (wheel / "gossamer.libs").iterdir()}
+    bundled = {name.replace("libgcc_for_hwy", "libgcc_s") for name in bundled}
     lines = [HEADING]
     for record in sorted(Path(sys.prefix, "conda-meta").glob("*.json")):
         package = json.loads(record.read_text())

@@ -10,7 +10,7 @@ mkdir scripts bin experiments
 cp "$1"/scripts/{conda,install_deps,quickstart}.sh scripts
 cp "$1/experiments/resume.sh" experiments
 sed 's/$/\r/' "$1/environment.yml" >environment.yml
-for tool in bash cat dirname env grep mkdir mktemp realpath rm sed sort tail tr; do ln -s "$(command -v $tool)" bin; done
+for tool in bash cat dirname env grep mkdir mktemp mv realpath rm sed sort tail tr; do ln -s "$(command -v $tool)" bin; done
 
 fail() {
   echo "conda_test.sh: line ${BASH_LINENO[-2]}: $*" >&2
@@ -67,3 +67,10 @@ expect 2 'expected the mpicc of an Open MPI' quickstart --mpi mpicc
 pretend mpicc 'echo "mpicc: Open MPI 4.1.4"'
 expect 1 "libtorch=\*=cpu\* zlib .*-DMPI_C_COMPILER=$work/bin/mpicc" quickstart --mpi mpicc
 expect 0 '^$' install_deps --tests
+ln -s . link
+expect 0 '^$' ../link/scripts/install_deps
+
+echo "  - another" >>environment.yml
+pretend micromamba 'exit 1'
+expect 1 'micromamba failed' install_deps
+[[ -s build/conda/wanted ]] || fail "the earlier environment is lost"

@@ -15,7 +15,7 @@ fail() {
   echo "without_root_test.sh: $*" >&2
   exit 1
 }
-container=gossamer-without-root-$$ clone=/home/user/gossamer
+container=gossamer-without-root-$$ clone=/home/user/gossamer authorities=/etc/ssl/certs/ca-certificates.crt
 work=$(mktemp -d)
 trap 'docker rm --force "$container" >/dev/null 2>&1; rm -rf "$work"' EXIT
 mkdir -p "$cache" "$work/common"
@@ -24,8 +24,8 @@ chmod 777 "$cache" "$work/common"
 # The packages are those that Rocky 8 would get.
 docker run --detach --init --network=host --tmpfs /dev/shm:exec,size=6g --name "$container" \
   --volume "$(realpath "$micromamba"):/usr/local/bin/micromamba:ro" --volume "$cache:/home/user/.cache" \
-  --volume "$work/common:$work/common" --volume "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}:/etc/trusted.crt:ro" \
-  --env={SSL_CERT_FILE,CURL_CA_BUNDLE,CONDA_SSL_VERIFY}=/etc/trusted.crt --env CONDA_PKGS_DIRS=/home/user/.cache/packages \
+  --volume "$work/common:$work/common" --volume "${SSL_CERT_FILE:-$authorities}:$authorities:ro" \
+  --env={SSL_CERT_FILE,CURL_CA_BUNDLE}=$authorities --env CONDA_PKGS_DIRS=/home/user/.cache/packages \
   --env CONDA_OVERRIDE_GLIBC=2.28 debian:bookworm-slim sleep 4h >/dev/null
 as_root() { docker exec --env DEBIAN_FRONTEND=noninteractive "$container" sh -ec "$1" >/dev/null; }
 enter=(docker exec --user user --workdir "$clone" "$container")
@@ -47,7 +47,8 @@ as_user 'scripts/quickstart.sh --conda' >"$work/again"
 ! grep -E 'Installing|Building' "$work/again" || fail "the second quickstart did not find everything done"
 cluster="env OMPI_MCA_{btl,oob}_tcp_if_include=lo $(grep '^mpirun ' README.md)"
 as_user "$(grep -o 'export PATH=.*' "$work/log"); mpirun --version | grep -F ') 5.'; $cluster"
-as_user 'env -i build/release/gossamer simulate --run.rounds 2 --run.out runs/bare; test -s runs/bare/curve.svg'
+as_user 'cd runs; echo "no library" >libutil.so.1
+  env -i ../build/release/gossamer simulate --run.rounds 2 --run.out bare; test -s bare/curve.svg'
 TMPDIR=$work/common /usr/bin/python3 -B tests/scripts/two_builds.py "$PWD/build/release/gossamer" "$container" \
   "$clone/build/release/gossamer"
 

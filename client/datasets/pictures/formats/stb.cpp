@@ -47,7 +47,8 @@ void decode_with_stb(const PictureFile& file, Raster& /*raster*/) {
 void scale_with_stb(const Raster& /*raster*/, Raster& /*scaled*/) {
   throw ConfigError(
       "data.pictures.scaler = stb: this program was built without stb, and a run keeps its scaler; "
-      "use a build that has it, or begin a new run with data.pictures.scaler = fast");
+      "use a build that has it, or begin a new run with data.pictures.scaler = fast, in a fleet at its "
+      "server");
 }
 
 #endif

@@ -62,6 +62,9 @@ as_user 'wheel=$(scripts/build_wheel.sh --conda)
 
 status=0
 as_user 'scripts/test.sh --conda' || status=1
+echo "-- the reasons of the skipped tests"
+as_user 'cat build/reports/quick.xml build/release/Testing/Temporary/LastTest.log' |
+  sed -nE '/: Skipped$/{n;p}; s/.* is skipped \((.*)\)$/\1/p; s/.*skipped: //p' | sort -u
 
 as_root 'apt-get install --yes --no-install-recommends libopenmpi-dev openmpi-bin'
 as_user 'scripts/quickstart.sh --conda --mpi mpicc'

@@ -40,14 +40,6 @@ PATH=$tools/bin:$PATH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Highway needs one function of the libgcc of GCC 12. Under another name, auditwheel bundles it.
-if $from_conda; then
-  highway=$(realpath "$tools/lib/libhwy.so")
-  patchelf --set-soname libgcc_for_hwy.so.1 --output "$tools/lib/libgcc_for_hwy.so.1" "$tools/lib/libgcc_s.so.1"
-  patchelf --replace-needed libgcc_s.so.1 libgcc_for_hwy.so.1 --output "$highway.new" "$highway"
-  mv "$highway.new" "$highway" # not in place, since other environments share the file
-fi
-
 CC=${CC:-cc} CXX=${CXX:-c++} pip wheel --no-deps --wheel-dir "$work/plain" .
 auditwheel repair --wheel-dir "$work/repaired" "$work"/plain/*.whl
 wheel unpack --dest "$work/files" "$work"/repaired/*.whl

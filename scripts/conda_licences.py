@@ -9,7 +9,7 @@ import shutil
 import sys
 from pathlib import Path
 
-COMPILED_IN = {"cereal", "cppzmq", "fmt", "libboost-headers", "libstdcxx", "nlohmann_json", "spdlog"}
+COMPILED_IN = {"cereal", "cppzmq", "fmt", "libboost-headers", "libhwy", "libstdcxx", "nlohmann_json", "spdlog"}
 HEADING = """This wheel contains code of these packages of conda-forge, whose licences are in the folders here.
 The libraries in gossamer.libs/ differ from conda-forge's only in their names and search paths, and can be replaced.
 """
@@ -18,7 +18,6 @@ The libraries in gossamer.libs/ differ from conda-forge's only in their names an
 def main(wheel: Path, licences: Path) -> None:
     # auditwheel adds a hash to each name.
     bundled = {"lib/" + re.sub(r"-[0-9a-f]{8}\.", ".", file.name) for file in (wheel / "gossamer.libs").iterdir()}
-    bundled = {name.replace("libgcc_for_hwy", "libgcc_s") for name in bundled}
     lines = [HEADING]
     for record in sorted(Path(sys.prefix, "conda-meta").glob("*.json")):
         package = json.loads(record.read_text())

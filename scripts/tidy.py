@@ -65,7 +65,7 @@ def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
     if file.startswith("examples/"):  # another project's, which sees the headers of the library
         torch = (flag for flag in builds["core/model.cpp"].flags if not flag.startswith("-I"))
         return Build(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
-    if file.startswith("tests/fuzz/"):  # compiled by the preset asan alone
+    if file.startswith(("tests/fuzz/", "engine/c/highway_targets")):  # compiled by the preset asan, or for a wheel
         return Build(file, ("-std=c++20", f"-I{ROOT}"))
     if file not in builds:
         sys.exit(f"{file}: no target of {folder} compiles it")

@@ -35,15 +35,15 @@ void require_loaded(int result, const std::string& key, const std::string& file,
   throw FileError(key + " = " + file + ": expected " + expected);
 }
 
-// A wheel's OpenSSL knows only Debian's folder.
+// A wheel's OpenSSL knows only the folder of its own distribution.
 void load_system_certificates(SSL_CTX* context) {
   SSL_CTX_set_default_verify_paths(context);
   std::error_code ignored;
   if (std::getenv("SSL_CERT_FILE") != nullptr ||
       std::filesystem::exists(X509_get_default_cert_dir(), ignored))
     return;
-  for (const char* file :
-       {"/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
+  for (const char* file : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
     if (SSL_CTX_load_verify_locations(context, file, nullptr) == 1) break;
   }
   ERR_clear_error();

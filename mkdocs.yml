@@ -116,6 +116,7 @@ nav:
           - tables.md
           - arrays.md
           - images.md
+          - large_data.md
           - modules.md
           - model_file.md
           - metrics.md

@@ -68,7 +68,7 @@ set(sources
   run/initial_scale.cpp
   run/blas_watchdog.cpp)
 if(GOSSAMER_HAVE_MPI)
-  list(APPEND sources train.cpp train_peers.cpp)
+  list(APPEND sources train.cpp train_peers.cpp run/shared_evaluation.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp fleet/keygen.cpp fleet/many_clients.cpp fleet/second_server.cpp fleet/site_commands.cpp server.cpp

@@ -12,6 +12,7 @@
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
 #include "client/datasets/absent_data.h"
+#include "client/datasets/on_demand/pass_results.h"
 #include "client/datasets/shared_scale.h"
 #include "client/evaluator.h"
 #include "client/models/losses.h"
@@ -140,6 +141,12 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     folder.write_config(settled);
   };
   print_rounds();
+  if (const auto passes = data->source().passes) {
+    opened = [passes, open = std::move(opened)](const RunFolder& folder) {
+      passes->save(folder.path());
+      if (open) open(folder);
+    };
+  }
 }
 
 void Federation::make_whole_model() {

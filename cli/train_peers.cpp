@@ -1,7 +1,7 @@
 // gossamer train where the ranks are peers: client k lives on rank k mod N; rank 0 keeps the run too.
 #include "cli/peers.h"
+#include "cli/run/shared_evaluation.h"
 #include "client/device.h"
-#include "client/evaluator.h"
 #include "comms/codec.h"
 #include "comms/collectives/mpi_link.h"
 #include "comms/mpi_transport.h"
@@ -16,6 +16,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::hours kPatience{24 * 365};  // mpirun watches over the ranks
+constexpr std::uint64_t kMostScoreBytes = 1U << 30U;  // of one batch of test examples
 
 void check_ranks(const Options& options, const Topology& topology, int ranks) {
   const std::int64_t clients = options.integer("data.clients");
@@ -55,15 +56,21 @@ void train_peers(Federation& federation, MpiSession& session) {
   if (topology->kind() == TopologyKind::all_reduce)
     sum_over(at_a_distance(options, make_mpi_link(session, *topology)), options, *topology, peers);
   if (topology->kind() == TopologyKind::library_all_reduce) peers.all_reduce = make_mpi_all_reduce(session);
+  // Peers that gossip go on training while rank 0 evaluates.
+  SharedEvaluation evaluation({session.rank() == 0 ? process.model() : *federation.model,
+                               federation.data->test(), evaluation_device(options)},
+                              make_mpi_transport(session, max_payload_bytes(federation) + kMostScoreBytes),
+                              topology->kind() == TopologyKind::gossip ? 1 : session.world_size(),
+                              federation.data->source().checksum.value_or(0));
   if (session.rank() != 0) {
+    peers.between_frames = [&] { evaluation.help(); };
     process.run(std::move(peers));
     return;
   }
 
   RunFolder folder = RunFolder::create(options);
-  Evaluator evaluator(process.model(), federation.data->test(), evaluation_device(options));
   PeerCoordinator coordinator(options, federation.initial);
-  federation.evaluate_by([&](const Parameters& model) { return evaluator.evaluate(model.values); });
+  federation.evaluate_by([&](const Parameters& model) { return evaluation.evaluate(model.values); });
   Driving driving;
   driving.drive = [&](RunKeeper& keeper) {
     const auto start = std::chrono::steady_clock::now();

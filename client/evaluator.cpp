@@ -18,12 +18,13 @@
 namespace gossamer {
 namespace {
 
-std::int64_t count_correct(const at::Tensor& logits, const at::Tensor& labels) {
+// Returns how many labels are the best guess, and how many are among the kTopClasses best.
+std::pair<std::int64_t, std::int64_t> count_correct(const at::Tensor& logits, const at::Tensor& labels) {
   const at::Tensor rows = logits.contiguous();
   const std::int64_t n = rows.size(0), classes = rows.size(1);
   const float* row = rows.data_ptr<float>();
   const std::int64_t* label = labels.data_ptr<std::int64_t>();
-  std::int64_t correct = 0;
+  std::int64_t correct = 0, in_top = 0;
   for (std::int64_t i = 0; i < n; ++i, row += classes) {
     // As argmax() would say, the first of equals, without its branches. Beside a NaN nothing is correct.
     const float own = row[label[i]];
@@ -31,8 +32,9 @@ std::int64_t count_correct(const at::Tensor& logits, const at::Tensor& labels) {
     for (std::int64_t j = 0; j < label[i]; ++j) better += row[j] < own ? 0 : 1;
     for (std::int64_t j = label[i] + 1; j < classes; ++j) better += row[j] <= own ? 0 : 1;
     correct += better == 0 && own == own ? 1 : 0;
+    in_top += better < Evaluation::kTopClasses ? 1 : 0;
   }
-  return correct;
+  return {correct, in_top};
 }
 
 // Sum of 1 - (output - number)^2 / variance; an output that is not finite counts 0.
@@ -66,11 +68,11 @@ bool keeps_scores(const ExampleShape& shape) {
   return !shape.has_label_array() || (shape.is_multi_label && shape.label_extents.size() == 1);
 }
 
-// So that the logits of a vocabulary or of large images fit into the memory.
+// So that large examples, and the logits of a vocabulary or of large images, fit into the memory.
 std::int64_t examples_per_pass(const ExampleShape& shape) {
-  constexpr std::int64_t kMostLogits = 1 << 22;
-  if (!shape.has_label_array()) return Evaluator::kBatch;
-  return std::clamp<std::int64_t>(kMostLogits / shape.labels / shape.classes, 1, Evaluator::kBatch);
+  constexpr std::int64_t kMostFeatures = 1 << 24, kMostLogits = 1 << 22;
+  const std::int64_t most = shape.labels == 1 ? Evaluator::kBatch : kMostLogits / shape.labels / shape.classes;
+  return std::clamp<std::int64_t>(std::min(most, kMostFeatures / shape.feature_count()), 1, Evaluator::kBatch);
 }
 
 std::unique_ptr<OnDevice> on_gpu(Model& model, at::Device device) {
@@ -104,20 +106,20 @@ class EvaluationMode {
 }  // namespace
 
 Evaluator::Evaluator(Model& model, std::shared_ptr<const ExampleSet> examples, at::Device device)
-    : model_(model), examples_(std::move(examples)), device_(device), indices_(kBatch) {
+    : model_(model), examples_(std::move(examples)), device_(device) {
   const ExampleShape& shape = examples_->shape();
-  std::vector<std::int64_t> extents{kBatch};
+  std::vector<std::int64_t> extents{examples_per_pass(shape)};
   extents.insert(extents.end(), shape.features.begin(), shape.features.end());
   features_ = at::empty(extents, shape.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
-  labels_ = at::empty({kBatch * shape.labels}, at::kLong);
+  labels_ = at::empty({extents[0] * shape.labels}, at::kLong);
 }
 
 void Evaluator::measure_variance() {
   offsets_.assign(static_cast<std::size_t>(examples_->shape().labels), 0);
   double squares = 0;
   std::size_t seen = 0;
-  for (std::int64_t batch = 0; batch < batches(); ++batch) {
-    const at::Tensor numbers = numbers_in(gather(batch)).contiguous();
+  for (std::int64_t first = 0; first < examples_->size(); first += features_.size(0)) {
+    const at::Tensor numbers = numbers_in(gather(first, examples_->size())).contiguous();
     for (const float number :
          std::span(numbers.data_ptr<float>(), static_cast<std::size_t>(numbers.numel()))) {
       double& mean = offsets_[seen % offsets_.size()];
@@ -138,12 +140,11 @@ void Evaluator::load(std::span<const float> values) {
   std::ranges::copy(values, model_.values().begin());
 }
 
-// The batch's labels; its features are the first of features_.
-at::Tensor Evaluator::gather(std::int64_t batch) {
-  const std::int64_t begin = batch * kBatch;
-  const std::int64_t count = std::min(kBatch, examples_->size() - begin);
-  std::iota(indices_.begin(), indices_.end(), begin);
-  const std::span<const std::int64_t> indices(indices_.data(), static_cast<std::size_t>(count));
+// The labels of as many of these examples as one pass takes; their features are the first of features_.
+at::Tensor Evaluator::gather(std::int64_t first, std::int64_t end) {
+  const std::int64_t count = std::min(features_.size(0), end - first);
+  std::vector<std::int64_t> indices(static_cast<std::size_t>(count));
+  std::iota(indices.begin(), indices.end(), first);
   if (examples_->shape().kind == FeatureKind::tokens) {
     examples_->gather(indices, features_.data_ptr<std::int64_t>(), labels_.data_ptr<std::int64_t>());
   } else {
@@ -161,15 +162,12 @@ Evaluation Evaluator::measure_batch(std::int64_t batch) {
   const c10::InferenceMode inference;
   const ExampleShape& shape = examples_->shape();
   if (shape.has_numbers() && !variance_) measure_variance();
-  const at::Tensor labels = gather(batch);
   const EvaluationMode evaluation_mode(model_);
-  const std::int64_t examples = labels.numel() / shape.labels, most = examples_per_pass(shape);
-  if (examples <= most) return evaluate_part(features_.narrow(0, 0, examples), labels);
+  const std::int64_t end = std::min((batch + 1) * kBatch, examples_->size());
   Evaluation sum;
-  for (std::int64_t first = 0; first < examples; first += most) {
-    const std::int64_t count = std::min(most, examples - first);
-    sum += evaluate_part(features_.narrow(0, first, count),
-                         labels.narrow(0, first * shape.labels, count * shape.labels));
+  for (std::int64_t first = batch * kBatch; first < end; first += features_.size(0)) {
+    const at::Tensor labels = gather(first, end);
+    sum += evaluate_part(features_.narrow(0, 0, labels.numel() / shape.labels), labels);
   }
   return sum;
 }
@@ -194,8 +192,15 @@ Evaluation Evaluator::evaluate_part(const at::Tensor& features, const at::Tensor
   if (shape.has_numbers()) {
     evaluation.correct = explained(outputs, labels, variance_.value_or(0));
     evaluation.numbers = sum_errors(outputs, labels, offsets_);
-  } else if (shape.kind == FeatureKind::tokens || shape.classes > Evaluation::kMostCountedClasses) {
-    evaluation.correct = static_cast<double>(count_correct(logits, labels));
+    return evaluation;
+  }
+  const auto [correct, in_top] = count_correct(logits, labels);
+  if (shape.classes > Evaluation::kTopClasses) {
+    evaluation.ranked = evaluation.count;
+    evaluation.in_top = in_top;
+  }
+  if (shape.kind == FeatureKind::tokens || shape.classes > Evaluation::kMostCountedClasses) {
+    evaluation.correct = static_cast<double>(correct);
   } else {
     tally_classes({logits.data_ptr<float>(), static_cast<std::size_t>(logits.numel())},
                   {labels.data_ptr<std::int64_t>(), static_cast<std::size_t>(labels.numel())}, shape.classes,
@@ -206,10 +211,19 @@ Evaluation Evaluator::evaluate_part(const at::Tensor& features, const at::Tensor
 }
 
 Evaluation Evaluator::evaluate(std::span<const float> values) {
+  Evaluation sum;
+  with_values(values, [&](const Measure& measure) {
+    for (std::int64_t batch = 0; batch < batches(); ++batch) sum += measure(batch);
+  });
+  return sum;
+}
+
+void Evaluator::with_values(std::span<const float> values, const std::function<void(const Measure&)>& use) {
   if (values.size() != model_.layout()->size())
     throw std::logic_error("evaluate: values do not fit the model");
   const Shown shown(model_, values);
-  return evaluate();
+  const auto there = on_gpu(model_, device_);
+  use([this](std::int64_t batch) { return measure_batch(batch); });
 }
 
 Evaluation Evaluator::evaluate() {
@@ -244,6 +258,10 @@ void check_metric(const Options& options, const ExampleShape& shape) {
   if (metric.target != Metric::Target::classes) return;
   if (shape.has_numbers())
     refuse("with data.target = number there are no classes; use r2, rmse, mae or loss");
+  if (metric.value == &Measures::top5_accuracy) {
+    if (shape.classes <= Evaluation::kTopClasses) refuse("needs more than five classes; use accuracy");
+    return;
+  }
   if (shape.kind == FeatureKind::tokens) refuse("is not computed for text; use accuracy or loss");
   const bool by_scores = metric.value == &Measures::auc || metric.value == &Measures::average_precision;
   if (by_scores && !keeps_scores(shape))

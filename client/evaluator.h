@@ -38,9 +38,12 @@ class Evaluator {
   // All batches, with these values, which are not copied, or with those that the replica has.
   Evaluation evaluate(std::span<const float> values);
   Evaluation evaluate();
+  // `use` may evaluate any batches with these values, which go to the device once.
+  using Measure = std::function<Evaluation(std::int64_t batch)>;
+  void with_values(std::span<const float> values, const std::function<void(const Measure&)>& use);
 
  private:
-  at::Tensor gather(std::int64_t batch);
+  at::Tensor gather(std::int64_t first, std::int64_t end);
   void measure_variance();
   Evaluation measure_batch(std::int64_t batch);
   Evaluation evaluate_part(const at::Tensor& features, const at::Tensor& all_labels);
@@ -48,7 +51,6 @@ class Evaluator {
   Model& model_;
   std::shared_ptr<const ExampleSet> examples_;
   at::Device device_;
-  std::vector<std::int64_t> indices_;
   at::Tensor features_, labels_;
   Watcher watcher_;
   std::optional<double> variance_;  // for numbers, whose scale may be settled late

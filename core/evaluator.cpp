@@ -30,6 +30,8 @@ Evaluation& Evaluation::operator+=(const Evaluation& part) {
   loss_sum += part.loss_sum;
   correct += part.correct;
   count += part.count;
+  ranked += part.ranked;
+  in_top += part.in_top;
   numbers += part.numbers;
   add_named_metrics(metrics, part.metrics);
   has_loss = has_loss && part.has_loss;

@@ -53,6 +53,9 @@ struct Evaluation {
   // A foreign loop's evaluation has figures of its own, and may lack ours. Without a count, `count` is 1.
   NamedMetrics metrics{};
   bool has_loss = true, has_accuracy = true, has_count = true;
+  // Labels with more than kTopClasses classes, and those of them that were among so many best guesses.
+  static constexpr std::int64_t kTopClasses = 5;
+  std::int64_t ranked = 0, in_top = 0;
 
   double loss() const { return count == 0 ? 0 : loss_sum / static_cast<double>(count); }
   double accuracy() const { return count == 0 ? 0 : correct / static_cast<double>(count); }

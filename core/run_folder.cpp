@@ -54,6 +54,7 @@ void delete_earlier_run(const RunFolder& folder) {
                     folder.privacy_ledger(),
                     folder.best_model(),
                     folder.journal(),
+                    folder.path() / "data.passes",
                     folder.path() / "tensors.checksum",
                     folder.path() / "sent_models.jsonl",
                     folder.path() / "signatures.jsonl",

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/trainers/learning_rate.h"
+#include "core/data_error.h"
 #include "core/error.h"
 #include "core/line_search.h"
 #include "core/logging.h"
@@ -123,6 +124,9 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     stopped_by = driving.drive(keeper);
   } catch (const RunError& error) {
     // The model so far is kept, and the reason goes into the summary too.
+    failure = std::current_exception();
+    stopped_by = error.what();
+  } catch (const DataError& error) {
     failure = std::current_exception();
     stopped_by = error.what();
   }

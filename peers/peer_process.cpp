@@ -254,6 +254,7 @@ void PeerProcess::pump_all() {
 // Takes one frame, or waits for one; returns whether one came.
 bool PeerProcess::pump(Clock::time_point deadline) {
   const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
+  if (place_.between_frames) place_.between_frames();
   if (place_.stop_requested && !end_ && place_.stop_requested()) {
     for (const ClientId client : place_.clients)
       place_.network->tell(encode_text(FrameType::leave, run_id_, client, "stopped by a signal"));

@@ -40,6 +40,8 @@ struct PeerPlace {
   std::function<bool(ClientId, std::optional<Round> completed)> register_again{};
   // With `record`: the last round that the recorder has closed.
   std::function<Round()> recorded_round{};
+  // Other work of this process; called whenever it looks for frames, also within a step.
+  std::function<void()> between_frames{};
 };
 
 // Sets all_reduce or messages, over this link.

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cmath>
 #include <fstream>
+#include <iterator>
 #include <optional>
 #include <set>
 #include <span>
@@ -14,6 +15,8 @@
 #include "client/datasets/array_files.h"
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
+#include "client/datasets/arrays/stored_examples.h"
+#include "client/datasets/arrays/token_files.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_kind.h"
 #include "client/datasets/methods.h"
@@ -71,7 +74,8 @@ std::string kind_at(const fs::path& place) {
   if (std::optional<std::string> kind = dataset_at(place)) return std::move(*kind);
   throw FileError(
       place.string() +
-      ": no data of a known kind; expected a table saved as CSV, or a folder with tables, NumPy arrays, a "
+      ": no data of a known kind; expected a table saved as CSV, or a folder with tables, NumPy arrays, "
+      "tokens, a "
       "folder of images per class, IDX files, CIFAR-10 or LEAF (--data.dataset NAME settles the kind)");
 }
 
@@ -80,7 +84,7 @@ fs::path whole_of(const fs::path& place) {
   const std::string name = in_lower_case(place.filename().string());
   const bool is_part = ending_of(place) == ".npy" || name.find("-ubyte") != std::string::npos ||
                        name.starts_with("data_batch_") || name.starts_with("test_batch");
-  if (!is_part) return place;
+  if (!is_part || has_token_files(place)) return place;
   return place.has_parent_path() ? place.parent_path() : fs::path(".");
 }
 
@@ -146,13 +150,34 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
                                                : "a number");
 }
 
+// Of large targets with several values per example, some examples tell the kind.
+ArrayFile sample_of_targets(ArrayFiles& arrays) {
+  const std::vector<std::string> names{"y_train", "y"};
+  const auto stored = StoredArray::open(arrays.path_of(names));
+  if (!stored || stored->bytes() < kLargeSetBytes) return arrays.get(names);
+  std::vector<std::int64_t> extents = stored->array().shape;
+  const std::int64_t examples = extents[0], width = product_of(extents) / examples;
+  if (width == 1) return arrays.get(names);
+  extents[0] = std::clamp<std::int64_t>((1 << 22) / width, 1, examples);
+  std::vector<float> values(static_cast<std::size_t>(product_of(extents)));
+  for (std::int64_t i = 0; i < extents[0]; ++i)
+    stored->read(i * examples / extents[0] * width,
+                 {values.data() + i * width, static_cast<std::size_t>(width)}, {});
+  const std::string text = npy_text(values, extents);
+  return {stored->name(), {text.begin(), text.end()}};
+}
+
 void choose_for_arrays(Draft& draft, const fs::path& place) {
   ArrayFiles arrays(place);
-  choose_array_target(draft, arrays.get({"y_train", "y"}));
+  choose_array_target(draft, sample_of_targets(arrays));
+  std::uint64_t bytes = 0;
   bool may_miss = false, may_scale = true;
   for (const std::string& name : input_names(draft.given())) {
-    const ArrayFile features = arrays.get({name + "_train", name});
-    const NpyArray array = parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
+    const auto stored = StoredArray::open(arrays.path_of({name + "_train", name}));
+    const ArrayFile features = stored ? ArrayFile{} : arrays.get({name + "_train", name});
+    const NpyArray array =
+        stored ? stored->array() : parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
+    bytes += stored ? stored->bytes() : 0;
     may_miss = may_miss || has_floats(array.type);
     const bool are_pixels = array.type == NpyType::uint8 && array.shape.size() > 2;
     const bool may_be_tokens = !has_floats(array.type) && has_users_module(draft.given());
@@ -161,49 +186,83 @@ void choose_for_arrays(Draft& draft, const fs::path& place) {
   if (may_miss) draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
   if (may_scale) choose_shared_scale(draft);
   draft.note("data", "NumPy arrays");
-  choose_for_sites(draft, npy_has_owners(place));
+  choose_for_sites(draft, npy_has_owners(place), bytes >= kLargeSetBytes);
 }
 
-// An exported module states the pictures that it takes. Returns whether it has set their size.
-bool fit_pictures_to_module(Draft& draft) {
+// Empty unless the module is exported, and has one input.
+std::vector<std::int64_t> sizes_of_module_input(const Draft& draft) {
   const std::string& file = draft.given().text("model.file");
-  if (!exported::is_exported_file(file)) return false;
+  if (!exported::is_exported_file(file)) return {};
   std::ifstream bytes(file, std::ios::binary);
   const std::vector<exported::Input> inputs = exported::Archive(file, bytes).program().inputs;
-  if (inputs.size() != 1 || inputs[0].sizes.size() != 4) return false;
-  const std::vector<std::int64_t>& sizes = inputs[0].sizes;
+  return inputs.size() == 1 ? inputs[0].sizes : std::vector<std::int64_t>{};
+}
+
+// Returns whether it has set their size.
+bool fit_pictures_to_module(Draft& draft) {
+  const std::vector<std::int64_t> sizes = sizes_of_module_input(draft);
+  if (sizes.size() != 4) return false;
   if (sizes[1] == 1 || sizes[1] == 3) draft.guess("data.pictures.channels", std::to_string(sizes[1]));
   if (sizes[2] != sizes[3] || sizes[2] <= 0) return false;
   draft.guess("data.pictures.size", std::to_string(sizes[2]), "All images are scaled to the module's size.");
   return true;
 }
 
-void choose_for_pictures(Draft& draft, const fs::path& place) {
-  constexpr int kLargest = 64;
-  // Pictures of another size would be refused, so every one counts; large ones end the search early.
-  const PictureFolders folders = find_picture_folders(place);
+constexpr int kLargestPicture = 64;
+
+struct PictureSample {
   std::set<std::pair<int, int>> sizes;
   int longest = 0;
-  bool is_deep = false;
-  for (const auto* part : {&folders.train, &folders.test}) {
-    for (const ClassFolder& folder : *part) {
-      for (std::size_t i = 0; i < folder.pictures.size() && longest <= kLargest; ++i) {
-        const Raster picture = read_picture(folder.pictures[i]);
-        sizes.emplace(picture.width, picture.height);
-        is_deep = is_deep || picture.is_deep;
-        longest = std::max({longest, picture.width, picture.height});
-      }
-    }
+  bool is_deep = false, has_colour = false;
+
+  void add(const std::string& file) {
+    const Raster picture = read_picture(file);
+    sizes.emplace(picture.width, picture.height);
+    longest = std::max({longest, picture.width, picture.height});
+    is_deep = is_deep || picture.is_deep;
+    has_colour = has_colour || picture.channels == 3;
+  }
+};
+
+void choose_for_pictures(Draft& draft, const fs::path& place) {
+  PictureFolders folders = find_picture_folders(place);
+  std::vector<std::string> files;
+  for (ClassFolder& folder : folders.train) std::ranges::move(folder.pictures, std::back_inserter(files));
+  PictureSample sample;
+  if (!files.empty()) sample.add(files.front());
+  const bool has_size = fit_pictures_to_module(draft);
+  const std::int64_t chosen = draft.options().integer("data.pictures.size");
+  const auto side = static_cast<std::size_t>(chosen > 0 ? chosen : std::min(sample.longest, kLargestPicture));
+  const bool is_large = files.size() * 3 * side * side >= kLargeSetBytes;
+  if (is_large) {
+    constexpr std::size_t kSampled = 100;
+    for (std::size_t i = 1; i < kSampled; ++i) sample.add(files[i * files.size() / kSampled]);
+    if (!draft.options().given("data.pictures.channels"))
+      draft.guess("data.pictures.channels", sample.has_colour ? "3" : "1");
+    draft.guess("data.pictures.scaler", "fast");
+  } else {
+    // Pictures of another size would be refused, so every one counts; large ones end the search early.
+    for (ClassFolder& folder : folders.test) std::ranges::move(folder.pictures, std::back_inserter(files));
+    for (std::size_t i = 1; i < files.size() && sample.longest <= kLargestPicture; ++i) sample.add(files[i]);
   }
   // Oblong pictures of one size keep their shape.
-  if (!fit_pictures_to_module(draft) &&
-      (sizes.size() > 1 || longest > kLargest || sizes.contains({longest, longest})))
-    draft.guess("data.pictures.size", std::to_string(std::min(longest, kLargest)),
+  const int longest = sample.longest;
+  if (!has_size &&
+      (sample.sizes.size() > 1 || longest > kLargestPicture || sample.sizes.contains({longest, longest})))
+    draft.guess("data.pictures.size", std::to_string(std::min(longest, kLargestPicture)),
                 "All images are scaled to so many pixels each way.");
   // Scans of 16 bits use a small part of their range.
-  if (is_deep) choose_shared_scale(draft);
+  if (sample.is_deep) choose_shared_scale(draft);
   draft.note("data", "images in a folder per class");
-  choose_for_sites(draft, false);
+  choose_for_sites(draft, false, is_large);
+}
+
+void choose_for_tokens(Draft& draft) {
+  const std::vector<std::int64_t> sizes = sizes_of_module_input(draft);
+  draft.guess("data.tokens.window", sizes.size() == 2 && sizes[1] > 1 ? std::to_string(sizes[1]) : "256",
+              "Tokens per example.");
+  draft.note("data", "tokens");
+  choose_for_sites(draft, false, /*is_large=*/true);
 }
 
 }  // namespace
@@ -213,10 +272,11 @@ void choose_shared_scale(Draft& draft) {
                "All sites scale each feature by its mean and deviation over all their rows.", "true");
 }
 
-void choose_for_sites(Draft& draft, bool has_sites) {
+void choose_for_sites(Draft& draft, bool has_sites, bool is_large) {
   draft.guess("data.own", "true", "Real sites each give their own data.path, and their server needs none.");
-  draft.guess("data.split", "site",
-              "A site holds out the same test examples in a simulation and in a fleet.");
+  draft.guess("data.split", is_large ? "position" : "site",
+              is_large ? "The other splits read every example before the first step."
+                       : "A site holds out the same test examples in a simulation and in a fleet.");
   if (!has_sites)
     draft.guess("data.clients", "4", "The number of sites. A simulation divides the data among them.");
   draft.prefer("server.evaluate", "clients", "Each site tests every model on its own held-out examples.",
@@ -251,6 +311,8 @@ void choose_data(Draft& draft) {
     choose_for_arrays(draft, whole);
   } else if (kind == "pictures") {
     choose_for_pictures(draft, whole);
+  } else if (kind == "tokens") {
+    choose_for_tokens(draft);
   } else {
     draft.note("data", kind);
     if (const auto name = emnist_split_at(whole); name && kind == "emnist")

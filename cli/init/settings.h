@@ -20,7 +20,7 @@ void choose_for_tables(Draft& draft, const std::filesystem::path& place);
 
 // The keys with which one file serves a simulation and a fleet whose server has no data. Data without
 // sites is divided among simulated ones, or is the data of one site.
-void choose_for_sites(Draft& draft, bool has_sites);
+void choose_for_sites(Draft& draft, bool has_sites, bool is_large = false);
 void choose_shared_scale(Draft& draft);
 
 // Sets the model, the metric and the training for this data, and the keys by which a server without data

@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <bit>
 #include <numeric>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
+#include "client/datasets/on_demand/passes.h"
+#include "client/datasets/preparation/preparation.h"
 #include "core/evaluator.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
@@ -31,19 +32,16 @@ struct Sizes {
 // Over training and test examples.
 std::vector<std::int64_t> count_classes_in(const FederatedData& data) {
   std::vector<std::int64_t> counts(static_cast<std::size_t>(data.shape().classes));
-  std::vector<float> features(static_cast<std::size_t>(data.shape().feature_count()));
   const auto add = [&](const ExampleSet& examples) {
-    for (std::int64_t i = 0, label = 0; i < examples.size(); ++i) {
-      examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), &label);
-      ++counts.at(static_cast<std::size_t>(label));
-    }
+    for_each_label(examples, [&](std::int64_t label) { ++counts.at(static_cast<std::size_t>(label)); });
   };
   for (ClientId client = 0; client < data.clients(); ++client) add(*data.client(client));
   add(*data.test());
   return counts;
 }
 
-void describe_shape(Draft& draft, const Options& loaded, const FederatedData& data, const Sizes& sizes) {
+void describe_shape(Draft& draft, const Options& loaded, const FederatedData& data, const Sizes& sizes,
+                    std::int64_t tests) {
   const ExampleShape& shape = data.shape();
   std::vector<std::string> extents, sites;
   extents.reserve(shape.features.size());
@@ -54,7 +52,7 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
   }
   // The split that the configuration gets holds out about that many.
   draft.note("examples", std::to_string(sizes.examples + data.test()->size()) + ", about " +
-                             std::to_string(data.test()->size()) + " of them to test on, each of " +
+                             std::to_string(tests) + " of them to test on, each of " +
                              joined(extents, " x ") + " values");
   const bool natural = loaded.text("data.partition") == "natural";
   draft.note("clients", !sites.empty() ? first_few(sites)
@@ -68,7 +66,7 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
   if (!shape.has_numbers() && !drafted.given("data.classes") && !loaded.text("data.classes").empty())
     draft.guess("data.classes", loaded.text("data.classes"));
   if (loaded.text("data.dataset") == "pictures") draft.guess("data.pictures.channels", extents.at(0));
-  if (!drafted.given("data.columns"))
+  if (!drafted.given("data.columns") && shape.kind != FeatureKind::tokens)
     draft.guess("data.features", features_setting(shape),
                 "The shape of an example, for a server without data.");
   if (shape.has_label_array()) draft.guess("data.target_shape", listed_extents(shape.label_extents));
@@ -166,12 +164,33 @@ void train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& siz
   draft.prefer("client.clip_gradients", "5", "Keeps outliers from derailing the training.");
 }
 
+// An epoch over a corpus takes days, and a fifth of it is far more than a test needs. Returns the number of
+// test examples.
+std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes& sizes) {
+  constexpr std::int64_t kMostSteps = 100, kTestTokens = 200'000;
+  const Options& given = draft.given();
+  if (sizes.per_client() > kMostSteps * given.integer("client.batch_size") &&
+      !given.given("client.local_epochs"))
+    draft.prefer("client.local_steps", std::to_string(kMostSteps), "Steps per round.");
+  const std::int64_t tests = data.test()->size(), enough = 1 + kTestTokens / data.shape().labels;
+  if (!data.source().held_out || tests <= enough || given.given("data.test_fraction")) return tests;
+  draft.guess("data.test_fraction",
+              shortest_float(static_cast<float>(enough) / static_cast<float>(sizes.examples + tests)),
+              "The last " + std::to_string(enough) + " examples.");
+  return enough;
+}
+
 void train_on_text(Draft& draft) {
   choose_model(draft, "char_lstm");
   draft.prefer("run.rounds", "100");
   draft.prefer("run.eval_every", "10");
   if (!may_choose_optimizer(draft.given())) return;
-  draft.prefer("client.lr", "1");
+  // Transformers learn little by plain SGD.
+  if (has_users_module(draft.given()) && draft.options().text("data.dataset") == "tokens") {
+    draft.prefer("client.optimizer", "adamw");
+  } else {
+    draft.prefer("client.lr", "1");
+  }
   draft.prefer("client.clip_gradients", "5");
 }
 
@@ -185,7 +204,9 @@ bool may_choose_optimizer(const Options& given) {
 void choose_training(Draft& draft, const Options& loaded, const FederatedData& data) {
   Sizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};
   for (ClientId client = 0; client < sizes.clients; ++client) sizes.examples += data.examples(client);
-  describe_shape(draft, loaded, data, sizes);
+  const std::int64_t tests =
+      loaded.text("data.dataset") == "tokens" ? fit_to_corpus(draft, data, sizes) : data.test()->size();
+  describe_shape(draft, loaded, data, sizes, tests);
   constexpr std::int64_t kFewTests = 20;
   if (data.test()->size() < kFewTests)
     log_warning("only " + counted(data.test()->size(), "example") +

@@ -61,7 +61,8 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
     if (!is_key_of_model_file(spec)) continue;
     // Earlier releases read a file without these.
     const bool is_newer = spec.key == "model.resnet18.channels" || spec.key == "model.arrays" ||
-                          spec.key == "data.inputs" || spec.key == "data.ignore_index";
+                          spec.key == "data.inputs" || spec.key == "data.ignore_index" ||
+                          spec.key == "data.pictures.crop";
     if (is_newer && !options.changed(spec.key)) continue;
     const std::string& chooser = spec.choosers.empty() ? spec.key : spec.choosers.front();
     if (description.is_torchscript && chooser == "model.name") continue;

@@ -44,6 +44,7 @@ class ClientSource final : public BatchSource {
     const std::int64_t per_epoch = batches_.batches_per_epoch();
     if (steps == 0) steps = options_.integer("client.local_steps");
     if (steps == 0) steps = options_.integer("client.local_epochs") * per_epoch;
+    if (settings.prefetches) batches_.prefetch(steps);
     std::vector<std::int64_t> sizes;
     sizes.reserve(static_cast<std::size_t>(steps));
     for (std::int64_t step = 0; step < steps; ++step) sizes.push_back(batches_.size_of(step % per_epoch));

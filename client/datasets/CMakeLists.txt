@@ -14,7 +14,8 @@ gossamer_library(gossamer_datasets
     pictures/formats/formats.cpp pictures/formats/gif.cpp pictures/formats/jpeg.cpp pictures/formats/png.cpp
     pictures/formats/pnm.cpp pictures/formats/raster.cpp pictures/formats/recognise.cpp pictures/formats/tga.cpp
     pictures/formats/tiff.cpp pictures/formats/webp.cpp pictures/formats/stb.cpp pictures/fast_scaler.cpp
-    pictures/scaling.cpp
+    pictures/scaling.cpp pictures/crops.cpp pictures/picture_remarks.cpp arrays/stored_array.cpp
+    arrays/stored_examples.cpp arrays/token_files.cpp on_demand/pass_results.cpp on_demand/passes.cpp
   LINKS gossamer_core gossamer_descriptions
   PACKAGES PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
 target_link_libraries(gossamer_datasets PRIVATE PkgConfig::JPEG PkgConfig::PNG PkgConfig::TIFF PkgConfig::WEBP)

@@ -65,7 +65,10 @@ std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
   set_absent_target(options, why, shape);
   shape.classes = has_numbers(options) ? 1 : shape.is_multi_label ? 2 : chosen_classes(options).count;
   if (shape.classes == 0) throw ConfigError(why + "the number of classes: data.classes");
-  if (const std::string& columns = options.text("data.columns"); !columns.empty()) {
+  if (options.text("data.dataset") == "tokens") {
+    const std::int64_t window = options.integer("data.tokens.window");
+    shape = {FeatureKind::tokens, {window}, window, shape.classes};
+  } else if (const std::string& columns = options.text("data.columns"); !columns.empty()) {
     for (const std::string& column : split(columns)) shape.names.push_back(column_text(parse_column(column)));
     shape.features = {std::ssize(feature_names(shape.names))};
   } else if (const std::string& features = options.text("data.features"); !features.empty()) {

@@ -9,6 +9,8 @@
 
 namespace gossamer {
 
+class StoredArray;
+
 // Features from an array of examples x ..., before their classes are known: bytes if the array has bytes,
 // otherwise floats.
 struct ArrayFeatures {
@@ -16,6 +18,9 @@ struct ArrayFeatures {
   PixelBytes pixels;
   std::vector<float> values;
   std::int64_t examples = 0;
+  // In place of pixels and values, one per input, if they are read on demand.
+  std::vector<std::shared_ptr<const StoredArray>> stored{};
+  bool may_miss = false;
 };
 // Missing values stay NaN if they may be there. Throws FileError for an array that cannot be read or has one
 // dimension.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/datasets/data_options.h"
+#include "client/datasets/on_demand/passes.h"
 #include "client/datasets/splits/content_split.h"
 #include "core/checkpoint.h"
 #include "core/checksum.h"
@@ -36,10 +37,15 @@ void mix_in_examples(std::uint64_t& sum, const ExampleSet& examples) {
   std::vector<Feature> features(static_cast<std::size_t>(width));
   std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
   mix_in(sum, std::vector<std::int64_t>{examples.size(), width});
-  for (std::int64_t i = 0; i < examples.size(); i += 1 + examples.size() * width / kMostValues) {
+  std::int64_t step = 1 + examples.size() * width / kMostValues;
+  if (examples.is_on_demand())
+    step = std::max(step, examples.size() / examples.origin(0).files->most_sampled());
+  PassProgress progress(examples.size());
+  for (std::int64_t i = 0; i < examples.size(); i += step) {
     examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
     mix_in(sum, features);
     mix_in(sum, labels);
+    progress.reach(i + 1);
   }
 }
 

@@ -125,17 +125,19 @@ void add_normalisation_options(OptionSchema& schema) {
 
 void add_data_options(OptionSchema& schema) {
   schema.add(
-      text_option("data.path", "",
-                  "folder (csv, npy, shakespeare: or file) of the data; empty: $GOSSAMER_DATA/<dataset>, "
-                  "else ./data/<dataset>")
+      text_option(
+          "data.path", "",
+          "folder (csv, npy, shakespeare, tokens: or file) of the data; empty: $GOSSAMER_DATA/<dataset>, "
+          "else ./data/<dataset>")
           .path(FileUse::input)
           .in(Mode::inputs));
-  schema.add(text_option("data.test_path", "",
-                         "csv, pictures: the test examples, in place of a held-out part; a folder of tables "
-                         "has one per site, named like its training file")
-                 .local()
-                 .path(FileUse::input)
-                 .in(Mode::inputs));
+  schema.add(
+      text_option("data.test_path", "",
+                  "csv, pictures, tokens: the test examples, in place of a held-out part; a folder of tables "
+                  "has one per site, named like its training file")
+          .local()
+          .path(FileUse::input)
+          .in(Mode::inputs));
   schema.add(integer_option(
                  "data.clients", 100,
                  "number of clients; if not set, shakespeare with data.partition = natural has one per role")

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/datasets/arrays/token_files.h"
 #include "client/datasets/csv_files.h"
 #include "client/datasets/data_file.h"
 #include "core/error.h"
@@ -39,14 +40,17 @@ std::optional<std::string> dataset_at(const std::filesystem::path& place) {
   if (!std::filesystem::is_directory(place, ignored)) {
     if (ending_of(place) == ".npz") return "npy";
     if (ending_of(place) == ".csv" || looks_like_table(place)) return "csv";
+    if (has_token_files(place)) return "tokens";
     return std::nullopt;
   }
   std::vector<std::string> kinds;
-  if (has_file_ending(place, {".npy", ".npz"})) kinds.emplace_back("npy");
+  const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
+  if (has_file_ending(place, {".npy", ".npz"}) && !has_tokens) kinds.emplace_back("npy");
   if (has_file_ending(place / "train", {".json"}) || has_file_ending(place / "data" / "train", {".json"}))
     kinds.emplace_back("leaf");
   if (has_picture_folders(place) || has_picture_folders(place / "train")) kinds.emplace_back("pictures");
   if (!find_tables(place).train.empty()) kinds.emplace_back("csv");
+  if (kinds.empty() && has_tokens) return "tokens";
   return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
 }
 
@@ -76,7 +80,7 @@ void settle_dataset(Options& options) {
     if (std::error_code ignored; !std::filesystem::exists(path, ignored))
       throw FileError(key + " = " + path + ": no such file or folder");
     throw ConfigError(key + " = " + path + ": the kind of its data is not clear; give data.dataset = csv, " +
-                      "npy, pictures, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
+                      "npy, pictures, tokens, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
   }
   log_info("data.dataset = " + *kind + ", judging by " + key + " = " + path);
   options.set("data.dataset", *kind);

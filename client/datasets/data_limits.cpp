@@ -35,8 +35,9 @@ bool finds_categories(const Options& options, const ExampleShape& shape) {
 
 bool finds_classes(const Options& options, const ExampleShape& shape) {
   constexpr std::int64_t kClassesOfMnist = 10;
-  if (shape.has_numbers() || shape.is_multi_label || shape.kind == FeatureKind::tokens) return false;
   const std::string& name = options.text("data.dataset");
+  if (name == "tokens") return options.text("data.classes").empty();
+  if (shape.has_numbers() || shape.is_multi_label || shape.kind == FeatureKind::tokens) return false;
   if (name == "pictures") return chosen_classes(options).names.empty();
   if (!options.text("data.classes").empty() || name == "cifar10" || name == "emnist") return false;
   return (name != "mnist" && name != "fashion_mnist") || shape.classes > kClassesOfMnist;
@@ -63,7 +64,7 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   };
   list_if(finds_categories(options, shape), "categories");
   list_if(finds_classes(options, shape), "classes");
-  list_if(shape.kind == FeatureKind::tokens, "vocabulary");
+  list_if(shape.kind == FeatureKind::tokens && name != "tokens", "vocabulary");
   list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
   const bool one_site =
       options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);

@@ -18,6 +18,7 @@
 #include "client/datasets/one_client_data.h"
 #include "client/datasets/own_data.h"
 #include "client/datasets/partition.h"
+#include "client/datasets/pictures/crops.h"
 #include "client/datasets/pictures/scaling.h"
 #include "client/datasets/preparation/merged_classes.h"
 #include "client/datasets/preparation/preparation.h"
@@ -60,8 +61,10 @@ void spell_columns(Options& options) {
 void check_test_examples(const Options& options) {
   const std::string& name = options.text("data.dataset");
   if (const std::string& path = options.text("data.test_path");
-      !path.empty() && name != "csv" && name != "pictures" && !is_added(options, "data.dataset"))
-    throw ConfigError("data.test_path = " + path + ": only used with data.dataset = csv or pictures; " +
+      !path.empty() && name != "csv" && name != "pictures" && name != "tokens" &&
+      !is_added(options, "data.dataset"))
+    throw ConfigError("data.test_path = " + path +
+                      ": only used with data.dataset = csv, pictures or tokens; " +
                       (name == "npy" ? "npy has the arrays x_test and y_test" : "leave it out"));
   if (options.real("data.validation_fraction") == 0) return;
   const std::string chosen = "data.validation_fraction = " + options.raw("data.validation_fraction");
@@ -73,7 +76,8 @@ void check_test_examples(const Options& options) {
 
 // So that new files, and other sites, have the same classes.
 void name_classes(Options& options, const ExampleShape& shape) {
-  const bool sites = options.flag("data.own") && !shape.has_numbers() && shape.kind != FeatureKind::tokens;
+  const bool is_numbered = shape.kind != FeatureKind::tokens || options.text("data.dataset") == "tokens";
+  const bool sites = options.flag("data.own") && !shape.has_numbers() && is_numbered;
   if (!shape.class_names.empty()) {
     options.set("data.classes", joined(shape.class_names, ","));
   } else if (sites) {
@@ -128,6 +132,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   check_missing(options);
   settle_split(options);
   settle_scaler(options);
+  settle_crops(options);
   const bool own = options.flag("data.own");
   if (user == DataUser::server && needs_no_data(options)) {
     auto absent = make_absent_data(options);
@@ -207,7 +212,8 @@ Classes chosen_classes(const Options& options) {
     return classes;
   }
   classes.names.clear();
-  classes.count = parse_count_up_to(text, has_class_arrays(options) ? kLargestExactInteger : kMostClasses);
+  const bool may_be_words = has_class_arrays(options) || options.text("data.dataset") == "tokens";
+  classes.count = parse_count_up_to(text, may_be_words ? kLargestExactInteger : kMostClasses);
   return classes;
 }
 

@@ -15,6 +15,10 @@ void ExampleSet::gather(std::span<const std::int64_t>, std::int64_t*, std::int64
   throw std::logic_error("these examples are numbers, not tokens");
 }
 
+void ExampleSet::gather_crop(std::int64_t, const RandomCrop&, float*, std::int64_t*) const {
+  throw std::logic_error("these examples are not image files");
+}
+
 std::shared_ptr<const ExampleSet> ExampleSet::copy(std::span<const std::uint32_t>) const { return nullptr; }
 
 std::shared_ptr<const ExampleSet> FederatedData::test_of(ClientId client) const {

@@ -46,6 +46,7 @@ struct ExampleShape {
   // If the target is an array: its extents, whose product is `labels`, at least 2. Empty for text.
   std::vector<std::int64_t> label_extents{};
   bool is_multi_label = false;  // each label is a question of its own, with two classes
+  double crop = 0;              // data.pictures.crop
 
   bool has_label_array() const noexcept { return !label_extents.empty(); }
   bool may_ignore_labels() const noexcept { return has_label_array() && !has_numbers(); }
@@ -58,7 +59,11 @@ struct ExampleShape {
   }
 };
 
-// Labelled examples with random access. Immutable and safe to read from many threads.
+class FileExamples;
+struct RandomCrop;
+
+// Labelled examples with random access. Immutable and safe to read from many threads. A set that reads its
+// files on demand throws FileError if one has become unreadable.
 class ExampleSet {
  public:
   virtual ~ExampleSet() = default;
@@ -74,6 +79,17 @@ class ExampleSet {
 
   // A set of these examples alone, which holds no others. Null if this one cannot be taken apart.
   virtual std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const;
+
+  // An example's place in the set that reads it on demand. `files` is null if it is held in memory.
+  struct Origin {
+    const FileExamples* files = nullptr;
+    std::int64_t index = 0;
+  };
+  virtual Origin origin(std::int64_t /*index*/) const { return {}; }
+  bool is_on_demand() const { return size() > 0 && origin(0).files != nullptr; }
+  // Gathers a part of one image, scaled to the shape. Only for image files (std::logic_error).
+  virtual void gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
+                           std::int64_t* labels) const;
 };
 
 class SharedScale;

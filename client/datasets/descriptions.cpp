@@ -120,6 +120,31 @@ MethodGroup built_in_datasets() {
                         "1: grey; 3: colour; auto: colour if any training image has it")
                 .one_of({"auto", "1", "3"})
                 .local()
+                .by_default(),
+            real_option(
+                "data.pictures.crop", 0,
+                "centre crop: images keep their proportions, and a square of this fraction of the shorter "
+                "side is used; 0: they are stretched; if not set, 0.875 with client.random_resized_crop")
+                .at_least(0)
+                .at_most(1)
+                .newer(),
+            real_option("data.pictures.cache_mb", -1,
+                        "memory for the decoded images of a large set, per process, in 10^6 bytes; -1: the "
+                        "ranks of a machine share a quarter of its memory")
+                .at_least(-1)
+                .at_most(1e9)
+                .local()}},
+          {"tokens",
+           "next-token prediction on a flat .npy or .bin file, or on a folder with train and val files",
+           "",
+           {integer_option("data.tokens.window", 256, "tokens in a training example")
+                .at_least(2)
+                .at_most(1 << 20)
+                .newer(),
+            text_option("data.tokens.type", "auto",
+                        "the type of the tokens in a .bin file, little-endian; a .npy file states its own")
+                .one_of({"auto", "uint8", "uint16", "uint32", "int32", "int64"})
+                .local()
                 .by_default()}},
       }};
 }

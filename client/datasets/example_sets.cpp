@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <numeric>
 
 #include "client/datasets/missing.h"
+#include "client/datasets/on_demand/passes.h"
 #include "client/datasets/preparation/preparation.h"
 
 namespace gossamer {
@@ -48,6 +48,13 @@ class Subset final : public ExampleSet {
     translated.reserve(indices.size());
     for (const std::uint32_t i : indices) translated.push_back(indices_[i]);
     return whole_->copy(translated);
+  }
+  Origin origin(std::int64_t index) const override {
+    return whole_->origin(indices_[static_cast<std::size_t>(index)]);
+  }
+  void gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
+                   std::int64_t* labels) const override {
+    whole_->gather_crop(indices_[static_cast<std::size_t>(index)], crop, features, labels);
   }
 
  private:
@@ -153,12 +160,27 @@ void JoinedExamples::gather(std::span<const std::int64_t> indices, float* featur
                             std::int64_t* labels) const {
   const std::int64_t width = shape_.feature_count();
   for (const std::int64_t index : indices) {
-    const auto set = static_cast<std::size_t>(std::ranges::upper_bound(ends_, index) - ends_.begin());
-    const std::int64_t inside = index - (set == 0 ? 0 : ends_[set - 1]);
-    sets_[set]->gather(std::span(&inside, 1), features, labels);
+    const auto [set, inside] = locate(index);
+    set->gather(std::span(&inside, 1), features, labels);
     features += width;
     labels += shape_.labels;
   }
+}
+
+std::pair<const ExampleSet*, std::int64_t> JoinedExamples::locate(std::int64_t index) const {
+  const auto set = static_cast<std::size_t>(std::ranges::upper_bound(ends_, index) - ends_.begin());
+  return {sets_[set].get(), index - (set == 0 ? 0 : ends_[set - 1])};
+}
+
+ExampleSet::Origin JoinedExamples::origin(std::int64_t index) const {
+  const auto [set, inside] = locate(index);
+  return set->origin(inside);
+}
+
+void JoinedExamples::gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
+                                 std::int64_t* labels) const {
+  const auto [set, inside] = locate(index);
+  set->gather_crop(inside, crop, features, labels);
 }
 
 // One part for each run of examples from one set: a single one for a natural client.
@@ -202,17 +224,7 @@ std::shared_ptr<const ExampleSet> DividedData::client(ClientId client) const {
 }
 
 void for_each_example(const ExampleSet& examples, const std::function<void(std::span<const float>)>& see) {
-  constexpr std::int64_t kTogether = 256;
-  const auto width = static_cast<std::size_t>(examples.shape().feature_count());
-  std::vector<float> features(static_cast<std::size_t>(kTogether) * width);
-  std::vector<std::int64_t> labels(static_cast<std::size_t>(kTogether * examples.shape().labels));
-  std::vector<std::int64_t> indices;
-  for (std::int64_t begin = 0; begin < examples.size(); begin += kTogether) {
-    indices.resize(static_cast<std::size_t>(std::min(kTogether, examples.size() - begin)));
-    std::iota(indices.begin(), indices.end(), begin);
-    examples.gather(indices, features.data(), labels.data());
-    for (std::size_t i = 0; i < indices.size(); ++i) see(std::span(features).subspan(i * width, width));
-  }
+  pass_over<float>(examples, [&](auto features, auto /*labels*/) { see(features); });
 }
 
 std::shared_ptr<const ExampleSet> pick(std::shared_ptr<const ExampleSet> whole,

@@ -118,8 +118,13 @@ class JoinedExamples final : public ExampleSet {
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override;
   using ExampleSet::gather;
   std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override;
+  Origin origin(std::int64_t index) const override;
+  void gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
+                   std::int64_t* labels) const override;
 
  private:
+  std::pair<const ExampleSet*, std::int64_t> locate(std::int64_t index) const;
+
   ExampleShape shape_;
   std::vector<std::shared_ptr<const ExampleSet>> sets_;
   std::vector<std::int64_t> ends_;  // of each set, as an index into all

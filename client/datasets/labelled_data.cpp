@@ -9,6 +9,7 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/missing.h"
+#include "client/datasets/on_demand/file_examples.h"
 #include "client/datasets/partition.h"
 #include "client/datasets/shared_scale.h"
 #include "client/datasets/splits/content_split.h"
@@ -62,6 +63,7 @@ void drop_empty_owners(LabelledExamples& examples) {
 }
 
 void log_missing(const Options& options, const ExampleSet& train, const ExampleSet& test) {
+  if (train.is_on_demand() || test.is_on_demand()) return;
   const std::int64_t missing = count_missing(train).values + count_missing(test).values;
   const std::int64_t values = (train.size() + test.size()) * train.shape().feature_count();
   log_info("data.missing = mean: " + std::to_string(missing) + " of " + std::to_string(values) +
@@ -183,8 +185,16 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   const bool validates = options.real("data.validation_fraction") > 0;
   SiteFacts facts{std::move(source)};
   facts.source.checksum = checksum_of_examples(train, test.set.get());
-  facts.source.held_out = test.set == nullptr || validates;
+  facts.source.held_out |= test.set == nullptr || validates;
   facts.source.kind = train.set->shape().kind;
+  if (train.set->is_on_demand()) {
+    facts.source.passes = train.set->origin(0).files->passes();
+    facts.source.passes->check(*facts.source.checksum);
+  }
+  // The time of a later failure would tell when an example was drawn.
+  for (const auto& examples : {train.set, test.set}) {
+    if (examples && is_private_run(options)) check_readable(*examples);
+  }
 
   if (by_content) number_owners_by_name(train);
   if (by_site) train.names_decide = false;  // a site's file may have any name

@@ -29,6 +29,12 @@ class MappedExamples final : public ExampleSet {
     auto examples = examples_->copy(indices);
     return examples ? std::make_shared<MappedExamples>(std::move(examples), map_, shape_) : nullptr;
   }
+  Origin origin(std::int64_t index) const override { return examples_->origin(index); }
+  void gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
+                   std::int64_t* labels) const override {
+    examples_->gather_crop(index, crop, features, labels);
+    map_(1, features, labels);
+  }
 
  private:
   std::shared_ptr<const ExampleSet> examples_;

@@ -20,6 +20,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options);
 std::unique_ptr<FederatedData> make_npy(const Options& options);
 std::unique_ptr<FederatedData> make_leaf(const Options& options);
 std::unique_ptr<FederatedData> make_pictures(const Options& options);
+std::unique_ptr<FederatedData> make_tokens(const Options& options);
 
 std::unique_ptr<Partition> make_iid_partition(const Options& options);
 std::unique_ptr<Partition> make_shards_partition(const Options& options);

@@ -14,13 +14,14 @@
 #include <utility>
 
 #include "client/datasets/data_file.h"
+#include "core/checksum.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kMostValues = std::uint64_t{1} << 40U;
+constexpr std::uint64_t kMostValues = std::uint64_t{1} << 56U;
 constexpr std::size_t kMostHeader = 65'536;
 constexpr std::size_t kMostExtents = 5;
 constexpr std::string_view kMagic{"\x93NUMPY", 6};
@@ -42,8 +43,6 @@ constexpr std::array<TypeName, 12> kTypes{{{"|b1", NpyType::boolean, 1},
                                            {"<f2", NpyType::float16, 2},
                                            {"<f4", NpyType::float32, 4},
                                            {"<f8", NpyType::float64, 8}}};
-
-std::size_t value_size(NpyType type) { return std::ranges::find(kTypes, type, &TypeName::type)->bytes; }
 
 // Reads the header, a Python dictionary with three known keys.
 class HeaderParser {
@@ -249,8 +248,14 @@ bool has_floats(NpyType type) {
   return type == NpyType::float16 || type == NpyType::float32 || type == NpyType::float64;
 }
 
+std::size_t npy_value_bytes(NpyType type) { return std::ranges::find(kTypes, type, &TypeName::type)->bytes; }
+
 NpyArray parse_npy(std::string_view file, std::span<const std::byte> bytes) {
-  const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  return parse_npy_head(file, bytes, bytes.size());
+}
+
+NpyArray parse_npy_head(std::string_view file, std::span<const std::byte> head, std::uint64_t size) {
+  const std::string_view text(reinterpret_cast<const char*>(head.data()), head.size());
   if (text.empty()) refuse_file(file, 0, "empty; expected a NumPy array file");
   if (!text.starts_with(kMagic)) refuse_file(file, 0, "not a NumPy array file");
   const unsigned version = text.size() > 6 ? static_cast<unsigned char>(text[6]) : 0U;
@@ -280,10 +285,10 @@ NpyArray parse_npy(std::string_view file, std::span<const std::byte> bytes) {
     }
     values *= static_cast<std::uint64_t>(extent);
   }
-  const std::uint64_t expected = values * value_size(array.type);
-  const std::uint64_t held = bytes.size() - array.offset;
+  const std::uint64_t expected = values * npy_value_bytes(array.type);
+  const std::uint64_t held = size - array.offset;
   if (held != expected) {
-    refuse_file(file, held < expected ? bytes.size() : array.offset + expected,
+    refuse_file(file, held < expected ? size : array.offset + expected,
                 std::string(held < expected ? "truncated" : "too long") + ": the header claims " +
                     std::to_string(expected) + " bytes of values, and " + std::to_string(held) + " follow");
   }
@@ -303,22 +308,29 @@ std::vector<std::int64_t> npy_strides(const NpyArray& array) {
 
 std::vector<float> npy_floats(std::string_view file, const NpyArray& array, std::span<const std::byte> bytes,
                               bool may_miss) {
-  return with_type(array.type, [&]<class T>(T) {
-    const std::size_t count = (bytes.size() - array.offset) / value_size(array.type);
-    require_memory(std::string(file) + " as floats", count * sizeof(float));
-    std::vector<float> values(count);
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      values[i] = static_cast<float>(value_at<T>(array, bytes, i));
-      const bool missing = std::isnan(values[i]);
-      if (!std::isfinite(values[i]) && !(missing && may_miss)) {
-        refuse_file(
-            file, array.offset + i * value_size(array.type),
-            "value " + std::to_string(i) + " is not a finite 32-bit float" +
-                (missing ? " but NaN (data.missing = mean or drop takes features without a value)" : ""));
-      }
-    }
-    return values;
+  const std::size_t count = (bytes.size() - array.offset) / npy_value_bytes(array.type);
+  require_memory(std::string(file) + " as floats", count * sizeof(float));
+  std::vector<float> values(count);
+  npy_to_floats(file, array, 0, bytes.subspan(array.offset), may_miss, values);
+  return values;
+}
+
+void npy_to_floats(std::string_view file, const NpyArray& array, std::uint64_t first,
+                   std::span<const std::byte> part, bool may_miss, std::span<float> values) {
+  with_type(array.type, [&]<class T>(T) {
+    const NpyArray bare{array.type, {}};
+    for (std::size_t i = 0; i < values.size(); ++i)
+      values[i] = static_cast<float>(value_at<T>(bare, part, i));
   });
+  if (all_finite(std::as_bytes(values))) return;
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    const bool missing = std::isnan(values[i]);
+    if (std::isfinite(values[i]) || (missing && may_miss)) continue;
+    refuse_file(
+        file, array.offset + (first + i) * npy_value_bytes(array.type),
+        "value " + std::to_string(first + i) + " is not a finite 32-bit float" +
+            (missing ? " but NaN (data.missing = mean or drop takes features without a value)" : ""));
+  }
 }
 
 std::vector<std::int32_t> npy_labels(std::string_view file, const NpyArray& array,
@@ -345,7 +357,7 @@ std::vector<std::int32_t> npy_labels(std::string_view file, const NpyArray& arra
       }
       const auto label = static_cast<double>(value_at<T>(array, bytes, i));
       if (!(label >= 0 && label < kMostClasses) || label != std::floor(label)) {
-        refuse_file(file, array.offset + i * value_size(array.type),
+        refuse_file(file, array.offset + i * npy_value_bytes(array.type),
                     "label " + shortest(label) + "; expected a whole number from 0 to " +
                         std::to_string(kMostClasses - 1));
       }
@@ -375,7 +387,7 @@ std::vector<std::int32_t> npy_owners(std::string_view file, const NpyArray& arra
       ids[i] = value_at<T>(array, bytes, i);
       const auto id = static_cast<double>(ids[i]);
       if (id != std::floor(id))
-        refuse_file(file, array.offset + i * value_size(array.type),
+        refuse_file(file, array.offset + i * npy_value_bytes(array.type),
                     "client " + shortest(id) + "; expected a whole number for each example");
     }
     std::vector<T> known = ids;

@@ -25,6 +25,7 @@ enum class NpyType {
   float16
 };
 bool has_floats(NpyType type);
+std::size_t npy_value_bytes(NpyType type);
 
 // An array file of NumPy (format versions 1 to 3), little-endian.
 struct NpyArray {
@@ -37,11 +38,17 @@ struct NpyArray {
 // Reads the header and checks it against the bytes that are there, to the last one. `file` is for messages,
 // here and below. All throw FileError.
 NpyArray parse_npy(std::string_view file, std::span<const std::byte> bytes);
+// The same from the first kMostNpyHeadBytes of a file of `size` bytes.
+inline constexpr std::size_t kMostNpyHeadBytes = 12 + 65'536;
+NpyArray parse_npy_head(std::string_view file, std::span<const std::byte> head, std::uint64_t size);
 // For each dimension, how many values lie between neighbours along it.
 std::vector<std::int64_t> npy_strides(const NpyArray& array);
 // The values as they lie in the file, all finite, or some missing (NaN) if they may be.
 std::vector<float> npy_floats(std::string_view file, const NpyArray& array, std::span<const std::byte> bytes,
                               bool may_miss = false);
+// The same for a part of the file, which begins with value number `first`.
+void npy_to_floats(std::string_view file, const NpyArray& array, std::uint64_t first,
+                   std::span<const std::byte> part, bool may_miss, std::span<float> values);
 // Class indices: one for each example, in an array of one dimension or one column, or one-hot in rows.
 std::vector<std::int32_t> npy_labels(std::string_view file, const NpyArray& array,
                                      std::span<const std::byte> bytes);

@@ -18,6 +18,7 @@ const Registry<FederatedData>& datasets() {
                                                                 {"npy", make_npy},
                                                                 {"leaf", make_leaf},
                                                                 {"pictures", make_pictures},
+                                                                {"tokens", make_tokens},
                                                             });
   return table;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/datasets/pictures/crops.h"
 #include "client/datasets/splits/content_split.h"
 #include "core/checksum.h"
 #include "core/error.h"
@@ -58,6 +59,7 @@ class AugmentedExamples final : public ExampleSet {
     bool flips;
     std::vector<float> fill;  // of each channel
     bool by_content;
+    double least_area;  // 0: no resized crops
   };
   AugmentedExamples(std::shared_ptr<const ExampleSet> examples, Settings settings)
       : examples_(std::move(examples)),
@@ -66,9 +68,10 @@ class AugmentedExamples final : public ExampleSet {
 
   std::int64_t size() const override { return examples_->size(); }
   const ExampleShape& shape() const override { return examples_->shape(); }
+  Origin origin(std::int64_t index) const override { return examples_->origin(index); }
   using ExampleSet::gather;
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    examples_->gather(indices, features, labels);
+    if (settings_.least_area == 0 || settings_.by_content) examples_->gather(indices, features, labels);
     const auto length = static_cast<std::size_t>(shape().feature_count());
     for (const std::int64_t index : indices) {
       augment({features, length}, {labels, static_cast<std::size_t>(shape().labels)},
@@ -91,6 +94,9 @@ class AugmentedExamples final : public ExampleSet {
     };
     const std::int64_t down = offset(), right = offset();
     const bool flipped = settings_.flips && rng.below(2) == 1;
+    if (settings_.least_area > 0)
+      examples_->gather_crop(static_cast<std::int64_t>(index), {settings_.least_area, rng}, image.data(),
+                             labels.data());
     const std::size_t plane = image.size() / settings_.fill.size();
     for (std::size_t channel = 0; channel < settings_.fill.size(); ++channel) {
       const std::span<float> values = image.subspan(channel * plane, plane);
@@ -118,12 +124,13 @@ Augmentation::Augmentation(const Options& options)
     : seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       padding_(options.integer(kCrop)),
       flips_(options.flag(kFlip)),
-      by_content_(splits_by_content(options)) {
+      by_content_(splits_by_content(options)),
+      least_area_(options.real("client.random_resized_crop")) {
   if (!is_none()) normalisation_ = Normalisation(options);
 }
 
 void Augmentation::check(const ExampleShape& shape) const {
-  if (is_none()) return;
+  if (padding_ == 0 && !flips_) return;
   const std::string key =
       padding_ > 0 ? std::string(kCrop) + " = " + std::to_string(padding_) : std::string(kFlip) + " = true";
   if (shape.kind == FeatureKind::tokens || shape.features.size() < 2)
@@ -148,7 +155,7 @@ std::shared_ptr<const ExampleSet> Augmentation::of(const TrainTask& task) const 
   return std::make_shared<AugmentedExamples>(
       task.examples, AugmentedExamples::Settings{seed_, static_cast<std::uint64_t>(task.client),
                                                  static_cast<std::uint64_t>(task.round), padding_, flips_,
-                                                 std::move(fill), by_content_});
+                                                 std::move(fill), by_content_, least_area_});
 }
 
 }  // namespace gossamer

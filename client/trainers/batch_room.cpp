@@ -4,6 +4,8 @@
 
 #include <vector>
 
+#include "core/system/input_memory.h"
+
 namespace gossamer {
 namespace {
 
@@ -15,6 +17,9 @@ bool same_examples(const ExampleShape& a, const ExampleShape& b) {
 
 void BatchRoom::allocate(const ExampleShape& shape, std::int64_t examples) {
   if (feature_room_.defined() && same_examples(shape, shape_) && examples <= feature_room_.size(0)) return;
+  // A control group would kill the process instead.
+  if (memory_shortage(sizeof(float) * static_cast<std::uint64_t>(examples * shape.feature_count())))
+    throw std::bad_alloc();
   shape_ = shape;
   std::vector<std::int64_t> extents{examples};
   extents.insert(extents.end(), shape.features.begin(), shape.features.end());

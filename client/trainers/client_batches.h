@@ -14,6 +14,8 @@ struct BatchSettings {
 
   std::uint64_t seed;
   std::int64_t size;  // 0: all examples of the client
+  std::int64_t micro_batch;
+  bool prefetches;
 };
 
 // Throws ConfigError for batches that the model cannot train on: of one example, with batch norm.

@@ -39,6 +39,14 @@ void add_client_options(OptionSchema& schema) {
           .newer().shared().in(Mode::training));
   schema.add(integer_option("client.batch_size", 10, "examples per step; 0: all examples of the client")
                  .at_least(0).in(Mode::training));
+  schema.add(integer_option("client.micro_batch_size", 1000,
+                            "a larger batch is computed in parts of this size, whose gradients are accumulated")
+                 .at_least(1)
+                 .at_most(1 << 20)
+                 .newer().in(Mode::built_in));
+  schema.add(flag_option("client.prefetch", true,
+                         "a thread reads the next batch of a large data set during the current step")
+                 .local().in(Mode::inputs));
   schema.add(
       integer_option("client.local_epochs", 1, "passes over the client's examples per round").at_least(1)
           .in(Mode::training));
@@ -54,6 +62,12 @@ void add_augmentation_options(OptionSchema& schema) {
                             "and cropped to their size at a random place; 0: off")
                  .at_least(0)
                  .newer().in(Mode::training));
+  schema.add(real_option("client.random_resized_crop", 0,
+                         "pictures: training uses a random part of each image, with at least this fraction of "
+                         "its area (usually 0.08) and proportions from 3:4 to 4:3; 0: off")
+                 .at_least(0)
+                 .at_most(1)
+                 .newer().in(Mode::inputs));
   schema.add(flag_option("client.random_flip", false, "each training image is mirrored with probability 0.5")
                  .newer().in(Mode::training));
 }

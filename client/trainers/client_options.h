@@ -8,7 +8,7 @@ namespace gossamer {
 // client.batch_size, client.local_epochs, client.local_steps. algorithm.name comes from algorithms().
 void add_client_options(OptionSchema& schema);
 
-// client.random_crop and client.random_flip, which add_client_options() adds too.
+// Random crops and flips, which add_client_options() adds too.
 void add_augmentation_options(OptionSchema& schema);
 
 }  // namespace gossamer

@@ -111,6 +111,7 @@ void DeviceTrainer::begin(const TrainTask& task) {
   rate_ = settings_.rates.at(task.round_of_schedules());
   const auto round = static_cast<std::uint64_t>(task.round);
   if (task.examples->size() > 0) start_batches(batches_, settings_.batches, task, *model_);
+  if (settings_.batches.prefetches) batches_.prefetch(steps(task));
   model_->set_training(true);
   model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
 }

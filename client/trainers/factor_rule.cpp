@@ -1,6 +1,5 @@
 #include "client/trainers/factor_rule.h"
 
-#include "client/trainers/minibatches.h"
 #include "compression/compressor.h"
 #include "core/model.h"
 
@@ -29,7 +28,7 @@ FactorRule factor_rule(const Options& options) {
   const std::string& choice = options.text("algorithm.sync_sgd.factors");
   const std::int64_t batch = options.integer("client.batch_size");
   FactorRule rule;
-  if (choice == "never" || batch == 0 || batch > Minibatches::kMicroBatch) return rule;
+  if (choice == "never" || batch == 0 || batch > options.integer("client.micro_batch_size")) return rule;
   if (options.real("client.clip_gradients") > 0) return rule;  // which needs the whole gradient
   if (options.schema().find("data.first_clients") != nullptr && keeps_state(options))
     rule.first_peers = static_cast<std::size_t>(options.integer("data.first_clients"));

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "client/optimizers/selective_decay.h"
+#include "client/trainers/client_batches.h"
 #include "client/trainers/device_gradients.h"
 #include "client/trainers/methods.h"
-#include "client/trainers/minibatches.h"
 
 namespace gossamer {
 namespace {
@@ -20,6 +20,7 @@ class FullGradientTrainer final : public LocalTrainer {
   FullGradientTrainer(const Options& options, std::unique_ptr<Model> model)
       : model_(std::move(model)),
         gradients_(make_gradients_on_device(options, *model_)),
+        settings_(options),
         weight_decay_(options.real("client.weight_decay")),
         decay_all_(options.flag("client.decay_all")) {}
 
@@ -37,7 +38,8 @@ class FullGradientTrainer final : public LocalTrainer {
     std::ranges::copy(point, model_->values().begin());
     model_->set_training(true);
     model_->set_randomness(Rng(0, Purpose::dropout));
-    batches_.start(task.examples, 0, Rng(0, Purpose::shuffle));
+    batches_.start(task.examples, 0, Rng(0, Purpose::shuffle), 1, settings_.micro_batch);
+    if (settings_.prefetches) batches_.prefetch(1);
 
     // Parts are added in double precision, so that rounding does not grow with the number of examples.
     const std::vector<TensorSpec>& tensors = model_->layout()->tensors();
@@ -70,6 +72,7 @@ class FullGradientTrainer final : public LocalTrainer {
  private:
   std::unique_ptr<Model> model_;
   std::unique_ptr<Gradients> gradients_;
+  BatchSettings settings_;
   Minibatches batches_;
   double weight_decay_;
   bool decay_all_;

@@ -38,7 +38,7 @@ void preset_line_search(Options& options) {
        "client.optimizer_state", "client.momentum", "client.nesterov", "client.lr", "client.lr_schedule",
        "client.warmup_rounds", "client.clip_gradients", "sync.local_steps", "server.optimizer", "server.lr"},
       "takes gradients over all examples and finds its own steps");
-  refuse_changed_keys(options, {"client.random_crop", "client.random_flip"},
+  refuse_changed_keys(options, {"client.random_crop", "client.random_resized_crop", "client.random_flip"},
                       "compares losses on the same examples");
   refuse_changed_keys(
       options,

@@ -80,6 +80,7 @@ void LocalWork::begin(const TrainTask& task) {
   if (!private_) {
     start_batches(batches_, settings_.batches, task, *model_);
     epoch_steps_ = batches_.batches_per_epoch();
+    if (settings_.batches.prefetches) batches_.prefetch(steps());
   }
   model_->set_training(true);
   model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
@@ -211,6 +212,7 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
         }
       },
       [this](const GradientExchange::Product& product) { apply_product(product); }};
+  if (settings_.batches.prefetches) batches_.prefetch(std::ssize(examples) - std::ranges::count(own, 0.0F));
   exchange.open(parameters, step);
   for (std::size_t i = 0; i < examples.size(); ++i) {
     if (task_.called_off && task_.called_off()) throw WorkCalledOff();
@@ -305,6 +307,7 @@ void LocalWork::give_gradient(float examples, bool has_batch, GradientFlow& flow
 
 float LocalWork::look(std::span<float> gradient) {
   Gradients& gradients = plain_gradients();
+  batches_.end_prefetch();
   const Minibatches before = batches_;
   const std::int64_t samples = std::exchange(samples_, 0);
   const double loss_sum = std::exchange(loss_sum_, 0);

@@ -5,8 +5,6 @@
 #include <stdexcept>
 #include <vector>
 
-#include "client/trainers/minibatches.h"
-
 namespace gossamer {
 namespace {
 
@@ -23,7 +21,7 @@ PrivateSteps::PrivateSteps(const Options& options, const PrivacyPlan& plan, Mode
       gradients_(make_clipped_gradients(model)),
       step_(*gradients_, lot_bounds(options, plan, gradients_->layers()), plan.noise_multiplier,
             plan.nominal_lot),
-      lots_(Minibatches::kMicroBatch) {}
+      lots_(options.integer("client.micro_batch_size")) {}
 
 void PrivateSteps::begin(const TrainTask& task) {
   source_ = make_noise_source(plan_, static_cast<std::uint64_t>(task.client),

@@ -68,7 +68,7 @@ void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {
 
 void check_augmentation(const Options& options, const AlgorithmTraits& algorithm) {
   if (!algorithm.reports_on_tau) return;
-  for (const char* key : {"client.random_crop", "client.random_flip"}) {
+  for (const char* key : {"client.random_crop", "client.random_resized_crop", "client.random_flip"}) {
     if (options.changed(key))
       refuse(options, key,
              "algorithm.name = " + options.text("algorithm.name") +

@@ -10,7 +10,7 @@
 #include "client/machine_fault.h"
 #include "client/models/on_device.h"
 #include "client/models/torch_reason.h"
-#include "client/trainers/minibatches.h"
+#include "client/trainers/client_batches.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -18,9 +18,9 @@ namespace {
 
 constexpr std::int64_t kFewestTrialExamples = 2;  // for batch norm
 
-std::int64_t largest_part_of(std::int64_t batch_size) {
-  if (batch_size == 0) return Minibatches::kMicroBatch;
-  return std::clamp(batch_size, kFewestTrialExamples, Minibatches::kMicroBatch);
+std::int64_t largest_part_of(const BatchSettings& batches) {
+  return std::max(kFewestTrialExamples,
+                  batches.size == 0 ? batches.micro_batch : std::min(batches.size, batches.micro_batch));
 }
 
 }  // namespace
@@ -29,7 +29,7 @@ TrialStep::TrialStep(const Options& options, Model& model, ExampleShape shape)
     : model_(model),
       shape_(std::move(shape)),
       device_(device_of(options)),
-      batch_size_(largest_part_of(options.integer("client.batch_size"))) {}
+      batch_size_(largest_part_of(BatchSettings(options))) {}
 
 void TrialStep::try_gpu() const {
   if (!device_.is_cpu()) try_with(kFewestTrialExamples);

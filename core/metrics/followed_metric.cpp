@@ -39,7 +39,7 @@ void check_summed_metrics(const Options& options, bool is_of_loop) {
   }
   const std::string& name = options.text("run.metric");
   if (!is_of_loop && options.text("server.evaluate") == "clients" &&
-      (name == "auc" || name == "average_precision"))
+      (name == "auc" || name == "average_precision" || name == "top5_accuracy"))
     refuse_setting(options, "run.metric",
                    with +
                        " clients send counts and no scores; use run.metric = balanced_accuracy, or "

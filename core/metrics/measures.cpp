@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::array<Metric, 10> kMetricTable{{
+constexpr std::array<Metric, 11> kMetricTable{{
     {"accuracy", "accuracy", &Measures::accuracy},
     {"loss", "loss", &Measures::loss, Metric::Target::any, true},
     {"auc", "AUC", &Measures::auc, Metric::Target::classes},
@@ -22,6 +22,7 @@ constexpr std::array<Metric, 10> kMetricTable{{
     {"rmse", "RMSE", &Measures::rmse, Metric::Target::numbers, true},
     {"mae", "MAE", &Measures::mae, Metric::Target::numbers, true},
     {"iou", "IoU", &Measures::iou, Metric::Target::classes},
+    {"top5_accuracy", "top-5 accuracy", &Measures::top5_accuracy, Metric::Target::classes},
 }};
 
 class MacroAverage {
@@ -86,6 +87,8 @@ Measures measures_of(const Evaluation& evaluation) {
     measure_numbers(evaluation.numbers, measures);
   } else if (evaluation.has_accuracy) {
     measures.accuracy = evaluation.accuracy();
+    if (evaluation.ranked == evaluation.count)
+      measures.top5_accuracy = static_cast<double>(evaluation.in_top) / static_cast<double>(evaluation.count);
     measure_classes(with_scores(evaluation), measures);
   }
   return measures;
@@ -114,7 +117,7 @@ std::string to_text(const Metric& metric, const Measures& measures) {
   std::array<char, 40> text{};
   if (std::isnan(*value)) {
     text = {"nan"};
-  } else if (metric.value == &Measures::accuracy || metric.value == &Measures::balanced_accuracy) {
+  } else if (metric.name.ends_with("accuracy")) {
     std::snprintf(text.data(), text.size(), "%.2f%%", 100 * *value);
   } else if (size >= kHuge || (has_unit && size < kLarge)) {
     std::snprintf(text.data(), text.size(), "%.4g", *value);

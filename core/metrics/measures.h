@@ -28,6 +28,7 @@ struct Measures {
   std::optional<double> rmse{};  // in the units of the user's data, like mae
   std::optional<double> mae{};
   std::optional<double> iou{};  // intersection over union: the Jaccard index
+  std::optional<double> top5_accuracy{};
 
   bool are_of_numbers() const noexcept { return r2 || rmse; }
   bool operator==(const Measures&) const = default;

@@ -13,6 +13,7 @@ namespace {
 
 enum class ReportKind : std::uint8_t { totals, numbers, classes, scores, partial };
 
+constexpr std::int64_t kWithTopCount = 8;
 constexpr std::uint64_t kAboveAllScores = std::uint64_t{1} << 32U;
 constexpr std::uint64_t kLebMore = 0x80;
 constexpr std::size_t kMostLebBytes = 5;
@@ -128,7 +129,9 @@ ByteBuffer SiteReport::encode() const {
   put_raw(bytes, std::as_bytes(std::span(cut.data(), cut.size())));
   const Evaluation scored = with_scores(evaluation);
   const ReportKind kind = report_kind(scored);
-  put_leb(bytes, static_cast<std::uint64_t>(kind));
+  const bool is_ranked = evaluation.ranked > 0 && evaluation.ranked == evaluation.count;
+  put_leb(bytes, static_cast<std::uint64_t>(kind) + (is_ranked ? kWithTopCount : 0));
+  if (is_ranked) put_leb(bytes, static_cast<std::uint64_t>(evaluation.in_top));
   if (kind == ReportKind::partial)
     put_leb(bytes, (evaluation.has_loss ? 1U : 0U) + (evaluation.has_accuracy ? 2U : 0U));
   if (kind == ReportKind::totals || kind == ReportKind::partial) return bytes;
@@ -160,7 +163,13 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
   ReportReader reader(payload);
   for (const std::byte letter : reader.bytes(static_cast<std::size_t>(reader.integer(kMostNameBytes))))
     report.name += static_cast<char>(letter);
-  const auto kind = static_cast<ReportKind>(reader.integer(static_cast<std::int64_t>(ReportKind::partial)));
+  const std::int64_t code = reader.integer(2 * kWithTopCount - 1);
+  const auto kind = static_cast<ReportKind>(code % kWithTopCount);
+  reader.require(kind <= ReportKind::partial);
+  if (code >= kWithTopCount) {
+    sums.ranked = sums.count;
+    sums.in_top = reader.integer(sums.count);
+  }
   if (kind == ReportKind::partial) {
     const std::int64_t measured = reader.integer(2);
     sums.has_loss = measured == 1;
@@ -181,7 +190,7 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
 std::size_t SiteReport::most_bytes(std::int64_t classes) noexcept {
   const auto counted = static_cast<std::size_t>(classes <= Evaluation::kMostCountedClasses ? classes : 0);
   const auto scored = static_cast<std::size_t>(classes <= Evaluation::kMostScoredClasses ? classes : 0);
-  const std::size_t integers = 3 + 3 * counted + 2 * scored * (1 + 2 * kMostScoreBins);
+  const std::size_t integers = 4 + 3 * counted + 2 * scored * (1 + 2 * kMostScoreBins);
   return kMostNameBytes + sizeof(NumberSums) + integers * kMostLebBytes;
 }
 

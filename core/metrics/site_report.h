@@ -16,6 +16,7 @@ namespace gossamer {
 //
 //   length of the name, the name
 //   kind: 0, nothing follows; 1, numbers; 2, classes; 3, classes and scores; 4, partial
+//         plus 8 if the number of labels among the five best guesses comes first
 //   partial: 1 if the totals have a loss, plus 2 if they have an accuracy
 //   numbers: mean, squares, squared errors and absolute errors (NumberSums), as doubles
 //   classes: their number, and per class its examples, predictions and correct predictions

@@ -101,6 +101,14 @@ TEST(SiteReport, KeepsTheAreasOfLargeSitesAtAnyScale) {
   }
 }
 
+TEST(SiteReport, HasTheTopFiveOnlyIfAllLabelsWereRanked) {
+  Evaluation ranked{.correct = 2, .count = 8, .ranked = 8, .in_top = 6};
+  EXPECT_EQ(measures_of(after_the_wire(ranked)).top5_accuracy, 0.75);
+  EXPECT_FALSE(SiteReport::decode({2, 5, 0}, SiteReport{"", ranked}.encode()));
+  ranked += Evaluation{.correct = 1, .count = 2};
+  EXPECT_FALSE(measures_of(after_the_wire(ranked)).top5_accuracy);
+}
+
 TEST(SiteReport, TheLargestSiteFitsItsBins) {
   ScoreHistogram histogram;
   for (int i = 0; i < 4000; ++i) histogram.push_back({static_cast<float>(i), i < 3000 ? 1'430'000U : 1U});

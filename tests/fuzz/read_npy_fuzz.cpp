@@ -7,6 +7,11 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto bytes = std::as_bytes(std::span(data, size));
+  try {  // as the head of a longer file
+    constexpr std::uint64_t kMore = 1 << 20;
+    if (gossamer::parse_npy_head("input", bytes, size + kMore).offset > size) __builtin_trap();
+  } catch (const gossamer::FileError&) {
+  }
   try {
     const gossamer::NpyArray array = gossamer::parse_npy("input", bytes);
     std::int64_t values = 1;

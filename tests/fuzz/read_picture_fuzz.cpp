@@ -1,12 +1,20 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "client/datasets/pictures/crops.h"
+#include "client/datasets/pictures/fast_scaler.h"
 #include "client/datasets/pictures/formats/raster.h"
 #include "core/error.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   constexpr int kMostExtent = 512;
+  const gossamer::WantedPart part =
+      size % 4 == 0 ? gossamer::centre_part(2, 0.875)
+                    : gossamer::random_part(1 << (size % 5), {0.01, {size, gossamer::Purpose::test}});
   try {
+    const gossamer::Raster around = gossamer::decode_picture("input.tga", {data, size}, kMostExtent, &part);
+    gossamer::Raster crop = gossamer::blank_raster(3, 3, around.channels, around.is_deep);
+    gossamer::scale_fast(around, crop, gossamer::ScaleFilter::bilinear);
     // Under this name, bytes without a signature are tried too.
     const gossamer::Raster raster = gossamer::decode_picture("input.tga", {data, size}, kMostExtent);
     const bool is_whole =

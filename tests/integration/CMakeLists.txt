@@ -79,6 +79,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   gossamer_python_test(monitoring monitoring)
   gossamer_python_test(own_data own_data CASES Quick)
   gossamer_python_test(own_data_slow own_data SLOW CASES Slow)
+  gossamer_python_test(large_data_ranks large_data CASES Ranks)
   gossamer_python_test(cluster cluster CASES Quick)
   gossamer_python_test(cluster_slow cluster SLOW CASES Slow)
   gossamer_python_test(exported exported CASES Training Refusals)
@@ -146,6 +147,9 @@ if(NOT GOSSAMER_SANITIZE)  # sanitizers hold freed memory back, and do not start
   gossamer_python_test(inputs inputs)
   gossamer_python_test(pictures pictures)
 endif()
+
+gossamer_python_test(large_data large_data CASES Arrays Pictures Crops Tokens)
+set_tests_properties(integration.large_data PROPERTIES LABELS integration)
 
 # Published figures, reproduced: minutes each, with real data where the script says so.
 function(gossamer_reproduction name)

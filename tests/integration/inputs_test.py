@@ -85,13 +85,14 @@ class Memory(Inputs):
         self.assertIn("rows.csv.gz: decompresses to at least", self.refusal("csv", "rows.csv.gz"))
 
     def test_an_array_that_grows_as_floats(self):
-        np.lib.format.open_memmap(self.top / "x_train.npy", "w+", np.int8, (8, 10_000_000))
+        np.lib.format.open_memmap(self.top / "x_train.npy", "w+", np.int8, (8, 10_000_000), fortran_order=True)
         np.save(self.top / "y_train.npy", np.arange(8) % 2)
         self.assertIn("x_train.npy as floats: needs 320 MB of memory", self.refusal("npy", "."))
 
-    def test_many_photos(self):
-        self.assertRegex(self.refusal("pictures", self.photos(100)),
-                         r"0/0.png: a set of 100 such images.* needs 600 MB of memory.*data.pictures.size")
+    def test_a_batch_of_large_photos(self):
+        keys = "--model.name logistic --client.batch_size 80 --data.pictures.channels 1".split()
+        self.assertRegex(self.refusal("pictures", self.photos(100), *keys, code=3, megabytes=900),
+                         "the memory ran out.*data.pictures.size")
 
     def test_a_model_for_large_photos(self):
         self.assertIn("data.pictures.size", self.refusal("pictures", self.photos(4), "--model.name", "mlp", code=2))

@@ -96,6 +96,17 @@ class Values(Measured):
         x, y = self.classes(700, [0.6, 0.3, 0.08, 0.02])
         self.check(x * 500, y, "--data.clients 3 --topology.name ring", 1e-5)
 
+    def test_of_the_five_best_guesses(self):
+        for classes, who in (12, "server"), (12, "clients"), (1001, "clients"):
+            x, y = self.classes(1100, [1 / classes] * classes, 2)
+            self.write(x, y)
+            self.start_from(numpy.eye(classes))
+            summary = self.evaluate(f"--run.metric top5_accuracy --data.clients 3 --server.evaluate {who}")
+            self.assertEqual(summary["best_metric"], (x.argsort()[:, -5:] == y[:, None]).any(1).mean())
+        self.write(*self.classes(300, [0.2] * 5))
+        self.assertIsNone(self.simulate("")["final_test_top5_accuracy"])
+        self.simulate("--run.metric top5_accuracy", code=2)
+
     def test_of_many_outputs_reach_the_summary_of_a_run_that_ends_early(self):
         x, y = self.classes(2100, [0.1] * 10)
         self.write(x, y)

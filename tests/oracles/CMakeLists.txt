@@ -14,7 +14,7 @@ function(gossamer_oracle name script)
 endfunction()
 
 gossamer_oracle(combinations oracle.py FEW mended,1-15 MANY 16-900)
-foreach(kept pipelines peers)
+foreach(kept pipelines peers on-demand)
   add_test(NAME oracles.${kept}
     COMMAND ${GOSSAMER_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/combinations/oracle.py $<TARGET_FILE:gossamer> 1-150 --${kept})
   set_tests_properties(oracles.${kept} PROPERTIES LABELS "integration;mpi;zmq;slow" TIMEOUT 1800)

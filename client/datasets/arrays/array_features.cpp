@@ -8,6 +8,7 @@
 
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
+#include "client/datasets/arrays/stored_examples.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/npy.h"
 #include "core/logging.h"
@@ -42,20 +43,34 @@ InputArray::Type type_of_values(NpyType type) {
 }
 
 // One of several inputs may have a single value per example.
+InputArray input_array_of(const std::string& file, const NpyArray& x, const std::string& name,
+                          bool is_alone) {
+  if (x.shape.size() < 2 && is_alone)
+    refuse_file(file, 0, "one dimension; expected examples x features, or examples x channels x ...");
+  InputArray array{name, {x.shape.begin() + 1, x.shape.end()}, type_of_values(x.type)};
+  if (has_channels_last(array))
+    log_info(file + ": read as images of " + std::to_string(x.shape[1]) + " x " + std::to_string(x.shape[2]) +
+             " pixels with the channels last");
+  return array;
+}
+
+void check_example_count(const std::string& file, std::int64_t found, std::int64_t expected,
+                         const std::string& first) {
+  if (found != expected)
+    refuse_file(
+        file, 0,
+        std::to_string(found) + " examples; expected " + std::to_string(expected) + " as in " + first);
+}
+
 ArrayFeatures read_input(ArrayFile file, const std::string& name, bool may_miss, bool is_alone) {
   ArrayFeatures features;
   std::vector<std::uint8_t>& x_bytes = file.bytes;
   NpyArray x = parse_npy(file.file, std::as_bytes(std::span(x_bytes)));
-  if (x.shape.size() < 2 && is_alone) {
-    refuse_file(file.file, 0, "one dimension; expected examples x features, or examples x channels x ...");
-  }
-  InputArray array{name, {x.shape.begin() + 1, x.shape.end()}, type_of_values(x.type)};
+  InputArray array = input_array_of(file.file, x, name, is_alone);
   std::vector<std::int64_t> strides = npy_strides(x);
   if (has_channels_last(array)) {
     std::rotate(x.shape.begin() + 1, x.shape.end() - 1, x.shape.end());
     std::rotate(strides.begin() + 1, strides.end() - 1, strides.end());
-    log_info(file.file + ": read as images of " + std::to_string(x.shape[2]) + " x " +
-             std::to_string(x.shape[3]) + " pixels with the channels last");
   }
   const bool ordered = std::ranges::is_sorted(strides, std::greater{});
   if (x.type == NpyType::uint8) {
@@ -123,20 +138,44 @@ ArrayFeatures read_features(ArrayFile file, bool may_miss) {
   return read_input(std::move(file), "x", may_miss, true);
 }
 
+std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path>& files,
+                                         const std::vector<std::string>& names, bool may_miss) {
+  ArrayFeatures features;
+  std::uint64_t bytes = 0;
+  for (const std::filesystem::path& file : files) {
+    if (!features.stored.emplace_back(StoredArray::open(file))) return std::nullopt;
+    bytes += features.stored.back()->bytes();
+  }
+  if (bytes < kLargeSetBytes) return std::nullopt;
+  features.examples = features.stored.front()->array().shape[0];
+  features.may_miss = may_miss;
+  std::vector<InputArray> arrays;
+  for (const auto& stored : features.stored) {
+    check_example_count(stored->name(), stored->array().shape[0], features.examples, names.front());
+    arrays.push_back(
+        input_array_of(stored->name(), stored->array(), names[arrays.size()], names.size() == 1));
+  }
+  if (arrays.size() > 1 || arrays[0].type != InputArray::Type::bytes)
+    features.shape.kind = FeatureKind::reals;
+  set_arrays(std::move(arrays), features.shape);
+  return features;
+}
+
 ArrayFeatures read_inputs(ArrayFiles& files, const std::vector<std::string>& names,
                           const std::vector<std::string>& suffixes, bool may_miss) {
+  const auto spellings_of = [&](const std::string& name) {
+    return std::vector{name + suffixes.front(), name + suffixes.back()};
+  };
+  std::vector<std::filesystem::path> paths;
+  paths.reserve(names.size());
+  for (const std::string& name : names) paths.push_back(files.path_of(spellings_of(name)));
+  if (auto large = open_inputs(paths, names, may_miss)) return std::move(*large);
   std::vector<ArrayFeatures> inputs;
   for (const std::string& name : names) {
-    std::vector<std::string> spellings;
-    spellings.reserve(suffixes.size());
-    for (const std::string& suffix : suffixes) spellings.push_back(name + suffix);
-    ArrayFile file = files.get(spellings);
+    ArrayFile file = files.get(spellings_of(name));
     const std::string place = file.file;
     inputs.push_back(read_input(std::move(file), name, may_miss, names.size() == 1));
-    if (inputs.back().examples != inputs.front().examples)
-      refuse_file(place, 0,
-                  std::to_string(inputs.back().examples) + " examples; expected " +
-                      std::to_string(inputs.front().examples) + " as in " + names.front());
+    check_example_count(place, inputs.back().examples, inputs.front().examples, names.front());
   }
   return inputs.size() == 1 ? std::move(inputs.front()) : side_by_side(inputs);
 }
@@ -161,6 +200,8 @@ std::vector<float> read_ordered(const ArrayFile& file, std::vector<std::int64_t>
 }
 
 std::shared_ptr<const ExampleSet> make_examples(ArrayFeatures features, std::vector<std::int32_t> labels) {
+  if (!features.stored.empty())
+    return make_stored_examples(std::move(features), {std::move(labels)}, std::make_shared<PassResults>());
   if (features.shape.kind == FeatureKind::pixels) {
     return std::make_shared<const PixelExamples>(std::move(features.shape), std::move(features.pixels),
                                                  std::move(labels));

@@ -40,6 +40,11 @@ bool ArrayFiles::has(const std::string& name) const {
          });
 }
 
+std::filesystem::path ArrayFiles::path_of(const std::vector<std::string>& names) const {
+  const auto name = std::ranges::find_if(names, [&](const std::string& one) { return files_.contains(one); });
+  return name == names.end() ? std::filesystem::path() : files_.at(*name);
+}
+
 std::optional<ArrayFile> ArrayFiles::find(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     if (const auto file = files_.find(name); file != files_.end())

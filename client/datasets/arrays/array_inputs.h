@@ -15,8 +15,13 @@ std::vector<std::int64_t> converted_extents(const InputArray& array);
 // Sets `arrays` and `features`.
 void set_arrays(std::vector<InputArray> arrays, ExampleShape& shape);
 
-// The features of these inputs, which are the arrays NAME + suffix with the first suffix that is there.
-// Throws FileError.
+// The features of a large set, which stay in their files, one per name. Not set if they have to be read
+// whole. Throws FileError.
+std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path>& files,
+                                         const std::vector<std::string>& names, bool may_miss);
+
+// The features of these inputs, which are the arrays NAME + suffix with the first of one or two suffixes that
+// is there. Throws FileError.
 ArrayFeatures read_inputs(ArrayFiles& files, const std::vector<std::string>& names,
                           const std::vector<std::string>& suffixes, bool may_miss);
 

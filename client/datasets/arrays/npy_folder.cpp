@@ -14,6 +14,7 @@
 #include "client/datasets/array_features.h"
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
+#include "client/datasets/arrays/stored_examples.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
@@ -30,11 +31,18 @@ namespace {
 
 struct Part {
   ArrayFeatures features;
-  std::vector<std::int32_t> labels;
+  ArrayTargets targets;
+  std::int32_t highest = 0;  // label
 };
 
 std::vector<std::int32_t> labels_among(const Options& options, const std::string& file,
                                        std::span<const float> values) {
+  if (has_numbers(options)) {
+    std::vector<std::int32_t> bits(values.size());
+    std::ranges::transform(values, bits.begin(),
+                           [](float value) { return std::bit_cast<std::int32_t>(value); });
+    return bits;
+  }
   const bool is_multi_label = options.text("data.target") == "multi_label";
   const auto ignored = static_cast<float>(options.integer("data.ignore_index"));
   const std::int32_t most = is_multi_label ? 1 : kLargestExactInteger - 1;
@@ -49,8 +57,6 @@ std::vector<std::int32_t> labels_among(const Options& options, const std::string
                       " or data.ignore_index = " + options.raw("data.ignore_index"));
     labels.push_back(value == ignored ? kIgnoredLabel : static_cast<std::int32_t>(value));
   }
-  if (std::ranges::max(labels) == kIgnoredLabel)
-    refuse_file(file, 0, "all labels are data.ignore_index = " + options.raw("data.ignore_index"));
   return labels;
 }
 
@@ -62,25 +68,52 @@ std::vector<std::int32_t> read_targets(const Options& options, const ArrayFile& 
   std::vector<std::int64_t> extents;
   const std::vector<float> values = read_ordered(file, extents);
   set_target_extents(options, {extents.begin() + 1, extents.end()}, shape);
-  if (!has_numbers(options)) return labels_among(options, file.file, values);
-  std::vector<std::int32_t> bits(values.size());
-  std::ranges::transform(values, bits.begin(),
-                         [](float value) { return std::bit_cast<std::int32_t>(value); });
-  return bits;
+  return labels_among(options, file.file, values);
+}
+
+// Leaves an array of labels per example in its file. Only an unknown number of classes takes a pass.
+void open_targets(const Options& options, const std::shared_ptr<const StoredArray>& y, PassResults& passes,
+                  Part& part) {
+  const std::vector<std::int64_t>& extents = y->array().shape;
+  set_target_extents(options, {extents.begin() + 1, extents.end()}, part.features.shape);
+  part.targets = {{}, y, std::bind_front(labels_among, options, y->name())};
+  if (options.text("data.target") != "classes" || chosen_classes(options).count > 0) return;
+  const float largest = y->largest(passes, static_cast<float>(options.integer("data.ignore_index")));
+  part.highest = largest < 0 ? kIgnoredLabel : part.targets.to_labels({&largest, 1}).front();
 }
 
 // `suffixes`: those that the part's arrays may have.
-Part read_part(const Options& options, ArrayFiles& arrays, const std::vector<std::string>& suffixes) {
-  const std::vector<std::string> names = input_names(options);
+Part read_part(const Options& options, ArrayFiles& arrays, const std::vector<std::string>& suffixes,
+               PassResults& passes) {
+  const std::vector<std::string> names = input_names(options),
+                                 y_names{"y" + suffixes.front(), "y" + suffixes.back()};
   Part part{read_inputs(arrays, names, suffixes, missing_rule(options) != MissingRule::refuse), {}};
-  const ArrayFile y_file = arrays.get({"y" + suffixes.front(), "y" + suffixes.back()});
-  part.labels = read_targets(options, y_file, part.features.shape);
-  if (const std::int64_t labelled = std::ssize(part.labels) / part.features.shape.labels;
-      labelled != part.features.examples)
-    refuse_file(y_file.file, 0,
-                std::to_string(labelled) + " labels for the " + std::to_string(part.features.examples) +
-                    " examples of " + names.front() + suffixes.front() + ".npy");
+  const auto check = [&](const std::string& file, std::int64_t labelled) {
+    if (has_class_arrays(options) && part.highest == kIgnoredLabel)
+      refuse_file(file, 0, "all labels are data.ignore_index = " + options.raw("data.ignore_index"));
+    if (labelled != part.features.examples)
+      refuse_file(file, 0,
+                  std::to_string(labelled) + " labels for the " + std::to_string(part.features.examples) +
+                      " examples of " + names.front() + suffixes.front() + ".npy");
+  };
+  const bool may_stay = !part.features.stored.empty() && options.text("data.target") != "class";
+  const auto y = may_stay ? StoredArray::open(arrays.path_of(y_names)) : nullptr;
+  if (y && product_of(y->array().shape) > y->array().shape[0]) {
+    open_targets(options, y, passes, part);
+    check(y->name(), y->array().shape[0]);
+    return part;
+  }
+  const ArrayFile y_file = arrays.get(y_names);
+  part.targets.labels = read_targets(options, y_file, part.features.shape);
+  part.highest = std::ranges::max(part.targets.labels);
+  check(y_file.file, std::ssize(part.targets.labels) / part.features.shape.labels);
   return part;
+}
+
+std::shared_ptr<const ExampleSet> examples_of_part(Part part, std::shared_ptr<PassResults> passes) {
+  if (part.features.stored.empty())
+    return make_examples(std::move(part.features), std::move(part.targets.labels));
+  return make_stored_examples(std::move(part.features), std::move(part.targets), std::move(passes));
 }
 
 void check_alike(const std::filesystem::path& place, const ExampleShape& train, const ExampleShape& test) {
@@ -116,17 +149,18 @@ bool npy_has_owners(const std::filesystem::path& place) {
 std::unique_ptr<FederatedData> make_npy(const Options& options) {
   const std::filesystem::path place = data_path(options, "npy");
   ArrayFiles arrays(place);
-  Part train = read_part(options, arrays, {"_train", ""});
+  const auto passes = std::make_shared<PassResults>(options);
+  Part train = read_part(options, arrays, {"_train", ""}, *passes);
   ExampleShape& shape = train.features.shape;
   LabelledExamples examples;
   if (const auto file = arrays.find({std::string(kNpyOwners)}))
     examples.owners = owners_of(*file, static_cast<std::size_t>(train.features.examples));
-  std::int32_t highest = std::ranges::max(train.labels);
+  std::int32_t highest = train.highest;
   std::optional<Part> test;
   if (const std::string first = shape.arrays.front().name + "_test"; arrays.has(first)) {
-    test = read_part(options, arrays, {"_test"});
+    test = read_part(options, arrays, {"_test"}, *passes);
     check_alike(place, shape, test->features.shape);
-    highest = std::max(highest, std::ranges::max(test->labels));
+    highest = std::max(highest, test->highest);
   } else {
     log_info("no " + first + ".npy: data.test_fraction = " + options.raw("data.test_fraction") +
              " of the examples are held out for testing");
@@ -135,10 +169,10 @@ std::unique_ptr<FederatedData> make_npy(const Options& options) {
   std::shared_ptr<const ExampleSet> test_examples;
   if (test) {
     test->features.shape = shape;
-    test_examples = make_examples(std::move(test->features), std::move(test->labels));
+    test_examples = examples_of_part(std::move(*test), std::make_shared<PassResults>());
   }
-  if (!shape.has_label_array()) examples.labels = train.labels;
-  examples.set = make_examples(std::move(train.features), std::move(train.labels));
+  if (!shape.has_label_array()) examples.labels = train.targets.labels;
+  examples.set = examples_of_part(std::move(train), passes);
   return divide_labelled(options, "npy", std::move(examples), test_examples);
 }
 

@@ -30,19 +30,24 @@ struct FilterTaps {
   std::vector<float> weights{};
 };
 
-FilterTaps filter_taps(int from, int to) {
-  const double step = static_cast<double>(from) / to, stretch = std::max(step, 1.0);
-  const int reach = static_cast<int>(std::ceil(4 * stretch)), count = std::min(reach, from);
+// `length` of the `from` old pixels, from `start` on, become `to` new ones.
+FilterTaps filter_taps(int from, double start, double length, int to, ScaleFilter filter) {
+  const bool is_linear = filter == ScaleFilter::bilinear;
+  const double step = length / to, stretch = std::max(step, 1.0), radius = (is_linear ? 1 : 2) * stretch;
+  const double blur = filter == ScaleFilter::mitchell && to <= length ? 1.0 / 3 : 0;
+  const int reach = static_cast<int>(std::ceil(2 * radius)), count = std::min(reach, from);
   FilterTaps taps{static_cast<std::size_t>(count)};
   std::vector<double> weights(taps.count);
   for (int i = 0; i < to; ++i) {
-    const double centre = (i + 0.5) * step - 0.5;
-    const int begin = static_cast<int>(std::ceil(centre - 2 * stretch)),
+    const double centre = (i + 0.5) * step - 0.5 + start;
+    const int begin = static_cast<int>(std::ceil(centre - radius)),
               first = std::clamp(begin, 0, from - count);
     std::ranges::fill(weights, 0);
-    for (int at = begin; at < begin + reach; ++at)  // beyond an edge its pixel is repeated
+    for (int at = begin; at < begin + reach; ++at) {  // beyond an edge its pixel is repeated
+      const double x = std::abs(at - centre) / stretch;
       weights[static_cast<std::size_t>(std::clamp(at, 0, from - 1) - first)] +=
-          cubic_filter(std::abs(at - centre) / stretch, to > from ? 0 : 1.0 / 3);
+          is_linear ? std::max(1 - x, 0.0) : cubic_filter(x, blur);
+    }
     const double sum = std::accumulate(weights.begin(), weights.end(), 0.0);
     for (const double weight : weights) taps.weights.push_back(static_cast<float>(weight / sum));
     taps.first.push_back(static_cast<std::size_t>(first));
@@ -109,9 +114,11 @@ void round_row(const float* __restrict sums, std::size_t y, Raster& scaled) {
 }
 
 template <class Sample>
-void scale_samples(const Raster& raster, Raster& scaled) {
-  const FilterTaps across = filter_taps(raster.width, scaled.width),
-                   down = filter_taps(raster.height, scaled.height);
+void scale_samples(const Raster& raster, Raster& scaled, ScaleFilter filter) {
+  const PixelBox box =
+      raster.box.width > 0 ? raster.box : PixelBox{0, 0, 1.0 * raster.width, 1.0 * raster.height};
+  const FilterTaps across = filter_taps(raster.width, box.left, box.width, scaled.width, filter),
+                   down = filter_taps(raster.height, box.top, box.height, scaled.height, filter);
   FloatRows wide, narrow;
   wide.fill(std::vector<float>(raster.row_bytes() / sizeof(Sample) + kPixelLanes));
   narrow.fill(std::vector<float>(scaled.row_bytes() / sizeof(Sample) + kPixelLanes));
@@ -128,8 +135,8 @@ void scale_samples(const Raster& raster, Raster& scaled) {
   }
 }
 
-void scale_raster(const Raster& raster, Raster& scaled) {
-  (raster.is_deep ? scale_samples<std::uint16_t> : scale_samples<std::uint8_t>)(raster, scaled);
+void scale_raster(const Raster& raster, Raster& scaled, ScaleFilter filter) {
+  (raster.is_deep ? scale_samples<std::uint16_t> : scale_samples<std::uint8_t>)(raster, scaled, filter);
 }
 
 }  // namespace
@@ -141,7 +148,9 @@ namespace gossamer {
 
 HWY_EXPORT(scale_raster);
 
-void scale_fast(const Raster& raster, Raster& scaled) { HWY_DYNAMIC_DISPATCH(scale_raster)(raster, scaled); }
+void scale_fast(const Raster& raster, Raster& scaled, ScaleFilter filter) {
+  HWY_DYNAMIC_DISPATCH(scale_raster)(raster, scaled, filter);
+}
 
 }  // namespace gossamer
 #endif

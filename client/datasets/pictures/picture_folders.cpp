@@ -31,24 +31,31 @@ bool is_picture_folder(const std::filesystem::path& path) {
   return std::filesystem::is_directory(path, ignored) && !has_hidden_name(path);
 }
 
-std::vector<std::filesystem::path> sorted_entries(const std::filesystem::path& folder) {
-  std::vector<std::filesystem::path> found;
+// An entry knows its type, which spares a shared file system one request per file.
+using FolderEntries = std::vector<std::filesystem::directory_entry>;
+
+FolderEntries sorted_entries(const std::filesystem::path& folder) {
+  FolderEntries found;
   std::error_code failed;
   for (std::filesystem::directory_iterator entry(folder, failed), end; !failed && entry != end;
        entry.increment(failed))
-    found.push_back(entry->path());
+    found.push_back(*entry);
   if (failed) throw FileError(folder.string() + ": " + failed.message());
-  std::ranges::sort(found);
+  std::ranges::sort(found, {}, [](const auto& entry) { return std::string_view(entry.path().native()); });
   return found;
 }
 
 // `above` has the folders that lead here, since a link may lead back to one.
-void add_files(const std::filesystem::path& path, PictureList& list,
+void add_files(const std::filesystem::directory_entry& found, PictureList& list,
                std::vector<std::filesystem::path>& above) {
+  const std::filesystem::path& path = found.path();
   std::error_code ignored;
-  if (!std::filesystem::is_directory(path, ignored)) {
-    if (!is_clutter(path))
-      (!has_hidden_name(path) && is_picture_file(path) ? list.pictures : list.left_out).push_back(path);
+  if (!found.is_directory(ignored)) {
+    if (!has_hidden_name(path) && is_picture_file(path)) {
+      list.pictures.push_back(path.string());
+    } else if (!is_clutter(path)) {
+      list.left_out.push_back(path);
+    }
     return;
   }
   const auto is_this = [&](const auto& folder) { return std::filesystem::equivalent(folder, path, ignored); };
@@ -57,14 +64,14 @@ void add_files(const std::filesystem::path& path, PictureList& list,
     return;
   }
   above.push_back(path);
-  for (const std::filesystem::path& entry : sorted_entries(path)) add_files(entry, list, above);
+  for (const auto& entry : sorted_entries(path)) add_files(entry, list, above);
   above.pop_back();
 }
 
 PictureList files_below(const std::filesystem::path& folder, std::vector<std::filesystem::path> above) {
   PictureList list;
   above.push_back(folder);
-  for (const std::filesystem::path& entry : sorted_entries(folder)) add_files(entry, list, above);
+  for (const auto& entry : sorted_entries(folder)) add_files(entry, list, above);
   return list;
 }
 
@@ -76,8 +83,7 @@ bool is_part(const std::filesystem::path& folder, std::string_view name) {
   return (own == name && name != "testing") || std::ranges::any_of(sorted_entries(folder), is_picture_folder);
 }
 
-std::filesystem::path first_part(const std::vector<std::filesystem::path>& entries,
-                                 std::span<const std::string_view> names) {
+std::filesystem::path first_part(const FolderEntries& entries, std::span<const std::string_view> names) {
   for (const std::string_view name : names) {
     for (const std::filesystem::path& entry : entries) {
       if (is_part(entry, name)) return entry;
@@ -90,8 +96,8 @@ void leave_out(const std::filesystem::path& entry, PictureFolders& all) {
   if (!is_clutter(entry)) all.left_out.push_back(entry);
 }
 
-std::vector<ClassFolder> class_folders(const std::vector<std::filesystem::path>& entries,
-                                       const std::filesystem::path& place, PictureFolders& all) {
+std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::filesystem::path& place,
+                                       PictureFolders& all) {
   std::vector<ClassFolder> classes;
   for (const std::filesystem::path& entry : entries) {
     if (!is_picture_folder(entry)) {
@@ -110,14 +116,14 @@ std::vector<ClassFolder> class_folders(const std::vector<std::filesystem::path>&
 PictureList list_pictures(const std::filesystem::path& folder) { return files_below(folder, {}); }
 
 PictureFolders find_picture_folders(const std::filesystem::path& place) {
-  const std::vector<std::filesystem::path> entries = sorted_entries(place);
+  const FolderEntries entries = sorted_entries(place);
   const std::filesystem::path train_part = first_part(entries, kTrainFolders);
   PictureFolders all;
   all.train_place = train_part.empty() ? place : train_part;
   all.test_place = first_part(entries, kTestFolders);
-  std::vector<std::filesystem::path> train_entries;
-  for (const std::filesystem::path& entry : entries) {
-    if (entry == train_part || entry == all.test_place) continue;
+  FolderEntries train_entries;
+  for (const auto& entry : entries) {
+    if (entry.path() == train_part || entry.path() == all.test_place) continue;
     if (train_part.empty() && first_part({entry}, kTestFolders).empty()) {
       train_entries.push_back(entry);
     } else {

@@ -8,7 +8,7 @@ namespace gossamer {
 
 // The files below a folder, in the order of their paths. Links are followed.
 struct PictureList {
-  std::vector<std::filesystem::path> pictures;  // by their content or their ending
+  std::vector<std::string> pictures;            // by their content or their ending
   std::vector<std::filesystem::path> left_out;  // other files, and hidden pictures
 };
 // Throws FileError for a folder that cannot be read.
@@ -16,7 +16,7 @@ PictureList list_pictures(const std::filesystem::path& folder);
 
 struct ClassFolder {
   std::filesystem::path folder;
-  std::vector<std::filesystem::path> pictures;
+  std::vector<std::string> pictures;  // a path would take four times the memory
 };
 
 // A folder per class, directly in the data set's folder or in its folders train and test.

@@ -1,29 +1,33 @@
 #pragma once
 
 #include <cstdint>
-#include <filesystem>
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
-#include "client/datasets/dataset.h"
+#include "client/datasets/on_demand/file_examples.h"
+#include "client/datasets/pictures/picture_cache.h"
 #include "client/datasets/pictures/scaling.h"
 
 namespace gossamer {
 
-// 0: the pictures decide. The set has colour if any of them has, and the size of the first.
-struct PictureExtents {
+struct PictureReading {
+  // 0: the pictures decide. The set has colour if any of them has, and the size of the first.
   int channels = 0, height = 0, width = 0;
   bool scales = false;  // otherwise a picture of another size is refused
   Scaler scaler = usual_scaler();
+  std::shared_ptr<CacheBudget> budget = std::make_shared<CacheBudget>(0);
+  std::shared_ptr<PassResults> passes = std::make_shared<PassResults>();
 };
 
-// The files as examples with these labels, and `shape` with their extents. Pictures of 16 bits keep them.
-// Logs how many pictures were turned, laid on white or cut to their first frame. Requires at least one file.
-// Throws FileError for a file that cannot be read, and if the memory does not hold all.
-std::shared_ptr<const ExampleSet> read_picture_files(std::span<const std::filesystem::path> files,
-                                                     std::vector<std::int32_t> labels, PictureExtents extents,
+struct LabelledFiles {
+  std::vector<std::string> files;
+  std::vector<std::int32_t> labels;
+};
+
+// The files as examples, and `shape` with their extents. Pictures of 16 bits keep them. A small set is
+// decoded now, and a large one on demand. Requires at least one file. Throws FileError.
+std::shared_ptr<const ExampleSet> read_picture_files(LabelledFiles listed, PictureReading reading,
                                                      ExampleShape shape);
 
 }  // namespace gossamer

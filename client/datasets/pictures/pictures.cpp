@@ -2,6 +2,8 @@
 #include "client/datasets/pictures.h"
 
 #include <algorithm>
+#include <cmath>
+#include <cstdlib>
 #include <iterator>
 #include <utility>
 
@@ -13,10 +15,13 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/plain_text.h"
+#include "core/system/input_memory.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
+
+constexpr std::int64_t kMostListedClasses = 50;
 
 PictureFolders folders_at(const std::filesystem::path& place, const std::string& key) {
   if (std::error_code ignored; !std::filesystem::is_directory(place, ignored))
@@ -47,15 +52,11 @@ std::int32_t class_of_folder(const std::filesystem::path& folder, const std::vec
   return static_cast<std::int32_t>(found - names.begin());
 }
 
-struct LabelledFiles {
-  std::vector<std::filesystem::path> files;
-  std::vector<std::int32_t> labels;
-};
-
-LabelledFiles labelled_files(const std::vector<ClassFolder>& folders, const std::vector<std::string>& names) {
+// Takes the pictures out of the folders.
+LabelledFiles labelled_files(std::vector<ClassFolder>& folders, const std::vector<std::string>& names) {
   LabelledFiles all;
-  for (const ClassFolder& one : folders) {
-    std::ranges::copy(one.pictures, std::back_inserter(all.files));
+  for (ClassFolder& one : folders) {
+    std::ranges::move(std::exchange(one.pictures, {}), std::back_inserter(all.files));
     all.labels.resize(all.files.size(), class_of_folder(one.folder, names));
   }
   return all;
@@ -67,8 +68,8 @@ void check_class_folders(const PictureFolders& folders) {
   bool has_direct = false;
   for (const ClassFolder& one : folders.train) {
     if (one.pictures.empty()) log_warning(one.folder.string() + ": a class without images");
-    for (const std::filesystem::path& file : one.pictures) {
-      if (file.parent_path() == one.folder) has_direct = true;
+    for (const std::string& file : one.pictures) {
+      has_direct = has_direct || std::filesystem::path(file).parent_path() == one.folder;
       if (nested == nullptr) nested = &one;
     }
   }
@@ -79,7 +80,7 @@ void check_class_folders(const PictureFolders& folders) {
       nested->folder.string());
 }
 
-PictureExtents extents_of_model(const ExampleShape& shape, const std::filesystem::path& place) {
+PictureReading extents_of_model(const ExampleShape& shape, const std::filesystem::path& place) {
   if (shape.kind != FeatureKind::pixels || shape.features.size() != 3 ||
       (shape.features[0] != 1 && shape.features[0] != 3))
     throw FileError(place.string() + ": the model was not trained on grey or colour images");
@@ -87,32 +88,46 @@ PictureExtents extents_of_model(const ExampleShape& shape, const std::filesystem
           static_cast<int>(shape.features[2]), true};
 }
 
-std::shared_ptr<const ExampleSet> read_test_pictures(const PictureFolders& folders, const ExampleShape& shape,
-                                                     const PictureExtents& chosen) {
+std::shared_ptr<const ExampleSet> read_test_pictures(PictureFolders& folders, const ExampleShape& shape,
+                                                     const PictureReading& chosen) {
   const bool has_part = !folders.test_place.empty();
   const std::filesystem::path& place = has_part ? folders.test_place : folders.train_place;
-  PictureExtents extents = extents_of_model(shape, place);
+  PictureReading extents = extents_of_model(shape, place);
   extents.scales = chosen.scales;
   extents.scaler = chosen.scaler;
+  extents.budget = chosen.budget;
   LabelledFiles test = labelled_files(has_part ? folders.test : folders.train, shape.class_names);
   if (test.files.empty())
     throw FileError(place.string() + ": no images; expected a folder for each class, with its images");
-  return read_picture_files(test.files, std::move(test.labels), extents, shape);
+  return read_picture_files(std::move(test), extents, shape);
 }
 
-PictureExtents chosen_extents(const Options& options) {
+std::int64_t cache_bytes(const Options& options) {
+  if (const double megabytes = options.real("data.pictures.cache_mb"); megabytes >= 0)
+    return std::llround(megabytes * 1e6);
+  const char* const ranks = std::getenv("OMPI_COMM_WORLD_LOCAL_SIZE");
+  return static_cast<std::int64_t>(memory_room().free / 4) /
+         (ranks == nullptr ? 1 : std::max(1L, std::strtol(ranks, nullptr, 10)));
+}
+
+PictureReading chosen_reading(const Options& options) {
   const auto size = static_cast<int>(options.integer("data.pictures.size"));
   const std::string& channels = options.text("data.pictures.channels");
-  return {channels == "auto" ? 0 : std::stoi(channels), size, size, size > 0, chosen_scaler(options)};
+  return {channels == "auto" ? 0 : std::stoi(channels),
+          size,
+          size,
+          size > 0,
+          chosen_scaler(options),
+          std::make_shared<CacheBudget>(cache_bytes(options)),
+          std::make_shared<PassResults>(options)};
 }
 
 // Null if there are none.
-std::shared_ptr<const ExampleSet> test_pictures(const Options& options, const PictureFolders& folders,
-                                                const ExampleShape& shape) {
-  const PictureExtents chosen = chosen_extents(options);
+std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureFolders& folders,
+                                                const ExampleShape& shape, const PictureReading& chosen) {
   const std::string& path = options.text("data.test_path");
   if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, chosen);
-  const PictureFolders others = folders_at(path, "data.test_path");
+  PictureFolders others = folders_at(path, "data.test_path");
   const std::filesystem::path& place = others.test_place.empty() ? others.train_place : others.test_place;
   const auto is_place = [&](const std::filesystem::path& folder) {
     std::error_code ignored;
@@ -129,38 +144,42 @@ std::shared_ptr<const ExampleSet> test_pictures(const Options& options, const Pi
 }  // namespace
 
 std::unique_ptr<FederatedData> make_pictures(const Options& options) {
-  const PictureFolders folders = folders_at(data_path(options, "pictures"), "data.path = DIR");
+  PictureFolders folders = folders_at(data_path(options, "pictures"), "data.path = DIR");
   warn_of_left_out(folders.left_out);
   ExampleShape shape;
   shape.class_names = class_names(options, folders);
   shape.classes = std::max<std::int64_t>(2, std::ssize(shape.class_names));
-  LabelledFiles train = labelled_files(folders.train, shape.class_names);
-  if (train.files.size() < 2)
-    throw FileError(folders.train_place.string() + ": " + (train.files.empty() ? "no images" : "one image") +
+  shape.crop = options.real("data.pictures.crop");
+  std::size_t count = 0;
+  for (const ClassFolder& one : folders.train) count += one.pictures.size();
+  if (count < 2)
+    throw FileError(folders.train_place.string() + ": " + (count == 0 ? "no images" : "one image") +
                     "; expected a folder for each class, with its images");
   check_class_folders(folders);
-  auto examples = read_picture_files(train.files, train.labels, chosen_extents(options), shape);
+  LabelledFiles train = labelled_files(folders.train, shape.class_names);
+  const PictureReading reading = chosen_reading(options);
+  auto examples = read_picture_files({std::move(train.files), train.labels}, reading, shape);
   shape = examples->shape();
-  log_info(folders.train_place.string() + ": " + std::to_string(train.files.size()) + " images of " +
+  log_info(folders.train_place.string() + ": " + std::to_string(count) + " images of " +
            std::to_string(shape.features[2]) + " x " + std::to_string(shape.features[1]) + " pixels in " +
            (shape.features[0] == 1 ? "grey, " : "colour, ") + std::to_string(shape.class_names.size()) +
-           " classes: " + joined(shape.class_names));
+           " classes" + (shape.classes <= kMostListedClasses ? ": " + joined(shape.class_names) : ""));
   return divide_labelled(options, "pictures", {.set = std::move(examples), .labels = std::move(train.labels)},
-                         test_pictures(options, folders, shape));
+                         test_pictures(options, folders, shape, reading));
 }
 
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place) {
-  const PictureExtents extents = extents_of_model(shape, place);
+  const PictureReading extents = extents_of_model(shape, place);
   std::error_code ignored;
   const bool is_folder = std::filesystem::is_directory(place, ignored);
-  const PictureList list = is_folder ? list_pictures(place) : PictureList{{place}, {}};
+  const PictureList list = is_folder ? list_pictures(place) : PictureList{{place.string()}, {}};
   warn_of_left_out(list.left_out);
   if (list.pictures.empty()) throw FileError(place.string() + ": no images");
   NamedPictures named;
   named.files.reserve(list.pictures.size());
   named.examples =
-      read_picture_files(list.pictures, std::vector<std::int32_t>(list.pictures.size()), extents, shape);
-  for (const std::filesystem::path& file : list.pictures)
+      read_picture_files({list.pictures, std::vector<std::int32_t>(list.pictures.size())}, extents, shape);
+  for (const std::filesystem::path file : list.pictures)
     named.files.push_back((is_folder ? file.lexically_relative(place) : file.filename()).string());
   return named;
 }
@@ -172,7 +191,7 @@ std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
 
 std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
                                                          const std::filesystem::path& place) {
-  const PictureFolders folders = folders_at(place, "--input");
+  PictureFolders folders = folders_at(place, "--input");
   warn_of_left_out(folders.left_out);
   ExampleShape named = shape;
   // A model that was trained on arrays has numbers for classes.

@@ -1,5 +1,9 @@
-// pixels_to_floats(). A compiler's own vectors widen the bytes in two steps, and take twice as long.
+// Pixels become floats. A compiler's own vectors widen the bytes in two steps, and take twice as long.
+#include <algorithm>
+#include <array>
+
 #include "client/datasets/example_sets.h"
+#include "client/datasets/pictures/formats/raster.h"
 
 #undef HWY_TARGET_INCLUDE
 #define HWY_TARGET_INCLUDE "client/datasets/pictures/pixel_kernels.cpp"
@@ -29,6 +33,18 @@ void convert_pixels(const std::uint8_t* in, float* out, std::size_t n) {
   for (std::size_t i = whole; i < n; ++i) out[i] = static_cast<float>(in[i]) / 255;
 }
 
+void convert_colours(const std::uint8_t* in, float* out, std::size_t plane) {
+  constexpr std::size_t kBlock = 1024;
+  std::array<std::array<std::uint8_t, kBlock>, 3> colours{};
+  for (std::size_t first = 0; first < plane; first += kBlock, in += 3 * kBlock) {
+    const std::size_t count = std::min(kBlock, plane - first);
+    for (std::size_t i = 0; i < count; ++i) {
+      for (std::size_t c = 0; c < 3; ++c) colours[c][i] = in[3 * i + c];
+    }
+    for (std::size_t c = 0; c < 3; ++c) convert_pixels(colours[c].data(), out + c * plane + first, count);
+  }
+}
+
 }  // namespace
 }  // namespace gossamer::HWY_NAMESPACE
 HWY_AFTER_NAMESPACE();
@@ -37,9 +53,27 @@ HWY_AFTER_NAMESPACE();
 namespace gossamer {
 
 HWY_EXPORT(convert_pixels);
+HWY_EXPORT(convert_colours);
 
 void pixels_to_floats(std::span<const std::uint8_t> pixels, float* floats) {
   HWY_DYNAMIC_DISPATCH(convert_pixels)(pixels.data(), floats, pixels.size());
+}
+
+void write_planes(const Raster& raster, int channels, float* floats) {
+  const std::size_t plane = raster.pixels(), own = static_cast<std::size_t>(raster.channels);
+  if (raster.is_deep) {
+    for (std::size_t c = 0; c < own; ++c) {
+      for (std::size_t i = 0; i < plane; ++i)
+        floats[c * plane + i] =
+            static_cast<float>(raster.at(i * own + c)) / static_cast<float>(raster.white());
+    }
+  } else if (own == 3) {
+    HWY_DYNAMIC_DISPATCH(convert_colours)(raster.bytes.data(), floats, plane);
+  } else {
+    pixels_to_floats(std::span(raster.bytes).first(plane), floats);
+  }
+  for (std::size_t c = own; c < static_cast<std::size_t>(channels); ++c)
+    std::copy_n(floats, plane, floats + c * plane);
 }
 
 }  // namespace gossamer

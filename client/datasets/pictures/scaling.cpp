@@ -38,7 +38,7 @@ void settle_scaler(Options& options) {
 
 Raster scaled_to(const Raster& raster, int width, int height, Scaler scaler) {
   Raster scaled = blank_raster(width, height, raster.channels, raster.is_deep);
-  (scaler == Scaler::stb ? scale_with_stb : scale_fast)(raster, scaled);
+  scaler == Scaler::stb ? scale_with_stb(raster, scaled) : scale_fast(raster, scaled);
   return scaled;
 }
 

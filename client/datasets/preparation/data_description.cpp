@@ -11,6 +11,7 @@
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/feature_columns.h"
+#include "client/datasets/pictures/crops.h"
 #include "client/datasets/preparation/merged_classes.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/datasets/splits/held_out.h"
@@ -88,6 +89,7 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
   description.missing = missing_rule(options);
   ExampleShape& described = description.shape;
   described.fill.clear();
+  described.crop = options.real("data.pictures.crop");
   described.kind = source.kind.value_or(described.kind);
   if (described.class_names.empty()) described.class_names = chosen_classes(options).names;
   // Rows of a table can also be given to a model of arrays.
@@ -125,6 +127,9 @@ void check_description(const DataDescription& description, const std::string& fi
     count *= extent;
   }
   require(!shape.features.empty() && shape.labels >= 1, "shape");
+  require(shape.crop == 0 || (shape.crop >= kSmallestCentreCrop && shape.crop <= 1 &&
+                              shape.features.size() == 3 && shape.features[1] == shape.features[2]),
+          "crop");
   const auto features = static_cast<std::size_t>(count);
   if (!shape.arrays.empty()) {
     ExampleShape of_arrays;
@@ -136,8 +141,7 @@ void check_description(const DataDescription& description, const std::string& fi
                                   : shape.labels == 1 || shape.kind == FeatureKind::tokens,
           "shape of the target");
   require(!shape.is_multi_label || (shape.has_label_array() && shape.classes == 2), "labels");
-  require(shape.classes >= 1 &&
-              shape.classes <= (shape.has_label_array() ? kLargestExactInteger : kMostClasses) &&
+  require(shape.classes >= 1 && shape.classes <= (shape.labels > 1 ? kLargestExactInteger : kMostClasses) &&
               (shape.class_names.empty() || std::ssize(shape.class_names) == shape.classes),
           "classes");
   require(shape.names.empty() || feature_names(shape.names).size() == features, "columns");

@@ -30,8 +30,10 @@ std::vector<std::string> names_of_inputs(const ExampleShape& shape) {
 
 ArrayFeatures read_new_features(const DataDescription& description, const std::filesystem::path& file) {
   const bool may_miss = description.missing != MissingRule::refuse;
-  if (ending_of(file) == ".npy")
+  if (ending_of(file) == ".npy") {
+    if (auto large = open_inputs({file}, {"x"}, may_miss)) return std::move(*large);
     return read_features({file.string(), read_data_file(file, kMostNewArrayBytes)}, may_miss);
+  }
   ArrayFiles files(file);
   return read_inputs(files, names_of_inputs(description.shape), {"", "_test"}, may_miss);
 }
@@ -57,8 +59,9 @@ std::shared_ptr<const ExampleSet> read_new_array(const DataDescription& descript
         "examples of " + said(features.shape) + "; expected " + said(shape) + " as in the training data");
   }
   // An added data set may have its channels last, and keeps them there.
-  if (InputArray array = features.shape.arrays.front();
-      has_channels_last(array) && array.extents == shape.features && ending_of(file) == ".npy")
+  if (InputArray array = features.shape.arrays.front(); has_channels_last(array) &&
+                                                        array.extents == shape.features &&
+                                                        features.stored.empty() && ending_of(file) == ".npy")
     features.values = read_ordered({file.string(), read_data_file(file, kMostNewArrayBytes)}, array.extents);
   features.shape = shape;
   std::vector<std::int32_t> labels(static_cast<std::size_t>(features.examples));

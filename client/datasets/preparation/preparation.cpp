@@ -11,8 +11,10 @@
 #include "client/datasets/mapped_examples.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/normalised.h"
+#include "client/datasets/on_demand/passes.h"
 #include "client/datasets/shared_scale.h"
 #include "client/datasets/splits/content_split.h"
+#include "core/checksum.h"
 #include "core/error.h"
 #include "core/feature_sums.h"
 #include "core/logging.h"
@@ -36,22 +38,30 @@ std::shared_ptr<const FeatureScale> scale_per_feature(const FeatureScale& scale,
 
 FeatureSums sums_of_targets(const ExampleSet& examples) {
   FeatureSums sums(1);
-  std::vector<float> features(static_cast<std::size_t>(examples.shape().feature_count()));
-  std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
-  for (std::int64_t i = 0; i < examples.size(); ++i) {
-    examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
-    for (const std::int64_t label : labels) {
-      const float number = number_in_label(label);
-      sums.add(std::span<const float>(&number, 1));
-    }
-  }
+  for_each_label(examples, [&](std::int64_t label) {
+    const float number = number_in_label(label);
+    sums.add(std::span<const float>(&number, 1));
+  });
   return sums;
 }
 
+FeatureScale remembered_scale(const ExampleSet& examples) {
+  const std::uint64_t fill = checksum_of(std::as_bytes(std::span(examples.shape().fill)));
+  const auto both = remembered(examples, "scale " + std::to_string(fill), [&] {
+    auto [values, factors] = measure_scale(examples);
+    values.insert(values.end(), factors.begin(), factors.end());
+    return values;
+  });
+  const auto middle = both.begin() + std::ssize(both) / 2;
+  return {{both.begin(), middle}, {middle, both.end()}};
+}
+
 std::shared_ptr<const ExampleSet> evenly_spaced(const std::shared_ptr<const ExampleSet>& examples) {
-  constexpr std::int64_t kEnough = 1000;
+  constexpr std::int64_t kMostValues = 1 << 24;
+  const std::int64_t enough =
+      std::clamp<std::int64_t>(kMostValues / examples->shape().feature_count(), 1, 1000);
   std::vector<std::uint32_t> indices;
-  for (std::int64_t i = 0; i < examples->size(); i += 1 + examples->size() / kEnough)
+  for (std::int64_t i = 0; i < examples->size(); i += 1 + examples->size() / enough)
     indices.push_back(static_cast<std::uint32_t>(i));
   return pick(examples, std::move(indices));
 }
@@ -114,16 +124,17 @@ Preparation measure_preparation(const Options& options, const std::string& datas
                                 std::shared_ptr<const ExampleSet> training) {
   Preparation steps;
   if (missing_rule(options) == MissingRule::mean && !fills_together(options)) {
-    steps.fill = fill_of(options, dataset, *training);
+    const auto measure = [&] { return fill_of(options, dataset, *training); };
+    steps.fill = options.text("data.fill").empty() ? remembered(*training, "fill", measure) : measure();
     training = filled(std::move(training), steps.fill);
   }
   if (options.flag("data.standardize")) {
     if (training->shape().kind == FeatureKind::tokens)
       throw ConfigError("data.standardize = true: " + dataset + " has texts, not numbers; leave it out");
-    steps.scales.push_back(measure_scale(*training));
+    steps.scales.push_back(remembered_scale(*training));
   }
   if (options.flag("data.standardize_target") && !scales_together(options)) {
-    const std::vector<float> scale = sums_of_targets(*training).scale();
+    const auto scale = remembered(*training, "target", [&] { return sums_of_targets(*training).scale(); });
     steps.target = {scale[0], scale[1] > 0 ? scale[1] : 1.0F};
   }
   return steps;

@@ -12,6 +12,8 @@
 
 namespace gossamer {
 
+class PassResults;
+
 // data.standardize_target: a model learns (number - mean) / deviation.
 struct TargetScale {
   float mean = 0;
@@ -45,6 +47,7 @@ struct DataSource {
     bool has_doubtful_commas = false;
   };
   Misfits misfits{};
+  std::shared_ptr<PassResults> passes{};  // null unless the examples are read on demand
 };
 
 // The examples after these steps. Requires numbers, and sizes that fit the examples' shape.

@@ -10,6 +10,7 @@
 #include "client/datasets/example_sets.h"
 #include "client/datasets/mapped_examples.h"
 #include "client/datasets/missing.h"
+#include "client/datasets/on_demand/passes.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/datasets/standardized.h"
 #include "client/datasets/wrapped_data.h"
@@ -91,12 +92,11 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
     const auto examples = data_->client(client);
     FeatureSums sums(width_);
     std::vector<float> values(width_);
-    std::vector<std::int64_t> labels(static_cast<std::size_t>(shape_.labels));
-    for (std::int64_t i = 0; i < examples->size(); ++i) {
-      examples->gather(std::span<const std::int64_t>(&i, 1), values.data(), labels.data());
+    pass_over<float>(*examples, [&](auto features, auto labels) {
+      std::ranges::copy(features, values.begin());
       if (width_ > features_) values.back() = std::bit_cast<float>(static_cast<std::int32_t>(labels[0]));
       sums.add(values);
-    }
+    });
     return sums;
   }
   bool settle(std::span<const float> scale) const override {

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "client/datasets/on_demand/passes.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -28,21 +29,30 @@ std::uint64_t checksum_of_pair(std::uint64_t first, std::uint64_t second) {
 
 template <class Feature>
 std::vector<std::uint64_t> checksums_as(const ExampleSet& examples) {
-  std::vector<Feature> features(static_cast<std::size_t>(examples.shape().feature_count()));
-  std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
   std::vector<std::uint64_t> sums;
   sums.reserve(static_cast<std::size_t>(examples.size()));
-  for (std::int64_t i = 0; i < examples.size(); ++i) {
-    examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
-    sums.push_back(checksum_of_pair(checksum_of(std::as_bytes(std::span(features))),
-                                    checksum_of(std::as_bytes(std::span(labels)))));
-  }
+  pass_over<Feature>(examples, [&](auto features, auto labels) {
+    sums.push_back(
+        checksum_of_pair(checksum_of(std::as_bytes(features)), checksum_of(std::as_bytes(labels))));
+  });
   return sums;
 }
 
 std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
   return examples.shape().kind == FeatureKind::tokens ? checksums_as<std::int64_t>(examples)
                                                       : checksums_as<float>(examples);
+}
+
+// Requires examples as their files have them. One pass serves all subsets.
+std::vector<std::uint64_t> stored_checksums(const ExampleSet& examples) {
+  if (!examples.is_on_demand()) return example_checksums(examples);
+  const FileExamples& files = *examples.origin(0).files;
+  const auto all = remembered(files, "checksums", [&] { return example_checksums(files); });
+  std::vector<std::uint64_t> sums;
+  sums.reserve(static_cast<std::size_t>(examples.size()));
+  for (std::int64_t i = 0; i < examples.size(); ++i)
+    sums.push_back(all.at(static_cast<std::size_t>(examples.origin(i).index)));
+  return sums;
 }
 
 // A run keeps the split that it began with; one that is older than the key began by position.
@@ -77,7 +87,7 @@ void settle_split(Options& options) {
 
 std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_owner, std::uint64_t seed,
                                      std::uint64_t stream) {
-  const std::vector<std::uint64_t> sums = example_checksums(*examples.set);
+  const std::vector<std::uint64_t> sums = stored_checksums(*examples.set);
   // Copies are counted per owner, so that one owner's examples do not move another's.
   std::map<std::pair<std::int32_t, std::uint64_t>, std::uint32_t> copies;
   std::vector<double> draws;
@@ -105,8 +115,12 @@ void number_owners_by_name(LabelledExamples& examples) {
 }
 
 std::uint64_t fingerprint_of(const ExampleSet& examples) {
-  const std::vector<std::uint64_t> sums = example_checksums(examples);
+  const auto sums = remembered(examples, "prepared checksums", [&] { return example_checksums(examples); });
   return checksum_of(std::as_bytes(std::span(sums)));
+}
+
+void check_readable(const ExampleSet& examples) {
+  if (examples.is_on_demand()) stored_checksums(examples);
 }
 
 }  // namespace gossamer

@@ -31,4 +31,7 @@ void number_owners_by_name(LabelledExamples& examples);
 // A checksum of all examples in their order.
 std::uint64_t fingerprint_of(const ExampleSet& examples);
 
+// Reads all examples, in the pass that draws_by_content() needs too. Throws FileError.
+void check_readable(const ExampleSet& examples);
+
 }  // namespace gossamer

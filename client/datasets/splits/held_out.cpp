@@ -9,6 +9,7 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
 #include "client/datasets/missing.h"
+#include "client/datasets/on_demand/passes.h"
 #include "client/datasets/partition.h"
 #include "client/datasets/splits/content_split.h"
 #include "core/error.h"
@@ -107,7 +108,8 @@ std::vector<std::uint32_t> all_indices(std::int64_t examples) {
 }
 
 void drop_incomplete(const std::string& dataset, const std::string& which, LabelledExamples& examples) {
-  const std::vector<std::uint32_t> incomplete = count_missing(*examples.set).examples;
+  const auto incomplete =
+      remembered(*examples.set, "incomplete", [&] { return count_missing(*examples.set).examples; });
   if (incomplete.empty()) return;
   std::vector<std::uint32_t> rest;
   std::ranges::set_difference(all_indices(examples.set->size()), incomplete, std::back_inserter(rest));

@@ -21,6 +21,7 @@ class TestPart final : public ExampleSet {
               std::int64_t* labels) const override {
     test_->gather(in_test(indices), tokens, labels);
   }
+  Origin origin(std::int64_t index) const override { return test_->origin(first_ + index * step_); }
 
  private:
   std::vector<std::int64_t> in_test(std::span<const std::int64_t> indices) const {

@@ -1,11 +1,10 @@
 #include "client/datasets/tested_classes.h"
 
-#include <algorithm>
-#include <numeric>
 #include <string>
 #include <utility>
 
 #include "client/datasets/example_sets.h"
+#include "client/datasets/on_demand/passes.h"
 #include "client/datasets/wrapped_data.h"
 #include "core/error.h"
 
@@ -15,18 +14,8 @@ namespace {
 constexpr const char* kKey = "data.client_test";
 
 std::vector<std::int64_t> labels_of(const ExampleSet& examples) {
-  constexpr std::int64_t kAtOnce = 256;
-  const auto width = static_cast<std::size_t>(examples.shape().feature_count());
-  std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.size()));
-  std::vector<std::int64_t> indices(labels.size());
-  std::iota(indices.begin(), indices.end(), 0);
-  std::vector<float> features(width * static_cast<std::size_t>(kAtOnce));
-  for (std::int64_t begin = 0; begin < examples.size(); begin += kAtOnce) {
-    const auto at = static_cast<std::size_t>(begin);
-    const auto count = static_cast<std::size_t>(std::min(kAtOnce, examples.size() - begin));
-    examples.gather(std::span<const std::int64_t>(indices).subspan(at, count), features.data(),
-                    labels.data() + at);
-  }
+  std::vector<std::int64_t> labels;
+  for_each_label(examples, [&](std::int64_t label) { labels.push_back(label); });
   return labels;
 }
 

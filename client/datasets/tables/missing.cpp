@@ -81,6 +81,7 @@ bool is_missing_number(std::string_view field) {
 
 MissingCount count_missing(const ExampleSet& examples) {
   MissingCount count;
+  if (examples.shape().kind == FeatureKind::pixels) return count;
   std::uint32_t index = 0;
   for_each_example(examples, [&](std::span<const float> features) {
     const auto missing = std::ranges::count_if(features, [](float value) { return std::isnan(value); });

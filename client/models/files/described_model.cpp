@@ -81,9 +81,10 @@ void check_enough_weights(const std::string& path, const ModelDescription& descr
 }  // namespace
 
 bool is_key_of_model_file(const OptionSpec& spec) {
-  for (const char* key : {"model.name", "model.loss", "data.dataset", "data.target", "data.emnist.split",
-                          "data.shakespeare.window", "data.pictures.size", "model.arrays", "data.inputs",
-                          "data.ignore_index"}) {
+  for (const char* key :
+       {"model.name", "model.loss", "data.dataset", "data.target", "data.emnist.split",
+        "data.shakespeare.window", "data.pictures.size", "model.arrays", "data.inputs", "data.ignore_index",
+        "data.pictures.crop", "data.tokens.window", "data.tokens.type"}) {
     if (spec.key == key) return true;
   }
   return std::ranges::find(spec.choosers, "model.name") != spec.choosers.end();

@@ -330,6 +330,8 @@ ModelDescription parse_model_description(const std::string& file, std::string_vi
   } catch (const std::invalid_argument& error) {
     throw FileError(file + ": in the model's description " + error.what());
   }
+  if (const auto crop = description.keys.find("data.pictures.crop"); crop != description.keys.end())
+    description.data.shape.crop = std::strtod(crop->second.c_str(), nullptr);
   check_description(description.data, file);
   return description;
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "client/datasets/on_demand/passes.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/split_learning.h"
@@ -38,21 +39,10 @@ std::vector<float> listed_class_weights(const Options& options, std::int64_t cla
 }
 
 std::vector<std::int64_t> examples_per_class(const ExampleSet& examples) {
-  constexpr std::int64_t kAtOnce = 64;
-  const ExampleShape& shape = examples.shape();
-  std::vector<std::int64_t> counts(static_cast<std::size_t>(shape.classes)), indices, labels;
-  std::vector<float> features;
-  for (std::int64_t begin = 0; begin < examples.size(); begin += kAtOnce) {
-    const std::int64_t count = std::min(kAtOnce, examples.size() - begin);
-    indices.resize(static_cast<std::size_t>(count));
-    labels.resize(static_cast<std::size_t>(count * shape.labels));
-    features.resize(static_cast<std::size_t>(count * shape.feature_count()));
-    std::iota(indices.begin(), indices.end(), begin);
-    examples.gather(indices, features.data(), labels.data());
-    for (const std::int64_t label : labels) {
-      if (label != kIgnoredLabel) ++counts.at(static_cast<std::size_t>(label));
-    }
-  }
+  std::vector<std::int64_t> counts(static_cast<std::size_t>(examples.shape().classes));
+  for_each_label(examples, [&](std::int64_t label) {
+    if (label != kIgnoredLabel) ++counts.at(static_cast<std::size_t>(label));
+  });
   return counts;
 }
 

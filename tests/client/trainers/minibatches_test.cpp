@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <set>
+#include <thread>
 
+#include "client/datasets/on_demand/file_examples.h"
 #include "support.h"
 
 namespace gossamer {
@@ -63,6 +65,51 @@ TEST(Minibatches, EveryEpochVisitsEachExampleOnceAndEndsWithWhatIsLeft) {
   }
   EXPECT_NE(epochs[0], epochs[1]);
   EXPECT_NE(epochs[1], epochs[2]);
+}
+
+// Reads as slowly as a disk, and fails once it has read `readable` examples.
+class SlowFiles final : public FileExamples {
+ public:
+  explicit SlowFiles(int readable) : FileExamples(indexed(23)->shape(), 23, {}, nullptr), left(readable) {}
+  using ExampleSet::gather;
+  void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    if ((left -= std::ssize(indices)) < 0) throw FileError("gone");
+    indexed(23)->gather(indices, features, labels);
+    reader = std::this_thread::get_id();
+  }
+  mutable std::int64_t left;
+  mutable std::thread::id reader;
+};
+
+TEST(Minibatches, AThreadReadsTheSamePartsAheadAndNoMore) {
+  const auto files = std::make_shared<SlowFiles>(33);
+  Minibatches plain, ahead;
+  plain.start(indexed(23), 10, stream(0), 1, 4);
+  ahead.start(files, 10, stream(0), 1, 4);
+  ahead.prefetch(4);
+  EXPECT_EQ(take(ahead, 10), take(plain, 10));
+  ahead.end_prefetch();
+  EXPECT_EQ(files->left, 0);
+  EXPECT_NE(files->reader, std::this_thread::get_id());
+}
+
+TEST(Minibatches, TheThreadsFailureComesWithItsBatch) {
+  Minibatches batches;
+  batches.start(std::make_shared<SlowFiles>(15), 10, stream(0));
+  batches.prefetch(3);
+  EXPECT_EQ(batches.next().examples, 10);
+  EXPECT_THROW(batches.next(), FileError);
+}
+
+TEST(Minibatches, NoMicroBatchIsTooSmallForBatchNorm) {
+  for (const auto& [micro, sizes] : {std::pair{2, std::vector{2, 2, 3}}, {3, {3, 2, 2}}, {6, {5, 2}}}) {
+    EXPECT_TRUE(Minibatches::leaves_one(14, 7, micro));
+    Minibatches batches;
+    batches.start(indexed(14), 7, stream(0), 2, micro);
+    for (const int size : sizes) EXPECT_EQ(batches.next().examples, size);
+    EXPECT_TRUE(batches.next().first);
+  }
 }
 
 TEST(Minibatches, TheOrderDependsOnTheStreamAndNotOnEarlierClients) {

@@ -30,7 +30,8 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "data.checksum": ["new"], "pruning.skip": ["fc1", "fc2"],
          "compression.qsgd.schedule": ["1:8,3:4,5:2", "2:2,4:8"],
          "split.cut": ["fc1", "auto"], "run.reduce": ["client:sum", "client:max"],
-         "run.metric": ["loss", "auc", "average_precision", "balanced_accuracy", "f1", "r2", "rmse", "mae", "iou"],
+         "run.metric": ["loss", "auc", "average_precision", "balanced_accuracy", "f1", "r2", "rmse", "mae", "iou",
+                        "top5_accuracy"],
          "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
 ANY_TEXT = ["1", "2", "0.5", "a"]
 ROW_SETS = ("csv", "npy", "leaf")
@@ -348,6 +349,29 @@ class Straggling(Pipelined):
     def follow(self, refusal):
         self.feature_of = {key: name for key, name in self.feature_of.items() if name != self.kept}
         super().follow(refusal)
+
+
+class OnDemand(Draw):
+    """Random features beside data that stays in its files."""
+
+    def compose(self):
+        self.candidates = [name for name in self.candidates if name not in ("module", "taught", "table", "data.dataset")]
+        super().compose()
+        self.recipe.pop("model.file", None)
+        pictures = {"data.dataset": "pictures", "data.path": f"{self.inputs}/large_pictures", "data.pictures.size": 64,
+                    "data.pictures.scaler": "fast", "data.pictures.cache_mb": self.pick("cache", [0, 5, -1])}
+        jobs = {"pictures": pictures, "crops": {**pictures, "client.random_resized_crop": 0.3},
+                "arrays": {"data.dataset": "npy", "data.path": f"{self.inputs}/large_npy"},
+                "tokens": {"data.dataset": "tokens", "data.tokens.window": 8, "model.file": f"{self.inputs}/tokens.pt"}}
+        if "data.dataset" not in self.keys:
+            self.small.update(jobs[self.pick("files", list(jobs))])
+        self.small.update({"client.batch_size": 48, "client.local_steps": 2, "data.test_fraction": 0.05,
+                           "client.micro_batch_size": self.pick("micro-batch", [31, 1000])})
+        if "model.file" in self.small:
+            del self.small["model.name"]
+
+    def table(self):
+        """The settings of the data apply to the large sets."""
 
 
 class Added(Draw):

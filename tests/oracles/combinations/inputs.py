@@ -82,10 +82,22 @@ def write_inputs(folder):
     words = ["up", "down", "left", "right"]
     speeches = (f"ROLE {turn % SITES}:\n" + " ".join(rng.choices(words, k=40)) for turn in range(16))
     write(folder / "shakespeare/input.txt", "\n\n".join(speeches) + "\n")
+    write(folder / "tokens/train.npy", npy("i", (9000,), rng.choices(range(10), k=9000)))
     write(folder / "devices.csv", "500\n2000,5,20\n1000\n")
     write(folder / "batteries.csv", "speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
     subprocess.run([sys.executable, Path(__file__).with_name("modules.py"), folder, str(FEATURES), str(CLASSES)],
                    check=True)
+
+
+def write_large_inputs(folder):
+    """Just large enough to be read on demand."""
+    rng = random.Random(2)
+    for label in range(10):
+        for number in range(270):
+            write(folder / f"large_pictures/{label}/{number}.pgm", b"P5 8 8 255\n" + image(rng, label, 64))
+    values = [rng.random() for _ in range(1001)] * 8192
+    write(folder / "large_npy/x.npy", npy("f", (2002, 64, 64), values))
+    write(folder / "large_npy/y.npy", npy("i", (2002,), [example % 10 for example in range(2002)]))
 
 
 @contextlib.contextmanager

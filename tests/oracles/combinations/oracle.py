@@ -18,8 +18,8 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from drawing import SMALL, Added, Draw, Mended, Pipelined, Schema, Straggling, as_words, mended_cases
-from inputs import scratch_with_inputs
+from drawing import SMALL, Added, Draw, Mended, OnDemand, Pipelined, Schema, Straggling, as_words, mended_cases
+from inputs import scratch_with_inputs, write_large_inputs
 from processes import LIMIT_S, Finding, Process, load, settle_environment
 from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
 
@@ -342,7 +342,7 @@ def try_seed(seed):
     mended = isinstance(seed, str)
     ways = (Cluster, Fleet) if (mended or seed % ALL_WAYS_EVERY == 0) and not arguments.simulate_only else ()
     kind = Mended if mended else Pipelined if arguments.pipelines else Straggling if arguments.peers else Draw
-    kind = Added if arguments.added else kind
+    kind = Added if arguments.added else OnDemand if arguments.on_demand else kind
     Trial(become, kind(schema, seed, folder / "inputs"), verdict).run(ways)
     os.chdir(folder)
     if not arguments.keep:
@@ -378,6 +378,7 @@ def parse_arguments():
     parser.add_argument("--schema", type=path, help="for a program without `list --json`: that output of a later one")
     parser.add_argument("--simulate-only", action="store_true", help="for builds without MPI or ZeroMQ")
     parser.add_argument("--pipelines", action="store_true", help="cut every model into stages")
+    parser.add_argument("--on-demand", action="store_true", help="large sets of pictures, arrays and tokens")
     parser.add_argument("--peers", action="store_true", help="rings and gossip with ssp, async or backup workers")
     parser.add_argument("--added", action="store_true", help="the program is test_own_module, with methods of its own")
     parser.add_argument("--gpu", metavar="LIBRARY:LIBRARY", help="train on this stand-in for a GPU")
@@ -397,6 +398,7 @@ def report(verdict, arguments):
     if verdict.findings:
         schema = ["--schema", arguments.schema] if arguments.schema else []
         schema += ["--pipelines"] * arguments.pipelines + ["--peers"] * arguments.peers + ["--added"] * arguments.added
+        schema += ["--on-demand"] * arguments.on_demand
         schema += ["--gpu", arguments.gpu] * bool(arguments.gpu)
         print("    to repeat it:", Path(__file__).resolve(), arguments.program, verdict.seed, *schema,
               f"--keep seed-{verdict.seed}")
@@ -415,6 +417,8 @@ def main():
             ctypes.CDLL(library, os.RTLD_GLOBAL)
     counts, ran = collections.Counter(), set()
     with scratch_with_inputs(arguments.keep) as folder:
+        if arguments.on_demand:
+            write_large_inputs(folder / "inputs")
         CONTEXT = arguments, load(arguments.program, arguments.added), schema, folder
         with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
             for verdict in pool.imap_unordered(try_seed, arguments.seeds):

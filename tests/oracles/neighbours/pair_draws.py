@@ -57,6 +57,9 @@ class PairDraw:
             self.keys["cohort.sampler"] = "turns"
         if form == "pictures" and random.Random(f"{seed} scaler").random() < 0.5:
             self.keys.update({"data.pictures.size": 5, "data.pictures.scaler": "fast"})
+            self.keys["client.random_resized_crop"] = random.Random(f"{seed} crops").choice([0, 0.3])
+        if random.Random(f"{seed} micro-batches").random() < 0.2:
+            self.keys["client.micro_batch_size"] = 3
         if form in ("images", "pictures") and rng.random() < 0.5:
             self.keys.update(rng.choice([{"client.random_crop": 1}, {"client.random_flip": "true"}]))
 

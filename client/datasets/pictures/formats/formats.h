@@ -18,6 +18,7 @@ struct PictureFile {
   std::string_view format;
   std::span<const std::uint8_t> bytes;
   int most_extent = kMostPictureExtent;
+  const WantedPart* wanted = nullptr;  // a decoder that uses it sets Raster::box
 
   [[noreturn]] void refuse(std::string_view reason) const;
   [[noreturn]] void refuse_as_cut() const;
@@ -27,7 +28,9 @@ struct PictureFile {
   std::uint32_t little_endian(std::uint64_t offset, std::size_t count) const;
 
   void check_extents(std::int64_t width, std::int64_t height) const;
-  // Checks the extents, and the memory for decoding, before it allocates.
+  // Checks the extents, and the memory for decoding.
+  void check_room(std::int64_t width, std::int64_t height, int channels, bool is_deep = false) const;
+  // Does so before it allocates.
   Raster raster(std::int64_t width, std::int64_t height, int channels, bool is_deep = false) const;
 };
 

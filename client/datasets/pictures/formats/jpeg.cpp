@@ -1,4 +1,5 @@
-// JPEG, by libjpeg.
+// JPEG, by libjpeg-turbo.
+#include <algorithm>
 #include <array>
 #include <cstdio>
 
@@ -48,23 +49,64 @@ class JpegDecoder {
     });
     if (jpeg_.out_color_space == JCS_UNKNOWN)
       file_.refuse(std::to_string(jpeg_.num_components) + " channels; expected grey, colour or CMYK");
-    Raster raster = file_.raster(jpeg_.image_width, jpeg_.image_height, jpeg_.num_components);
-    for (auto* marker = jpeg_.marker_list; marker != nullptr && raster.orientation == 1;
-         marker = marker->next)
-      raster.orientation = exif_orientation({marker->data, marker->data_length});
+    file_.check_room(jpeg_.image_width, jpeg_.image_height, jpeg_.num_components);
+    int orientation = 1;
+    for (auto* marker = jpeg_.marker_list; marker != nullptr && orientation == 1; marker = marker->next)
+      orientation = exif_orientation({marker->data, marker->data_length});
+    PixelBox box = file_.wanted != nullptr ? shrink_for_crop(orientation) : PixelBox{};
+    call([&] { jpeg_start_decompress(&jpeg_); });
+    const bool has_end = std::ranges::equal(file_.bytes.last(2), std::array{0xFF, JPEG_EOI});
+    const bool skips = file_.wanted != nullptr && file_.wanted->may_skip && orientation == 1 && has_end;
+    const JDIMENSION rows = skips ? skip_to(box) : jpeg_.output_height;
+    Raster raster = blank_raster(static_cast<int>(jpeg_.output_width), static_cast<int>(rows),
+                                 jpeg_.num_components, false);
+    raster.orientation = orientation;
+    raster.box = box;
     call([&] {
-      jpeg_start_decompress(&jpeg_);
-      while (jpeg_.output_scanline < jpeg_.output_height) {
-        JSAMPROW row = &raster.bytes[jpeg_.output_scanline * raster.row_bytes()];
+      for (JDIMENSION y = 0; y < rows; ++y) {
+        JSAMPROW row = &raster.bytes[y * raster.row_bytes()];
         jpeg_read_scanlines(&jpeg_, &row, 1);
       }
-      jpeg_finish_decompress(&jpeg_);
+      if (!skips) jpeg_finish_decompress(&jpeg_);
     });
     if (raster.channels == 4) inks_to_colours(raster);
     return raster;
   }
 
  private:
+  // Only by 2, 4 or 8, since libjpeg-turbo has no vector code for the other factors.
+  PixelBox shrink_for_crop(int orientation) {
+    auto width = static_cast<int>(jpeg_.image_width), height = static_cast<int>(jpeg_.image_height);
+    if (orientation >= 5 && orientation <= 8) std::swap(width, height);
+    PixelBox box = file_.wanted->choose(width, height);
+    while (jpeg_.scale_denom < 8 * jpeg_.scale_num &&
+           std::min(box.width, box.height) >= 2 * file_.wanted->least_extent) {
+      jpeg_.scale_denom *= 2;
+      box = {box.left / 2, box.top / 2, box.width / 2, box.height / 2};
+    }
+    return box;
+  }
+
+  // Returns the number of rows to read, and moves the box into them. The margin is for a bilinear filter, and
+  // for the colours at the edge.
+  JDIMENSION skip_to(PixelBox& box) {
+    const double margin = 3 + std::max(box.width, box.height) / file_.wanted->least_extent;
+    const auto within = [](double at, JDIMENSION end) {
+      return static_cast<JDIMENSION>(std::clamp<double>(at, 0, end));
+    };
+    JDIMENSION left = within(box.left - margin, jpeg_.output_width);
+    JDIMENSION columns = within(box.left + box.width + margin, jpeg_.output_width) - left;
+    const JDIMENSION top = within(box.top - margin, jpeg_.output_height);
+    const JDIMENSION rows = within(box.top + box.height + margin, jpeg_.output_height) - top;
+    call([&] {
+      jpeg_crop_scanline(&jpeg_, &left, &columns);  // moves `left` to the edge of a block
+      jpeg_skip_scanlines(&jpeg_, top);
+    });
+    box.left -= left;
+    box.top -= top;
+    return rows;
+  }
+
   void call(const std::function<void()>& calls) {
     if (ends_without_jump(way_out_, calls)) return;
     if (errors_.msg_code == JWRN_JPEG_EOF) file_.refuse_as_cut();

@@ -83,6 +83,7 @@ Raster in_grey(const Raster& raster) {
   Raster grey = blank_raster(raster.width, raster.height, 1, raster.is_deep);
   for (std::size_t i = 0; i < grey.pixels(); ++i)
     grey.set(i, (77 * raster.at(3 * i) + 150 * raster.at(3 * i + 1) + 29 * raster.at(3 * i + 2)) / 256);
+  grey.box = raster.box;
   return grey;
 }
 

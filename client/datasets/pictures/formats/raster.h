@@ -4,11 +4,24 @@
 #include <cstdint>
 #include <cstring>
 #include <filesystem>
+#include <functional>
 #include <span>
 #include <string_view>
 #include <vector>
 
 namespace gossamer {
+
+// A part of a picture, in pixels from its top left corner.
+struct PixelBox {
+  double left = 0, top = 0, width = 0, height = 0;
+};
+
+// Lets a decoder leave out the pixels and the detail that a crop does not need.
+struct WantedPart {
+  std::function<PixelBox(int width, int height)> choose;  // within the upright picture
+  int least_extent = 0;                                   // the box is not shrunk below it
+  bool may_skip = false;                                  // damage outside the box may go unnoticed
+};
 
 // Pixels row by row from the top, with their channels side by side.
 struct Raster {
@@ -20,6 +33,8 @@ struct Raster {
   // Set by decoders, and applied by as_shown().
   int orientation = 1;  // as in EXIF and TIFF
   bool is_premultiplied = false;
+
+  PixelBox box{};  // where the wanted part lies, once the picture is upright; empty if all is wanted
 
   // For the log.
   bool has_more_frames = false;
@@ -57,14 +72,16 @@ Raster blank_raster(int width, int height, int channels, bool is_deep);
 Raster as_shown(Raster raster);
 // Requires 1 or 3 channels.
 Raster in_grey(const Raster& raster);
+// Writes `channels` planes of values from 0 to 1. Requires a raster with as many channels, or with one.
+void write_planes(const Raster& raster, int channels, float* floats);
 
 inline constexpr int kMostPictureExtent = 1 << 14;
 
 // A picture as a viewer shows it; the content decides the format. Both throw FileError, with the file's name,
 // if the format is not read, or the picture is damaged, cut short or too large.
-Raster read_picture(const std::filesystem::path& file);
+Raster read_picture(const std::filesystem::path& file, const WantedPart* part = nullptr);
 Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes,
-                      int most_extent = kMostPictureExtent);
+                      int most_extent = kMostPictureExtent, const WantedPart* part = nullptr);
 
 // Whether the ending or the first bytes are those of a picture, even of a format that is refused.
 bool is_picture_file(const std::filesystem::path& file);

@@ -67,7 +67,8 @@ bool is_picture_file(const std::filesystem::path& file) {
   return format_by_content({start.data(), static_cast<std::size_t>(in.gcount())}).has_value();
 }
 
-Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes, int most_extent) {
+Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes, int most_extent,
+                      const WantedPart* part) {
   auto format = format_by_content(
       {reinterpret_cast<const char*>(bytes.data()), std::min(bytes.size(), kSignatureBytes)});
   if (!format && ending_of(name) == ".tga") format = PictureFormat{"TGA", decode_tga};  // it has no signature
@@ -77,13 +78,17 @@ Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes
                                               : "not a readable image";
     throw FileError(std::string(name) + ": " + found + "; " + std::string(kFormatsRead));
   }
-  return as_shown(format->decode({name, format->name, bytes, most_extent}));
+  Raster raster = as_shown(format->decode({name, format->name, bytes, most_extent, part}));
+  if (part != nullptr && raster.box.width == 0) raster.box = part->choose(raster.width, raster.height);
+  return raster;
 }
 
-Raster read_picture(const std::filesystem::path& file) {
+Raster read_picture(const std::filesystem::path& file, const WantedPart* part) {
   constexpr std::uint64_t kMostPictureBytes = (std::uint64_t{1} << 31U) - 1;  // stb_image counts in int
   const std::string name = file.string();
-  return within_memory(name, [&] { return decode_picture(name, read_data_file(file, kMostPictureBytes)); });
+  return within_memory(name, [&] {
+    return decode_picture(name, read_data_file(file, kMostPictureBytes), kMostPictureExtent, part);
+  });
 }
 
 }  // namespace gossamer

@@ -1,0 +1,85 @@
+#include "client/datasets/arrays/stored_array.h"
+
+#include <sys/stat.h>
+
+#include <fstream>
+
+#include "client/datasets/arrays/array_options.h"
+#include "client/datasets/data_file.h"
+#include "client/datasets/example_sets.h"
+#include "client/datasets/on_demand/passes.h"
+#include "core/error.h"
+
+namespace gossamer {
+
+StoredArray::StoredArray(const std::filesystem::path& path, std::optional<NpyType> type)
+    : name_(path.string()), file_(path), written_ns_(written_ns()) {
+  if (type) {
+    const std::size_t each = npy_value_bytes(*type);
+    if (bytes() % each != 0)
+      refuse_file(name_, bytes(), "ends within a value of " + std::to_string(each) + " bytes");
+    array_ = {*type, {static_cast<std::int64_t>(bytes() / each)}};
+    return;
+  }
+  std::vector<std::byte> head(std::min<std::uint64_t>(bytes(), kMostNpyHeadBytes));
+  file_.read(0, head);
+  array_ = parse_npy_head(name_, head, bytes());
+}
+
+std::shared_ptr<const StoredArray> StoredArray::open(const std::filesystem::path& path) {
+  constexpr int kFirstOfMagic = 0x93;
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(path, ignored) || std::ifstream(path).get() != kFirstOfMagic)
+    return nullptr;
+  auto stored = std::make_shared<const StoredArray>(path);
+  if (stored->array_.fortran_order) return nullptr;
+  return stored;
+}
+
+void StoredArray::read(std::int64_t first, std::span<float> values, Reading reading) const {
+  const std::size_t each = npy_value_bytes(array_.type), at = static_cast<std::size_t>(first);
+  std::vector<std::uint8_t> part(values.size() * each);
+  file_.read(array_.offset + at * each, std::as_writable_bytes(std::span(part)));
+  if (reading.pixels && array_.type == NpyType::uint8) {
+    pixels_to_floats(part, values.data());
+  } else {
+    npy_to_floats(name_, array_, at, std::as_bytes(std::span(part)), reading.gaps, values);
+  }
+}
+
+std::int64_t StoredArray::written_ns() const {
+  struct stat status {};
+  return ::fstat(file_.descriptor(), &status) == 0
+             ? status.st_mtim.tv_sec * 1'000'000'000 + status.st_mtim.tv_nsec
+             : -1;
+}
+
+void StoredArray::check_unchanged() const {
+  if (written_ns() != written_ns_) throw FileError(name_ + ": the file has changed since it was opened");
+}
+
+float StoredArray::largest(PassResults& passes, float ignored) const {
+  const auto measure = [&] {
+    constexpr std::int64_t kTogether = 1 << 16;
+    const std::int64_t count = product_of(array_.shape);
+    PassProgress progress(count);
+    std::vector<float> values;
+    float most = -1;
+    for (std::int64_t first = 0; first < count; first += kTogether) {
+      values.resize(static_cast<std::size_t>(std::min(kTogether, count - first)));
+      read(first, values, {});
+      for (const float value : values) {
+        if (value > most && value != ignored) most = value;
+      }
+      progress.reach(first + std::ssize(values));
+    }
+    return std::vector{most};
+  };
+  return passes
+      .get("largest of " + std::to_string(array_.shape[0]) + " but " + std::to_string(ignored) + " in " +
+               std::filesystem::path(name_).filename().string() + " at " + std::to_string(written_ns_),
+           measure)
+      .at(0);
+}
+
+}  // namespace gossamer

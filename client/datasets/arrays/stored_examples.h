@@ -1,0 +1,27 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "client/datasets/array_features.h"
+#include "client/datasets/arrays/stored_array.h"
+#include "client/datasets/on_demand/file_examples.h"
+
+namespace gossamer {
+
+// The targets of all examples, as labels in memory or as values in a file.
+struct ArrayTargets {
+  std::vector<std::int32_t> labels{};
+  std::shared_ptr<const StoredArray> stored{};
+  std::function<std::vector<std::int32_t>(std::span<const float>)> to_labels{};  // throws FileError
+};
+
+// Requires features that stay in their files. Throws FileError if the examples are too many or too large.
+std::shared_ptr<const ExampleSet> make_stored_examples(ArrayFeatures features, ArrayTargets targets,
+                                                       std::shared_ptr<PassResults> passes);
+
+// Throws FileError unless so many examples can be numbered, and one of them fits into the memory.
+void check_stored_examples(const std::string& file, std::int64_t examples, const ExampleShape& shape);
+
+}  // namespace gossamer

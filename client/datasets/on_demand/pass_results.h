@@ -1,0 +1,53 @@
+#pragma once
+
+#include <algorithm>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "core/options.h"
+
+namespace gossamer {
+
+// The results of passes over a large data set, so that a resumed run repeats none. Thread-safe.
+class PassResults {
+ public:
+  PassResults() = default;
+  // With those of the run that is resumed. A private run reads and writes none.
+  explicit PassResults(const Options& options);
+
+  // Calls `compute`, which returns a vector of numbers, unless the name has a result.
+  template <class Compute>
+  auto get(const std::string& name, const Compute& compute) {
+    decltype(compute()) values;
+    const Bytes bytes = bytes_of(name, [&] {
+      values = compute();
+      return std::as_bytes(std::span(values));
+    });
+    values.resize(bytes.size() / sizeof(values[0]));
+    const auto into = std::as_writable_bytes(std::span(values));
+    std::copy_n(bytes.begin(), into.size(), into.begin());
+    return values;
+  }
+
+  // Forgets the stored results if their run had other examples. Until this call, names must identify the
+  // files.
+  void check(std::uint64_t checksum);
+  // Into a run's folder. Throws RunError.
+  void save(const std::filesystem::path& folder) const;
+
+ private:
+  using Bytes = std::vector<std::byte>;
+  Bytes bytes_of(const std::string& name, const std::function<std::span<const std::byte>()>& compute);
+
+  bool is_kept_ = false;
+  mutable std::mutex mutex_;
+  std::uint64_t checksum_ = 0;
+  std::map<std::string, Bytes> stored_, used_;
+};
+
+}  // namespace gossamer

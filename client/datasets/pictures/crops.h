@@ -1,0 +1,24 @@
+#pragma once
+
+#include "client/datasets/pictures/formats/raster.h"
+#include "core/options.h"
+#include "core/rng.h"
+
+namespace gossamer {
+
+inline constexpr double kSmallestCentreCrop = 0.01;
+
+// One draw of client.random_resized_crop.
+struct RandomCrop {
+  double least_area;  // as a fraction of the picture's
+  Rng rng;
+};
+
+// Both are for a result of `size` pixels each way.
+WantedPart centre_part(int size, double fraction);
+WantedPart random_part(int size, const RandomCrop& crop);
+
+// Sets the default of data.pictures.crop. Throws ConfigError if the data cannot be cropped.
+void settle_crops(Options& options);
+
+}  // namespace gossamer

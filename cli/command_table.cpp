@@ -108,7 +108,7 @@ const std::vector<CommandSpec>& commands() {
         {"input", "FILE", "examples without labels: a table, arrays (.npy, .npz) or a folder of images",
          true},
         {"out", "FILE",
-         "a table with class and probability per example, or a .npy file if the target is an array (default: "
+         "a table with class and probability per example, or an array if FILE ends with .npy (default: "
          "to the terminal)"},
         {"probabilities", "", "a column with the probability of each class, in full precision"},
         {"edge", "ADDRESS",

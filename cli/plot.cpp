@@ -174,6 +174,7 @@ int plot_command(const CommandLine& line) {
 }
 
 void draw_curve(const RunFolder& folder) {
+  if (std::error_code ignored; std::filesystem::is_empty(folder.metrics(), ignored)) return;
   try {
     const std::vector<Repeats> runs{Repeats{read_plotted_run(folder.path())}};
     const PlottedRun& run = runs.front().front();

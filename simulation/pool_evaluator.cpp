@@ -28,6 +28,7 @@ Evaluation PoolEvaluator::evaluate(const Parameters& model) {
         parts[static_cast<std::size_t>(batch)] = evaluator.evaluate_batch(batch);
     }));
   }
+  for (std::future<void>& part : done) part.wait();  // also after a failure: they use this frame
   for (std::future<void>& part : done) part.get();
   Evaluation sum;
   for (const Evaluation& part : parts) sum += part;

@@ -42,6 +42,14 @@ PooledPeers::PooledPeers(const Options& options, const FederatedData& data, Trai
   }
 }
 
+// A run that fails may leave work under way, which uses this object.
+PooledPeers::~PooledPeers() {
+  is_ending_ = broken_ = true;
+  for (const Training& training : training_) {
+    if (training.update.valid()) training.update.wait();
+  }
+}
+
 void PooledPeers::begin(const PeerProtocol::Train& work) {
   const auto i = static_cast<std::size_t>(work.client);
   // Not always on the same thread, but never on two at once.
@@ -50,12 +58,13 @@ void PooledPeers::begin(const PeerProtocol::Train& work) {
   training_[i].copy = work.state == nullptr ? nullptr : std::make_shared<TrainingState>(*work.state);
   training_[i].update = pool_.submit([this, work, exchange, state = training_[i].copy](Client& worker) {
     try {
+      if (is_ending_) throw WorkCalledOff();
       TrainTask task{work.client,   work.round,      {}, state.get(), {}, 0, exchange,
                      work.teachers, work.model_round};
       task.is_late = work.is_late;
       return worker.train(work.model.values, std::move(task));
     } catch (...) {
-      broken_ = true;
+      if (!broken_.exchange(true)) first_failure_ = std::current_exception();
       throw;
     }
   });
@@ -71,6 +80,7 @@ Result<PrivateUpdate> PooledPeers::outcome(ClientId client) {
 // Peers that exchange gradients use objects of this thread until the last one is done.
 VirtualPeers::StepExchange PooledPeers::wait_for_all() {
   for (const auto& training : training_) training.update.wait();
+  if (first_failure_) std::rethrow_exception(first_failure_);  // the others were only called off
   const StepFloats floats = floats_of_step(options_, pool_.clients().front()->model());
   return {floats.summed, floats.gathered, common_steps_per_round(options_, data_)};
 }

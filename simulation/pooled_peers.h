@@ -19,6 +19,7 @@ class PooledPeers final : public VirtualPeers {
  public:
   // All references outlive it. Requires threads_for_peers() in the pool.
   PooledPeers(const Options& options, const FederatedData& data, TrainerPool& pool);
+  ~PooledPeers() override;
 
   std::int64_t examples(ClientId client) const override { return data_.examples(client); }
   void begin(const PeerProtocol::Train& work) override;
@@ -41,6 +42,8 @@ class PooledPeers final : public VirtualPeers {
   TrainerPool& pool_;
   std::unique_ptr<Topology> topology_;
   std::atomic<bool> broken_{false};  // a peer's training threw, for which the others would wait
+  std::exception_ptr first_failure_;
+  std::atomic<bool> is_ending_{false};
   // By client; the first two are empty if peers exchange no gradients.
   std::vector<std::unique_ptr<AllReduce>> gradient_sums_;
   std::vector<std::unique_ptr<GradientExchange>> exchanges_;

@@ -153,13 +153,13 @@ int predict_command(const CommandLine& line) {
   NewExamples found = read_new_examples(saved.description.data, input);
   const auto out = line.extra.find("out");
   std::string text;
-  if (saved.description.data.shape.has_label_array()) {
+  const bool is_array = out != line.extra.end() && out->second.ends_with(".npy");
+  if (is_array || saved.description.data.shape.has_label_array()) {
     ArrayPredictions predictions(saved.description.data, line.extra.contains("probabilities"));
     predict_into(predictions, saved, found, input, evaluation_device(line.options));
     const bool is_for_terminal = out == line.extra.end() && ::isatty(STDOUT_FILENO) != 0;
     for (std::string& file : found.files) file = csv_field(is_for_terminal ? printable(file) : file);
-    text = out != line.extra.end() && out->second.ends_with(".npy") ? predictions.array()
-                                                                    : predictions.table(found.files);
+    text = is_array ? predictions.array() : predictions.table(found.files);
   } else {
     PredictionTable table(line, saved, std::move(found.files));
     predict_into(table, saved, found, input, evaluation_device(line.options));

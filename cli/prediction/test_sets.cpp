@@ -10,6 +10,7 @@
 #include "client/datasets/example_sets.h"
 #include "client/datasets/pictures.h"
 #include "client/datasets/preparation/new_examples.h"
+#include "client/datasets/splits/content_split.h"
 #include "core/error.h"
 #include "core/ini.h"
 #include "core/logging.h"
@@ -22,13 +23,18 @@ namespace {
 constexpr std::int64_t kMostListedSites = 10'000;
 
 // Only the folder of a model's run tells which examples it has held out.
-void warn_of_another_split(const Options& given, const SavedModel& saved) {
+void warn_of_another_split(Options given, const SavedModel& saved, const FederatedData& data) {
   const std::string config = RunFolder(std::filesystem::path(saved.file).parent_path()).config().string();
   std::vector<IniEntry> entries;
   try {
     entries = read_ini(config);
   } catch (const Error&) {
     return;
+  }
+  const auto checksum = std::ranges::find(entries, "data.checksum", &IniEntry::key);
+  if (checksum != entries.end() && given.text("data.checksum").empty() && !splits_by_site(given)) {
+    given.set(checksum->key, checksum->value);
+    warn_of_changed_data(given, data);
   }
   const auto other = std::ranges::find_if(entries, [&](const IniEntry& entry) {
     return (entry.key == "run.seed" || entry.key == "data.test_fraction") &&
@@ -85,6 +91,9 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
   const DataDescription& data = saved.description.data;
   if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
     throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
+  if (dataset_of(saved) == "tokens")
+    throw ConfigError("--input = " + input +
+                      ": give a file of tokens as data.test_path, with the run's configuration");
   check_form_of_input(saved, input);
   LabelledExamples raw;
   if (dataset_of(saved) == "pictures") {
@@ -109,8 +118,9 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
 // The configuration, so that it gives the values of its files in the model's columns and classes.
 Options reading_plainly(Options options, const SavedModel& saved) {
   const DataDescription& data = saved.description.data;
+  const std::string kind = dataset_of(saved);
   if (!options.given("data.dataset") ||
-      (options.text("data.dataset") == "npy" && dataset_of(saved) == "npy")) {
+      (options.text("data.dataset") == kind && (kind == "npy" || kind == "tokens"))) {
     for (const auto& [key, value] : saved.description.keys) {
       if (key.starts_with("data.") && !options.given(key)) options.set(key, value);
       if (Options::is_app_key(key) && !options.app().contains(key)) options.set(key, value);
@@ -198,7 +208,7 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
   }
   const FederatedData& data = saved.federation ? *saved.federation->data : *tests.data;
   warn_of_changed_data(line.options, data);
-  if (data.source().held_out) warn_of_another_split(line.options, saved);
+  if (data.source().held_out) warn_of_another_split(line.options, saved, data);
   for (const std::optional<ClientId> site : tested_sites(line, data)) {
     std::string name = site ? data.name_of(*site) : "all";
     if (site && name.empty()) name = std::to_string(*site);

@@ -131,8 +131,8 @@ void ProgramRun::print_outcome(const RunResult& result, std::string_view models)
   if (summary.epsilon) std::cout << ", epsilon " << in_hundredths(*summary.epsilon);
   std::cout << ", " << readable_bytes(static_cast<double>(summary.bytes_up)) << " up, "
             << readable_bytes(static_cast<double>(summary.bytes_down))
-            << " down\nresults: " << result.folder.string() << "/ (curve.svg, metrics.jsonl, summary.json, "
-            << models << ")\n";
+            << " down\nresults: " << result.folder.string() << (summary.rounds > 0 ? "/ (curve.svg, " : "/ (")
+            << "metrics.jsonl, summary.json, " << models << ")\n";
   if (is_stopped) std::cout << "resume: " << how_to_resume(RunFolder(result.folder)) << '\n' << std::flush;
 }
 

@@ -30,7 +30,7 @@ from torchvision.transforms import v2
 MEAN, DEVIATION = [0.485, 0.456, 0.406], [0.229, 0.224, 0.225]
 NORMALISED = f"--data.mean {','.join(map(str, MEAN))} --data.deviation {','.join(map(str, DEVIATION))}"
 MPIRUN = "mpirun --allow-run-as-root --oversubscribe --mca btl self,vader -n 2".split()
-TURNS, BATCH, STEPS = 9, 32, 60
+TURNS, BATCH, STEPS = 7, 32, 40
 
 
 def gossamer(words: str) -> float:
@@ -48,7 +48,7 @@ def made_photos() -> list[Path]:
         layers = [Image.fromarray(random.integers(0, 256, (375 // step, 500 // step, 3), np.uint8)).resize((500, 375))
                   for step in (50, 6, 1)]
         pixels = np.average([np.asarray(layer) for layer in layers], 0, [5, 3, 2])
-        Image.fromarray(pixels.astype(np.uint8)).save(f"{i}.jpg", quality=94)
+        Image.fromarray(pixels.astype(np.uint8)).save(f"{i}.jpg", quality=93)
     return sorted(Path().glob("*.jpg"))
 
 
@@ -105,13 +105,14 @@ def exported(module: torch.nn.Module, file: str) -> str:
     return file
 
 
-def rate_of_torchvision(files: list[Path], read: Callable[[Path], object]) -> float:
-    transform = v2.Compose([v2.RandomResizedCrop(224), v2.RandomHorizontalFlip(), v2.ToImage(),
-                            v2.ToDtype(torch.float32, scale=True), v2.Normalize(MEAN, DEVIATION, inplace=True)])
+def rate_of_torchvision(files: list[Path], read: Callable[[Path], object], *convert: v2.Transform) -> float:
+    """The usual ToDtype and Normalize take a third longer, since they keep the channels last."""
+    crop = v2.Compose([v2.RandomResizedCrop(224), *convert, torch.Tensor.contiguous, v2.RandomHorizontalFlip()])
+    mean, factor = 255 * torch.tensor(MEAN).view(3, 1, 1), 1 / (255 * torch.tensor(DEVIATION).view(3, 1, 1))
     batch = torch.empty(BATCH, 3, 224, 224)
     begin = time.process_time()
     for i in range(STEPS * BATCH):
-        batch[i % BATCH] = transform(read(files[i % len(files)]))
+        batch[i % BATCH].copy_(crop(read(files[i % len(files)]))).sub_(mean).mul_(factor)
     return STEPS * BATCH / (time.process_time() - begin)
 
 
@@ -126,7 +127,7 @@ def crops(photos: list[Path]) -> None:
         long, short = (gossamer(f"simulate {data}.ini --client.local_steps {steps}") for steps in (STEPS + 1, 1))
         ours = STEPS * BATCH / (long - short)
         tensors = rate_of_torchvision(photos, lambda file: io.decode_image(str(file), io.ImageReadMode.RGB))
-        pillow = rate_of_torchvision(photos, lambda file: Image.open(file).convert("RGB"))
+        pillow = rate_of_torchvision(photos, lambda file: Image.open(file).convert("RGB"), v2.PILToTensor())
         ratios.append(ours / max(tensors, pillow))
         print(f"pictures per CPU second: {ours:.0f}; torchvision {tensors:.0f}, with Pillow {pillow:.0f}", flush=True)
     print(f"ratio to the faster: {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
@@ -143,16 +144,16 @@ def centre(photos: list[Path]) -> None:
     transform = timm.data.create_transform(**recipe)
     rows = list(csv.reader(Path("classes.csv").read_text().splitlines()))[1:]
     with torch.inference_mode():
-        same = sum(int(row[1]) == net(transform(Image.open(f"photos/{row[0]}").convert("RGB"))[None]).argmax().item()
-                   for row in rows)
+        same = sum(int(label) == net(transform(Image.open(f"photos/{file}").convert("RGB"))[None]).argmax().item()
+                   for label, _, file in rows)
     print(f"the class of timm's transform: {same} of {len(rows)} photos")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("program", type=lambda name: Path(name).absolute())
     parser.add_argument("parts", nargs="+", choices=["growth", "full", "crops", "centre"])
-    parser.add_argument("--photos", type=os.path.abspath)
+    parser.add_argument("--photos", type=lambda name: Path(name).absolute())
     given = parser.parse_args()
     if "centre" in given.parts and not given.photos:
         parser.error("centre needs --photos")
@@ -161,7 +162,8 @@ def main() -> None:
         os.symlink(given.program, "gossamer")
         photos = made_photos()
         if given.photos:
-            photos = sorted(Path(shutil.copytree(given.photos, "photos")).glob("*.[jJ][pP]*[gG]"))
+            os.mkdir("photos")
+            photos = [Path(shutil.copy(file, "photos")) for file in sorted(given.photos.glob("*.[jJ][pP]*[gG]"))]
         print(f"JPEGs of {statistics.mean(file.stat().st_size for file in photos) / 1000:.0f} kB")
         if "growth" in given.parts:
             for data in pictures(photos, 10_000), pictures(photos, 100_000), tokens(10**8), tokens(10**9):

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/checksum.h"
+#include "core/data_error.h"
 #include "core/error.h"
 #include "privacy/clip.h"
 #include "privacy/noise/noise.h"
@@ -84,6 +85,8 @@ std::optional<Result<Update>> SplitDevice::train(const Assignment& work, const A
     return train_batches(work, edge);
   } catch (const EdgeCalledOff&) {
     return std::nullopt;
+  } catch (const DataError&) {
+    throw;
   } catch (const std::exception& error) {
     if (edge.is_asking) throw;
     const std::string who = "client " + std::to_string(work.client) + ", round " + std::to_string(work.round);

@@ -89,6 +89,14 @@ class Arrays(LargeRuns):
                    a=np.random.rand(1000, 4100), b=np.arange(1000, dtype=np.uint8),
                    c=np.random.rand(1000, 2).astype(np.float16), y=np.random.rand(1000, 3))
 
+    def test_predictions_are_an_array(self):
+        x = np.random.rand(1000, 4100) - 0.5
+        folder = self.arrays(x=x, y=np.arange(1000) % 3)
+        model = self.run_on(folder) / "model.pt"
+        self.finish(self.launch(f"predict --model {model} --input {folder}/x.npy --out {folder}.npy"))
+        weight, bias = (tensor.numpy() for tensor in torch.load(model).values())
+        np.testing.assert_array_equal(np.load(f"{folder}.npy"), (x @ weight.T + bias).argmax(1))
+
     def test_a_class_per_token(self):
         x = np.random.randint(0, 7, (20_000, 201))
         keys = f"--data.target classes --data.test_fraction 0.01 --model.file {self.module(torch.nn.Embedding(7, 7))}"
@@ -147,7 +155,8 @@ class Pictures(LargeRuns):
             keys = f"--data.pictures.size {SIDE} --client.random_flip true --client.micro_batch_size 6 {crops}"
             run = self.run_on(folder, f"{keys} --run.rounds 1 --data.pictures.cache_mb 1")
             expected = self.outcome(folder, f"{keys} --data.pictures.cache_mb 0 --client.prefetch false")
-            self.assertEqual(self.outcome(folder, f"{keys} --run.out {run} --run.resume true --run.threads 2"), expected)
+            resumed = self.outcome(folder, f"{keys} --run.out {run} --run.resume true --run.threads 2")
+            self.assertEqual(resumed, expected)
 
     def test_a_bad_file_leaves_a_run_that_resumes(self):
         folder, keys = self.photos(), "--run.rounds 40 --run.eval_every 40"
@@ -164,6 +173,25 @@ class Pictures(LargeRuns):
         rounds = summary_in(run)["rounds"]
         self.assertEqual(model_in(self.run_on(folder, f"{keys} --run.out {run} --run.resume true")), expected)
         self.assertIn(f"checkpoint of round {rounds}\n", self.said)
+
+    def test_a_bad_file_ends_every_kind_of_run(self):
+        small = "--data.pictures.size 128 --data.pictures.scaler fast --model.name mlp --model.mlp.hidden 2,2"
+        good, bad = (self.pictures([pnm(waves(4, 4))] * COUNT) for _ in range(2))
+        self.files[151].write_bytes(b"")
+        for keys in ("--server.evaluate clients", "--run.eval_initial true", "--topology.name gossip",
+                     "--split.cut fc1", "--topology.name ring --algorithm.name sync_sgd", "--pipeline.stages 2"):
+            for train, test, steps in (bad, good, 35), (good, bad, 1):
+                with self.subTest(keys, steps=steps):
+                    self.run_on(train, f"{small} {keys} --data.test_path {test} --client.local_steps {steps} "
+                                       "--run.threads 2", code=4)
+                    self.has_one_line_on(self.files[151])
+
+    def test_evaluate_warns_if_a_deleted_file_has_shifted_the_split(self):
+        folder = self.pictures([pnm(waves(4, 4))] * 20)
+        words = f"evaluate --model {self.run_on(folder)}/model.pt --data.path {folder} --data.clients 2"
+        self.assertNotIn("warning", self.finish(self.launch(words)))
+        self.files[0].unlink()
+        self.assertIn("not the examples of the run", self.finish(self.launch(words)))
 
     def test_init_writes_settings_that_need_no_pass(self):
         folder = self.pictures([pnm(waves(64, 64)[..., 0])] * 8300)

@@ -126,8 +126,8 @@ TEST(Program, EvaluateFindsWhatTheRunFound) {
   std::snprintf(expected, sizeof expected, "test_accuracy %.4f",
                 summary.at("final_test_accuracy").get<double>());
   EXPECT_THAT(said.text, HasSubstr(expected));
-  EXPECT_EQ(std::ranges::count(said.text, '\n'), 8)
-      << "and AUC, average precision, balanced accuracy, F1, IoU";
+  EXPECT_EQ(std::ranges::count(said.text, '\n'), 9)
+      << "and AUC, average precision, balanced accuracy, F1, IoU, top 5";
   const Said classes =
       say(Words{"evaluate", "--by_class", "--model", (folder / "run").string() + "/best_model.pt"} + keys);
   std::snprintf(expected, sizeof expected, "test_accuracy %.4f",

@@ -2,6 +2,7 @@
 // DP-SGD has to know of overlaps.
 #include "client/datasets/arrays/token_files.h"
 
+#include <array>
 #include <cmath>
 #include <map>
 
@@ -71,6 +72,16 @@ std::filesystem::path token_file_in(const std::filesystem::path& folder,
 
 bool is_flat_text(const NpyArray& array) { return array.shape.size() == 1 && !has_floats(array.type); }
 
+// Returns whether every second value looks like the upper half of a wider token.
+bool has_halved_tokens(const StoredArray& file) {
+  std::vector<float> start(2048);
+  if (file.array().shape[0] < std::ssize(start)) return false;
+  file.read(0, start, {});
+  std::array<float, 2> largest{};
+  for (std::size_t i = 0; i < start.size(); ++i) largest[i % 2] = std::max(largest[i % 2], start[i]);
+  return largest[1] * 4096 < largest[0];
+}
+
 std::shared_ptr<const StoredArray> open_token_file(const Options& options,
                                                    const std::filesystem::path& path) {
   const std::string& type = options.text("data.tokens.type");
@@ -85,7 +96,11 @@ std::shared_ptr<const StoredArray> open_token_file(const Options& options,
                                              {"uint32", NpyType::uint32},
                                              {"int32", NpyType::int32},
                                              {"int64", NpyType::int64}};
-  return std::make_shared<const StoredArray>(path, types.at(type));
+  auto file = std::make_shared<const StoredArray>(path, types.at(type));
+  if (has_halved_tokens(*file))
+    throw ConfigError("data.tokens.type = " + type + ": every second token of " + path.string() +
+                      " is about 0; give a wider type, or save the tokens as .npy");
+  return file;
 }
 
 TokenRange all_windows(const Options& options, const std::filesystem::path& path, const ExampleShape& shape,

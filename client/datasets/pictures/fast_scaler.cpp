@@ -60,20 +60,28 @@ constexpr std::size_t kPixelLanes = 4;
 using PixelLanes = float __attribute__((vector_size(kPixelLanes * sizeof(float))));
 // These rows share each weight, and their sums do not wait for each other.
 constexpr std::size_t kRowsAtOnce = 8;
-using FloatRows = std::array<std::vector<float>, kRowsAtOnce>;
+using FloatRows = std::vector<float>;  // so many, one after another
 
+// Pointers and counts are copied, or each store would make the compiler read them again.
 void blend_pixels(const FloatRows& wide, const FilterTaps& taps, std::size_t channels, FloatRows& narrow) {
-  for (std::size_t x = 0; x < taps.first.size(); ++x) {
+  const std::size_t count = taps.count, from_step = wide.size() / kRowsAtOnce,
+                    to_step = narrow.size() / kRowsAtOnce;
+  const float *const from = wide.data(), *weight = taps.weights.data();
+  float* to = narrow.data();
+  for (const std::size_t first : taps.first) {
     std::array<PixelLanes, kRowsAtOnce> sums{};
-    for (std::size_t tap = 0; tap < taps.count; ++tap) {
+    for (std::size_t tap = 0; tap < count; ++tap, ++weight) {
       for (std::size_t row = 0; row < kRowsAtOnce; ++row) {
         PixelLanes pixel;
-        std::memcpy(&pixel, &wide[row][(taps.first[x] + tap) * channels], sizeof pixel);
-        sums[row] += taps.weights[x * taps.count + tap] * pixel;
+        std::memcpy(&pixel, from + row * from_step + (first + tap) * channels, sizeof pixel);
+        sums[row] += *weight * pixel;
       }
     }
-    for (std::size_t row = 0; row < kRowsAtOnce; ++row)
-      std::memcpy(&narrow[row][x * channels], &sums[row], sizeof(PixelLanes));
+    for (std::size_t row = 0; row < kRowsAtOnce; ++row) {
+      const PixelLanes sum = sums[row];
+      std::memcpy(to + row * to_step, &sum, sizeof sum);
+    }
+    to += channels;
   }
 }
 
@@ -119,19 +127,20 @@ void scale_samples(const Raster& raster, Raster& scaled, ScaleFilter filter) {
       raster.box.width > 0 ? raster.box : PixelBox{0, 0, 1.0 * raster.width, 1.0 * raster.height};
   const FilterTaps across = filter_taps(raster.width, box.left, box.width, scaled.width, filter),
                    down = filter_taps(raster.height, box.top, box.height, scaled.height, filter);
-  FloatRows wide, narrow;
-  wide.fill(std::vector<float>(raster.row_bytes() / sizeof(Sample) + kPixelLanes));
-  narrow.fill(std::vector<float>(scaled.row_bytes() / sizeof(Sample) + kPixelLanes));
+  const std::size_t wide_step = raster.row_bytes() / sizeof(Sample) + kPixelLanes;
+  const std::size_t narrow_step = scaled.row_bytes() / sizeof(Sample) + kPixelLanes;
+  FloatRows wide(kRowsAtOnce * wide_step), narrow(kRowsAtOnce * narrow_step);
   for (std::size_t top = 0; top < down.first.size(); top += kRowsAtOnce) {
     const std::size_t rows = std::min(kRowsAtOnce, down.first.size() - top);
     for (std::size_t row = 0; row < rows; ++row) {
-      float* const blended = wide[row].data();
+      float* const blended = &wide[row * wide_step];
       std::size_t i = blend_rows<Sample, 4>(hn::ScalableTag<float>(), raster, down, top + row, 0, blended);
       i = blend_rows<Sample, 1>(hn::CappedTag<float, 4>(), raster, down, top + row, i, blended);
       blend_rows<Sample, 1>(hn::CappedTag<float, 1>(), raster, down, top + row, i, blended);
     }
     blend_pixels(wide, across, static_cast<std::size_t>(raster.channels), narrow);
-    for (std::size_t row = 0; row < rows; ++row) round_row<Sample>(narrow[row].data(), top + row, scaled);
+    for (std::size_t row = 0; row < rows; ++row)
+      round_row<Sample>(&narrow[row * narrow_step], top + row, scaled);
   }
 }
 

@@ -71,7 +71,8 @@ std::optional<std::string> ScriptOutputs::check_rows(const at::Tensor& output, s
            "binary_cross_entropy";
   if (output.size(0) != labels || output.size(1) < shape_.classes)
     return gives(output) + " for " + std::to_string(labels) + " labels of " + std::to_string(shape_.classes) +
-           " classes; it has to give [labels, classes]";
+           " classes; it has to give [labels, classes]" +
+           (shape_.labels > 1 ? ", or [N, T, vocabulary] with the logits of every position" : "");
   if (shape_.has_numbers() && output.size(1) != 1)
     return "forward() gives " + std::to_string(output.size(1)) +
            " numbers per example; data.target = number needs one";

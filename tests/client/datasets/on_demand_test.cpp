@@ -71,6 +71,15 @@ TEST_F(TokenFile, BareValuesNeedTheirType) {
               ThrowsMessage<FileError>(HasSubstr("ends within a value")));
 }
 
+TEST_F(TokenFile, ATypeThatIsTooNarrowIsRefused) {
+  for (const std::int32_t token : {64, 128'000}) {
+    file_ = folder_.write("train.bin", npy_text(std::vector(2000, token)).substr(128));
+    EXPECT_THAT([&] { load("data.tokens.type", "uint16"); },
+                ThrowsMessage<ConfigError>(HasSubstr("a wider type")));
+    EXPECT_EQ(load("data.tokens.type", "uint32")->shape().classes, token + 1);
+  }
+}
+
 TEST_F(TokenFile, IsRefusedIfTooShortOrBeyondItsVocabulary) {
   EXPECT_THAT([&] { load("data.tokens.window", "501"); },
               ThrowsMessage<FileError>(HasSubstr("needs at least 1004")));

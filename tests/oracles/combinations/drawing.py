@@ -355,7 +355,8 @@ class OnDemand(Draw):
     """Random features beside data that stays in its files."""
 
     def compose(self):
-        self.candidates = [name for name in self.candidates if name not in ("module", "taught", "table", "data.dataset")]
+        replaced = ("module", "taught", "table", "data.dataset")
+        self.candidates = [name for name in self.candidates if name not in replaced]
         super().compose()
         self.recipe.pop("model.file", None)
         pictures = {"data.dataset": "pictures", "data.path": f"{self.inputs}/large_pictures", "data.pictures.size": 64,

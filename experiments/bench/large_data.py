@@ -17,7 +17,6 @@ import statistics
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import numpy as np
@@ -105,14 +104,19 @@ def exported(module: torch.nn.Module, file: str) -> str:
     return file
 
 
-def rate_of_torchvision(files: list[Path], read: Callable[[Path], object], *convert: v2.Transform) -> float:
-    """The usual ToDtype and Normalize take a third longer, since they keep the channels last."""
-    crop = v2.Compose([v2.RandomResizedCrop(224), *convert, torch.Tensor.contiguous, v2.RandomHorizontalFlip()])
+def rate_of_torchvision(files: list[Path], tuned: bool) -> float:
+    """Its usual transforms keep the channels last, which makes Normalize slow. Decoding with Pillow is slower still."""
+    crop = v2.Compose([v2.RandomResizedCrop(224), *[torch.Tensor.contiguous] * tuned, v2.RandomHorizontalFlip()])
+    usual = v2.Compose([v2.ToDtype(torch.float32, scale=True), v2.Normalize(MEAN, DEVIATION, inplace=True)])
     mean, factor = 255 * torch.tensor(MEAN).view(3, 1, 1), 1 / (255 * torch.tensor(DEVIATION).view(3, 1, 1))
     batch = torch.empty(BATCH, 3, 224, 224)
     begin = time.process_time()
     for i in range(STEPS * BATCH):
-        batch[i % BATCH].copy_(crop(read(files[i % len(files)]))).sub_(mean).mul_(factor)
+        pixels = crop(io.decode_image(str(files[i % len(files)]), io.ImageReadMode.RGB))
+        if tuned:
+            batch[i % BATCH].copy_(pixels).sub_(mean).mul_(factor)
+        else:
+            batch[i % BATCH] = usual(pixels)
     return STEPS * BATCH / (time.process_time() - begin)
 
 
@@ -122,15 +126,16 @@ def crops(photos: list[Path]) -> None:
     module = torch.nn.Sequential(torch.nn.AvgPool2d(1, 224), torch.nn.Flatten(), torch.nn.Linear(3, 10))
     gossamer(f"init {data} --model.file {exported(module, 'pixel.pt2')} {NORMALISED} --data.clients 1 --run.rounds 1 "
              f"--client.batch_size {BATCH} --client.random_resized_crop 0.08 --client.random_flip true")
-    ratios = []
+    ratios: dict[str, list[float]] = {"usual": [], "tuned": []}
     for _ in range(TURNS):
         long, short = (gossamer(f"simulate {data}.ini --client.local_steps {steps}") for steps in (STEPS + 1, 1))
         ours = STEPS * BATCH / (long - short)
-        tensors = rate_of_torchvision(photos, lambda file: io.decode_image(str(file), io.ImageReadMode.RGB))
-        pillow = rate_of_torchvision(photos, lambda file: Image.open(file).convert("RGB"), v2.PILToTensor())
-        ratios.append(ours / max(tensors, pillow))
-        print(f"pictures per CPU second: {ours:.0f}; torchvision {tensors:.0f}, with Pillow {pillow:.0f}", flush=True)
-    print(f"ratio to the faster: {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
+        for name, turns in ratios.items():
+            theirs = rate_of_torchvision(photos, name == "tuned")
+            turns.append(ours / theirs)
+            print(f"pictures per CPU second: {ours:.0f}; {name} torchvision {theirs:.0f}", flush=True)
+    for name, turns in ratios.items():
+        print(f"ratio to {name} torchvision: {statistics.median(turns):.2f} ({min(turns):.2f} to {max(turns):.2f})")
 
 
 def centre(photos: list[Path]) -> None:

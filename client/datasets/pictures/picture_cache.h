@@ -24,14 +24,14 @@ class PictureCache {
     const auto found = rasters_.find(index);
     return found == rasters_.end() ? nullptr : found->second;
   }
-  void keep(std::int64_t index, std::shared_ptr<const Raster> raster) {
+  void keep(std::int64_t index, const std::shared_ptr<const Raster>& raster) {
     const std::scoped_lock lock(mutex_);
-    rasters_.try_emplace(index, std::move(raster));
+    rasters_.try_emplace(index, raster);
   }
-  void keep_if_room(std::int64_t index, std::shared_ptr<const Raster> raster) {
+  void keep_if_room(std::int64_t index, const std::shared_ptr<const Raster>& raster) {
     constexpr std::int64_t kOverhead = 200;
     if (*budget_ > 0 && (*budget_ -= static_cast<std::int64_t>(raster->bytes.capacity()) + kOverhead) >= 0)
-      keep(index, std::move(raster));
+      keep(index, raster);
   }
 
  private:

@@ -355,8 +355,8 @@ class OnDemand(Draw):
     """Random features beside data that stays in its files."""
 
     def compose(self):
-        replaced = ("module", "taught", "table", "data.dataset")
-        self.candidates = [name for name in self.candidates if name not in replaced]
+        replaced = ("module", "taught", "table", "data.dataset", "model.resnet18")  # whose full batches take minutes
+        self.candidates = [name for name in self.candidates if not name.startswith(replaced)]
         super().compose()
         self.recipe.pop("model.file", None)
         pictures = {"data.dataset": "pictures", "data.path": f"{self.inputs}/large_pictures", "data.pictures.size": 64,
@@ -369,7 +369,7 @@ class OnDemand(Draw):
         self.small.update({"client.batch_size": 48, "client.local_steps": 2, "data.test_fraction": 0.05,
                            "client.micro_batch_size": self.pick("micro-batch", [31, 1000])})
         if "model.file" in self.small:
-            del self.small["model.name"]
+            self.small.pop("model.name", None)
 
     def table(self):
         """The settings of the data apply to the large sets."""

@@ -34,8 +34,8 @@ GENERATED_PART = re.compile(r"^<!-- (?:keys|experiment [^\n]*) -->$(?:(?!<!--).)
 # Folders that a build or a run makes, besides those that .gitignore names.
 MADE = {"build", "runs", "dist", ".git", ".venv", ".mypy_cache"}
 SOURCES = {".c", ".cpp", ".h", ".cu", ".sh", ".py", ".md", ".cmake"}
-OTHER_FILES = {".bin", ".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv",
-               ".safetensors", ".key", ".pub"}
+OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv",
+               ".bin", ".safetensors", ".key", ".pub"}
 # Flags of mpirun that a page names alone.
 MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings",
                 "--allow-run-as-root"}

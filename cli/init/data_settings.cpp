@@ -150,7 +150,7 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
                                                : "a number");
 }
 
-// Of large targets with several values per example, some examples tell the kind.
+// A sample tells the kind of large targets with several values per example.
 ArrayFile sample_of_targets(ArrayFiles& arrays) {
   const std::vector<std::string> names{"y_train", "y"};
   const auto stored = StoredArray::open(arrays.path_of(names));

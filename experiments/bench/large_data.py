@@ -63,7 +63,7 @@ def pictures(photos: list[Path], count: int, classes: int = 1000) -> str:
 
 def tokens(count: int) -> str:
     os.mkdir(name := f"{count}_tokens")
-    text = np.arange(5000, dtype=np.uint16)
+    text = np.arange(5000, dtype=np.uint16) % 256  # the logits of a large vocabulary would hide the data's memory
     np.lib.format.open_memmap(f"{name}/train.npy", "w+", np.uint16, (count,))[:len(text)] = text
     np.save(f"{name}/val.npy", text)
     return name

@@ -167,12 +167,31 @@ ArrayFile sample_of_targets(ArrayFiles& arrays) {
   return {stored->name(), {text.begin(), text.end()}};
 }
 
+// Empty unless the module is exported.
+std::vector<exported::Input> inputs_of_module(const Draft& draft) {
+  const std::string& file = draft.given().text("model.file");
+  if (!exported::is_exported_file(file)) return {};
+  std::ifstream bytes(file, std::ios::binary);
+  return exported::Archive(file, bytes).program().inputs;
+}
+
+void choose_inputs(Draft& draft, const ArrayFiles& arrays) {
+  const auto is_there = [&](const std::string& name) {
+    return name != "y" && (arrays.has(name + "_train") || arrays.has(name));
+  };
+  std::vector<std::string> names;
+  for (const exported::Input& input : inputs_of_module(draft)) names.push_back(input.name);
+  if (names.size() > (is_there("x") ? 1 : 0) && std::ranges::all_of(names, is_there))
+    draft.guess("data.inputs", joined(names, ","), "The arguments of the module.");
+}
+
 void choose_for_arrays(Draft& draft, const fs::path& place) {
   ArrayFiles arrays(place);
+  choose_inputs(draft, arrays);
   choose_array_target(draft, sample_of_targets(arrays));
   std::uint64_t bytes = 0;
   bool may_miss = false, may_scale = true;
-  for (const std::string& name : input_names(draft.given())) {
+  for (const std::string& name : input_names(draft.options())) {
     const auto stored = StoredArray::open(arrays.path_of({name + "_train", name}));
     const ArrayFile features = stored ? ArrayFile{} : arrays.get({name + "_train", name});
     const NpyArray array =
@@ -191,10 +210,7 @@ void choose_for_arrays(Draft& draft, const fs::path& place) {
 
 // Empty unless the module is exported, and has one input.
 std::vector<std::int64_t> sizes_of_module_input(const Draft& draft) {
-  const std::string& file = draft.given().text("model.file");
-  if (!exported::is_exported_file(file)) return {};
-  std::ifstream bytes(file, std::ios::binary);
-  const std::vector<exported::Input> inputs = exported::Archive(file, bytes).program().inputs;
+  const std::vector<exported::Input> inputs = inputs_of_module(draft);
   return inputs.size() == 1 ? inputs[0].sizes : std::vector<std::int64_t>{};
 }
 

@@ -180,6 +180,16 @@ std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes&
   return enough;
 }
 
+// A module that takes input_ids is most likely a transformer, whose pretrained weights large steps destroy.
+void train_on_token_arrays(Draft& draft, const Sizes& sizes) {
+  draft.prefer("run.rounds", rounds_for(sizes, 100'000, 50));
+  draft.prefer("client.batch_size", batch_for(sizes, 10, 4, 32));
+  if (!may_choose_optimizer(draft.given())) return;
+  draft.prefer("client.optimizer", "adamw");
+  draft.prefer("client.lr", "0.00005", "For pretrained weights; random ones take about 0.001.");
+  draft.prefer("client.clip_gradients", "1");
+}
+
 void train_on_text(Draft& draft) {
   choose_model(draft, "char_lstm");
   draft.prefer("run.rounds", "100");
@@ -225,6 +235,9 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   constexpr std::int64_t kSmallestPicture = 16;  // lenet's
   if (shape.kind == FeatureKind::tokens) {
     train_on_text(draft);
+  } else if (has_users_module(draft.given()) &&
+             std::ranges::count(shape.arrays, "input_ids", &InputArray::name) > 0) {
+    train_on_token_arrays(draft, sizes);
   } else if (extents.size() > 1 &&
              std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture) {
     train_on_pictures(draft, shape, sizes);

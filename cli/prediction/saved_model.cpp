@@ -166,6 +166,7 @@ SavedModel open_saved_model(const CommandLine& line, const std::string& file) {
   }
   saved.is_described = saved.model || (!facts.is_safetensors && describe_by_neighbour(line.options, saved));
   if (saved.is_described) {
+    if (const std::string warning = saved.model->warning(); !warning.empty()) log_warning(warning);
     complete_description(line, saved);
   } else {
     describe_by_configuration(line, saved);

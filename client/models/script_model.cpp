@@ -22,6 +22,7 @@
 #include "client/models/torchscript/script_dropout.h"
 #include "client/models/torchscript/script_file.h"
 #include "client/models/torchscript/script_graph.h"
+#include "client/models/torchscript/script_guards.h"
 #include "client/models/torchscript/script_input_choice.h"
 #include "client/models/torchscript/script_loss.h"
 #include "client/models/torchscript/script_modes.h"
@@ -67,8 +68,9 @@ class ScriptModel final : public Model {
   }
 
   at::Tensor forward(const at::Tensor& features) override {
-    if (!features.is_cpu()) return run_on_gpu(features);
-    return run_seeded(fast_ ? *fast_ : *plain_, features);
+    return guards_.run(is_training_, features, [&](const at::Tensor& batch) {
+      return batch.is_cpu() ? run_seeded(fast_ ? *fast_ : *plain_, batch) : run_on_gpu(batch);
+    });
   }
   at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) override {
     if (own_loss_) throw NotBatchable("the module's own loss may mix examples");
@@ -234,6 +236,8 @@ class ScriptModel final : public Model {
     if (choice.chosen == nullptr) throw FileError(path_ + ": " + choice.objection);
     inputs_ = *choice.chosen;
     inputs_->check_unscaled(options);
+    if (was_exported(module_)) guards_ = {module_, inputs_->arguments(zeros(2)), path_};
+    if (!guards_.warning().empty()) warnings_.push_back(guards_.warning());
     if (!choice.objection.empty()) warnings_.push_back(choice.objection);
     if (loss_ && !options.given("model.loss") && module_.find_method("loss"))
       warnings_.emplace_back("has a method loss(), which only model.loss = module uses");
@@ -258,9 +262,9 @@ class ScriptModel final : public Model {
     }
     draws_in_evaluation_ = trial.has_drawn();
     if (draws_in_evaluation_)
-      warnings_.emplace_back(
-          "draws random numbers in evaluation too, so its tests have noise (an export or a trace keeps the "
-          "branch of one mode; a scripted module keeps both)");
+      warnings_.push_back(
+          std::string("draws random numbers in evaluation too, so its tests and predictions have noise") +
+          (was_exported(module_) ? "" : " (a trace keeps the branch of one mode; a scripted module keeps both)"));
   }
 
   // Only float buffers carry a change that forward() makes to the server and into the saved module.
@@ -362,6 +366,7 @@ class ScriptModel final : public Model {
   ExampleShape shape_;
   ScriptOutputs outputs_;
   std::optional<ScriptInputs> inputs_;
+  ScriptGuards guards_;
   std::optional<ModelLoss> loss_;  // either this, or the module's own
   std::optional<ScriptLoss> own_loss_;
   c10::IValue latest_result_;  // of forward(), for own_loss_

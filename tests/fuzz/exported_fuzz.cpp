@@ -1,10 +1,11 @@
 // A file of torch.export is refused, or its variables exist and its tensors lie inside their records. Changed
-// records fail their checksums, so an input may also be the three JSON texts, a line each.
+// records fail their checksums, so an input may also be the three JSON texts, a line each, or a guard.
 #include <array>
 #include <sstream>
 #include <string>
 
 #include "client/models/exported/exported_archive.h"
+#include "client/models/exported/exported_guards.h"
 #include "core/error.h"
 #include "tests/fuzz/require.h"
 
@@ -13,8 +14,17 @@ namespace {
 namespace exported = gossamer::exported;
 using gossamer::require;
 
+void check_guard(const std::string& guard) {
+  const auto holds = [&](std::int64_t batch) {
+    return exported::guard_holds(guard, {batch, {{"x", {2, 3}}}});
+  };
+  require(holds(0).has_value() == holds(5).has_value());
+  require(!exported::is_trivial_guard(guard) || holds(5).value_or(false));
+}
+
 void check_program(const exported::Program& program) {
   require(program.prediction.index < program.variables);
+  for (const std::string& guard : program.guards) check_guard(guard);
   for (const exported::Call& call : program.calls) {
     for (const exported::Argument& argument : call.arguments) {
       require(argument.is_list || argument.operands.size() == 1);
@@ -51,6 +61,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   std::array<std::string, 3> texts;
   for (std::string& text : texts) std::getline(in, text);
+  check_guard(texts[0]);
   try {
     check_program(exported::parse_program(texts[0], texts[1], texts[2]));
   } catch (const exported::Refusal&) {  // likewise

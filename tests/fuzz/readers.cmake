@@ -4,4 +4,6 @@ foreach(reader cifar csv idx leaf npy picture shakespeare zip)
 endforeach()
 set(exported ${PROJECT_SOURCE_DIR}/client/models/exported)
 gossamer_fuzzer(exported_fuzz
-  SOURCES exported_fuzz.cpp ${exported}/exported_archive.cpp ${exported}/exported_program.cpp LINKS gossamer_datasets)
+  SOURCES exported_fuzz.cpp ${exported}/exported_archive.cpp ${exported}/exported_guards.cpp
+          ${exported}/exported_program.cpp
+  LINKS gossamer_datasets)

@@ -3,6 +3,7 @@
 Debian's PyTorch cannot export, but it builds the same modules as references.
 """
 import contextlib
+import importlib
 from pathlib import Path
 
 import numpy as np
@@ -87,6 +88,34 @@ class Noisy(nn.Module):
         return {"x": rng.randn(count, 2, 4).astype(np.float32)}
 
 
+class Grouped(nn.Sequential):
+    """A plain export with a guard, and with stochastic depth by floor() in three forms."""
+
+    def __init__(self):
+        super().__init__(nn.Linear(4, 4), nn.BatchNorm1d(4), nn.Linear(4, CLASSES))
+
+    def forward(self, x):
+        y = torch.cat([self[1](group) for group in self[0](x).split(4)])
+        if self.training:
+            y = y.div(0.9) * torch.floor(torch.rand(x.size(0), 1) + 0.9)
+            y = y * (0.8 + torch.rand_like(y)).floor_() / 0.8
+            y = y * torch.rand(x.size(0), 1).add_(0.7).floor_().div_(0.7)
+        return {"aux": y, "out": self[2](x + y)}
+
+    @staticmethod
+    def inputs(rng, count):
+        return {"x": rng.randn(count, 4).astype(np.float32)}
+
+
+class Modes(Digits):
+    """For gossamer.torch.save(): each mode has a constant of its own, and evaluation has a guard."""
+
+    def forward(self, input):
+        if self.training:
+            return super().forward(input * torch.tensor([2.0]))
+        return torch.cat([Digits.forward(self, part + torch.tensor([0.5])) for part in input.split(4)])
+
+
 def made(kind):
     """With the same weights in every version of PyTorch."""
     module, rng = kind(), np.random.RandomState(1)
@@ -97,6 +126,8 @@ def made(kind):
 
 def export(kind):
     inputs = tuple(map(torch.from_numpy, kind.inputs(np.random.RandomState(1), 2).values()))
+    if kind is Modes:
+        return importlib.import_module("gossamer.torch").save(made(kind), *inputs, path="modes.pt2")
     program = torch.export.export(made(kind), inputs, dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}] * len(inputs))
     for part in program.graph_module.modules():
         for node in part.graph.nodes:
@@ -108,5 +139,5 @@ if __name__ == "__main__":
     folder = FOLDER / ".".join(torch.__version__.split(".")[:2])
     folder.mkdir(parents=True, exist_ok=True)
     with contextlib.chdir(folder):
-        for each in Digits, Images, Text, Noisy:
+        for each in Digits, Images, Text, Noisy, Grouped, Modes:
             export(each)

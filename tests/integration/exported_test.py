@@ -4,6 +4,7 @@
 import contextlib
 import json
 import pathlib
+import re
 import resource
 import struct
 import subprocess
@@ -13,7 +14,7 @@ import zipfile
 import numpy as np
 import torch
 
-from exported_modules import CLASSES, FOLDER, Digits, Images, Noisy, Text, made
+from exported_modules import CLASSES, FOLDER, Digits, Grouped, Images, Modes, Noisy, Text, made
 from fleets import LIMIT_S, PROGRAM, Runs, address_of, model_in
 
 VERSIONS = "2.9", "2.16"
@@ -38,7 +39,8 @@ def tensors_in(path):
 
 def loss_of(module, inputs, labels=LABELS):
     output = module(*inputs)
-    logits = output["logits"] if isinstance(output, dict) else output[0] if isinstance(output, tuple) else output
+    output = output.get("logits", output.get("out")) if isinstance(output, dict) else output
+    logits = output[0] if isinstance(output, tuple) else output
     return torch.nn.functional.cross_entropy(logits, labels)
 
 
@@ -53,9 +55,10 @@ class Exported(Runs):
         return done.stderr
 
     def train_on(self, file, keys=DIGITS, **more):
-        """Returns the warnings."""
-        return self.gossamer(f"simulate -q --model.file {file} --run.out out --run.overwrite --run.threads 1 {keys}",
-                             **more)
+        """Returns the warnings, but for that of every plain export."""
+        self.said = self.gossamer(
+            f"simulate -q --model.file {file} --run.out out --run.overwrite --run.threads 1 {keys}", **more)
+        return re.sub(r".*: \n", "", re.sub(r"is an unchecked export[^;\n]*(; )?", "", self.said))
 
     def refusal(self, file, keys=DIGITS, code=4, **more):
         said = self.train_on(file, keys, code=code, **more)
@@ -108,13 +111,14 @@ class Training(Exported):
         self.assertAlmostEqual(last["test_loss"], loss_of(module.eval(), inputs).item(), delta=1e-5)
 
     def test_a_step_and_its_evaluation_equal_those_of_pytorch(self):
-        for kind in Digits, Images, Text:
+        for kind in Digits, Images, Text, Modes:
             module, (inputs, keys) = made(kind), self.data_for(kind)
             loss_of(module, inputs).backward()
             torch.optim.SGD(module.parameters(), RATE).step()
             for version in VERSIONS:
                 with self.subTest(kind.__name__, version=version):
                     self.assertNotIn(".pt2", self.train_on(file_of(kind, version), keys))
+                    self.assertEqual("unchecked export" in self.said, kind is not Modes)
                     self.assert_weights(module)
                     self.assert_test_loss(module, inputs)
 
@@ -159,17 +163,42 @@ class Training(Exported):
             roles = json.loads(saved.read("archive/extra/gossamer.json"))["roles"]
         self.assertEqual([roles[f"body.{i}.running_var"] for i in (2, 5)], ["buffer", "frozen"])
 
-    def test_a_lost_backward_gets_a_warning(self):
-        for file, call, warns in [("net.py", "reverse(x)", True), ("net.py", "super().forward(x)", False),
-                                  ("site-packages/net.py", "Reverse.apply(x)", True),
-                                  ("site-packages/net.py", "rotate(x)", False)]:
-            def trace(root):
-                root["graph_module"]["graph"]["nodes"][0]["metadata"] = {
-                    "nn_module_stack": "L__self__,,__main__.Net",
-                    "stack_trace": "\n  ".join(f'File "{file}", line 1, in forward\n    return {line}'
-                                               for line in (call, "x.view_as(x)"))}
+    def test_guards_split_tests_and_refuse_training_and_predict_has_no_stochastic_depth(self):
+        inputs, keys = self.data_for(Grouped)
+        np.save("new.npy", inputs[0][:5].numpy())
+        for version in VERSIONS:
+            self.assertRegex(self.refusal(file_of(Grouped, version), keys, 2), "excludes a batch of 6.*batch_size = 4")
+            self.assertNotIn(".pt2", self.train_on(file_of(Grouped, version), keys.replace("size 0", "size 3")))
+            module = Grouped()
+            module.load_state_dict(tensors_in("out/model.safetensors"), strict=False)
+            self.assert_test_loss(module, inputs)
+            self.assertIn("model.pt: is an unchecked export",
+                          self.gossamer("predict --model out/model.pt --input new.npy --probabilities --out found.npy"))
+            np.testing.assert_allclose(np.load("found.npy"), module(inputs[0][:5])["out"].softmax(1).detach(), 1e-4)
 
-            self.assertEqual("seems to call an autograd.Function" in self.train_on(self.edited(trace)), warns, call)
+    def test_guards_are_arithmetic_and_never_code(self):
+        _, keys = self.data_for(Digits)
+
+        def guarded(guard):
+            guard = guard.replace("N", "L['input'].size()[0]").replace("W", "L['input'].size()[3]")
+            return self.edited(lambda root: root.update(guards_code=[guard]))
+
+        for guard in ("math.ceil(N / 4) == 2 and math.floor(W / 8) == 3", "-N // 4 == -2 and (-1 + N) % 3 == 2",
+                      "torch.sym_max(2, N*N, 3) - 2 - 2**5 == 2 or N < 0", "min(N, W) >= 6"):
+            with self.subTest(guard):
+                self.assertNotIn(".pt2", self.train_on(guarded(guard), keys))
+                self.assertIn("excludes a batch of 6", self.refusal(guarded(f"not ({guard})"), keys, 2))
+        for guard in "open('ran', 'w')", "(" * 5000:
+            self.assertIn("which the program cannot check", self.train_on(guarded(guard), keys))
+        self.assertFalse(pathlib.Path("ran").exists())
+        self.assertIn("size()[0] <= 5", self.refusal(self.replaced('"max_val": null', '"max_val": 5'), keys, 2))
+
+    def test_init_takes_the_inputs_from_the_file(self):
+        ids, mask = Text.inputs(np.random.RandomState(2), 90).values()
+        np.savez("data.npz", mask=mask, input_ids=ids, y=ids[:, 0] % CLASSES)
+        self.gossamer("init data.npz --model.file " + self.replaced('"ids"', '"input_ids"', Text))
+        self.assertRegex(pathlib.Path("data.ini").read_text(), "(?s)inputs = input_ids,mask.*optimizer = adamw")
+        self.gossamer("simulate data.ini --run.rounds 1")
 
     def test_the_logits_of_a_named_tuple_are_the_prediction(self):
         def name_outputs(root):
@@ -248,6 +277,11 @@ class Refusals(Exported):
                 ('"nodes"', '"knots"', "is damaged: key 'nodes' not found")]:
             with self.subTest(reason):
                 self.assertIn(reason, self.refusal(self.replaced(old, new)))
+
+    def test_a_damaged_second_graph(self):
+        graph, constant = (f"gossamer/evaluation/{name}" for name in (GRAPH, "data/constants/tensor_0"))
+        self.assertIn("is damaged", self.refusal(self.rewritten(lambda records: records.update({graph: b"{}"}), Modes)))
+        self.assertIn("lacks values", self.refusal(self.rewritten(lambda records: records.pop(constant), Modes)))
 
     def test_older_archives(self):
         self.assertIn("PyTorch 2.9 or newer", self.refusal(self.rewritten(lambda records: records.pop(WEIGHTS))))

@@ -54,6 +54,9 @@ add_test(NAME oracles.pytorch_current
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/oracle.py $<TARGET_FILE:gossamer> --layers --modules 100)
 add_test(NAME oracles.pretrained
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/pretrained.py $<TARGET_FILE:gossamer>)
+add_test(NAME oracles.families
+  COMMAND ${CMAKE_COMMAND} -E env PYTHONPATH=${PROJECT_SOURCE_DIR}/python
+          ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/families.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.arrays_current
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/arrays.py $<TARGET_FILE:gossamer>)
 add_test(NAME oracles.exported_long
@@ -63,7 +66,7 @@ add_test(NAME oracles.exported_private_long
   COMMAND ${current_python} ${CMAKE_CURRENT_SOURCE_DIR}/pytorch/private_steps.py $<TARGET_FILE:gossamer> --exported
           --modules 60)
 set_tests_properties(oracles.pytorch_current oracles.arrays_current oracles.pretrained oracles.exported_long
-                     oracles.exported_private_long
+                     oracles.exported_private_long oracles.families
   PROPERTIES LABELS "integration;slow" TIMEOUT 3600 FIXTURES_REQUIRED current_python)
 set_tests_properties(oracles.combinations oracles.combinations_long PROPERTIES PROCESSORS 2)
 

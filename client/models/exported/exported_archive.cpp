@@ -39,7 +39,8 @@ Archive::Archive(std::string path, std::istream& bytes) : path_(std::move(path))
   try {
     list_records();
     within_memory(path_, [&] { read_program(); });
-    check_tensors();
+    check_tensors(program_);
+    if (evaluation_) check_tensors(*evaluation_);
   } catch (const Refusal& refusal) {
     throw FileError(path_ + ": " + refusal.what());
   }
@@ -76,16 +77,25 @@ void Archive::read_program() {
   if (!records_.contains("models/model.json"))
     throw Refusal(
         "has no graph named model, as in a package of AOTInductor; write it with torch.export.save()");
-  program_ =
-      parse_program(text_record("models/model.json"), text_record("data/weights/model_weights_config.json"),
-                    text_record("data/constants/model_constants_config.json"));
+  const auto program_in = [&](const std::string& folder) {
+    Program program = parse_program(text_record(folder + "models/model.json"),
+                                    text_record("data/weights/model_weights_config.json"),
+                                    text_record(folder + "data/constants/model_constants_config.json"));
+    for (Tensor& tensor : program.tensors) {
+      if (tensor.role == Tensor::Role::constant) tensor.record.insert(0, folder);
+    }
+    return program;
+  };
+  program_ = program_in("");
+  if (const std::string folder = "gossamer/evaluation/"; records_.contains(folder + "models/model.json"))
+    evaluation_ = program_in(folder);
 }
 
-void Archive::check_tensors() const {
+void Archive::check_tensors(const Program& program) const {
   constexpr std::uint64_t kBeyondAnyMemory = std::uint64_t{1} << 48U;
   std::uint64_t memory = 0;
   std::set<std::string> counted;
-  for (const Tensor& tensor : program_.tensors) {
+  for (const Tensor& tensor : program.tensors) {
     const auto record = records_.find(tensor.record);
     if (record == records_.end() || record->second.size < tensor.record_bytes)
       throw Refusal("lacks values of its tensor " + shown_name(tensor.name) +

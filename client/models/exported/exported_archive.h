@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <istream>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,18 +22,21 @@ class Archive {
   Archive(std::string path, std::istream& bytes);
 
   const Program& program() const noexcept { return program_; }
+  // The graph that gossamer.torch.save() adds. Only its constants are its own.
+  const std::optional<Program>& evaluation() const noexcept { return evaluation_; }
   std::vector<std::uint8_t> record_of(const Tensor& tensor) const;
 
  private:
   void list_records();
   std::string text_record(const std::string& name) const;
   void read_program();
-  void check_tensors() const;
+  void check_tensors(const Program& program) const;
 
   std::string path_;
   std::istream& bytes_;
   std::map<std::string, ZipMember> records_;  // by their names inside the archive's folder
   Program program_;
+  std::optional<Program> evaluation_;
 };
 
 }  // namespace gossamer::exported

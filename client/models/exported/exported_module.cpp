@@ -65,6 +65,21 @@ void limit_chains(jit::Graph& graph) {
   }
 }
 
+std::shared_ptr<jit::Graph> chosen_by_mode(jit::Graph& training, jit::Graph& evaluation) {
+  TORCH_CHECK(training.inputs().size() == evaluation.inputs().size(), "its two modes have different inputs");
+  auto graph = std::make_shared<jit::Graph>();
+  for (jit::Value* input : training.inputs()) graph->addInput()->copyMetadata(input);
+  jit::Value* const mode = graph->insertGetAttr(graph->inputs().front(), "training");
+  jit::Node* const branch = graph->insertNode(graph->create(c10::prim::If, {mode}));
+  for (jit::Graph* body : {&training, &evaluation}) {
+    jit::Block* const block = branch->addBlock();
+    const jit::WithInsertPoint inside(block);
+    block->registerOutput(jit::insertGraph(*graph, *body, graph->inputs()).at(0));
+  }
+  graph->registerOutput(branch->output());
+  return graph;
+}
+
 class ModuleBuilder {
  public:
   explicit ModuleBuilder(const Archive& archive) : archive_(archive), root_(new_module(kExportedClass)) {}
@@ -107,48 +122,66 @@ class ModuleBuilder {
         .requires_grad_(tensor.role == Tensor::Role::trained);
   }
 
-  jit::Value* declare(const Tensor& tensor, jit::Graph& graph) {
-    if (tensor.role == Tensor::Role::constant) return graph.insertConstant(read(tensor).clone());
+  void declare(const Tensor& tensor) {
     const std::vector<std::string> names = path_of(tensor);
     jit::Module owner = root_;
-    jit::Value* value = graph.inputs().front();
     for (std::size_t i = 0; i + 1 < names.size(); ++i) {
       if (!owner.hasattr(names[i]))
         owner.register_module(names[i], new_module("__torch__.gossamer.Part" + std::to_string(modules_)));
       owner = owner.attr(names[i]).toModule();
-      jit::Value*& part = parts_[owner.type().get()];
-      if (part == nullptr) part = graph.insertGetAttr(value, names[i]);
-      value = part;
     }
     TORCH_CHECK(!owner.hasattr(names.back()), "two tensors have one name");
     const bool is_buffer = tensor.role == Tensor::Role::buffer;
     owner.register_attribute(names.back(), c10::TensorType::get(), placeholder_, !is_buffer, is_buffer);
-    return graph.insertGetAttr(value, names.back());
   }
 
-  void define_forward() {
-    const Program& program = archive_.program();
-    const auto graph = std::make_shared<jit::Graph>();
-    graph->addInput("self")->setType(root_.type());
+  std::shared_ptr<jit::Graph> graph_of(const Program& program, StoredValues& stored) {
+    auto graph = std::make_shared<jit::Graph>();
+    jit::Value* const self = graph->addInput("self")->setType(root_.type());
+    std::map<std::pair<jit::Value*, std::string>, jit::Value*> attributes;
+    const auto value_of = [&](const Tensor& tensor) {
+      if (tensor.role == Tensor::Role::constant) return graph->insertConstant(read(tensor).clone());
+      jit::Value* value = self;
+      for (const std::string& name : path_of(tensor)) {
+        jit::Value*& known = attributes[{value, name}];
+        value = known = known != nullptr ? known : graph->insertGetAttr(value, name);
+      }
+      return value;
+    };
     std::vector<jit::Value*> variables(program.variables);
-    StoredValues stored;
     for (const Tensor& tensor : program.tensors) {
-      variables.at(tensor.variable.index) = declare(tensor, *graph);
+      variables.at(tensor.variable.index) = value_of(tensor);
       stored[variables[tensor.variable.index]] = &tensor;
     }
     emit_program(program, std::move(variables), *graph);
     generalize(*graph, stored);
     limit_chains(*graph);
+    return graph;
+  }
+
+  void define_forward() {
+    const Program& program = archive_.program();
+    const std::optional<Program>& second = archive_.evaluation();
+    for (const Tensor& tensor : program.tensors) {
+      if (tensor.role != Tensor::Role::constant) declare(tensor);
+    }
+    StoredValues stored;
+    const auto training = graph_of(program, stored),
+               evaluation = second ? graph_of(*second, stored) : training;
     root_.register_attribute(kExportWarning, c10::StringType::get(),
-                             joined(surprises_in(*graph, stored, program), "; "));
-    root_.type()->addMethod(unit_->create_function(c10::QualifiedName(kExportedClass, "forward"), graph));
+                             joined(surprises_in(*training, *evaluation, stored), "; "));
+    if (!program.guards.empty())
+      root_.register_attribute(kTrainingGuards, c10::ListType::ofStrings(), program.guards);
+    if (second) root_.register_attribute(kEvaluationGuards, c10::ListType::ofStrings(), second->guards);
+    root_.type()->addMethod(
+        unit_->create_function(c10::QualifiedName(kExportedClass, "forward"),
+                               second ? chosen_by_mode(*training, *evaluation) : training));
   }
 
   const Archive& archive_;
   std::shared_ptr<jit::CompilationUnit> unit_ = std::make_shared<jit::CompilationUnit>();
   std::size_t modules_ = 0;
   jit::Module root_;
-  std::map<const c10::ClassType*, jit::Value*> parts_;
   at::Tensor placeholder_ = at::zeros({1});
   std::map<std::string, at::Tensor> storages_;  // by record
 };

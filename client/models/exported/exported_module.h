@@ -7,7 +7,7 @@
 namespace gossamer::exported {
 
 // A file of torch.export.save() as a TorchScript module with the same state_dict. Its forward() has all the
-// code, like a trace, and returns only the prediction. Throws FileError.
+// code, with a branch per mode if the file has both, and returns only the prediction. Throws FileError.
 torch::jit::Module load_exported_module(const std::string& path);
 
 }  // namespace gossamer::exported

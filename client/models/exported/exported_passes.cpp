@@ -3,6 +3,7 @@
 #include <torch/csrc/jit/ir/constants.h>
 
 #include <algorithm>
+#include <cmath>
 #include <unordered_set>
 
 #include "client/models/torchscript/script_graph.h"
@@ -75,6 +76,53 @@ void give_mode_to_mask(jit::Node* division) {
   draw->destroy();
 }
 
+bool is_sole_use(const jit::Value* value, std::initializer_list<c10::Symbol> sources) {
+  return value->uses().size() == 1 && std::ranges::count(sources, value->node()->kind()) > 0;
+}
+
+// NaN unless the input is a constant number.
+double number_at(const jit::Node* node, std::size_t input) {
+  if (input >= node->inputs().size()) return std::nan("");
+  const auto value = jit::toIValue(node->input(input));
+  return value && (value->isDouble() || value->isInt()) ? value->toScalar().toDouble() : std::nan("");
+}
+
+// The division in mask / p, x / p * mask or x * mask / p; else null.
+jit::Node* division_beside(const jit::Value* mask, double divisor) {
+  const auto [user, place] = mask->uses().front();
+  std::vector<jit::Node*> nodes{user};
+  if (user->kind() == c10::aten::mul && user->inputs().size() == 2) {
+    if (is_sole_use(user->input(1 - place), {c10::aten::div}))
+      nodes.push_back(user->input(1 - place)->node());
+    if (user->output()->uses().size() == 1) nodes.push_back(user->output()->uses().front().user);
+  }
+  const auto division = std::ranges::find_if(nodes, [&](const jit::Node* node) {
+    return (node->kind() == c10::aten::div || node->kind() == c10::aten::div_) &&
+           node->inputs().size() == 2 && number_at(node, 1) == divisor;
+  });
+  return division == nodes.end() ? nullptr : *division;
+}
+
+// Its other form is floor(rand() + p), with a division by p nearby.
+void give_mode_to_floor(jit::Node* floor) {
+  if (!is_sole_use(floor->input(0), {c10::aten::add, c10::aten::add_})) return;
+  jit::Node *const sum = floor->input(0)->node(), *const draw = sum->input(0)->node();
+  const double kept = number_at(sum, 1);
+  jit::Node* const division = division_beside(floor->output(), kept);
+  if (division == nullptr || kept <= 0 || kept > 1 || number_at(sum, 2) != 1 ||
+      !is_sole_use(sum->input(0), {c10::aten::rand, c10::aten::rand_like}) ||
+      input_named(draw, {"generator"}))
+    return;
+  jit::Graph& graph = *floor->owningGraph();
+  const jit::WithInsertPoint after(floor->next());
+  jit::Node* const ones =
+      draw->replaceWithNewSymbol(draw->kind() == c10::aten::rand ? c10::aten::ones : c10::aten::ones_like);
+  floor->output()->replaceAllUsesWith(graph.insert(c10::aten::dropout, {ones->output(), 1 - kept, true}));
+  const jit::WithInsertPoint before(division);
+  division->replaceInput(1, graph.insertConstant(1.0));
+  for (jit::Node* node : {floor, sum, draw}) node->destroy();
+}
+
 // A file does not state its mode. A frozen norm, and dropout in a frozen part, are meant to be so.
 bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
   Values trained;
@@ -103,6 +151,8 @@ void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
       protect_tensor(node, *tensor->second, is_written);
     } else if (node->kind() == c10::aten::div_) {
       give_mode_to_mask(node);
+    } else if (is_sole_use(node->output(), {c10::aten::floor, c10::aten::floor_})) {
+      give_mode_to_floor(node);
     } else if (node->kind() == c10::aten::view && input_named(node, {"size"}) && !is_written) {
       // The exporter drops a contiguous() that had nothing to do, but attention has another layout here.
       node->replaceWithNewSymbol(c10::aten::reshape);
@@ -111,22 +161,18 @@ void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
   }
 }
 
-std::vector<std::string> surprises_in(torch::jit::Graph& graph, const StoredValues& stored,
-                                      const Program& program) {
+std::vector<std::string> surprises_in(torch::jit::Graph& training, torch::jit::Graph& evaluation,
+                                      const StoredValues& stored) {
   std::vector<std::string> clauses;
-  if (trains_in_evaluation_mode(graph, stored))
+  if (trains_in_evaluation_mode(training, stored))
     clauses.emplace_back(
         "was exported in evaluation mode, wholly or in part, so dropout is always off there and norms keep "
         "their statistics (call train() before the export)");
-  const std::vector<jit::Node*> nodes = nodes_in(graph.block());
+  const std::vector<jit::Node*> nodes = nodes_in(evaluation.block());
   if (const auto update = std::ranges::find(nodes, c10::prim::SetAttr, &jit::Node::kind);
       update != nodes.end())
     clauses.push_back("updates its buffer " + (*update)->s(c10::attr::name) +
-                      " in evaluation too, on a copy (an export keeps the branch of one mode)");
-  if (std::ranges::any_of(program.calls, &Call::may_have_own_backward))
-    clauses.emplace_back(
-        "seems to call an autograd.Function, whose backward() is not in the file, so the gradient is that of "
-        "its forward() (write it with detach(), or train in a Python loop)");
+                      " in evaluation too, on a copy");
   return clauses;
 }
 

@@ -16,8 +16,9 @@ using StoredValues = std::unordered_map<const torch::jit::Value*, const Tensor*>
 // Lets the graph serve for training and evaluation here. Throws Refusal.
 void generalize(torch::jit::Graph& graph, const StoredValues& stored);
 
-// What will differ from the module in PyTorch, each a clause with the module as its subject.
-std::vector<std::string> surprises_in(torch::jit::Graph& graph, const StoredValues& stored,
-                                      const Program& program);
+// What will differ from the module in PyTorch, each a clause with the module as its subject. The graphs are
+// the same if the file has only one.
+std::vector<std::string> surprises_in(torch::jit::Graph& training, torch::jit::Graph& evaluation,
+                                      const StoredValues& stored);
 
 }  // namespace gossamer::exported

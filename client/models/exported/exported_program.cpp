@@ -7,9 +7,9 @@
 #include <map>
 #include <nlohmann/json.hpp>
 #include <set>
-#include <sstream>
 #include <utility>
 
+#include "client/models/exported/exported_guards.h"
 #include "core/json_depth.h"
 #include "core/printable.h"
 #include "core/system/input_memory.h"
@@ -142,11 +142,13 @@ std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
   if (children.empty()) return 0;
   const bool is_tuple = tree.at("type") == "collections.namedtuple";
   const Json keys = is_tuple ? named_tuples.at(text_of(tree.at("context"))).at("field_names") : keys_of(tree);
-  auto chosen = static_cast<std::size_t>(std::find(keys.begin(), keys.end(), "logits") - keys.begin());
+  auto key = std::find(keys.begin(), keys.end(), "logits");
+  if (key == keys.end() && !is_tuple) key = std::find(keys.begin(), keys.end(), "out");
+  auto chosen = static_cast<std::size_t>(key - keys.begin());
   if (chosen >= children.size()) {
     if (!is_tuple && children.size() > 1)
       throw Refusal(
-          "returns a dictionary without the key logits; export a wrapper that returns the prediction");
+          "returns a dictionary without the key logits or out; export a wrapper that returns the prediction");
     chosen = 0;
   }
   std::size_t before = 0;
@@ -165,20 +167,24 @@ void check_schema(const Json& root) {
         "run_decompositions()");
 }
 
-// The forward() of an autograd.Function is recorded as plain calls. It shows only in the stack trace, as a
-// forward() that belongs to no module. Installed packages have such functions for other reasons too.
-bool is_in_autograd_function(const Json& node) {
-  const std::string trace = node.value("/metadata/stack_trace"_json_pointer, "");
-  std::istringstream lines(trace), modules(node.value("/metadata/nn_module_stack"_json_pointer, ""));
-  std::string text;
-  const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
-  int unexplained = 0;
-  while (std::getline(lines, text)) {
-    if (text.ends_with(", in forward") && !has("-packages")) ++unexplained;
-    if (has(".forward(")) --unexplained;
-  }
-  while (std::getline(modules, text, ';')) unexplained -= has(",torch.nn.") ? 0 : 1;
-  return unexplained > 0 || trace.find(", in forward", trace.find(".apply(")) != std::string::npos;
+void add_guard(const std::string& guard, Program& program) {
+  constexpr std::size_t kMostGuards = 1000, kLongest = 10'000;
+  limit(guard.size(), kLongest, "characters in a guard");
+  if (!is_trivial_guard(guard)) program.guards.push_back(guard);
+  limit(program.guards.size(), kMostGuards, "guards");
+}
+
+// The bounds of a size are stored apart from the other guards, by its symbol. 2 is the least of every size.
+void add_bounds(const Json& ranges, std::string_view formula, const std::string& size, Program& program) {
+  constexpr std::string_view kOpening = "Symbol('";
+  if (!formula.starts_with(kOpening)) return;
+  formula.remove_prefix(kOpening.size());
+  const auto range = ranges.find(std::string(formula.substr(0, formula.find('\''))));
+  if (range == ranges.end()) return;
+  if (const Json& least = range->at("min_val"); !least.is_null() && integer_of(least) > 2)
+    add_guard(size + " >= " + least.dump(), program);
+  if (const Json& most = range->at("max_val"); !most.is_null())
+    add_guard(size + " <= " + std::to_string(integer_of(most)), program);
 }
 
 // They never change, so they need not travel, and do not stand in the way of DP-SGD.
@@ -216,14 +222,16 @@ class ProgramParser {
  public:
   ProgramParser(const Json& weights, const Json& constants) : weights_(weights), constants_(constants) {}
 
-  Program parse(const Json& module) && {
+  Program parse(const Json& root) && {
+    for (const Json& guard : root.value("guards_code", Json::array())) add_guard(text_of(guard), program_);
+    const Json& module = root.at("graph_module");
     const Json& graph = module.at("graph");
     const Json::array_t& specs = list_of(module.at("signature").at("input_specs"));
     limit(specs.size(), kMostInputs, "tensors");
     for (const Json& spec : specs) {
       const auto& [kind, fields] = choice_of(spec);
       if (kind == "user_input") {
-        add_input(fields.at("arg"), graph);
+        add_input(fields.at("arg"), graph, root.at("range_constraints"));
       } else if (kind != "constant_input") {
         add_tensor(kind, fields);
       }
@@ -250,20 +258,24 @@ class ProgramParser {
     return variable;
   }
 
-  void add_input(const Json& given, const Json& graph) {
+  void add_input(const Json& given, const Json& graph, const Json& ranges) {
     if (!given.contains("as_tensor"))
       throw Refusal("has an input that is no tensor; export a wrapper that takes only tensors");
     const Json& name = given.at("as_tensor").at("name");
     const Json& meta = graph.at("tensor_values").at(text_of(name));
     Input input{text_of(name), define(name), element_type_of(meta.at("dtype")).in_libtorch, {}};
     limit(meta.at("sizes").size(), kMostAxes, "axes");
-    for (const Json& size : list_of(meta.at("sizes")))
+    for (const Json& size : list_of(meta.at("sizes"))) {
+      if (size.contains("as_expr"))
+        add_bounds(ranges, text_of(size.at("as_expr").at("expr_str")),
+                   "L['" + input.name + "'].size()[" + std::to_string(input.sizes.size()) + ']', program_);
       input.sizes.push_back(size.contains("as_expr") ? Input::kAnySize : size_of(size));
+    }
     if (input.sizes.empty() || input.sizes.front() != Input::kAnySize)
-      throw Refusal(
-          "has a fixed batch size in its input " + shown_name(input.name) +
-          "; export it with at least 2 examples and dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}], "
-          "one entry per input");
+      throw Refusal("has a fixed batch size in its input " + shown_name(input.name) +
+                    "; write it with gossamer.torch.save(), or export it with at least 2 examples and "
+                    "dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}], "
+                    "one entry per input");
     program_.inputs.push_back(std::move(input));
   }
 
@@ -364,7 +376,6 @@ class ProgramParser {
     limit(program_.calls.size(), kMostCalls, "operator calls");
     call.target = text_of(node.at("target"));
     call.without_gradient = without_gradient;
-    call.may_have_own_backward = is_in_autograd_function(node);
     for (const Json& input : list_of(node.at("inputs"))) {
       call.arguments.push_back(argument(input.at("arg"), false));
       if (input.at("kind") == kKeyword) call.arguments.back().keyword = text_of(input.at("name"));
@@ -415,7 +426,7 @@ Program parse_program(std::string_view graph, std::string_view weights, std::str
     const Json root = parse_json(graph);
     check_schema(root);
     if (weights.empty()) throw Refusal(kPickledWeights);
-    return ProgramParser(parse_json(weights), parse_json(constants)).parse(root.at("graph_module"));
+    return ProgramParser(parse_json(weights), parse_json(constants)).parse(root);
   } catch (const Json::exception& error) {
     const std::string_view reason = error.what();
     throw Refusal("is damaged: " + shown_name(reason.substr(reason.find(' ') + 1)) +

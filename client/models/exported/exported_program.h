@@ -42,7 +42,6 @@ struct Call {
   std::string target;  // "torch.ops.aten.add.Tensor", "_operator.mul"
   std::vector<Argument> arguments, results;
   bool without_gradient = false;
-  bool may_have_own_backward = false;
   bool is_assignment = false;  // a copy_() that stands for `self.buffer = ...`
 };
 
@@ -74,7 +73,8 @@ struct Program {
   std::vector<Input> inputs;
   std::vector<Tensor> tensors;
   std::vector<Call> calls;
-  Variable prediction{};  // the output, the first of several, or `logits`
+  Variable prediction{};            // the output, the first of several, `logits` or `out`
+  std::vector<std::string> guards;  // see exported_guards.h
   std::size_t variables = 0;
 };
 

@@ -15,6 +15,11 @@ namespace gossamer {
 // An attribute of each module that comes from a file of torch.export: a text, which may be empty.
 inline constexpr const char* kExportWarning = "_gossamer_export_warning";
 inline bool was_exported(const torch::jit::Module& module) { return module.hasattr(kExportWarning); }
+// Lists of texts. The first is missing if it would be empty, and the second unless gossamer.torch.save() has
+// written the file.
+inline constexpr const char* kTrainingGuards = "_gossamer_training_guards";
+inline constexpr const char* kEvaluationGuards = "_gossamer_evaluation_guards";
+inline bool has_both_graphs(const torch::jit::Module& module) { return module.hasattr(kEvaluationGuards); }
 
 // In the order of execution, with those of branches and loops.
 std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block);

@@ -78,11 +78,16 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
     if (!part.value.hasattr("training")) continue;
     const bool training = part.value.attr("training").toBool(), trains = training || !whole_trains;
     parts_.push_back({part.value, training, trains});
-    if (unfix_traced_modes(part.value) && trains) never_trains = true;
+    if (!has_both_graphs(module) && unfix_traced_modes(part.value) && trains) never_trains = true;
     if (!trains && trained_in_evaluation.empty() && has_trained_parameter(part.value))
       trained_in_evaluation = part.name;
   }
   if (was_exported(module)) {
+    if (!has_both_graphs(module))
+      warnings_.emplace_back(
+          "is an unchecked export, which loses any custom backward() and the other branch of `if "
+          "self.training` "
+          "(write it with gossamer.torch.save())");
     const std::string warning = module.attr(kExportWarning).toStringRef();
     if (!warning.empty()) warnings_.push_back(warning);
     return;

@@ -33,13 +33,14 @@ at::Tensor prediction_in(const c10::IValue& result) {
     return prediction_in(result.toTupleRef().elements()[0]);
   if (result.isList() && !result.toListRef().empty()) return prediction_in(result.toListRef()[0]);
   if (result.isGenericDict()) {
-    for (const auto& entry : result.toGenericDict()) {
-      if (entry.key().isString() && entry.key().toStringRef() == "logits")
-        return prediction_in(entry.value());
+    for (const char* key : {"logits", "out"}) {
+      for (const auto& entry : result.toGenericDict()) {
+        if (entry.key().isString() && entry.key().toStringRef() == key) return prediction_in(entry.value());
+      }
     }
   }
   throw std::runtime_error(
-      "it returns no tensor, no tuple that begins with one, and no dictionary with the key logits");
+      "it returns no tensor, no tuple that begins with one, and no dictionary with the key logits or out");
 }
 
 ScriptOutputs::ScriptOutputs(const Options& options, ExampleShape shape)

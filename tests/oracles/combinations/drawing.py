@@ -35,7 +35,7 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
 ANY_TEXT = ["1", "2", "0.5", "a"]
 ROW_SETS = ("csv", "npy", "leaf")
-EXPORTED = Path(__file__).resolve().parents[2] / "integration" / "exported" / "2.9" / "digits.pt2"
+EXPORTED = Path(__file__).resolve().parents[2] / "integration" / "exported" / "2.9"
 
 
 def as_words(keys):
@@ -137,7 +137,7 @@ class Draw:
                 self.candidates.remove(rivals[0])
                 self.compose()
                 return
-            recipe["model.file"] = EXPORTED
+            recipe["model.file"] = EXPORTED / self.rng("file").choice(["digits.pt2", "modes.pt2"])
         self.recipe = {key: value for key, value in recipe.items() if key not in self.refused and key not in self.keys}
 
     def rng(self, purpose):

@@ -28,6 +28,7 @@ def is_expected(case, line):
     source = (case.folder / "net.py").read_text()
     true = {"was traced in evaluation mode": case.form == "traced in evaluation",
             "was exported in evaluation mode": case.form == "exported in evaluation" or ".eval()" in source,
+            "is an unchecked export": case.exported,
             "updates its buffer": case.form == "exported" and "if self.training" in source}
     return all(any(holds and clause.startswith(text) for text, holds in true.items())
                for clause in line.partition(f"{case.file.name}: ")[2].split("; "))

@@ -18,7 +18,7 @@ import safetensors.torch
 import torch
 from torch.jit._trace import trace
 
-from reference import export
+from reference import export, without_unchecked
 
 RATE, BATCH, CLASSES = 0.01, 4, 3
 BOUND = 1e-4  # for each weight
@@ -61,7 +61,7 @@ def distilbert():
 NETWORKS = {make.__name__: make for make in (resnet18, vit, distilbert)}
 
 
-def program_step(program, file, inputs, labels):
+def program_step(program, file, inputs, labels, *flags):
     """Returns the weights and the test loss."""
     folder = file.parent
     arrays = {f"{name}_{part}": values.numpy() for name, values in {**inputs, "y": labels}.items()
@@ -70,9 +70,9 @@ def program_step(program, file, inputs, labels):
     done = subprocess.run(
         [program, "simulate", "-q", "--data.dataset=npy", "--data.path=data.npz", f"--data.inputs={','.join(inputs)}",
          "--data.clients=1", "--run.threads=1", "--run.rounds=1", "--client.batch_size=0", f"--client.lr={RATE}",
-         f"--model.file={file.name}", "--run.out=run"], cwd=folder, capture_output=True, text=True)
+         f"--model.file={file.name}", "--run.out=run", *flags], cwd=folder, capture_output=True, text=True)
     # A warning about the module may mean that the fast layers have failed their trial.
-    if done.returncode != 0 or "net.pt" in done.stderr:
+    if done.returncode != 0 or "net.pt" in without_unchecked(done.stderr):
         raise SystemExit(f"exit code {done.returncode}: {done.stderr}")
     last = json.loads((folder / "run" / "metrics.jsonl").read_text().splitlines()[-1])
     return safetensors.torch.load_file(folder / "run" / "model.safetensors"), last["test_loss"]

@@ -1,6 +1,7 @@
 """A composed module with its batch, and PyTorch's step on it in 64-bit floats."""
 import importlib.util
 import random
+import re
 import sys
 import warnings
 
@@ -26,6 +27,11 @@ torch.set_num_threads(1)
 def export(module, inputs, path):
     batch = [{0: torch.export.Dim.DYNAMIC}] * len(inputs)
     torch.export.save(torch.export.export(module, tuple(inputs), dynamic_shapes=batch), path)
+
+
+def without_unchecked(warnings):
+    """Every plain export gets this warning."""
+    return re.sub(r"(?m)^.*: $", "", re.sub(r"is an unchecked export[^;\n]*(; )?", "", warnings))
 
 
 def floats_of(state):

@@ -1,0 +1,155 @@
+#include "client/models/exported/exported_guards.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <functional>
+
+#include "core/text.h"
+
+namespace gossamer::exported {
+namespace {
+
+using Operation = double (*)(double, double);
+
+template <class Functor>
+double applied(double a, double b) {
+  return static_cast<double>(Functor()(a, b));
+}
+
+struct Infix {
+  std::string_view sign;
+  int precedence;
+  Operation operation;
+};
+
+constexpr int kComparison = 3, kPower = 6;
+// A sign comes before those that it begins with.
+constexpr Infix kInfixes[] = {{"or", 1, applied<std::logical_or<>>},
+                              {"and", 2, applied<std::logical_and<>>},
+                              {"==", kComparison, applied<std::equal_to<>>},
+                              {"!=", kComparison, applied<std::not_equal_to<>>},
+                              {"<=", kComparison, applied<std::less_equal<>>},
+                              {">=", kComparison, applied<std::greater_equal<>>},
+                              {"<", kComparison, applied<std::less<>>},
+                              {">", kComparison, applied<std::greater<>>},
+                              {"+", 4, applied<std::plus<>>},
+                              {"-", 4, applied<std::minus<>>},
+                              {"**", kPower, [](double a, double b) { return std::pow(a, b); }},
+                              {"*", 5, applied<std::multiplies<>>},
+                              {"//", 5, [](double a, double b) { return std::floor(a / b); }},
+                              {"/", 5, applied<std::divides<>>},
+                              {"%", 5, [](double a, double b) { return a - b * std::floor(a / b); }}};
+
+// Each is folded over its arguments, beginning with the first one twice.
+constexpr std::pair<std::string_view, Operation> kGuardFunctions[] = {
+    {"(", [](double a, double) { return a; }},
+    {"float(", [](double a, double) { return a; }},
+    {"ceil(", [](double a, double) { return std::ceil(a); }},
+    {"floor(", [](double a, double) { return std::floor(a); }},
+    {"trunc(", [](double a, double) { return std::trunc(a); }},
+    {"abs(", [](double a, double) { return std::abs(a); }},
+    {"max(", [](double a, double b) { return std::max(a, b); }},
+    {"min(", [](double a, double b) { return std::min(a, b); }}};
+
+class GuardReader {
+ public:
+  GuardReader(std::string_view guard, const InputSizes& sizes) : rest_(guard), sizes_(sizes) {}
+
+  std::optional<bool> holds() {
+    const double value = expression(0, 0);
+    return is_read() ? std::optional(value != 0) : std::nullopt;
+  }
+
+  bool equates_batch_sizes() {
+    return take("L") && size() > 0 && take("==") && take("L") && size() > 0 && is_read();
+  }
+
+ private:
+  bool is_read() const { return !has_failed_ && rest_.empty(); }
+
+  double fail() {
+    has_failed_ = true;
+    rest_ = {};
+    return 0;
+  }
+
+  bool comes(std::string_view text) {
+    while (rest_.starts_with(' ')) rest_.remove_prefix(1);
+    return rest_.starts_with(text);
+  }
+
+  bool take(std::string_view text) {
+    if (!comes(text)) return false;
+    rest_.remove_prefix(text.size());
+    return true;
+  }
+
+  double number() {
+    double value = 0;
+    const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), value);
+    if (error != std::errc()) return fail();
+    rest_.remove_prefix(static_cast<std::size_t>(end - rest_.data()));
+    return value;
+  }
+
+  // The graph's name of L['args'][0] is args_0.
+  double size() {
+    std::vector<std::string> keys;
+    while (take("[")) {
+      std::string& key = keys.emplace_back(rest_.substr(0, rest_.find(']')));
+      rest_.remove_prefix(std::min(key.size() + 1, rest_.size()));
+      std::erase(key, '\'');
+    }
+    const double axis = take(".size()[") ? number() : fail();
+    if (!take("]")) return fail();
+    if (axis == 0) return static_cast<double>(sizes_.batch);
+    const auto input = sizes_.by_name.find(in_lower_case(joined(keys, "_")));
+    const bool is_known =
+        input != sizes_.by_name.end() && axis > 0 && axis < static_cast<double>(input->second.size());
+    return is_known ? static_cast<double>(input->second[static_cast<std::size_t>(axis)]) : fail();
+  }
+
+  double operand(int depth) {
+    if (take("L")) return size();
+    if (take("-")) return -expression(kPower, depth);
+    if (take("not")) return expression(kComparison, depth) == 0 ? 1 : 0;
+    if (!take("math.")) take("torch.sym_");
+    for (const auto& [opening, operation] : kGuardFunctions) {
+      if (!take(opening)) continue;
+      double value = expression(0, depth);
+      value = operation(value, value);
+      while (take(",")) value = operation(value, expression(0, depth));
+      return take(")") ? value : fail();
+    }
+    return number();
+  }
+
+  double expression(int least_precedence, int depth) {
+    constexpr int kDeepest = 100;
+    double value = ++depth > kDeepest ? fail() : operand(depth);
+    while (true) {
+      const auto* const infix =
+          std::ranges::find_if(kInfixes, [&](const Infix& one) { return comes(one.sign); });
+      if (infix == std::end(kInfixes) || infix->precedence < least_precedence) return value;
+      take(infix->sign);
+      value = infix->operation(value, expression(std::min(infix->precedence + 1, kPower), depth));
+    }
+  }
+
+  std::string_view rest_;
+  const InputSizes& sizes_;
+  bool has_failed_ = false;
+};
+
+}  // namespace
+
+std::optional<bool> guard_holds(std::string_view guard, const InputSizes& sizes) {
+  return GuardReader(guard, sizes).holds();
+}
+
+bool is_trivial_guard(std::string_view guard) {
+  return GuardReader(guard, {.batch = 1}).equates_batch_sizes();
+}
+
+}  // namespace gossamer::exported

@@ -1,0 +1,150 @@
+"""Compares an exported graph with its live module."""
+
+import contextlib
+import copy
+import functools
+import pickle
+import random
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple, NoReturn
+
+import numpy as np
+import torch
+from torch.utils._pytree import tree_flatten, tree_map
+
+from ..errors import UsageError
+from ..simulation.isolation import kept_generators
+
+Tensors = dict[str, torch.Tensor]
+_CAUSES = {"output": "forward() may depend on a Python value or a cache that changes, or on the batch size",
+           "the gradient of": "an export loses a custom backward(), hooks on gradients and inference_mode()",
+           "buffer": "forward() may change it through .data"}
+
+
+class Example(NamedTuple):
+    positional: tuple[Any, ...]
+    named: dict[str, Any]
+
+    def tensors(self) -> list[torch.Tensor]:
+        return [leaf for leaf in tree_flatten(tuple(self))[0] if isinstance(leaf, torch.Tensor)]
+
+    def rows(self, count: int, change: Callable[[torch.Tensor], torch.Tensor] = torch.clone) -> "Example":
+        def of_leaf(leaf: Any) -> Any:
+            return change(leaf.detach()[torch.arange(count) % len(leaf)]) if isinstance(leaf, torch.Tensor) else leaf
+        return Example(*tree_map(of_leaf, tuple(self)))
+
+
+def _refill(container: Any, before: Any) -> None:
+    container.clear()
+    (container.extend if isinstance(container, list) else container.update)(before)
+
+
+def _restore(tensor: torch.Tensor, memory: torch.Tensor, values: torch.Tensor, gradient: torch.Tensor | None) -> None:
+    if not torch.equal(memory, values):  # an expanded tensor cannot be written
+        memory.copy_(values)
+    tensor.data, tensor.grad = memory, gradient
+
+
+@contextlib.contextmanager
+def unchanged(net: torch.nn.Module) -> Iterator[None]:
+    """Restores the module's attributes and tensors, and the generators. A copy would lack its hooks on gradients."""
+    with kept_generators(), contextlib.ExitStack() as restore:
+        for own in map(vars, net.modules()):
+            for value in [own, *own.values(), *own["_parameters"].values(), *own["_buffers"].values()]:
+                if isinstance(value, (dict, list, set)) and type(value).__module__ in ("builtins", "collections"):
+                    restore.callback(_refill, value, copy.copy(value))
+                elif isinstance(value, torch.Generator):
+                    restore.callback(value.set_state, value.get_state())
+                elif torch.nn.parameter.is_lazy(value):  # type: ignore[attr-defined, unused-ignore]
+                    raise UsageError("the module has lazy layers without weights; call it once before")
+                elif isinstance(value, torch.Tensor) and value.is_leaf and value.layout is torch.strided:
+                    restore.callback(_restore, value, value.data, value.data.clone(), value.grad)
+        yield
+
+
+def _shaken(tensor: torch.Tensor) -> torch.Tensor:
+    """Zeros would hide the gradients of earlier layers, and unchanged weights a cache of them."""
+    if not tensor.is_floating_point():
+        return tensor
+    return tensor * (1 - 0.01 * torch.rand_like(tensor)) if tensor.any() else 0.1 * torch.rand_like(tensor)
+
+
+def _tensors_of(net: Any) -> Tensors:
+    return dict([*net.named_parameters(remove_duplicate=False), *net.named_buffers(remove_duplicate=False)])
+
+
+def _call_graph(program: Any, tensors: Tensors, example: Example) -> Any:
+    given = iter(tree_flatten(tuple(example))[0])
+    inputs = [tensors[spec.target] if spec.target else next(given) for spec in program.graph_signature.input_specs]
+    # An assignment to a buffer has become a copy into it, which would spoil the backward pass.
+    with torch.autograd.graph.saved_tensors_hooks(lambda saved: saved.detach().clone(), lambda saved: saved):
+        return program.graph_module(*inputs)
+
+
+def _results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: bool) -> dict[str, Tensors]:
+    torch.manual_seed(1)
+    outputs = Example((call(),), {}).tensors()
+    results = {"output": {str(index): output.detach() for index, output in enumerate(outputs)}}
+    if training:
+        trained = {name: tensor for name, tensor in tensors().items() if tensor.requires_grad and tensor.is_leaf}
+        for tensor in trained.values():
+            tensor.grad = None
+        torch.manual_seed(2)
+        if ends := [output for output in outputs if output.requires_grad]:
+            torch.autograd.backward(ends, [torch.randn(end.shape).to(end) for end in ends])
+        results["the gradient of"] = {name: torch.zeros_like(tensor) if tensor.grad is None else tensor.grad
+                                      for name, tensor in reversed(trained.items())}
+        results["buffer"] = {name: tensor.detach() for name, tensor in tensors().items() if name not in trained}
+    return results
+
+
+def _numbers(tensor: torch.Tensor) -> torch.Tensor:
+    dense = tensor.to_dense()
+    return (dense.abs() if dense.is_complex() else dense).double().nan_to_num(0, 0, 0)
+
+
+def _first_difference(found: Tensors, right: Tensors, is_one_vector: bool) -> str | None:
+    norms = {name: float(torch.linalg.norm(_numbers(tensor))) for name, tensor in right.items()}
+    rounding = 1e-6 * max(norms.values(), default=0) * is_one_vector  # a gradient may be nothing but that
+    for name, tensor in right.items():
+        if name not in found or found[name].shape != tensor.shape:
+            return f"{name} has another shape"
+        if (gap := float(torch.dist(_numbers(found[name]), _numbers(tensor)))) > 1e-4 * norms[name] + rounding:
+            return f"{name} differs by {100 * gap / (norms[name] or gap):.3g}%"
+    return None
+
+
+def compare(net: torch.nn.Module, program: Any, example: Example, training: bool) -> None:
+    """Raises UsageError for the first difference. It changes the module, which comes as it trains."""
+    def refuse(difference: str) -> NoReturn:
+        raise UsageError(f"the export is not the module: in {'training' if training else 'evaluation'} on a batch of "
+                         f"{size}, {difference}; change that part, or train the module in a Python loop")
+
+    torch.manual_seed(0)
+    for parameter in net.parameters():
+        if parameter.requires_grad:
+            parameter.data.copy_(_shaken(parameter.data))
+    copied = functools.cache(lambda tensor: tensor.detach().clone().requires_grad_(tensor.requires_grad))
+    own = {name: copied(tensor) for name, tensor in (program.constants | _tensors_of(net)).items()}
+    if not training:
+        net.eval()  # the file has only the weights from before
+    for size in (5, 3) if training else (3, 1):
+        batch = example.rows(size, lambda rows: _shaken(rows) if (rows == rows[0]).all() and size > 1 else rows)
+        live, draws = batch.rows(size), pickle.dumps((random.getstate(), np.random.get_state()))
+        try:
+            right = _results(lambda: net(*live.positional, **live.named), lambda: _tensors_of(net), training)
+        except Exception:
+            if size == 1:  # then there is nothing to compare with
+                return
+            raise
+        if pickle.dumps((random.getstate(), np.random.get_state())) != draws:
+            refuse("forward() draws from random or numpy.random, of which an export keeps one result")
+        if any(output.isnan().any() for output in right["output"].values()):
+            raise UsageError("the module returns NaN for the example, so it cannot be checked; give real rows")
+        try:
+            found = _results(lambda: _call_graph(program, own, batch), lambda: own, training)
+        except Exception as error:
+            refuse("the graph fails: " + str(error).partition("\n")[0])
+        for kind in right:
+            if difference := _first_difference(found[kind], right[kind], kind == "the gradient of"):
+                refuse(f"{kind} {difference} ({_CAUSES[kind]})")

@@ -184,7 +184,9 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
   };
   driving.drive = [&](RunKeeper& keeper) {
     participant.resume(coordinator->version(), own, checkpoints);
-    return driver.run(*coordinator, keeper, federation.stop_requested);
+    std::string stopped_by = driver.run(*coordinator, keeper, federation.stop_requested);
+    store->shrink();
+    return stopped_by;
   };
   RunResult result = run_to_end(federation, *coordinator, std::move(folder), std::move(driving));
   federation.report(result);

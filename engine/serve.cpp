@@ -235,7 +235,9 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
     const auto drive = [&] {
       return driver.run(*coordinator, keeper, setup.stop_requested, journal ? &*journal : nullptr);
     };
-    return copies ? copies->run(*journal, keeper, setup.stop_requested, drive) : drive();
+    std::string stopped_by = copies ? copies->run(*journal, keeper, setup.stop_requested, drive) : drive();
+    store.shrink();
+    return stopped_by;
   };
   RunResult result = run_to_end(setup, *coordinator, std::move(folder), std::move(driving));
   if (journal && result.summary.stopped_by != "signal") {

@@ -1,12 +1,14 @@
 #include "server/driver/update_store.h"
 
 #include <sodium.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <cstring>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "comms/long_payloads.h"
@@ -18,8 +20,8 @@
 
 namespace gossamer {
 
-// One update's part of the file. The file never shrinks, since writing over its pages is much faster than
-// getting new ones.
+// One update's part of the file. The file does not shrink during a run, since writing over its pages is much
+// faster than getting new ones.
 class UpdateStore::Slot final : public NormedSource {
  public:
   Slot(std::shared_ptr<UpdateStore> store, std::size_t index, const FrameHeader& header)
@@ -64,7 +66,7 @@ class UpdateStore::Slot final : public NormedSource {
   }
 
  private:
-  std::uint64_t begin() const { return index_ * (store_->settings_.max_payload_bytes / kChunk + 1) * kChunk; }
+  std::uint64_t begin() const { return index_ * store_->slot_bytes(); }
 
   // With the bits of a norm that is taken range by range.
   void add_to_norm(std::size_t offset, std::span<const std::byte> piece) {
@@ -121,6 +123,15 @@ void UpdateStore::use_folder(std::filesystem::path folder) {
   const std::lock_guard lock(mutex_);
   folder_ = std::move(folder);
 }
+
+void UpdateStore::shrink() {
+  const std::lock_guard lock(mutex_);
+  while (!is_taken_.empty() && !is_taken_.back()) is_taken_.pop_back();
+  if (file_)
+    std::ignore = ::ftruncate(file_->descriptor(), static_cast<off_t>(is_taken_.size() * slot_bytes()));
+}
+
+std::uint64_t UpdateStore::slot_bytes() const { return (settings_.max_payload_bytes / kChunk + 1) * kChunk; }
 
 bool UpdateStore::is_meant(const FrameHeader& header) const {
   return is_long_update(header) && header.payload_bytes <= settings_.max_payload_bytes;

@@ -32,11 +32,14 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
   Frame keep(Frame frame);
   // For updates that were decoded, and wait for the rest of their round.
   Spill spill();
+  // Frees the unused end of the file, so that a run's last files have room.
+  void shrink();
 
  private:
   class Slot;
   class SlotPlace;
 
+  std::uint64_t slot_bytes() const;
   bool is_meant(const FrameHeader& header) const;
   std::shared_ptr<const void> reserve_memory(std::uint64_t bytes, std::shared_ptr<const void> owner = {});
   std::unique_ptr<PayloadPlace> place_in_file(const FrameHeader& header);

@@ -63,6 +63,17 @@ TEST_F(StoredUpdates, LieInAFileWithoutANameAndAreEncryptedOnRequest) {
   }
 }
 
+TEST_F(StoredUpdates, LeaveAnEmptyFileOnceNoneWaits) {
+  open(false);
+  {
+    const Frame frame = received(0), kept = store_->keep(frame);
+    store_->shrink();
+    EXPECT_TRUE(std::ranges::equal(in_memory(kept.payload).bytes, frame.payload.bytes));
+  }
+  store_->shrink();
+  EXPECT_EQ(file_content().size(), 0);
+}
+
 TEST_F(StoredUpdates, GiveBackTheirMemoryAndTheirPartOfTheFile) {
   open(false, kBytes);
   for (ClientId client = 0; client < 3; ++client) {

@@ -6,6 +6,8 @@
 #include <tuple>
 #include <utility>
 
+#include "core/text.h"
+
 namespace gossamer {
 namespace {
 
@@ -73,7 +75,8 @@ std::string nearest_word(std::string_view word, const std::vector<std::string>& 
   return closest == known.end() ? std::string() : *closest;
 }
 
-std::string nearest_key(std::string_view key, const std::vector<std::string>& known) {
+std::string nearest_key(std::string_view given, const std::vector<std::string>& known) {
+  const std::string key = in_lower_case(std::string(given));
   if (std::string meant = by_other_name(key, known); !meant.empty()) return meant;
   const auto distance = [&](const std::string& one) {
     const std::size_t whole = edits(key, one);

@@ -11,6 +11,7 @@
 #include <span>
 
 #include "core/error.h"
+#include "core/printable.h"
 #include "core/progress.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
@@ -128,9 +129,10 @@ void refuse_file(std::string_view file, std::uint64_t offset, const std::string&
 }
 
 std::string shown(std::string_view text) {
-  std::string quoted = "'";
-  for (const char c : text.substr(0, 24)) quoted += c >= ' ' && c <= '~' ? c : '?';
-  return quoted + (text.size() > 24 ? "...'" : "'");
+  std::size_t length = std::min<std::size_t>(text.size(), 24);
+  // Not inside a character.
+  while (length < std::min<std::size_t>(text.size(), 27) && (text[length] & 0xC0) == 0x80) ++length;
+  return "'" + printable(text.substr(0, length)) + (text.size() > length ? "...'" : "'");
 }
 
 std::string ending_of(const std::filesystem::path& file) {

@@ -15,6 +15,7 @@ TEST(KeyHint, KnowsWhatOtherFrameworksCallAKey) {
   EXPECT_EQ(nearest_key("server.learning_rate", kKeys), "server.lr");
   EXPECT_EQ(nearest_key("learning-rate", kKeys), "client.lr");
   EXPECT_EQ(nearest_key("lr", kKeys), "client.lr");
+  EXPECT_EQ(nearest_key("run.ROUNDS", {"run.name", "run.rounds"}), "run.rounds");
   EXPECT_EQ(nearest_key("epochs", kKeys), "client.local_epochs");
   EXPECT_EQ(nearest_key("num_clients", kKeys), "data.clients");
   EXPECT_EQ(nearest_key("num_rounds", kKeys), "run.rounds");

@@ -54,6 +54,7 @@ ModelDecoder::ModelDecoder(const Options& options, const std::shared_ptr<const P
     : plan_(std::move(plan)),
       has_sums_(secure_sum::is_chosen(options)),
       has_settings_(strategy_has(options, "plan")),
+      evaluation_has_settings_(strategy_has(options, "plan_evaluation")),
       down_(one_a_shard(down_compressors(), options, plan_)),
       deltas_(std::move(deltas)),
       masks_(pruning_plan(options).prunes() ? std::make_shared<ReceivedMasks>(options, layout) : nullptr),
@@ -67,7 +68,8 @@ ModelDecoder::ModelDecoder(const Options& options, const std::shared_ptr<const P
 Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phase, Assignment& work) {
   SharedBytes& payload = request.first.payload;
   const std::size_t received_bytes = payload.size();
-  if (has_settings_ && phase == nullptr) {
+  if (phase == nullptr ? has_settings_
+                       : evaluation_has_settings_ && work.terms.task == WorkTerms::kEvaluate) {
     auto settings = take_settings(payload);
     if (!settings) return settings.fault();
     work.settings = std::move(settings).value();

@@ -62,7 +62,7 @@ class ModelDecoder {
 
   ShardPlan plan_;
   bool has_sums_;
-  bool has_settings_;
+  bool has_settings_, evaluation_has_settings_;
   std::vector<std::unique_ptr<Compressor>> down_;  // one per shard
   std::shared_ptr<ReceivedModels> deltas_;
   std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned

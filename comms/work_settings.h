@@ -8,7 +8,8 @@
 #include "core/byte_source.h"
 #include "core/result.h"
 
-// If a run's strategy plans, each request to train ends with the client's settings and their length.
+// If a run's strategy plans, each request to train ends with the client's settings and their length. So does
+// each request to evaluate, if it plans those.
 namespace gossamer {
 
 inline SharedBytes with_settings(const SharedBytes& request, const SharedBytes& settings) {

@@ -14,10 +14,15 @@ namespace gossamer {
 
 inline constexpr const char* kStrategyKey = "server.strategy";
 
-// `part` is plan, aggregate, update, extra or after_round. Every strategy has the last.
+// `part` is plan, aggregate, update, plan_evaluation, extra or after_round. Every strategy has the last.
 inline bool strategy_has(const Options& options, std::string_view part) {
   return options.schema().find(kStrategyKey) != nullptr &&
          std::ranges::count(split(options.text(kStrategyKey)), part) > 0;
+}
+
+// Returns whether it chooses clients, and sends them settings.
+inline bool strategy_plans(const Options& options) {
+  return strategy_has(options, "plan") || strategy_has(options, "plan_evaluation");
 }
 
 // Extras are parameters of the layout, so that they are sent and summed with the update. They

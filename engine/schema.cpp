@@ -98,7 +98,7 @@ void add_place_options(OptionSchema& schema) {
   schema.add(
       text_option("server.strategy", "",
                   "the parts of the strategy that the server was given in Python or C, which sets this: "
-                  "plan, aggregate, update, extra, after_round; or questions")
+                  "plan, aggregate, update, plan_evaluation, extra, after_round; or questions")
           .newer()
           .shared()
           .in(Mode::loop));

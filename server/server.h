@@ -98,6 +98,7 @@ class Server {
 
   // Before the first round: it aggregates or updates in commit(), and outlives this object.
   void use(Strategy& strategy) noexcept { strategy_ = &strategy; }
+  Strategy* strategy() const noexcept { return strategy_; }
   // For the strategy: an update of this round is an aggregator's, of so many clients.
   void add_clients_below(std::int64_t clients) noexcept { clients_below_ += clients; }
   // Whether a commit() that its strategy breaks off leaves this server as it was.

@@ -144,6 +144,15 @@ gossamer_status gossamer_reply(gossamer_handle* handle, uint64_t request, const 
   });
 }
 
+gossamer_status gossamer_next_state(gossamer_handle* handle, int64_t* client, const void** state,
+                                    size_t* size) {
+  return status_of([&] {
+    const std::string& found = own_handle(handle).next_state(*not_null(client, "client"));
+    *not_null(state, "state") = found.data();
+    *not_null(size, "size") = found.size();
+  });
+}
+
 gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor) {
   return status_of([&] {
     *not_null(descriptor, "descriptor") = -1;

@@ -14,7 +14,7 @@
 // A program that is built for version 1.x runs with every later libgossamer.so.1. A minor version only adds
 // functions, constants, and fields at the end of gossamer_request and gossamer_result.
 #define GOSSAMER_INTERFACE_MAJOR 1
-#define GOSSAMER_INTERFACE_MINOR 6
+#define GOSSAMER_INTERFACE_MINOR 7
 
 #ifdef __cplusplus
 extern "C" {
@@ -98,6 +98,7 @@ enum {
   // Likewise after gossamer_questions().
   GOSSAMER_ASK = 12,
   GOSSAMER_QUESTION = 13,
+  GOSSAMER_PLAN_EVALUATION = 14,  // since 1.7, after gossamer_strategy()
 };
 
 // Since 1.6: one round's steps of DP-SGD (docs/private_loops.md), which the ledgers have counted. Only
@@ -146,7 +147,7 @@ typedef struct gossamer_request {
   uint64_t model_checksum;  // equal for requests with equal models
   uint64_t batch;           // in GOSSAMER_TRAIN: equal for the requests of one batch
   // Since 1.6, in GOSSAMER_TRAIN: this client's gossamer_order.settings. They are the server's, so check
-  // them.
+  // them. Since 1.7 also in GOSSAMER_EVALUATE.
   const void* settings;
   size_t settings_size;
   // In GOSSAMER_TRAIN with privacy.placement = example, and otherwise null. Valid until the request's answer.
@@ -310,12 +311,20 @@ gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor
 // server's evaluation is cancelled, its round has no test metrics.
 gossamer_status gossamer_stop(gossamer_handle* handle);
 
+// After a simulation's GOSSAMER_FINISHED: gets the last gossamer_result.state of the first client from
+// *client on that has one, and sets *client to its id. *size is 0 if there is none. The bytes are valid until
+// the next call of this function. Since 1.7.
+gossamer_status gossamer_next_state(gossamer_handle* handle, int64_t* client, const void** state,
+                                    size_t* size);
+
 // Cancels all requests, leaves or stops a run that is not over, waits for its end, and frees the handle,
 // which may be null.
 void gossamer_close(gossamer_handle* handle);
 
 // The parts of a strategy. Since 1.6, like all up to gossamer_reply().
 enum { GOSSAMER_PLANS = 1, GOSSAMER_AGGREGATES = 2, GOSSAMER_UPDATES = 4 };
+// Since 1.7: GOSSAMER_PLAN_EVALUATION comes before the clients evaluate, and is answered like GOSSAMER_PLAN.
+enum { GOSSAMER_PLANS_EVALUATIONS = 8 };
 
 // Lets the loop of a server or simulation make the decisions of synchronous rounds (docs/strategies.md). Call
 // it before answering GOSSAMER_DECLARE. `extras` are GOSSAMER_F32 tensors that each client sends beside its

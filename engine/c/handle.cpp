@@ -159,8 +159,9 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     LoopAnswer answer = answer_of(*role_, held.request, result);
     if (const auto* update = std::get_if<Update>(&answer.content); update != nullptr && held.request.lots)
       check_covered(made, role_->tensors(), update->values);
-    // In EASGD, for one, a client's first update is zero.
-    const bool may_be_zero = held.request.round == 1 && strategy_has(role_->options(), "update");
+    // In EASGD, for one, a client's first update is zero. In FedProto only the extras count.
+    const bool may_be_zero =
+        (held.request.round == 1 && strategy_has(role_->options(), "update")) || views_.empty();
     if (std::holds_alternative<Update>(answer.content) && !may_be_zero) {
       zero_updates_.add(held.request, answer.has_change);
       if (!role_->allows_several()) zero_updates_.end_round();
@@ -240,6 +241,18 @@ void LoopHandle::stop() {
   or_end([&] {
     if (shown_.task != GOSSAMER_FINISHED && !std::exchange(is_stopped_, true)) role_->stop();
   });
+}
+
+const std::string& LoopHandle::next_state(ClientId& client) {
+  if (!role_->allows_several() || shown_.task != GOSSAMER_FINISHED)
+    throw wrong_call("only a simulation has its clients' states, after GOSSAMER_FINISHED");
+  const std::int64_t clients = role_->options().integer("data.clients");
+  state_.clear();
+  for (client = std::max<ClientId>(client, 0); client < clients; ++client) {
+    state_ = role_->state_of(client);
+    if (!state_.empty()) break;
+  }
+  return state_;
 }
 
 int LoopHandle::descriptor() const {

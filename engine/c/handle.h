@@ -32,6 +32,7 @@ class LoopHandle {
   void skip(std::uint64_t id, LoopAnswer answer);
   bool called_off(std::uint64_t id);
   void stop();
+  const std::string& next_state(ClientId& client);
   int descriptor() const;
   const char* setting(const std::string& key);
 

@@ -33,7 +33,8 @@ class HostingRole final : public LoopRole {
     if (has_questions_)
       set_up_questions(setup);
     else if (options_.text("model.initial").empty())
-      setup.initial = std::make_shared<const Parameters>(declared_model(tensors));
+      setup.initial = std::make_shared<const Parameters>(
+          declared_model(tensors, strategy_ && !strategy_->extras().empty()));
     const std::string frozen = frozen_checksum(tensors);
     check_frozen(options_, frozen);
     if (!frozen.empty()) setup.options.set(kFrozenChecksumKey, frozen);
@@ -77,6 +78,7 @@ class HostingRole final : public LoopRole {
 
   bool allows_several() const override { return hosted_.allows_several; }
   void batch(Batching batching) override { queue_.set_batching(batching); }
+  std::string state_of(ClientId client) const override { return hosted_.state_of(client); }
   void use_strategy(std::uint32_t parts, LoopTensors extras) override {
     if (layout_) throw wrong_call("the model is declared; call gossamer_strategy() before");
     if (has_questions_) throw wrong_call("a run of questions has no strategy");

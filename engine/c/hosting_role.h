@@ -17,6 +17,7 @@ struct HostedRun {
   std::function<void(RunSetup&)> set_up;
   // On a thread of the library. The first request that it makes has the `folder`.
   std::function<std::optional<RunResult>(RunSetup&, RequestQueue&)> run;
+  std::function<std::string(ClientId)> state_of;  // as LoopRole's
   bool allows_several = false;
   // Whether gossamer_stop() calls off the open and later requests. gossamer_close() always does.
   bool stop_calls_off = true;

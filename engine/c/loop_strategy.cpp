@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/checksum.h"
+#include "core/logging.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/reported_loss.h"
 #include "core/printable.h"
@@ -100,33 +101,36 @@ Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const C
 LoopStrategy::LoopStrategy(RequestQueue& queue, std::uint32_t parts, LoopTensors extras)
     : queue_(queue),
       parts_{(parts & GOSSAMER_PLANS) != 0, (parts & GOSSAMER_AGGREGATES) != 0,
-             (parts & GOSSAMER_UPDATES) != 0},
+             (parts & GOSSAMER_UPDATES) != 0, (parts & GOSSAMER_PLANS_EVALUATIONS) != 0},
       extras_(declared_extras(extras)) {
-  if (parts > (GOSSAMER_PLANS | GOSSAMER_AGGREGATES | GOSSAMER_UPDATES))
+  if (parts > (GOSSAMER_PLANS | GOSSAMER_AGGREGATES | GOSSAMER_UPDATES | GOSSAMER_PLANS_EVALUATIONS))
     throw wrong_call("parts = " + std::to_string(parts) +
-                     "; expected the bits GOSSAMER_PLANS, GOSSAMER_AGGREGATES and GOSSAMER_UPDATES");
+                     "; expected the bits GOSSAMER_PLANS to GOSSAMER_PLANS_EVALUATIONS");
   if (!extras_.empty() && !parts_.aggregates && !parts_.updates)
     throw wrong_call("the strategy has extras, but neither aggregate() nor update(), which would get them");
 }
 
 std::string LoopStrategy::setting() const {
   return std::string(parts_.plans ? "plan," : "") + (parts_.aggregates ? "aggregate," : "") +
-         (parts_.updates ? "update," : "") + (extras_.empty() ? "" : "extra,") + "after_round";
+         (parts_.updates ? "update," : "") + (parts_.plans_evaluations ? "plan_evaluation," : "") +
+         (extras_.empty() ? "" : "extra,") + "after_round";
 }
 
 void LoopStrategy::set_run(const Options& options, const ParameterLayout& layout) {
   is_private_ = privacy_plan(options).is_private();
   most_settings_bytes_ = most_settings_bytes(layout);
+  if (parts_.plans_evaluations && options.text("server.evaluate") != "clients")
+    log_warning("the strategy's plan_evaluation() is only called with server.evaluate = clients");
 }
 
-Strategy::Plan LoopStrategy::plan(Round round, std::span<const ClientId> clients) {
+Strategy::Plan LoopStrategy::ask_plan(gossamer_task task, Round round, std::span<const ClientId> clients) {
   Plan made;
   const auto take = [&](const gossamer_decision& decision) {
     made = plan_of(array_of(decision.orders, decision.order_count, "decision.orders"), clients,
                    most_settings_bytes_);
   };
   const nlohmann::json offered = std::vector(clients.begin(), clients.end());
-  ask({.task = GOSSAMER_PLAN, .round = round, .text = offered.dump()}, {.take = take});
+  ask({.task = task, .round = round, .text = offered.dump()}, {.take = take});
   return made;
 }
 

@@ -24,7 +24,12 @@ class LoopStrategy final : public Strategy {
   void set_run(const Options& options, const ParameterLayout& layout);
 
   Parts parts() const noexcept override { return parts_; }
-  Plan plan(Round round, std::span<const ClientId> clients) override;
+  Plan plan(Round round, std::span<const ClientId> clients) override {
+    return ask_plan(GOSSAMER_PLAN, round, clients);
+  }
+  Plan plan_evaluation(Round round, std::span<const ClientId> clients) override {
+    return ask_plan(GOSSAMER_PLAN_EVALUATION, round, clients);
+  }
   FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
                         const ReadReply& read) override;
   void update(Round round, const Parameters& model, std::span<float> update,
@@ -35,6 +40,7 @@ class LoopStrategy final : public Strategy {
   void restore(const CheckpointReader& reader) override;
 
  private:
+  Plan ask_plan(gossamer_task task, Round round, std::span<const ClientId> clients);
   void ask(LoopRequest request, const StrategyCall& call);
 
   RequestQueue& queue_;

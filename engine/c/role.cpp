@@ -11,10 +11,10 @@ namespace gossamer {
 LoopRequest request_for(const Options& options, const Assignment& work) {
   LoopRequest request{GOSSAMER_EVALUATE, work.client, work.round, work.model};
   if (work.state != nullptr) request.state = loop_state(*work.state);
+  request.settings = work.settings;
   if (work.terms.task != WorkTerms::kTrain) return request;
   request.task = GOSSAMER_TRAIN;
   request.mask = work.mask;
-  request.settings = work.settings;
   request.learning_rate = LearningRate(options).at(work.round_of_schedules());
   request.steps = work.terms.steps > 0 ? work.terms.steps : options.integer("client.local_steps");
   request.seed = Rng(static_cast<std::uint64_t>(options.integer("run.seed")), Purpose::shuffle,

@@ -98,6 +98,8 @@ class LoopRole {
   virtual bool allows_several() const = 0;
   // Only for a role that allows several, before declare().
   virtual void batch(Batching) {}
+  // Likewise, after GOSSAMER_FINISHED.
+  virtual std::string state_of(ClientId) const { return {}; }
   // Before declare(). The arguments are those of gossamer_strategy().
   virtual void use_strategy(std::uint32_t /*parts*/, LoopTensors /*extras*/) {
     throw wrong_call("only a server or a simulation has a strategy");

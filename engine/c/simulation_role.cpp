@@ -72,13 +72,14 @@ void count_clients(Options& options, const std::vector<std::int64_t>& examples) 
   options.set("data.clients", clients);
 }
 
-RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<const std::int64_t> examples) {
+RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<const std::int64_t> examples,
+                             ClientStates& states) {
   if (setup.options.changed("server.status_listen"))
     log_warning("server.status_listen: not used, since only the gossamer program has that page");
   RunFolder folder = RunFolder::create(setup.options);
   queue.tell_folder(folder.path().string());
   LoopWork loop(setup.options, queue, examples);
-  ClientStates states = client_states_in(folder, setup.options);
+  states = client_states_in(folder, setup.options);
   // A private run's server cannot tell noise from training, but a simulation has all clients.
   const auto if_trained = [&](RunResult result) {
     if (loop.has_nobody_trained() && result.summary.epsilon && result.summary.stopped_by != "signal")
@@ -90,7 +91,9 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
     return if_trained(simulate(setup, std::move(folder), peers, &states));
   }
   LoopClients clients(setup, loop, std::move(states));
-  return if_trained(simulate(setup, std::move(folder), clients, {.has_loop_states = true}));
+  RunResult result = simulate(setup, std::move(folder), clients, {.has_loop_states = true});
+  states = std::move(clients.states());
+  return if_trained(std::move(result));
 }
 
 }  // namespace
@@ -100,8 +103,10 @@ std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
   count_clients(given, examples);
   HostedRun hosted;
   hosted.set_up = [](RunSetup& setup) { set_up_tensor_server(setup, RunsIn::simulation); };
-  hosted.run = [examples = std::move(examples)](RunSetup& setup, RequestQueue& queue) {
-    return std::optional(simulate_with_loop(setup, queue, examples));
+  const auto states = std::make_shared<ClientStates>();
+  hosted.state_of = [states](ClientId client) { return loop_state({states->copy_training(client), {}}); };
+  hosted.run = [examples = std::move(examples), states](RunSetup& setup, RequestQueue& queue) {
+    return std::optional(simulate_with_loop(setup, queue, examples, *states));
   };
   hosted.allows_several = true;
   hosted.stop_calls_off = false;

@@ -144,7 +144,7 @@ FloatBuffer frozen_values(RunTensors run, std::span<const std::span<std::byte>> 
   return values;
 }
 
-std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
+std::vector<TensorSpec> travelling_tensors(LoopTensors loop, bool has_extras = false) {
   std::vector<TensorSpec> specs;
   specs.reserve(loop.size());
   for (const gossamer_tensor& tensor : loop) {
@@ -162,7 +162,7 @@ std::vector<TensorSpec> travelling_tensors(LoopTensors loop) {
   const auto is_trained = [](const TensorSpec& spec) {
     return spec.role == TensorRole::parameter && spec.size > 0;
   };
-  if (std::ranges::none_of(specs, is_trained))
+  if (!has_extras && std::ranges::none_of(specs, is_trained))
     throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a parameter");
   std::size_t values = 0;
   for (const TensorSpec& spec : specs) values += spec.size;
@@ -215,8 +215,8 @@ TensorSpec declared_tensor(const gossamer_tensor& tensor) {
   return spec;
 }
 
-Parameters declared_model(LoopTensors loop) {
-  auto layout = std::make_shared<const ParameterLayout>(travelling_tensors(loop));
+Parameters declared_model(LoopTensors loop, bool has_extras) {
+  auto layout = std::make_shared<const ParameterLayout>(travelling_tensors(loop, has_extras));
   FloatBuffer values = finite_values(*layout, loop, kInfinityAdvice);
   return {std::move(layout), std::move(values)};
 }

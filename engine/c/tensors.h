@@ -30,7 +30,8 @@ std::vector<gossamer_tensor> views_of(RunTensors run);
 // Checks all fields but `data`.
 TensorSpec declared_tensor(const gossamer_tensor& tensor);
 // A server's model: the loop's tensors in the order of their roles, without the frozen ones.
-Parameters declared_model(LoopTensors loop);
+// A run that `has_extras` needs no parameter.
+Parameters declared_model(LoopTensors loop, bool has_extras = false);
 // The same tensors, within a role in the order of their names. Their data is not read.
 std::vector<TensorSpec> tensors_by_name(LoopTensors loop);
 // A client's layout: the run's tensors, all of which the loop has, with the loop's frozen values.

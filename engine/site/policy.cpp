@@ -163,7 +163,7 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
   // Secure sums have their own limit, which Site::admit() sets.
   if (least_cohort > 1 && !secure_sum::is_chosen(run) &&
       (run.integer("cohort.min_size") < least_cohort || run.text("sync.mode") != "bsp" ||
-       strategy_has(run, "plan")))
+       strategy_plans(run)))
     throw PolicyRefusal(
         "least_cohort",
         "it needs secure sums, or sync.mode = bsp with cohort.min_size = " + std::to_string(least_cohort) +

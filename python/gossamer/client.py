@@ -106,7 +106,7 @@ class Client:
             self._finish(request)
         if failure and not has_submitted:  # a private client stays after a failure, so a broken loop would seem to work
             raise RunError(f"{failure}; this client has failed in each of its rounds")
-        if self._finished is not None and request.has_model:
+        if self._finished is not None and self.model is not None:
             self._finished(self.model)
 
     def _declare(self, request: Request) -> None:
@@ -137,7 +137,7 @@ class Client:
     def _finish(self, request: Request) -> None:
         self.stopped_by, self.model = request.text, None
         handle = self._handle
-        if not request.has_model:
+        if not request.has_model and not (self._personal and not handle.layout.sent):
             logger.warning("the run has ended (%s), and the server has sent no final model", request.text)
         elif self._own is None:
             arrays = handle.layout.empty()
@@ -147,7 +147,8 @@ class Client:
             layout = handle.layout
 
             def fill(arrays: list[Array]) -> None:
-                handle.load(request.id, arrays[:len(layout.sent)])
+                if layout.sent:
+                    handle.load(request.id, arrays[:len(layout.sent)])
                 for target, (spec, _) in zip(arrays[len(layout.sent):], layout.personal):
                     target[...] = self._personal[spec.name]
             self.model = adapters.write(self._own, layout.whole if self._personal else layout, fill)

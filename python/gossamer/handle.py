@@ -5,7 +5,7 @@ import functools
 import json
 import math
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from . import adapters, log
@@ -20,6 +20,7 @@ from .resources import Resource
 
 WAIT_MS = 100  # Python handles signals only between calls of the library
 _NO_LOSS, _NO_ACCURACY = 1, 2
+_STRATEGY_PARTS = "plan", "aggregate", "update", "plan_evaluation"
 _folder_of = functools.lru_cache(1)(os.fsdecode)
 
 
@@ -109,9 +110,9 @@ class Handle:
     def batch(self, size: int, open_requests: int) -> None:
         self._resource.call(self._c.gossamer_batch, size, open_requests)
 
-    def use_strategy(self, plans: bool, aggregates: bool, updates: bool, extras: Sequence[Spec]) -> None:
-        self._resource.call(self._c.gossamer_strategy, plans | aggregates << 1 | updates << 2,
-                            TensorTable(extras).at(None), len(extras))
+    def use_strategy(self, methods: Collection[str], extras: Sequence[Spec]) -> None:
+        parts = sum(1 << bit for bit, name in enumerate(_STRATEGY_PARTS) if name in methods)
+        self._resource.call(self._c.gossamer_strategy, parts, TensorTable(extras).at(None), len(extras))
 
     def copy_vector(self, request: int, index: int, vector: Array) -> None:
         self._resource.call(self._c.gossamer_vector, request, index, vector.ctypes.data, vector.size)
@@ -230,6 +231,16 @@ class Handle:
             self._resource.call(self._c.gossamer_setting, b"site.questions", ctypes.byref(text))
             names: list[str] | None = json.loads(text.value or b"")
         return names
+
+    def states(self) -> Iterator[tuple[int, bytes]]:
+        """Yields the clients that have a state, with it, after a simulation's FINISHED."""
+        client, state, size = ctypes.c_int64(), ctypes.c_void_p(), ctypes.c_size_t()
+        while True:
+            self._resource.call(self._c.gossamer_next_state, *map(ctypes.byref, (client, state, size)))
+            if not size.value:
+                return
+            yield client.value, copied(state.value, size.value)
+            client.value += 1
 
     def fileno(self) -> int:
         """A descriptor that is readable while a request of a server or simulation waits."""

@@ -11,7 +11,7 @@ from typing import Any
 from . import errors
 from .layout import ROLES, TYPES, Array, Spec
 
-MAJOR, MINOR = 1, 6
+MAJOR, MINOR = 1, 7
 
 
 class CTensor(ctypes.Structure):
@@ -91,6 +91,7 @@ _CHECKED: dict[str, list[Any]] = {
     "answer_all": [_P, _P, _P, c_size_t, _P],
     "fail": [_P, c_uint64, c_char_p],
     "skip": [_P, c_uint64, c_char_p, c_char_p, c_size_t],
+    "next_state": [_P, _P, _P, _P],
     "called_off": [_P, c_uint64, _P],
     "setting": [_P, c_char_p, _P],
     "descriptor": [_P, _P],

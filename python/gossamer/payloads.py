@@ -1,5 +1,6 @@
 """Plain data as bytes: a length, a JSON header, and the arrays' values. Reading it runs no code."""
 
+import itertools
 import json
 import math
 from collections.abc import Mapping
@@ -17,6 +18,11 @@ _LENGTH_BYTES = 4
 _TYPES = {name: dtype for name, dtype in STORAGE.items() if name != "bfloat16"}
 
 
+def _is_key(key: object) -> bool:
+    """Larger numbers could be chosen to have one hash."""
+    return isinstance(key, str) or (isinstance(key, (int, np.integer)) and abs(int(key)) < 2 ** 64)
+
+
 def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
     """Appends the value's arrays to `parts`. Each JSON object of the result has one entry, which names its kind."""
     if isinstance(value, (np.bool_, np.number)) and value.dtype.name in _TYPES:
@@ -27,6 +33,11 @@ def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
         return [_header_of(item, f"{place}[{index}]", parts) for index, item in enumerate(value)]
     if isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
         return {"dict": {key: _header_of(item, f"{place}[{key!r}]", parts) for key, item in value.items()}}
+    if isinstance(value, Mapping):
+        for key in itertools.filterfalse(_is_key, value):
+            raise UsageError(f"{place} has the key {key!r:.80}; expected texts or integers as keys")
+        return {"pairs": [[_header_of(key, place, parts), _header_of(item, f"{place}[{key!r}]", parts)]
+                          for key, item in value.items()]}
     if isinstance(value, bytes):
         parts.append(np.frombuffer(value, np.uint8))
         return {"bytes": len(value)}
@@ -37,7 +48,7 @@ def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
     except TensorError:
         pass
     raise UsageError(f"{place} has type {type(value).__name__}; expected numbers, texts, bytes or arrays of numbers, "
-                     "or lists of these, or dicts with texts as keys")
+                     "or lists or dicts of these")
 
 
 def dumps(value: Any, name: str) -> bytes:
@@ -72,6 +83,8 @@ class _Reader:
         (kind, content), = header.items()
         if kind == "dict":
             return {key: self.value_of(item) for key, item in content.items()}
+        if kind == "pairs" and all(_is_key(key) for key, _ in content):
+            return {key: self.value_of(item) for key, item in content}
         if kind == "bytes":
             return bytes(self.take(content))
         name, shape = content

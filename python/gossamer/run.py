@@ -10,9 +10,11 @@ from pathlib import Path
 from typing import Any, Generic, NamedTuple, Self, TypeVar, overload
 
 from .errors import FileError, UsageError
+from .final_states import FinalStates
 from .layout import Array, Layout, Spec
 from .model_file import read_model
 from .progress import columns_of, measures_of, text_curve
+from .states import PERSONAL
 
 if sys.version_info >= (3, 13):  # strict type checkers then accept a bare Run
     Model = TypeVar("Model", default=Any)
@@ -71,6 +73,8 @@ class Run(Generic[Model]):
         FileError: The folder holds no run.
     """
 
+    _states: FinalStates | None = None
+
     @overload
     def __init__(self: "Run[Any]", folder: str | os.PathLike[str], *, failures: Iterable[Failure] = ()) -> None: ...
 
@@ -92,9 +96,24 @@ class Run(Generic[Model]):
         self._best_version = _version_of(self.folder / _BEST_MODEL)
         self._personal: tuple[tuple[Spec, Array], ...] = ()  # the files lack them
 
-    def _with_personal(self, layout: Layout) -> Self:
-        self._personal = layout.personal
+    def _with_personal(self, layout: Layout, states: FinalStates | None = None) -> Self:
+        self._personal, self._states = layout.personal, states
         return self
+
+    def _stored(self, client: int) -> dict[str, Any]:
+        if self._states is None:
+            raise UsageError("only the result of simulate() has its clients' states and personal tensors")
+        return self._states.of(client)
+
+    def personal(self, client: int) -> dict[str, Array]:
+        """Returns a simulated client's personal tensors by name: its last, or the first if it has never trained."""
+        own = self._stored(client).get(PERSONAL, {})
+        return Layout(spec for spec, _ in self._personal).named(
+            own.get(spec.name, first).copy() for spec, first in self._personal)
+
+    def state(self, client: int) -> dict[str, Any]:
+        """Returns a copy of a simulated client's last `work.state`."""
+        return {key: value for key, value in self._stored(client).items() if key != PERSONAL}
 
     def _file(self, name: str) -> bytes:
         if name not in self._files:

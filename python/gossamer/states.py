@@ -4,6 +4,7 @@ import io
 import pickle
 import re
 import sys
+from types import FunctionType
 from typing import Any
 
 import numpy as np
@@ -11,8 +12,15 @@ import numpy as np
 from . import devices
 from .errors import UsageError
 
+PERSONAL = "gossamer.personal"  # the entry of a client's stored state that has its personal tensors
 
-class _Pickler(pickle.Pickler):
+
+def is_local_function(value: object) -> bool:
+    """Returns whether pickle cannot find it by its name, like a lambda."""
+    return isinstance(value, FunctionType) and "<" in value.__qualname__
+
+
+class Pickler(pickle.Pickler):
     def __init__(self, file: io.BytesIO) -> None:
         super().__init__(file, protocol=5)
         self.optimized: set[int] = set()  # the ids of the optimizers' parameters
@@ -36,6 +44,8 @@ class _TensorsOutsideOptimizers(pickle.Pickler):
 
     def reducer_override(self, value: Any) -> Any:
         torch = sys.modules["torch"]
+        if is_local_function(value):
+            return tuple, ()
         if not isinstance(value, (torch.Tensor, torch.optim.Optimizer)):
             return devices.reduced_for_jax(value)
         self.ids.add(id(value))
@@ -52,10 +62,10 @@ class _Unpickler(pickle.Unpickler):
         return super().find_class(re.sub(r"^numpy\._?core\b", core, module), name)
 
 
-def dumps(state: dict[str, Any], name: str = "work.state") -> bytes:
+def dumps(state: dict[str, Any], name: str = "work.state", kind: type[Pickler] = Pickler) -> bytes:
     if not state:
         return b""
-    pickler = _Pickler(stream := io.BytesIO())
+    pickler = kind(stream := io.BytesIO())
     try:
         pickler.dump(state)
     except (pickle.PicklingError, TypeError, AttributeError) as error:

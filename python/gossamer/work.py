@@ -11,16 +11,14 @@ from typing import Any, Protocol
 
 import numpy as np
 
-from . import adapters, frozen, parts, payloads, states
+from . import adapters, frozen, parts, payloads, starts, states
 from .adapters import Model
 from .config import Value
 from .errors import Error, ForkError, NumberError, RunError, UsageError
 from .layout import Array, Layout, widened
-from .log import logger
+from .log import logger, warn_once
 from .lots import Lots
 from .requests import EVALUATE, Request, Result, count_of, numbers_of
-
-_PERSONAL = "gossamer.personal"  # the entry of a client's stored state that has its personal tensors
 
 
 class Source(Protocol):
@@ -144,7 +142,7 @@ class Work:
 
     @functools.cached_property
     def settings(self) -> dict[str, Any]:
-        """What the server's `Strategy.plan()` has told this client for this round; else empty."""
+        """What the server's `Strategy.plan()` or `plan_evaluation()` has told this client; else empty."""
         settings = payloads.loads(self._request.settings or payloads.dumps({}, ""), "the server's settings")
         if not isinstance(settings, dict):
             raise RunError("the server's settings are not a dict")
@@ -161,7 +159,7 @@ class Work:
         self._require_open("state")
         if self._state is None:
             self._state = _State(states.loads(self._request.state))
-            self._personal = self._state.pop(_PERSONAL, {})
+            self._personal = self._state.pop(states.PERSONAL, {})
         return self._state
 
     @property
@@ -245,7 +243,7 @@ class Work:
 
     def submit(self, model: object, examples: int | None = None, metrics: Mapping[str, Any] | None = None, *,
                samples: int | None = None, weight: float | None = None, mask: Mapping[str, Any] | None = None,
-               extra: Mapping[str, Any] | None = None) -> None:
+               extra: Mapping[str, Any] | None = None, start: object = None) -> None:
         """Sends the trained model. If it raises, nothing was sent and the call may be repeated.
 
         Args:
@@ -259,6 +257,8 @@ class Work:
             mask: Bool arrays by tensor name, or one bool for a whole tensor. Only the marked values of these tensors
                 are sent, and the server averages each value over the clients that have sent it.
             extra: The arrays that the server's `Strategy.extra` names. They are averaged beside the update.
+            start: The model that training began with, if not the loaded one. The update is then the change since
+                `start`. A dict may have only the tensors that began elsewhere.
 
         Raises:
             ConfigError: The run cannot honour `weight` or `mask`, or steps of DP-SGD are missing. This ends the client,
@@ -279,9 +279,10 @@ class Work:
             layout = self._source.layout
             arrays, masks = parts.read(model, layout.whole, mask)
             frozen.check(model, layout)
+            sent = self._since(start, arrays[:len(layout.sent)])
             if layout.personal:
                 self._keep_personal(arrays[len(layout.sent):])
-            self._answer(self._update(arrays[:len(layout.sent)], examples, metrics, samples, weight, extra, masks))
+            self._answer(self._update(sent, examples, metrics, samples, weight, extra, masks))
         except Error as error:
             raise self._located(error) from None
 
@@ -348,10 +349,27 @@ class Work:
                       extras={} if extra is None else _extras_of(extra),
                       lots=bytes(self._lots.c) if self._lots else b"")
 
+    def _since(self, start: object, trained: list[Array]) -> list[Array]:
+        layout, config = self._source.layout, self._source.config
+        state = self._request.state if "aggregate" in str(config["server.strategy"]) else b""
+        compresses = config["compression.up"] != "none" or config["compression.down"] != "none"
+        if start is None and not (compresses and (self._request.settings or state)):
+            return trained
+        self._source.load(self._request.id, loaded := layout.empty())
+        if start is not None:
+            return starts.shifted(layout, trained, loaded, start)
+        # Read again, since the loop may have trained these arrays in place.
+        settings = self._request.settings and payloads.loads(self._request.settings, "the server's settings")
+        if starts.has_nearer_start(layout, trained, loaded, [settings, states.loads(state)]):
+            warn_once("a client seems to train from another model than the global one. Compression then distorts the "
+                      "whole distance between the two; name that model with work.submit(..., start=), and add "
+                      "reply.update to it")
+        return trained
+
     def _fill(self, arrays: Sequence[Array]) -> None:
         layout = self._source.layout
         self._source.load(self._request.id, arrays[:len(layout.sent)])
-        stored = states.loads(self._request.state).get(_PERSONAL, {}) if layout.personal else {}
+        stored = states.loads(self._request.state).get(states.PERSONAL, {}) if layout.personal else {}
         for target, (spec, first) in zip(arrays[len(layout.sent):], layout.personal):
             target[...] = stored.get(spec.name, first)
         self._is_loaded = True
@@ -362,7 +380,7 @@ class Work:
             target[...] = parts.leading(full, target.shape)
 
     def _keep_personal(self, arrays: Sequence[Array]) -> None:
-        self.state.pop(_PERSONAL, None)  # opens the state, which is stored with them
+        self.state.pop(states.PERSONAL, None)  # opens the state, which is stored with them
         personal = self._source.layout.personal
         for (spec, first), array in zip(personal, arrays):
             finite = [np.isfinite(widened(one) if spec.type == "bfloat16" else one).all() for one in (first, array)]
@@ -382,7 +400,7 @@ class Work:
     def _pickled_state(self) -> bytes | None:
         if self._state is None:
             return None
-        return states.dumps(self._state | ({_PERSONAL: self._personal} if self._personal else {}))
+        return states.dumps(self._state | ({states.PERSONAL: self._personal} if self._personal else {}))
 
     def _require_open(self, name: str) -> None:
         if os.getpid() != self._process:

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "comms/work_settings.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/metrics/followed_metric.h"
@@ -85,12 +86,12 @@ class EvaluationPhase final : public RoundPhase {
     Question question = question_with_model(view.server, *down_, seed_);
     if (!asks_all_) question.clients = drawn_from(view.present(), view.round);
     return {.task = WorkTerms::kEvaluate,
-            .questions = {std::move(question)},
+            .questions = as_planned(std::move(question), view),
             .patience_s = patience_s_,
             .width = classes_};
   }
   Verdict close(const Answers& answers, RoundView& view) override {
-    record_evaluations(answers, clients_, view.metrics, view.actions, reductions_);
+    record_evaluations(answers, clients_ - left_out_, view.metrics, view.actions, reductions_);
     return Verdict::next;
   }
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
@@ -116,6 +117,23 @@ class EvaluationPhase final : public RoundPhase {
   }
 
  private:
+  std::vector<Question> as_planned(Question common, RoundView& view) {
+    Strategy* const strategy = view.server.strategy();
+    if (strategy == nullptr || !strategy->parts().plans_evaluations) return {std::move(common)};
+    const std::vector<ClientId> offered = common.clients.value_or(view.present());
+    const Strategy::Plan plan = strategy->plan_evaluation(view.round, offered);
+    left_out_ = std::ssize(offered) - std::ssize(plan);
+    std::vector<Question> questions;
+    std::map<const void*, SharedBytes> payloads;  // one per distinct settings
+    for (const auto& [client, settings] : plan) {
+      const auto [payload, is_new] = payloads.try_emplace(settings.owner.get());
+      if (is_new) payload->second = with_settings(common.content.payload, settings);
+      questions.push_back({common.content, std::vector{client}});
+      questions.back().content.payload = payload->second;
+    }
+    return questions;
+  }
+
   std::vector<ClientId> drawn_from(std::vector<ClientId> present, Round round) const {
     constexpr std::uint64_t kStream = ~std::uint64_t{0};  // not one of the training's cohorts
     Rng rng(seed_, Purpose::cohort, kStream, static_cast<std::uint64_t>(round));
@@ -135,6 +153,7 @@ class EvaluationPhase final : public RoundPhase {
   const FollowedMetric followed_;
   const Round every_;
   const Seconds patience_s_;
+  std::int64_t left_out_ = 0;  // by the strategy, in this round
 };
 
 }  // namespace

@@ -25,7 +25,7 @@ class StrategyError : public RunError {
 class Strategy {
  public:
   struct Parts {
-    bool plans = false, aggregates = false, updates = false;
+    bool plans = false, aggregates = false, updates = false, plans_evaluations = false;
   };
   // The clients that train, with their settings. Equal settings may share their memory.
   using Plan = std::map<ClientId, SharedBytes>;
@@ -44,6 +44,8 @@ class Strategy {
 
   // The result has only some of `clients`, which are ascending.
   virtual Plan plan(Round round, std::span<const ClientId> clients) = 0;
+  // Likewise for the clients' evaluation of the round.
+  virtual Plan plan_evaluation(Round /*round*/, std::span<const ClientId> /*clients*/) { return {}; }
   // Returns the round's update, in place of the aggregator's.
   virtual FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
                                 const ReadReply& read) = 0;

@@ -224,7 +224,7 @@ class Calls(Loops):
         listed = subprocess.check_output(["nm", "-D", "--defined-only", c.LIBRARY], text=True)
         self.assertEqual({line.split()[2].split("@")[0] for line in listed.splitlines() if line.split()[1] != "A"},
                          set(re.findall(r"^\w[\w *]* (gossamer_\w+)\(", HEADER.read_text(), re.M)))
-        self.assertEqual(c.library.gossamer_interface_version(), 1006)
+        self.assertEqual(c.library.gossamer_interface_version(), 1007)
 
     def test_types_metrics_and_evaluations(self):
         model = {**small_model(), "half": np.ones(2, np.float16), "double": np.ones(1),

@@ -38,8 +38,9 @@ USES = {key["key"]: key["use"] for key in catalogue()["keys"]}
 WEIGHTS = {"honoured": 1, "limited": 0.4, "advice": 0.2, "built_in": 0.05}
 # These choose the files of a run, or processes that only the program starts.
 NOT_DRAWN = ("model.initial", "model.file", "server.tensors_only", "server.start_clients")
-OWN_PARTS = ("after_round", "update", "update extra", "plan", "plan choice", "plan update extra", "aggregate",
-             "plan choice aggregate update extra weight", "mask", "plan update extra mask weight", "weight")
+OWN_PARTS = ("after_round", "update", "update extra", "plan", "plan choice plan_evaluation start", "plan update extra",
+             "aggregate", "plan choice aggregate update extra weight plan_evaluation", "mask",
+             "plan update extra mask weight start", "weight", "start")
 
 
 class Finding(AssertionError):

@@ -147,6 +147,14 @@ class Examples(Federations):
                 self.assertGreater(self.finished(name).summary["final_test_accuracy"], least)
 
     @needs("torch", "sklearn")
+    def test_clusters_survive_compression(self):
+        accuracies = []
+        for setting in "compression.up=none", "compression.up=terngrad", "compression.down=one_bit":
+            out, _ = self.end_of(self.example("clusters", setting, "compression.min_size=1"))
+            accuracies.append(float(out.split()[-1]))
+        self.assertGreater(min(accuracies), max(0.9, accuracies[0] - 0.03))
+
+    @needs("torch", "sklearn")
     def test_exact_lora_is_the_mean_of_the_clients_matrices(self):
         example = runpy.run_path(ROOT / "examples" / "python" / "exact_lora.py")
         rng, matrices = np.random.default_rng(0), {}

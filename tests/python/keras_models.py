@@ -141,6 +141,23 @@ class Models(Federations):
         found = keras.saving.load_model(self.top / "model.keras")
         self.assert_close(keras.ops.convert_to_numpy(found(X[0])), keras.ops.convert_to_numpy(model(X[0])))
 
+    def test_each_optimizer_of_a_model_is_reset(self):
+        model, kinds = sequence(0), keras.optimizers
+        model.critics = [kinds.Adagrad(0.1), kinds.Nadam(kinds.schedules.CosineDecay(0.1, 5))]
+
+        def train(work):
+            bias = work.load(model).layers[-1].bias
+            for optimizer in model.critics:
+                optimizer.apply([keras.ops.ones(1)], [bias])
+            work.submit(model, metrics=dict.fromkeys(("least", "most"), bias.numpy()))
+
+        for workers in 1, 0:
+            run = gossamer.simulate(train, model, examples=[1] * 3, workers=workers, progress=False, config={
+                "run": {"rounds": 1, "out": self.top / str(workers), "reduce": "least:min,most:max"},
+                "cohort.fraction": 1})
+            least, most = run.records[0]["metrics"].values()
+            self.assertTrue(least == most < 0, (least, most))
+
     def test_a_copy_has_the_vocabulary(self):
         model = keras.Sequential([keras.Input((1,), dtype="int32"), keras.layers.IntegerLookup(vocabulary=[7, 5]),
                                   keras.layers.Embedding(3, 1), keras.layers.Activation(halved)])

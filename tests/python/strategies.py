@@ -61,12 +61,12 @@ def train_scaffold(work):
 
 
 class Drawn(gossamer.Strategy):
-    """Has some of the parts plan, choice, aggregate, update and extra. Each result depends on its attributes."""
+    """Has some of the methods, with a choice of clients or an extra. Each result depends on its attributes."""
 
     def __init__(self, parts):
         self.rng, self.bias, self.chooses = np.random.default_rng(3), np.zeros(3, np.float32), "choice" in parts
         self.extra = {"counts": (3,)} if "extra" in parts else {}
-        for name in ("plan", "aggregate", "update"):
+        for name in ("plan", "aggregate", "update", "plan_evaluation"):
             if name not in parts:
                 setattr(self, name, None)
 
@@ -75,6 +75,8 @@ class Drawn(gossamer.Strategy):
             kept = self.rng.permutation(clients)[:max(len(clients) - 1, 1)]
             return {client: {"shift": self.bias + np.float32(client / 100)} for client in kept}
         return dict.fromkeys(clients, {"shift": self.bias + np.float32(self.rng.random() / 100)})
+
+    plan_evaluation = plan
 
     def aggregate(self, round, model, replies):
         self.bias += sum(reply.extra.get("counts", 0) for reply in replies) / np.float32(100)
@@ -98,8 +100,9 @@ def _trained(work, model):
     """Also returns the arguments of submit() for the words of app.parts."""
     parts = work.config.get("app.parts", "").split()
     model["fc2.bias"] += work.settings.get("shift", np.float32(0))
+    named = {"start": {"fc2.bias": model["fc2.bias"].copy()}} if "start" in parts else {}
     model, examples, loss = simulations.trained(work, model)
-    named = {"examples": examples, "metrics": {"loss": loss, "client": work.client}}
+    named |= {"examples": examples, "metrics": {"loss": loss, "client": work.client}}
     if "extra" in parts:
         named["extra"] = {"counts": np.bincount(simulations.rows(work.client)[1]) / 10}
     if "weight" in parts:
@@ -117,7 +120,7 @@ def train_drawn(work):
 
 def train_drawn_batch(batch):
     """Gives each client the bits of train_drawn()."""
-    if "mask" in batch.config.get("app.parts", ""):
+    if {"mask", "start"} & set(batch.config.get("app.parts", "").split()):
         for work in batch:
             train_drawn(work)
         return

@@ -1,6 +1,7 @@
 """Strategies at the server: their results, their refusals, and their state."""
 
 import ast
+import collections
 import importlib.util
 import operator
 import os
@@ -147,7 +148,7 @@ class Results(Runs):
             simulations.train(work)
 
         def settings(client):
-            return {"text": f"é{client}", "nested": [{"half": np.float16([client]), "none": None}, b"\0"], "x": 0.5}
+            return {"text": f"é{client}", "nested": [{"half": np.float16([client]), np.int8(7): None}, b"\0"], 3: 0.5}
 
         strategy = with_methods(plan=lambda _, round, clients: {one: settings(one) for one in clients[round:]})
         run = self.simulate(strategy, function=train)
@@ -267,6 +268,7 @@ class Refusals(Runs):
                 ("plan", None, "type NoneType"), ("plan", [7], "client 7 is not among"), ("plan", [0, 0], "twice"),
                 ("plan", ["0"], "ids of clients"), ("plan", {0: 3}, "expected a dict"),
                 ("plan", {0: {"f": print}}, "settings['f'] has type"), ("plan", {0: {"o": np.array([None])}}, "['o']"),
+                ("plan", {0: {(1, 2): 3}}, "has the key (1, 2)"),
                 ("update", None, "type NoneType"), ("update", {}, "fc1.weight: missing"),
                 ("update", model | {"x": 1}, "tensor x"), ("update", model | {"fc2.bias": np.zeros(4)}, "shape [4]"),
                 ("update", model | {"fc2.bias": "abc"}, "fc2.bias: type"), ("after_round", 0.3, "type float"),
@@ -294,7 +296,8 @@ class Refusals(Runs):
     def test_damaged_settings_are_refused(self):
         whole = payloads.dumps({"a": [np.arange(6).reshape(2, 3), b"xy", {"b": 1.5}]}, "")
         headers = [b'{"array":["object",[1]]}', b'{"array":["int8",[-1]]}', b'{"bytes":-1}', b"[" * 100_000,
-                   b'{"array":["int8",[1000000000000,1000000000000]]}', b'{"dict":3}', b"{}", b"\xff"]
+                   b'{"array":["int8",[1000000000000,1000000000000]]}', b'{"dict":3}', b"{}", b"\xff",
+                   b'{"pairs":[[[1],{"bytes":1}]]}', b'{"pairs":[[99999999999999999999,{"bytes":1}]]}']
         for data in [*(whole[:end] for end in range(len(whole))), whole + b"\0",
                      *(len(header).to_bytes(4, "little") + header + b"\0" for header in headers)]:
             self.refused(gossamer.RunError, "it cannot be read", payloads.loads, data, "it")
@@ -371,6 +374,31 @@ class States(Runs):
         keys = {"run.out": self.simulate(Drawing(), {"run.rounds": 2}).folder, "run.resume": True}
         self.assertEqual(self.simulate(Drawing(), keys).model_sha256, self.simulate(Drawing()).model_sha256)
         self.assertRegex(self.log.text, "(?s)strategy.flat and strategy.parts share.*strategy.common is the class's")
+
+    @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
+    def test_a_module_with_its_state_dict_and_lambdas_is_restored(self):
+        import torch
+
+        class Stepping(gossamer.Strategy):
+            def __init__(self, decay):
+                self.net = torch.nn.ParameterList(map(torch.tensor, simulations.initial().values()))
+                self.weights = dict(zip(simulations.initial(), self.net.state_dict().values()))
+                self.optimizer = torch.optim.Adam(self.net.parameters(), 0.1)
+                self.schedule = torch.optim.lr_scheduler.LambdaLR(self.optimizer, lambda step: np.power(decay, step))
+                self.calls, self.row = collections.defaultdict(lambda: 0), self.net[0].data[0]
+
+            def update(self, round, model, mean):
+                self.calls[round % 3] += 1
+                for name, parameter in zip(self.weights, self.net):
+                    parameter.grad = -self.calls[round % 3] * torch.tensor(mean[name])
+                self.optimizer.step()
+                self.schedule.step()
+                return self.weights
+
+        keys = {"run.out": self.simulate(Stepping(0.5), {"run.rounds": 2}).folder, "run.resume": True}
+        self.assertEqual(self.simulate(Stepping(0.5), keys).model_sha256, self.simulate(Stepping(0.5)).model_sha256)
+        self.assertEqual(set(re.findall(r"strategy.(\w+) share memory", self.log.text)), {"row"})
+        self.refused(gossamer.UsageError, "schedule cannot be pickled", self.simulate, Stepping(np.array(0.5)))
 
     def test_a_fleet_equals_its_simulation(self):
         for number, (parts, config) in enumerate([

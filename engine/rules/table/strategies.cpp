@@ -26,6 +26,11 @@ void add_strategy_features(FeatureList& t) {
   t.require("topology.name", "parameter_server",
             "a strategy's plan() does not reach clients below aggregators");
 
+  t.feature("strategy_plan_evaluation", strategy_with("plan_evaluation"));
+  t.require(kNoiseAndMasks, "none", "a strategy's plan_evaluation() could single out a client");
+  t.require("topology.name", "parameter_server",
+            "a strategy's plan_evaluation() does not reach clients below aggregators");
+
   const std::string hidden = "hides the single updates that a strategy's aggregate() needs";
   t.feature("strategy_aggregate", strategy_with("aggregate"));
   t.require(kNoiseAndMasks, "none", hidden, "update()");

@@ -227,6 +227,10 @@ def named(model: object) -> Mapping[str, Any]:
             for name, (tensor, _) in _entries_of(model)[1].items()}
 
 
+def by_run_names(model: object, layout: Layout) -> dict[str, Any]:
+    return _renamed(model, layout)[1]
+
+
 def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
     """Returns the tensor of each entry of layout.sent, which has exactly its type and shape."""
     matches = _matched(tensors, layout, layout.sent)

@@ -12,6 +12,8 @@ from ..requests import count_of
 from .links import Connected, Link
 from .site import Functions
 
+SILENT = "it is not connected, or has not answered in time"
+
 
 class Answers(dict[int, Any]):
     """The sites' answers by client, in the order of their ids."""
@@ -25,7 +27,7 @@ class Answers(dict[int, Any]):
 def _read(data: bytes | None) -> tuple[bool, Any]:
     """Returns whether a site has answered, and its answer or else the reason."""
     if data is None:
-        return False, "it is not connected, or has not answered in time"
+        return False, SILENT
     if not data:
         return False, "it refuses by its policy: least_cohort"
     try:

@@ -124,8 +124,25 @@ def warn_of_leaks(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, mo
                       "each call sets that anew, turn the cache off, or build the model in the function")
 
 
+def _optimizers_of(model: Any) -> Iterator[Any]:
+    for layer in model._flatten_layers() if is_a(model, "keras", "Layer") else ():
+        for value in vars(layer).values():
+            held = value.values() if isinstance(value, dict) else value if isinstance(value, (list, tuple)) else [value]
+            yield from (one for one in held if is_a(one, "keras", "Optimizer"))
+
+
+def _reset_if_built(optimizer: Any) -> None:
+    """Only its first step tells which weights it trains."""
+    if optimizer.built:
+        config = optimizer.get_config()
+        if isinstance(config.get("learning_rate"), dict):  # a custom schedule cannot be found by its name
+            config["learning_rate"] = lambda: 0.0
+        (fresh := type(optimizer).from_config(config)).build(optimizer._trainable_variables)
+        optimizer.set_weights([variable.numpy() for variable in fresh.variables])
+
+
 class Snapshot(contextlib.ExitStack):
-    """Restores the modes of modules, unset gradients, estimators, and the optimizers of compiled Keras models."""
+    """Restores the modes of modules, unset gradients, estimators, and the optimizers of Keras models."""
 
     def __init__(self, values: Iterable[object], check: Callable[[object], object] = id) -> None:
         super().__init__()
@@ -148,5 +165,8 @@ class Snapshot(contextlib.ExitStack):
         if is_a(model, "keras", "Model") and model.built and getattr(model, "optimizer", None):
             if not model.optimizer.built:
                 model.optimizer.build(model.trainable_variables)
-            for variable in model.optimizer.variables:
+        for optimizer in _optimizers_of(model):
+            for variable in optimizer.variables:
                 self.callback(variable.assign, np.array(variable.numpy()))
+            if not optimizer.built:
+                self.callback(_reset_if_built, optimizer)

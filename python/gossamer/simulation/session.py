@@ -11,6 +11,7 @@ from .. import adapters, devices, evaluation
 from ..config import Config
 from ..errors import ConfigError, UsageError
 from ..evaluation import Evaluate, EvaluateClient
+from ..final_states import FinalStates
 from ..handle import Handle
 from ..interruption import Interruption
 from ..layout import Array, Layout
@@ -112,5 +113,6 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
         runner.raise_postponed()
         interruption.raise_if_requested(finished.folder)
         result = adapters.write(result, layout, lambda arrays: handle.load(finished.id, arrays))
+        states = FinalStates(len(sizes), handle.states(), finished.folder)
     failed = sorted(failures.kept, key=lambda failure: (failure.round, failure.client))
-    return Run(finished.folder, result, failed)._with_personal(layout)
+    return Run(finished.folder, result, failed)._with_personal(layout, states)

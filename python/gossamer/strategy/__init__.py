@@ -49,7 +49,7 @@ class Reply:
 
     @property
     def update(self) -> Mapping[str, Array]:
-        """The client's model minus the one that it has loaded, for parameters and buffers; read-only."""
+        """The client's model minus the loaded one or its `start`, for parameters and buffers; read-only."""
         return self._part(0)
 
     @property
@@ -120,6 +120,19 @@ class Strategy:
             The next model, with all names of `model`.
         """
         return {name: values + mean[name] for name, values in model.items()}
+
+    def plan_evaluation(self, round: int,
+                        clients: list[int]) -> Mapping[int, Mapping[str, Any] | None] | Iterable[int]:
+        """Chooses the clients that evaluate after the round's step, and tells each its `work.settings`.
+
+        Args:
+            round: The round, from 1.
+            clients: All who are there, or those that `server.evaluate_fraction` has drawn.
+
+        Returns:
+            As `plan()` does.
+        """
+        return clients
 
     def after_round(self, record: dict[str, Any], model: Arrays) -> bool | None:
         """Sees a round's result, after its evaluation.

@@ -1,16 +1,50 @@
 """Converts a strategy's attributes to bytes and back."""
 
 import inspect
+import io
 import itertools
+import operator
+import pickle
+import sys
+from types import ModuleType
 from typing import Any
 
 import numpy as np
 
 from .. import states
+from ..adapters import host_of, is_a
 from ..errors import UsageError
 from ..layout import Array
 from ..log import logger
 from . import Strategy
+
+
+def _function_in(python: str, pickled: bytes) -> Any:
+    """Checkpoints name this function."""
+    if python != sys.implementation.cache_tag:
+        raise UsageError(f"the strategy's checkpoint has a lambda as bytecode of {python}; resume with that Python")
+    return pickle.loads(pickled)
+
+
+class _Pickler(states.Pickler):
+    """Keeps tensors on their shared storages, and lambdas that use no variable which could change."""
+
+    def __init__(self, file: io.BytesIO) -> None:
+        super().__init__(file)
+        self._storages: dict[object, object] = {}
+
+    def reducer_override(self, value: Any) -> Any:
+        if is_a(value, "torch", "TypedStorage"):
+            memory = getattr(value, "_untyped_storage", value)
+            first = self._storages.setdefault((memory.data_ptr(), memory.nbytes(), value.dtype), value)
+            return NotImplemented if first is value else (operator.getitem, ([first], 0))
+        if states.is_local_function(value):
+            used = inspect.getclosurevars(value)
+            if all(isinstance(one, (int, float, str, tuple, ModuleType)) or inspect.isbuiltin(one)
+                   for one in [*used.nonlocals.values(), *used.globals.values(), *(value.__defaults__ or ())]):
+                import cloudpickle  # type: ignore[import, unused-ignore]  # it would slow down `import gossamer`
+                return _function_in, (sys.implementation.cache_tag, cloudpickle.dumps(value))
+        return super().reducer_override(value)
 
 
 def _functions_of(strategy: Strategy) -> dict[str, str]:
@@ -20,18 +54,21 @@ def _functions_of(strategy: Strategy) -> dict[str, str]:
             if inspect.isroutine(value) and id(getattr(value, "__self__", None)) not in owners}
 
 
-def _arrays_in(value: object, depth: int = 3) -> list[Array]:
+def _arrays_in(value: Any, depth: int = 3) -> list[Array]:
+    if is_a(value, "torch.nn", "Module"):
+        value = value.state_dict()
+    if is_a(value, "torch", "Tensor") and value.is_cpu and str(value.layout) == "torch.strided":
+        return [host_of(value)] if value.is_floating_point() else []
     if isinstance(value, (list, tuple, dict)) and depth:
         parts = itertools.islice(value.values() if isinstance(value, dict) else value, 8)  # a longer one is sampled
         return [array for part in parts for array in _arrays_in(part, depth - 1)]
     return [value] if isinstance(value, np.ndarray) else []
 
 
-def _warn_of_views(strategy: Strategy) -> None:
+def _sharing_memory(strategy: Strategy) -> set[tuple[str, str]]:
     arrays = {name: _arrays_in(value) for name, value in vars(strategy).items()}
-    for first, second in itertools.combinations(arrays, 2):
-        if any(a is not b and np.may_share_memory(a, b) for a in arrays[first] for b in arrays[second]):
-            logger.warning("strategy.%s and strategy.%s share memory, but are restored as copies", first, second)
+    return {(first, second) for first, second in itertools.combinations(arrays, 2)
+            if any(a is not b and np.may_share_memory(a, b) for a in arrays[first] for b in arrays[second])}
 
 
 def _warn_of_class_attributes(strategy: Strategy) -> None:
@@ -54,11 +91,12 @@ class Attributes:
         if isinstance(state, dict):
             state = {name: value for name, value in state.items() if name not in functions}
         try:
-            return states.dumps({"state": state, "first": self._first, "functions": functions}, "the strategy")
+            return states.dumps({"state": state, "first": self._first, "functions": functions}, "the strategy",
+                                _Pickler)
         except UsageError as whole:
             for name, value in state.items() if isinstance(state, dict) else ():
                 try:
-                    states.dumps({name: value}, f"strategy.{name}")
+                    states.dumps({name: value}, f"strategy.{name}", _Pickler)
                 except UsageError as error:  # an optimizer by itself has another fault
                     if str(error).endswith(str(whole).removeprefix("the strategy")):
                         raise UsageError(f"{error}; or leave it out in __getstate__()") from None
@@ -74,10 +112,12 @@ class Attributes:
         if state is not None and hasattr(strategy, "__setstate__"):
             strategy.__setstate__(state)
         else:
-            _warn_of_views(strategy)
+            sharing = _sharing_memory(strategy)
             for part in state if isinstance(state, tuple) else [state]:  # the second part has __slots__
                 for name, value in (part or {}).items():
                     object.__setattr__(strategy, name, value)
+            for names in sorted(sharing - _sharing_memory(strategy)):
+                logger.warning("strategy.%s and strategy.%s share memory, but are restored as copies", *names)
         _warn_of_class_attributes(strategy)
         for name, function in stored["functions"].items() - _functions_of(strategy).items():
             if inspect.ismethod(method := getattr(strategy, function, None)):

@@ -14,13 +14,14 @@ from ..errors import Error, UsageError
 from ..handle import Handle
 from ..layout import Array, Spec
 from ..log import logger
-from ..requests import AFTER_ROUND, AGGREGATE, PLAN, RESTORED, UPDATE, Request
+from ..requests import AFTER_ROUND, AGGREGATE, PLAN, PLAN_EVALUATION, RESTORED, UPDATE, Request
 from ..work import reason_of
 from . import Arrays, Mean, Reply, Strategy
 from .attributes import Attributes
 from .vectors import Vectors
 
-_METHODS = {PLAN: "plan", AGGREGATE: "aggregate", UPDATE: "update", AFTER_ROUND: "after_round"}
+_METHODS = {PLAN: "plan", AGGREGATE: "aggregate", UPDATE: "update", PLAN_EVALUATION: "plan_evaluation",
+            AFTER_ROUND: "after_round"}
 _MODEL = -1
 # By id: the strategies whose attributes a run has changed.
 _used: weakref.WeakValueDictionary[int, Strategy] = weakref.WeakValueDictionary()
@@ -105,8 +106,7 @@ class Runner:
         self._attributes = Attributes(strategy)
         self._first_state = self._attributes.dumps() if self._has_checkpoints else b""
         self._is_stale = id(strategy) in _used
-        handle.use_strategy("plan" in self._defined, "aggregate" in self._defined, "update" in self._defined,
-                            _extras_of(strategy))
+        handle.use_strategy(self._defined, _extras_of(strategy))
 
     @functools.cached_property
     def _vectors(self) -> Vectors:
@@ -157,7 +157,10 @@ class Runner:
         return self._vectors.named(self._vector(request, _MODEL), *roles)
 
     def _plan(self, request: Request) -> None:
-        self._handle.decide(request.id, orders=_orders_of(self._strategy.plan(request.round, json.loads(request.text))))
+        plan = getattr(self._strategy, _METHODS[request.task])(request.round, json.loads(request.text))
+        self._handle.decide(request.id, orders=_orders_of(plan))
+
+    _plan_evaluation = _plan
 
     def _aggregate(self, request: Request) -> None:
         def read(index: int) -> tuple[Arrays, Arrays]:

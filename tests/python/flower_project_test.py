@@ -44,8 +44,10 @@ def train(message, context):
     w = message.content["arrays"]["w"].numpy() + np.float32(change)
     if context.run_config["mode"] == "broken":
         raise OSError("no data")
+    if context.run_config["mode"] == "forget":
+        del context.state["own"]
     return Message(RecordDict({"arrays": ArrayRecord({"w": Array(w)}),
-                               "metrics": MetricRecord({"num-examples": k + 1})}), reply_to=message)
+                               "metrics": MetricRecord({"num-examples": k + 1, "train_loss": k})}), reply_to=message)
 
 @client.evaluate()
 def evaluate(message, context):
@@ -91,6 +93,24 @@ def overtake(grid):
     grid.push_messages(until("never", slow))
     return [0 if reply.has_error() else reply.content["own"]["calls"] for reply in replies]
 
+def expire(grid):
+    fast, slow, _ = grid.get_node_ids()
+    began = time.time()
+    assert grid.send_and_receive([message := Message(RecordDict(), fast, "query.place")], timeout=0) == []
+    grid.send_and_receive([Message(RecordDict(), fast, "query.place")])
+    answered = time.time()
+    first, = grid.pull_messages([message.metadata.message_id])
+    late, = grid.send_and_receive([Message(RecordDict(), slow, "query.hold", group_id="go", ttl=0.2)], timeout=100)
+    os.mkdir("go")
+    grid.send_and_receive([Message(RecordDict(), fast, "query.hold", group_id="go")])
+    return [began < first.metadata.created_at < answered, late.error.code]
+
+def again(grid):
+    fedavg = strategy.FedAvg(0.1, 0.0, 1, train_metrics_aggr_fn=print)
+    results = [fedavg.start(grid, ArrayRecord({"w": Array(np.zeros(2, np.float32))}), 1, 9, ConfigRecord({"lr": 1}))
+               for _ in range(4)]
+    return [result.train_metrics_clientapp[1]["train_loss"] for result in results]
+
 def numbered(nodes):
     content = RecordDict()
     for number, node in enumerate(nodes):
@@ -115,8 +135,8 @@ def main(grid, context):
         shared = RecordDict({"told": ConfigRecord({"number": 100})})
         replies = grid.send_and_receive([Message(shared, node, "query.draw") for node in grid.get_node_ids()])
         return print(json.dumps([reply.content["own"]["sum"] for reply in replies]))
-    if context.run_config["mode"] == "overtake":
-        return print(json.dumps(overtake(grid)))
+    if own := {"overtake": overtake, "expire": expire, "again": again, "forget": again}.get(context.run_config["mode"]):
+        return print(json.dumps(own(grid)))
     if context.run_config["mode"] == "late":
         for group in ("fail", "count"):
             messages = [Message(RecordDict(), node, "query.count", group_id=group) for node in grid.get_node_ids()]
@@ -177,6 +197,7 @@ class Projects(Federations):
         np.testing.assert_allclose(self.printed(self.command()), EXPECTED, atol=1e-6)
         self.assertIn("none of Gossamer's compression, privacy or resuming", self.errors)
         self.assertIn("with --engine this FedAvg", self.errors)
+        self.assertIn("the app seeds a global generator", self.errors)
         (self.top / "double.toml").write_text("step = 2")
         np.testing.assert_allclose(self.fleet(server=["--run-config", "double.toml"]), 2 * EXPECTED, atol=1e-6)
 
@@ -204,6 +225,19 @@ class Projects(Federations):
         self.assertEqual(others, [alone, alone])
         self.assertEqual([one // 10 for one in alone], list(range(10, 19)))
         self.assertEqual(len({round(one % 10, 9) for one in alone}), 9)
+
+    def test_a_reply_keeps_its_time_and_a_message_expires(self):
+        self.assertEqual(self.printed(self.command("--run-config=mode=expire", "--workers=2")), [True, 3])
+        (self.top / "go").rmdir()
+        self.assertEqual(self.fleet(server=["--run-config=mode=expire"]), [True, 3])
+
+    def test_the_engine_draws_anew_in_each_start_or_refuses_it(self):
+        flags = ["--engine", "--clients=9", "--workers=0", "run.seed=5"]
+        self.assertGreater(len(set(self.printed(self.command(*flags, "--run-config=mode=forget", kind="plain")))), 1)
+        self.assertRegex(self.errors, "(?s)ignores timeout.*ignores train_metrics_aggr_fn.*is a new run")
+        for mode, line in ("again", "lose Context.state"), ("forget", "resume the first one"):
+            process = self.command(*flags, f"--run-config=mode={mode}", f"run.out={mode}", "run.resume=1", kind="plain")
+            self.assertIn(line, self.end_of(process, 2)[1])
 
     def test_the_older_api(self):
         self.assertEqual(self.printed(self.command(kind="old")), [2])

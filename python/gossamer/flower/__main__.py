@@ -19,7 +19,7 @@ from .. import errors, questions
 from ..log import logger
 from ..questions.site import answer_runs
 from ..simulation.placement import Placement, default_workers
-from . import nodes, runs, stock
+from . import nodes, runs, seeding, stock
 from .apps import Project, app_of, read_toml
 from .grid import NodesGrid
 from .real_nodes import RealNodes, functions_of
@@ -79,10 +79,10 @@ def _flower_config(texts: list[str]) -> dict[str, Any]:
 
 class _NoGrid:
     def __init__(self, clients: int) -> None:
-        self.get_node_ids = lambda: list(range(nodes.FIRST_NODE, nodes.FIRST_NODE + clients))
+        self.get_node_ids = lambda: list(range(clients))  # as in each Context
 
     def __getattr__(self, name: str) -> NoReturn:
-        raise errors.UsageError(f"the app sends messages of its own, so leave out --engine; it replaces {stock.STOCK}")
+        raise errors.UsageError(f"the app uses grid.{name}, so leave out --engine; it replaces {stock.STOCK}")
 
 
 class Command(contextlib.ExitStack):
@@ -116,7 +116,14 @@ class Command(contextlib.ExitStack):
             self._with_grid()
 
     def _node(self) -> nodes.Node:
+        self._import("clientapp")
         return nodes.Node(self._project, self._node_config)
+
+    def _import(self, component: str) -> Any:
+        if self._args.join or self._args.serve:
+            return self._project.component(component)
+        with seeding.watched():
+            return self._project.component(component)
 
     def _executor(self) -> Executor | None:
         if (name := self._args.executor) is None:
@@ -163,7 +170,7 @@ class Command(contextlib.ExitStack):
         if self._settings and not self._args.serve:
             raise errors.UsageError(f"{self._args.settings[0]}: a simulated app has Gossamer's settings only with "
                                     "--engine; the app's own go after --run-config")
-        app = self._project.component("serverapp")
+        app = self._import("serverapp")
         logger.info("this run has Flower's rounds, and so none of Gossamer's compression, privacy or resuming")
         grid = NodesGrid(self._nodes(), self._project)
         with stock.intercepted(start):
@@ -172,19 +179,22 @@ class Command(contextlib.ExitStack):
 
     def _with_engine(self) -> None:
         def run(model: Any, settings: dict[str, Any], **named: Any) -> Any:
+            given: list[Any] = [self._settings]
+            if rounds.runs:
+                given.append(stock.settings_after(rounds.runs, runs.read_settings(given)))
             if not self._args.serve:
-                return runs.simulate(self._args.folder, model, clients=self._clients, config=[settings, self._settings],
+                return runs.simulate(self._args.folder, model, clients=self._clients, config=[settings, given],
                                      node_config=self._node_config, workers=self._args.workers, executor=executor,
                                      **named)
             at_sites = {"server.evaluate": "clients"} if app_of(self._args.folder, None).evaluates else None
             return runs.with_evaluation_if_possible(lambda evaluation: runs.serve(
                 model, self._args.serve, config=[at_sites, evaluation, settings, {"data.clients": self._clients},
-                                                 self._settings], **named))
+                                                 given], **named))
 
         executor = self._executor()
         rounds = stock.EngineRounds(run, self._clients, self._project.run_config)
         with stock.intercepted(rounds):
-            self._call_server_app(self._project.component("serverapp"), _NoGrid(self._clients))
+            self._call_server_app(self._import("serverapp"), _NoGrid(self._clients))
         if not rounds.runs:
             raise errors.UsageError(f"--engine has found no strategy to replace; it knows {stock.STOCK}")
         print(*rounds.runs, sep="\n")

@@ -91,7 +91,7 @@ class Bridge:
         if self.app.is_legacy:
             reply = replies.read_legacy(message, trains)
         else:
-            reply = replies.read(message, trains, self.weighted_by_key)
+            reply = replies.read(message, trains, self.weighted_by_key, SHARED_SETTING in work.config)
         if stored or context.state:
             work.state[_STATE] = recorddict_to_proto(context.state).SerializeToString()
         return reply

@@ -2,22 +2,45 @@
 
 import collections
 import copy
+import math
 import sys
 import threading
+import time
 import uuid
 from collections.abc import Iterable, Sequence
 from concurrent.futures import Future, wait
 from typing import Any
 
 from flwr.common import Message, RecordDict
+from flwr.common.constant import ErrorCode
 from flwr.server import Grid
 
 from ..errors import RunError, UsageError
-from ..log import logger
+from ..log import logger, warn_once
 from . import nodes
 from .apps import Project
 
 _PATIENT_S = 3600  # the default timeout of Flower's strategies
+
+
+def _expiry(message: Message) -> float:
+    return float(message.metadata.created_at + message.metadata.ttl)
+
+
+def _reply_to(header: Message, answer: nodes.Answer) -> Message:
+    reply = Message(answer.content, reply_to=header)
+    vars(reply.metadata).update({f"_{name}": value for name, value in answer.metadata.items()},
+                                _message_id=str(uuid.uuid4()))
+    return reply
+
+
+def _unless_expired(header: Message, answer: nodes.Answer | None, pulled_at: float) -> Message | None:
+    if pulled_at >= _expiry(header):
+        return _reply_to(header, nodes.failed("the message's ttl has passed", ErrorCode.MESSAGE_UNAVAILABLE))
+    reply = None if answer is None else _reply_to(header, answer)
+    if reply is not None and pulled_at > _expiry(reply):
+        return _reply_to(header, nodes.failed("the reply's ttl has passed", ErrorCode.REPLY_MESSAGE_UNAVAILABLE))
+    return reply
 
 
 class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
@@ -45,7 +68,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
             logger.warning("the app has ended before %d of its messages were answered", unanswered)
 
     def set_run(self, run: Any) -> None:
-        pass
+        warn_once("Grid.set_run() is ignored, since there is one run")
 
     @property
     def run(self) -> Any:
@@ -64,20 +87,38 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         return list(self._push(messages, None, True))
 
     def pull_messages(self, message_ids: Iterable[str]) -> list[Message]:
+        return self._pull(message_ids, has_waited=False)
+
+    def _pull(self, message_ids: Iterable[str], has_waited: bool) -> list[Message]:
         replies = []
         with self._lock:
             for key in message_ids:
-                if key in self._pushed and self._pushed[key][1].done():
-                    header, answer = self._pushed.pop(key)
-                    self._error = self._error or answer.exception()
-                    replies.append(Message(answer.result(), reply_to=header))
-                    self._count(header, replies[-1].has_error())
+                if key not in self._pushed:
+                    warn_once("pull_messages() leaves out ids that are unknown or answered; Flower gives an error each")
+                    continue
+                (header, future), answer, now = self._pushed[key], None, time.time()
+                if future.done():
+                    self._error = self._error or future.exception()
+                    answer = future.result()
+                    if has_waited:  # Flower would have pulled it at once
+                        now = min(now, answer.metadata.get("created_at", now))
+                if (reply := _unless_expired(header, answer, now)) is not None:
+                    replies.append(reply)
+                    self._count(self._pushed.pop(key)[0], reply.has_error())
         return replies
 
     def send_and_receive(self, messages: Iterable[Message], *, timeout: float | None = None) -> list[Message]:
-        pushed = self._push(messages, timeout, timeout is not None and timeout < _PATIENT_S)
-        wait(pushed.values(), None if self._nodes.enforce_timeouts else timeout)
-        replies = self.pull_messages(pushed)
+        if timeout is not None and timeout <= 0:
+            self.push_messages(messages)
+            return []
+        pushed = self._push(messages, timeout, False)
+        end = math.inf if timeout is None else time.time() + timeout
+        for header, answer in pushed.values():
+            # Real sites' answers come together, so a timely one may come after its ttl.
+            last = math.inf if self._nodes.enforce_timeouts else min(end, _expiry(header))
+            while not answer.done() and (left := last - time.time()) > 0:
+                wait([answer], min(left, _PATIENT_S))
+        replies = self._pull(pushed, has_waited=True)
         with self._lock:
             for late in pushed.keys() & self._pushed.keys():
                 self._count(self._pushed.pop(late)[0], True)
@@ -97,16 +138,17 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         return header
 
     def _push(self, messages: Iterable[Message], timeout: float | None,
-              is_urgent: bool) -> dict[str, Future[nodes.Answer]]:
+              is_urgent: bool) -> dict[str, tuple[Message, Future[nodes.Answer]]]:
         pushed, sent = {}, []
         # A generator may change a content between two messages.
         for group in [messages] if isinstance(messages, Sequence) else ([message] for message in messages):
             for header, encoded in zip(list(map(self._header_of, group)), self._nodes.encode(group)):
                 own = header.metadata
-                sent.append(nodes.Sent(own.dst_node_id - nodes.FIRST_NODE, encoded, timeout or own.ttl, is_urgent,
-                                       Future()))
+                patience = min(timeout or own.ttl, own.ttl)
+                sent.append(nodes.Sent(own.dst_node_id - nodes.FIRST_NODE, encoded, patience,
+                                       is_urgent or patience < _PATIENT_S, Future()))
                 pushed[own.message_id] = header, sent[-1].answer
         with self._lock:
             self._pushed |= pushed
         self._nodes.send(sent)
-        return {key: answer for key, (_, answer) in pushed.items()}
+        return pushed

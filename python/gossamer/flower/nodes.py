@@ -3,7 +3,7 @@
 import importlib
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
-from typing import Any, NamedTuple, Protocol, TypeAlias
+from typing import Any, NamedTuple, Protocol
 
 from flwr.common import Context, Error, Message, RecordDict
 from flwr.common.constant import ErrorCode
@@ -13,7 +13,12 @@ from .apps import Project
 RUN_ID = 1
 SERVER_NODE, FIRST_NODE = 1, 1000  # Flower reserves the lowest ids
 
-Answer: TypeAlias = RecordDict | Error
+
+class Answer(NamedTuple):
+    """The parts of a reply that are its client's to choose. The others follow from the message."""
+
+    content: RecordDict | Error
+    metadata: Mapping[str, Any] = {}
 
 
 class Sent(NamedTuple):
@@ -41,11 +46,12 @@ class Nodes(Protocol):
 
 
 def answer_in(reply: Message) -> Answer:
-    return reply.error if reply.has_error() else reply.content
+    return Answer(reply.error if reply.has_error() else reply.content,
+                  {name: getattr(reply.metadata, name) for name in ("created_at", "ttl", "group_id")})
 
 
-def failed(reason: str) -> Error:
-    return Error(ErrorCode.CLIENT_APP_RAISED_EXCEPTION, reason)
+def failed(reason: str, code: int = ErrorCode.CLIENT_APP_RAISED_EXCEPTION) -> Answer:
+    return Answer(Error(code, reason))
 
 
 def take_identity(node: int) -> None:

@@ -7,11 +7,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from flwr.common import Message, RecordDict
+from flwr.common.constant import ErrorCode
 from flwr.common.serde import message_from_proto, message_to_proto
 from flwr.proto.message_pb2 import Message as WireMessage
 from google.protobuf.message import DecodeError  # type: ignore[import, unused-ignore]
 
 from ..questions import Sites
+from ..questions.asking import SILENT
 from ..questions.site import Functions
 from .nodes import Answer, Node, Sent, answer_in, failed
 
@@ -93,10 +95,16 @@ class RealNodes:
                 for sent in taken:
                     sent.answer.set_result(answers.pop(sent.client))
 
+    def _failure(self, client: int, reason: str) -> Answer:
+        if reason != SILENT:
+            return failed(reason)
+        is_late = client in self.connected()
+        return failed(reason, ErrorCode.REPLY_MESSAGE_UNAVAILABLE if is_late else ErrorCode.NODE_UNAVAILABLE)
+
     def _exchange(self, taken: list[Sent]) -> dict[int, Answer]:
         received = self._sites.ask_each(_QUESTION, {sent.client: sent.encoded for sent in taken},
                                         timeout=max(sent.timeout_s for sent in taken), partial=True)
-        answers = {client: failed(reason) for client, reason in received.missing.items()}
+        answers = {client: self._failure(client, reason) for client, reason in received.missing.items()}
         for client in list(received):
             try:
                 answers[client] = answer_in(_decoded(received.pop(client)))

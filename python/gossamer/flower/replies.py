@@ -33,7 +33,7 @@ def _warn_once(text: str) -> None:
     logger.warning("%s", text)
 
 
-def _metrics_of(values: Mapping[str, Any], trains: bool) -> dict[str, float]:
+def _metrics_of(values: Mapping[str, Any], trains: bool, keeps_names: bool = False) -> dict[str, float]:
     """Returns the numbers under the app's names. The usual names give the run's loss and accuracy."""
     metrics: dict[str, float] = {}
     for name, value in values.items():
@@ -50,7 +50,7 @@ def _metrics_of(values: Mapping[str, Any], trains: bool) -> dict[str, float]:
         return next((prefix + word for prefix in _PREFIXES[trains] for word in words if prefix + word in metrics), None)
 
     if loss := first("loss"):
-        metrics["loss"] = metrics.pop(loss)
+        metrics["loss"] = metrics[loss] if keeps_names else metrics.pop(loss)
     if not trains and (accuracy := first("accuracy", "acc")):
         # One reply does not tell whether 0.5 is a percentage, so each also keeps the value under the app's name.
         value = metrics["app_accuracy" if accuracy == "accuracy" else accuracy] = metrics.pop(accuracy)
@@ -75,8 +75,8 @@ def _only(records: Mapping[str, Any], kind: str) -> Any:
     return next(iter(records.values()))
 
 
-def read(message: Any, trains: bool, weight_key: str) -> Reply:
-    """Reads a reply of the Message API."""
+def read(message: Any, trains: bool, weight_key: str, keeps_names: bool) -> Reply:
+    """Reads a reply of the Message API. A ServerApp looks its metrics up, so for it the loss `keeps_names`."""
     content = _content_of(message)
     values = dict(_only(content.metric_records, "MetricRecord"))
     if weight_key not in values:
@@ -84,7 +84,7 @@ def read(message: Any, trains: bool, weight_key: str) -> Reply:
                        "or another name as weighted_by_key")
     examples = count_of(weight_key, values.pop(weight_key), 0)
     record = _only(content.array_records, "ArrayRecord") if trains and examples else None
-    return Reply(record, examples, _metrics_of(values, trains))
+    return Reply(record, examples, _metrics_of(values, trains, keeps_names))
 
 
 def read_legacy(message: Any, trains: bool) -> Reply:

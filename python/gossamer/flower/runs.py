@@ -15,6 +15,7 @@ from ..log import logger
 from ..requests import DECLARE, count_of
 from ..run import Run
 from ..strategy import Strategy
+from . import seeding
 from .apps import app_of, is_one_client
 from .attempts import Attempts
 from .bridge import Bridge, Values
@@ -27,7 +28,7 @@ def _with_all_clients(config: Config) -> list[Any]:
     return [None if is_chosen else {"cohort.fraction": 1}, config]
 
 
-def _settings(config: Config, examples: Sequence[int] | None = None) -> Mapping[str, Any]:
+def read_settings(config: Config, examples: Sequence[int] | None = None) -> Mapping[str, Any]:
     """Lets the library read the settings, which may be in files. No run begins without a model."""
     with Handle("serve" if examples is None else "simulate", config, False, examples) as handle:
         while handle.next().task != DECLARE:
@@ -109,7 +110,7 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
         The finished run, whose `model` is a dict of arrays.
     """
     arrays = arrays_of(model)
-    roles = roles_of(model, arrays, roles, lambda: _settings(config))
+    roles = roles_of(model, arrays, roles, lambda: read_settings(config))
     return server.serve(arrays, listen, config=_with_all_clients(config), roles=roles,
                         evaluate=evaluate, listening=listening, progress=progress, strategy=strategy)
 
@@ -163,8 +164,10 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
         raise UsageError("expected either clients, a number, or examples, a list with a number per client")
     arrays = arrays_of(model)
     sizes = [1] * count_of("clients", clients) if examples is None else examples
-    roles = roles_of(model, arrays, roles, lambda: _settings(config, [1] * len(sizes)))
-    bridge = Bridge(app_of(app, run_config), list(arrays), frozen_of(arrays, roles), node_config, train_config,
+    roles = roles_of(model, arrays, roles, lambda: read_settings(config, [1] * len(sizes)))
+    with seeding.watched():
+        app = app_of(app, run_config)
+    bridge = Bridge(app, list(arrays), frozen_of(arrays, roles), node_config, train_config,
                     evaluate_config, weighted_by_key, arrayrecord_key, configrecord_key)
     start = functools.partial(simulation.simulate, bridge.train, arrays, roles=roles, examples=sizes,
                               evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,

@@ -64,7 +64,7 @@ def main() -> None:
     net = nn.Sequential(nn.Linear(64, 128), nn.Tanh(), nn.Linear(128, 10))
 
     def with_weights(model: nn.Module, weights: dict[str, Any]) -> nn.Module:
-        model.load_state_dict({name: torch.from_numpy(values) for name, values in weights.items()})
+        model.load_state_dict({name: torch.tensor(values) for name, values in weights.items()})
         return model
 
     def accuracy(model: nn.Module, client: int) -> float:

@@ -15,6 +15,8 @@ _FEWEST_VALUES = 16  # a smaller array may be near by chance
 
 def shifted(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], start: object) -> list[Array]:
     """Returns the host arrays of loaded + (trained - start), whose update is the change since `start`."""
+    if isinstance(start, Mapping):  # a scalar, such as batch norm's counter, comes as a plain number in settings
+        start = {name: np.asarray(value) if isinstance(value, (int, float)) else value for name, value in start.items()}
     given, ends, bases = adapters.by_run_names(start, layout), layout.named(trained), layout.named(loaded)
     for name in given.keys() - layout.names:
         raise TensorError(f"start: the run has no tensor {name}")

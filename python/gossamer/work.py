@@ -5,6 +5,7 @@ import opcode
 import os
 import sys
 import traceback
+import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import MappingProxyType, TracebackType
 from typing import Any, Protocol
@@ -16,7 +17,7 @@ from .adapters import Model
 from .config import Value
 from .errors import Error, ForkError, NumberError, RunError, UsageError
 from .layout import Array, Layout, widened
-from .log import logger, warn_once
+from .log import logger
 from .lots import Lots
 from .requests import EVALUATE, Request, Result, count_of, numbers_of
 
@@ -31,6 +32,9 @@ class Source(Protocol):
     def load(self, request: int, arrays: Sequence[Array]) -> None: ...
     def answer(self, request: int, result: Result) -> None: ...
     def called_off(self, request: int) -> bool: ...
+
+
+_warned_of_start: weakref.WeakSet[Source] = weakref.WeakSet()
 
 
 def reason_of(error: BaseException) -> str:
@@ -353,7 +357,8 @@ class Work:
         layout, config = self._source.layout, self._source.config
         state = self._request.state if "aggregate" in str(config["server.strategy"]) else b""
         compresses = config["compression.up"] != "none" or config["compression.down"] != "none"
-        if start is None and not (compresses and (self._request.settings or state)):
+        may_warn = compresses and (self._request.settings or state) and self._source not in _warned_of_start
+        if start is None and not may_warn:
             return trained
         self._source.load(self._request.id, loaded := layout.empty())
         if start is not None:
@@ -361,9 +366,10 @@ class Work:
         # Read again, since the loop may have trained these arrays in place.
         settings = self._request.settings and payloads.loads(self._request.settings, "the server's settings")
         if starts.has_nearer_start(layout, trained, loaded, [settings, states.loads(state)]):
-            warn_once("a client seems to train from another model than the global one. Compression then distorts the "
-                      "whole distance between the two; name that model with work.submit(..., start=), and add "
-                      "reply.update to it")
+            _warned_of_start.add(self._source)
+            logger.warning("a client seems to train from another model than the global one, so compression distorts "
+                           "the whole distance between them; name that model with work.submit(..., start=), and add "
+                           "reply.update to it")
         return trained
 
     def _fill(self, arrays: Sequence[Array]) -> None:

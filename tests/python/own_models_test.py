@@ -11,7 +11,6 @@ import gossamer
 import simulations
 import strategies
 from federations import LIMIT_S, Federations
-from gossamer import log
 from strategy_test import SECURE, with_methods
 
 MODEL = {"w": np.zeros(64, np.float32), "count": np.zeros((), np.int64), "half": np.zeros(2, np.float16)}
@@ -21,15 +20,14 @@ FAR = np.random.default_rng(0).normal(0, 10, (4, 64)).astype(np.float32)
 
 class OwnModels(gossamer.Strategy):
     def __init__(self):
-        self.own = [{"w": row, "count": np.float32([5]).reshape(())} for row in FAR]
+        self.own = [{"w": row, "count": 5} for row in FAR]
 
     def plan(self, round, clients):
         return {client: self.own[client] for client in clients}
 
     def aggregate(self, round, model, replies):
         for reply in replies:
-            self.own[reply.client] = {name: np.asarray(values + reply.update[name])
-                                      for name, values in self.own[reply.client].items()}
+            self.own[reply.client] = {name: old + reply.update[name] for name, old in self.own[reply.client].items()}
         return replies[0].update
 
 
@@ -54,7 +52,6 @@ def evaluate(work):
 
 class Runs(Federations):
     def simulate(self, function, config=None, model=MODEL, **named):
-        log.warn_once.cache_clear()
         return simulations.simulate(self.folder, function, [{"run.overwrite": True}, config], model=model, **named)
 
 

@@ -50,6 +50,7 @@ class Saving(Federations):
         torch.testing.assert_close(net.state_dict(), before.state_dict(), rtol=0, atol=0)
         self.assertTrue(net.first.bias.grad is gradient and gradient.sum() == 4 and net.last.bias.grad is None)
         self.assertEqual(os.listdir(self.top), [file.name])
+        self.assertIn("forward() changes Net.calls, but", self.log.text)
         for private in x.numpy().tobytes(), __file__.encode():
             self.assertNotIn(private, file.read_bytes())
         outputs = []
@@ -64,12 +65,12 @@ class Saving(Federations):
             backward = staticmethod(lambda _, gradient: -gradient)
 
         hooked = with_middle(lambda _, x: x)
-        hooked.first.weight.register_hook(lambda gradient: gradient / 2)
+        hooked.first.weight.register_hook(lambda gradient: gradient.clamp(-99, 99))
         merging = with_middle(lambda _, x: x)
         merging.first.train = lambda mode: mode or merging.first.weight.data.mul_(2)
         (file := self.top / "net.pt2").write_text("older")
         for net, line in [(with_middle(lambda _, x: Reversed.apply(x)), "gradient of norm.bias differs by 200%"),
-                          (hooked, "gradient of first.weight differs by 100%"),
+                          (hooked, "first.weight has a hook"),
                           (merging, "in evaluation on a batch of 3, output 0"),
                           (with_middle(lambda _, x: x if random.random() < 1 else -x), "draws from random"),
                           (with_middle(lambda _, x: x + 0 * np.random.rand()), "draws from random"),

@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import functools
+import math
 import pickle
 import random
 from collections.abc import Callable, Iterator
@@ -13,10 +14,12 @@ import torch
 from torch.utils._pytree import tree_flatten, tree_map
 
 from ..errors import UsageError
+from ..log import logger
 from ..simulation.isolation import kept_generators
 
 Tensors = dict[str, torch.Tensor]
-_CAUSES = {"output": "forward() may depend on a Python value or a cache that changes, or on the batch size",
+_CAUSES = {"output": "causes may be a Python value or cache that changes, the batch size, or an eval() that merges "
+                     "weights",
            "the gradient of": "an export loses a custom backward(), hooks on gradients and inference_mode()",
            "buffer": "forward() may change it through .data"}
 
@@ -47,7 +50,7 @@ def _restore(tensor: torch.Tensor, memory: torch.Tensor, values: torch.Tensor, g
 
 @contextlib.contextmanager
 def unchanged(net: torch.nn.Module) -> Iterator[None]:
-    """Restores the module's attributes and tensors, and the generators. A copy would lack its hooks on gradients."""
+    """Restores the module's attributes and tensors, and the generators. Not every module can be copied."""
     with kept_generators(), contextlib.ExitStack() as restore:
         for own in map(vars, net.modules()):
             for value in [own, *own.values(), *own["_parameters"].values(), *own["_buffers"].values()]:
@@ -114,6 +117,19 @@ def _first_difference(found: Tensors, right: Tensors, is_one_vector: bool) -> st
     return None
 
 
+def refuse_hooks(net: torch.nn.Module) -> None:
+    """A comparison misses a hook that leaves the example's gradients alone."""
+    for name, owner in [*net.named_parameters(), *net.named_modules()]:
+        if any(getattr(owner, f"_{kind}_hooks", None) for kind in ("backward", "backward_pre", "post_accumulate_grad")):
+            raise UsageError(f"{name or 'the module'} has a hook on its gradient, which an export loses; remove it, or "
+                             "train the module in a Python loop")
+
+
+def _python_numbers(net: torch.nn.Module) -> dict[str, float]:
+    return {f"{type(part).__name__}.{name}": value for part in net.modules() for name, value in vars(part).items()
+            if type(value) in (int, float) and math.isfinite(value)}
+
+
 def compare(net: torch.nn.Module, program: Any, example: Example, training: bool) -> None:
     """Raises UsageError for the first difference. It changes the module, which comes as it trains."""
     def refuse(difference: str) -> NoReturn:
@@ -128,9 +144,11 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
     own = {name: copied(tensor) for name, tensor in (program.constants | _tensors_of(net)).items()}
     if not training:
         net.eval()  # the file has only the weights from before
-    for size in (5, 3) if training else (3, 1):
+    sizes = (5, 3) if training else (3, 1)
+    for size in sizes:
         batch = example.rows(size, lambda rows: _shaken(rows) if (rows == rows[0]).all() and size > 1 else rows)
         live, draws = batch.rows(size), pickle.dumps((random.getstate(), np.random.get_state()))
+        numbers = _python_numbers(net)
         try:
             right = _results(lambda: net(*live.positional, **live.named), lambda: _tensors_of(net), training)
         except Exception:
@@ -148,3 +166,9 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
         for kind in right:
             if difference := _first_difference(found[kind], right[kind], kind == "the gradient of"):
                 refuse(f"{kind} {difference} ({_CAUSES[kind]})")
+    # A number that follows the batch size is set anew in each call.
+    counters = [name for name, value in _python_numbers(net).items()
+                if numbers.get(name, value) not in (value, value * sizes[0] / sizes[1])]
+    if training and counters:
+        logger.warning("forward() changes %s, but the file keeps the present value; if it matters, make it a float "
+                       "buffer", ", ".join(counters))

@@ -4,6 +4,7 @@ import inspect
 import os
 import shutil
 import tempfile
+import warnings
 import zipfile
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,7 @@ from typing import Any
 import torch
 
 from ..errors import FileError, UsageError
-from .export_checks import Example, compare, unchanged
+from .export_checks import Example, compare, refuse_hooks, unchanged
 
 _EVALUATION = "gossamer/evaluation"  # a folder of the archive that PyTorch ignores
 
@@ -22,11 +23,13 @@ def _exported(net: torch.nn.Module, example: Example, training: bool) -> Any:
     for tensor in blank.tensors():
         shapes[tensor] = {0: export.Dim.DYNAMIC}
     try:
-        program = export.export(net, *blank, dynamic_shapes=shapes)
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", ".*_flat_weights")  # of every recurrent layer
+            program = export.export(net, *blank, dynamic_shapes=shapes)
     except Exception as error:
         reason = str(error).strip().partition("\n")[0]
         raise UsageError(f"torch.export fails on the module in {'training' if training else 'evaluation'} mode, "
-                         f"for batches of any size: {reason}") from error
+                         f"for batches of any size ({reason}); try TorchScript, or a Python loop") from error
     for part in program.graph_module.modules():
         for node in part.graph.nodes:
             node.meta.pop("stack_trace", None)  # this machine's paths, and lines of source
@@ -73,6 +76,7 @@ def save(net: torch.nn.Module, /, *example: Any, path: str | os.PathLike[str], *
     if not isinstance(net, torch.nn.Module):
         raise UsageError(f"the module has type {type(net).__name__}; expected a torch.nn.Module")
     net = getattr(net, "_orig_mod", net)  # of torch.compile()
+    refuse_hooks(net)
     if "use_cache" in list(inspect.signature(net.forward).parameters)[len(example):]:
         named.setdefault("use_cache", False)
     inputs = Example(example, named)

@@ -50,6 +50,7 @@ TEST(Csv, RefusalsNameFileOffsetLineAndReason) {
   EXPECT_THAT(csv_refusal("a,b,c\n"), HasSubstr("f: offset 6: no rows"));
   EXPECT_THAT(csv_refusal("1,2,0\n1,2\n"), HasSubstr("f: offset 6: line 2: 2 fields; expected 3 as above"));
   EXPECT_THAT(csv_refusal("1,2,0\n1,x,0\n"), HasSubstr("f: offset 6: line 2: 'x'; expected a finite number"));
+  EXPECT_THAT(csv_refusal("1,2,0\n1,−0.8\x1b,0\n"), HasSubstr("'−0.8\\x1b'"));
   EXPECT_THAT(csv_refusal("1,2,0\n1,nan,0\n"), HasSubstr("'nan'; expected a finite number"));
   EXPECT_THAT(csv_refusal("1,2,0\n1,1e60,0\n"), HasSubstr("'1e60'; expected a finite number"));
   EXPECT_THAT(csv_refusal("1,2,0.5\n"), HasSubstr("f: offset 0: line 1: label '0.5'; expected an integer"));

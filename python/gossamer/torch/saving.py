@@ -24,7 +24,7 @@ def _exported(net: torch.nn.Module, example: Example, training: bool) -> Any:
         shapes[tensor] = {0: export.Dim.DYNAMIC}
     try:
         with warnings.catch_warnings():
-            warnings.filterwarnings("ignore", ".*_flat_weights")  # of every recurrent layer
+            warnings.filterwarnings("ignore", ".*_flat_weights")  # every recurrent layer causes it
             program = export.export(net, *blank, dynamic_shapes=shapes)
     except Exception as error:
         reason = str(error).strip().partition("\n")[0]
@@ -75,7 +75,7 @@ def save(net: torch.nn.Module, /, *example: Any, path: str | os.PathLike[str], *
         raise UsageError(f"save() needs PyTorch 2.9 or newer; with {torch.__version__}, use torch.jit.script()")
     if not isinstance(net, torch.nn.Module):
         raise UsageError(f"the module has type {type(net).__name__}; expected a torch.nn.Module")
-    net = getattr(net, "_orig_mod", net)  # of torch.compile()
+    net = getattr(net, "_orig_mod", net)  # unwraps torch.compile()
     refuse_hooks(net)
     if "use_cache" in list(inspect.signature(net.forward).parameters)[len(example):]:
         named.setdefault("use_cache", False)

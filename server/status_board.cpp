@@ -14,9 +14,11 @@ void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::
   if (std::ssize(points) == kMost) {
     const auto spacing =
         static_cast<Round>(std::bit_ceil(static_cast<std::uint64_t>(round / (kMost * 9 / 10) + 1)));
-    const auto dense =
-        std::ranges::unique(points, {}, [&](const auto& point) { return point.first / spacing; });
-    points.erase(dense.begin(), dense.end());
+    const auto are_close = [&](const auto& a, const auto& b) {
+      return a.first / spacing == b.first / spacing;
+    };
+    // Clang 14 cannot compile the subrange that std::ranges::unique returns.
+    points.erase(std::unique(points.begin(), points.end(), are_close), points.end());
   }
   points.emplace_back(round, *value);
 }

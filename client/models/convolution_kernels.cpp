@@ -19,8 +19,12 @@ namespace gossamer::HWY_NAMESPACE {
 // An image is covered by tiles of 2x2 outputs, each of which needs 4x4 inputs. A transformed tile has 16
 // places, and at each place a convolution is a matrix product over the channels.
 inline constexpr std::size_t kPlaces = 16, kTaps = 9;
-// So many tiles are transformed at a time, which keeps them in the second cache.
-inline constexpr std::size_t kTilesAtOnce = 120;
+// So many tiles are transformed at a time: few stay in the second cache, and many share a read of large
+// weights.
+inline constexpr std::size_t kFewTiles = 36, kManyTiles = 132;
+HWY_INLINE std::size_t tiles_at_once(const ConvolutionShape& shape, std::size_t tiles) {
+  return std::min(tiles, shape.in * shape.out <= std::size_t{128} * 128 ? kFewTiles : kManyTiles);
+}
 inline constexpr std::size_t kConvolutionDepth = 256;
 
 // Rows whose lengths are powers of two would compete for the same few lines of the cache.
@@ -161,33 +165,36 @@ struct Weights {
   bool turned;
 };
 
-// panel [place][row][panel_columns()], for the columns from `column` on.
+// panel [place][rows + 1][panel_columns()], for the columns from `column` on.
 void make_panel(const Weights& weights, std::size_t rows, std::size_t column, float* panel) {
   const RowFloats d;
   const std::size_t width = panel_columns();
   float taps[kTaps][kPanelColumns];
   for (std::size_t row = 0; row < rows; ++row) {
     const float* from = weights.values + row * weights.row_step + column * weights.column_step;
+    const std::size_t ahead = std::min<std::size_t>(4, rows - 1 - row) * weights.row_step;
     for (std::size_t j = 0; j < width; ++j, from += weights.column_step) {
-      for (std::size_t tap = 0; tap < kTaps; ++tap)
-        taps[tap][j] = from[weights.turned ? kTaps - 1 - tap : tap];
+      __builtin_prefetch(from + ahead);
+      for (std::size_t tap = 0; tap < kTaps; ++tap) taps[tap][j] = from[tap];
     }
     for (std::size_t half = 0; half < width; half += hn::Lanes(d)) {
-      const auto tap = [&](std::size_t i) { return hn::LoadU(d, taps[i] + half); };
+      const auto tap = [&](std::size_t i) {
+        return hn::LoadU(d, taps[weights.turned ? kTaps - 1 - i : i] + half);
+      };
       const std::array<Four, 3> lines{weight_line(tap(0), tap(1), tap(2)),
                                       weight_line(tap(3), tap(4), tap(5)),
                                       weight_line(tap(6), tap(7), tap(8))};
       for (std::size_t i = 0; i < 4; ++i) {
         const Four values = weight_line(lines[0][i], lines[1][i], lines[2][i]);
         for (std::size_t j = 0; j < 4; ++j)
-          hn::StoreU(values[j], d, panel + ((4 * j + i) * rows + row) * width + half);
+          hn::StoreU(values[j], d, panel + ((4 * j + i) * (rows + 1) + row) * width + half);
       }
     }
   }
 }
 
-// The way back: `sums` [place][out][panel_columns()] to the weights' gradients of the inputs from `column`
-// on.
+// The way back: `sums` [place][out + 1][panel_columns()] to the weights' gradients of the inputs from
+// `column` on.
 void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t column, float* gradient) {
   const RowFloats d;
   const std::size_t width = panel_columns();
@@ -198,7 +205,7 @@ void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t 
       for (std::size_t i = 0; i < 4; ++i) {
         Four values;
         for (std::size_t j = 0; j < 4; ++j)
-          values[j] = hn::LoadU(d, sums + ((4 * j + i) * out + row) * width + half);
+          values[j] = hn::LoadU(d, sums + ((4 * j + i) * (out + 1) + row) * width + half);
         const auto three = weight_line_back(values);
         for (std::size_t j = 0; j < 3; ++j) lines[j][i] = three[j];
       }
@@ -219,14 +226,15 @@ void filter_images(const ConvolutionShape& shape, const float* x, const Weights&
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
   const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
-  const std::size_t step = row_step(shape.in), panel_size = kPlaces * shape.in * width;
+  const std::size_t step = row_step(shape.in), panel_size = kPlaces * (shape.in + 1) * width;
+  const std::size_t most = tiles_at_once(shape, tiles);
   // Weights that are needed once are not kept.
-  const bool once = tiles <= kTilesAtOnce;
-  FloatBuffer transformed(kPlaces * std::min(tiles, kTilesAtOnce) * step);
-  FloatBuffer products(kPlaces * std::min(tiles, kTilesAtOnce) * width);
+  const bool once = tiles == most;
+  FloatBuffer transformed(kPlaces * most * step);
+  FloatBuffer products(kPlaces * most * width);
   FloatBuffer panels((once ? 1 : shape.out / width) * panel_size);
-  for (std::size_t first = 0; first < tiles; first += kTilesAtOnce) {
-    const std::size_t count = std::min(kTilesAtOnce, tiles - first);
+  for (std::size_t first = 0; first < tiles; first += most) {
+    const std::size_t count = std::min(most, tiles - first);
     inputs.load_inputs(x, first, count, transformed.data());
     for (std::size_t column = 0; column < shape.out; column += width) {
       float* const panel = panels.data() + (once ? 0 : column / width) * panel_size;
@@ -234,7 +242,7 @@ void filter_images(const ConvolutionShape& shape, const float* x, const Weights&
       for (std::size_t place = 0; place < kPlaces; ++place) {
         for (std::size_t k = 0; k < shape.in; k += kConvolutionDepth) {
           add_all_rows(count, {transformed.data() + place * count * step + k, step, 1},
-                       {panel + (place * shape.in + k) * width, width},
+                       {panel + (place * (shape.in + 1) + k) * width, width},
                        std::min(kConvolutionDepth, shape.in - k),
                        {products.data() + place * count * width, width, k == 0});
         }
@@ -260,23 +268,28 @@ void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const
       outputs(shape.height, shape.width, shape.out);
   const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
   const std::size_t in_step = row_step(shape.in), out_step = row_step(shape.out);
-  const std::size_t panel_size = kPlaces * shape.out * width;
-  const bool once = tiles <= kTilesAtOnce;
-  FloatBuffer transformed(kPlaces * std::min(tiles, kTilesAtOnce) * in_step);
-  FloatBuffer deltas(kPlaces * std::min(tiles, kTilesAtOnce) * out_step);
-  FloatBuffer panels((once ? 1 : shape.in / width) * panel_size);
-  for (std::size_t first = 0; first < tiles; first += kTilesAtOnce) {
-    const std::size_t count = std::min(kTilesAtOnce, tiles - first);
+  const std::size_t panel_size = kPlaces * (shape.out + 1) * width;
+  const std::size_t most = tiles_at_once(shape, tiles);
+  // With few tiles a panel of sums stays in the cache; with more, a place's deltas do.
+  const std::size_t columns = tiles <= kFewTiles ? width : shape.in;
+  FloatBuffer transformed(kPlaces * most * in_step);
+  FloatBuffer deltas(kPlaces * most * out_step);
+  FloatBuffer panels(columns / width * panel_size);
+  for (std::size_t first = 0; first < tiles; first += most) {
+    const std::size_t count = std::min(most, tiles - first);
     inputs.load_inputs(x, first, count, transformed.data());
     outputs.load_output_gradients(grad_y, first, count, deltas.data());
-    for (std::size_t column = 0; column < shape.in; column += width) {
-      float* const panel = panels.data() + (once ? 0 : column / width) * panel_size;
+    for (std::size_t begin = 0; begin < shape.in; begin += columns) {
       for (std::size_t place = 0; place < kPlaces; ++place) {
-        add_all_rows(shape.out, {deltas.data() + place * count * out_step, 1, out_step},
-                     {transformed.data() + place * count * in_step + column, in_step}, count,
-                     {panel + place * shape.out * width, width, first == 0});
+        float* panel = panels.data();
+        for (std::size_t column = begin; column < begin + columns; column += width, panel += panel_size) {
+          add_all_rows(shape.out, {deltas.data() + place * count * out_step, 1, out_step},
+                       {transformed.data() + place * count * in_step + column, in_step}, count,
+                       {panel + place * (shape.out + 1) * width, width, first == 0});
+          if (first + count == tiles && place + 1 == kPlaces)
+            read_panel(panel, shape.out, shape.in, column, grad_weight);
+        }
       }
-      if (first + count == tiles) read_panel(panel, shape.out, shape.in, column, grad_weight);
     }
   }
 }

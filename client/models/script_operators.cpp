@@ -12,6 +12,7 @@
 #include "client/models/kernels/group_norm.h"
 #include "client/models/kernels/lstm_layer.h"
 #include "client/models/kernels/matrix_product.h"
+#include "client/models/kernels/product_kernels.h"
 #include "client/models/kernels/tap_convolution.h"
 #include "client/models/layers.h"
 #include "client/models/pooled_convolution.h"
@@ -94,6 +95,10 @@ at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, con
   at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (y.defined()) return y;
   const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, stride);
+  // A stem's result is many times its input, and the next layers want the channels last.
+  if (takes_any_layout && is_host_convolution(x, weight, bias) && x.size(1) == 3 &&
+      is_multiple(weight.size(0), kPanelColumns))
+    return at::conv2d(channels_last(x), weight, bias, stride, padding, dilation, groups);
   return at::conv2d(takes_any_layout ? x : channels_first(x), weight, bias, stride, padding, dilation,
                     groups);
 }
@@ -160,7 +165,9 @@ at::Tensor script_group_norm(const at::Tensor& x, std::int64_t groups, const Opt
 at::Tensor script_linear(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias) {
   if (x.dim() > 0 && is_host_floats(x, x.dim()) && is_host_floats(weight, 2) &&
       x.size(-1) == weight.size(1) && (!bias || is_per_channel(bias, weight.size(0))) &&
-      static_cast<std::size_t>(weight.size(0)) >= kPanelColumns)
+      static_cast<std::size_t>(weight.size(0)) >= kPanelColumns &&
+      products_beat_blas(
+          static_cast<std::size_t>(std::min({x.numel() / x.size(-1), weight.size(0), weight.size(1)}))))
     return linear_layer(x, weight, bias);
   return at::linear(x, weight, bias);
 }

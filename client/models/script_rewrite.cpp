@@ -139,8 +139,9 @@ bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit:
 const char* fast_product_for(const jit::Node* node) {
   if (is_attention(node)) return kScriptFusedAttention;
   // Not the form with out=.
-  return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas() ? kScriptLinear
-                                                                                              : nullptr;
+  return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas(SIZE_MAX)
+             ? kScriptLinear
+             : nullptr;
 }
 
 // Not the form for packed sequences.

@@ -42,7 +42,7 @@ at::Tensor attention_bias(const at::Tensor& scores, const c10::optional<at::Tens
 at::Tensor attention_weights(const at::Tensor& scores, const at::Tensor& bias) {
   if (!bias.defined()) return scores.softmax(-1);
   const at::Tensor has_no_key = bias.eq(kHiddenScore).all(-1, /*keepdim=*/true);
-  if (!has_no_key.any().item<bool>()) return (scores + bias).softmax(-1);
+  if (bias.is_cpu() && !has_no_key.any().item<bool>()) return (scores + bias).softmax(-1);
   return (scores + bias.masked_fill(has_no_key, 0)).softmax(-1).masked_fill(has_no_key, 0);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <vector>
 
 #include "core/buffers.h"
 
@@ -62,39 +63,34 @@ HWY_INLINE FloatVector falling_power(FloatVector x) {
   return hn::IfThenElse(hn::Eq(x, x), power, x);
 }
 
-void softmax_rows(float* scores, std::size_t rows, std::size_t length, MatrixLines<const float> addend) {
+// `addend` may be null.
+void softmax_row(float* scores, std::size_t length, const float* addend) {
   const Floats d;
-  for (std::size_t row = 0; row < rows; ++row, scores += length) {
-    if (addend.values != nullptr) {
-      const float* const from = addend[row];
-      for (std::size_t i = 0; i < length; ++i) scores[i] += from[i];
-    }
-    auto highest = hn::Set(d, kHiddenScore), sums = hn::Zero(d);
-    for (std::size_t i = 0; i < length; i += kRowLanes)
-      highest = hn::Max(highest, load_some(scores + i, length - i, kHiddenScore));
-    highest = hn::MaxOfLanes(d, highest);
-    if (hn::GetLane(highest) == kHiddenScore) highest = hn::Zero(d);
-    for (std::size_t i = 0; i < length; i += kRowLanes) {
-      const auto power = falling_power(hn::Sub(load_some(scores + i, length - i, kHiddenScore), highest));
-      sums = hn::Add(sums, power);
-      store_some(power, length - i, scores + i);
-    }
-    const float sum = hn::GetLane(hn::SumOfLanes(d, sums)), factor = sum == 0 ? 0 : 1 / sum;
-    for (std::size_t i = 0; i < length; ++i) scores[i] *= factor;
+  if (addend != nullptr) {
+    for (std::size_t i = 0; i < length; ++i) scores[i] += addend[i];
   }
+  auto highest = hn::Set(d, kHiddenScore), sums = hn::Zero(d);
+  for (std::size_t i = 0; i < length; i += kRowLanes)
+    highest = hn::Max(highest, load_some(scores + i, length - i, kHiddenScore));
+  highest = hn::MaxOfLanes(d, highest);
+  if (hn::GetLane(highest) == kHiddenScore) highest = hn::Zero(d);
+  for (std::size_t i = 0; i < length; i += kRowLanes) {
+    const auto power = falling_power(hn::Sub(load_some(scores + i, length - i, kHiddenScore), highest));
+    sums = hn::Add(sums, power);
+    store_some(power, length - i, scores + i);
+  }
+  const float sum = hn::GetLane(hn::SumOfLanes(d, sums)), factor = sum == 0 ? 0 : 1 / sum;
+  for (std::size_t i = 0; i < length; ++i) scores[i] *= factor;
 }
 
 // `gradient` is that of the weights behind dropout, `kept`, and becomes that of the scores.
-void softmax_rows_back(const float* weights, const float* kept, std::size_t rows, std::size_t length,
-                       float* gradient) {
+void softmax_row_back(const float* weights, const float* kept, std::size_t length, float* gradient) {
   const Floats d;
-  for (std::size_t row = 0; row < rows; ++row, weights += length, kept += length, gradient += length) {
-    auto sums = hn::Zero(d);
-    for (std::size_t i = 0; i < length; i += kRowLanes)
-      sums = hn::MulAdd(load_some(kept + i, length - i), load_some(gradient + i, length - i), sums);
-    const float sum = hn::GetLane(hn::SumOfLanes(d, sums));
-    for (std::size_t i = 0; i < length; ++i) gradient[i] = kept[i] * gradient[i] - weights[i] * sum;
-  }
+  auto sums = hn::Zero(d);
+  for (std::size_t i = 0; i < length; i += kRowLanes)
+    sums = hn::MulAdd(load_some(kept + i, length - i), load_some(gradient + i, length - i), sums);
+  const float sum = hn::GetLane(hn::SumOfLanes(d, sums));
+  for (std::size_t i = 0; i < length; ++i) gradient[i] = kept[i] * gradient[i] - weights[i] * sum;
 }
 
 }  // namespace gossamer::HWY_NAMESPACE
@@ -104,10 +100,40 @@ HWY_AFTER_NAMESPACE();
 namespace gossamer {
 
 HWY_EXPORT(drop_chunks);
-HWY_EXPORT(softmax_rows);
-HWY_EXPORT(softmax_rows_back);
+HWY_EXPORT(softmax_row);
+HWY_EXPORT(softmax_row_back);
 
 namespace {
+
+// Causal attention takes the keys in bands, and skips the queries before each. Their weights stay unwritten.
+constexpr std::size_t kBandKeys = 64;
+
+struct KeyBand {
+  std::size_t first;  // key, and query
+  std::size_t keys, queries;
+
+  template <class Float>
+  MatrixLines<Float> rows(MatrixLines<Float> all) const {
+    return {all[first], all.step};
+  }
+  template <class Float>
+  MatrixLines<Float> corner(Float* scores, std::size_t step) const {
+    return {scores + first * step + first, step};
+  }
+  float keep() const { return first == 0 ? 0 : 1; }
+};
+
+std::vector<KeyBand> key_bands(const AttentionHead& head) {
+  const std::size_t width = head.is_causal ? kBandKeys : head.keys;
+  std::vector<KeyBand> bands;
+  for (std::size_t first = 0; first < head.keys; first += width)
+    bands.push_back({first, std::min(width, head.keys - first), head.queries - first});
+  return bands;
+}
+
+std::size_t keys_in_bands(const AttentionHead& head, std::size_t query) {
+  return head.is_causal ? std::min(head.keys, (query / kBandKeys + 1) * kBandKeys) : head.keys;
+}
 
 // Returns the weights behind dropout, which may lie in `room`.
 const float* kept_weights(const AttentionHead& head, FloatBuffer& room) {
@@ -124,40 +150,53 @@ void drop_values(const DropoutMask& mask, const float* x, std::size_t count, flo
 }
 
 void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLines<float> y) {
-  const MatrixLines<float> scores{head.weights, head.keys};
-  multiply_matrices(
-      {head.queries, head.keys, head.width, {head.query}, {head.key, true}, scores, 0, head.scale});
-  HWY_DYNAMIC_DISPATCH(softmax_rows)(head.weights, head.queries, head.keys, addend);
+  const std::vector<KeyBand> bands = key_bands(head);
+  for (const KeyBand& band : bands) {
+    const ProductFactor queries{band.rows(head.query)}, keys{band.rows(head.key), true};
+    const auto scores = band.corner(head.weights, head.keys);
+    multiply_matrices({band.queries, band.keys, head.width, queries, keys, scores, 0, head.scale});
+  }
+  for (std::size_t query = 0; query < head.queries; ++query) {
+    float* const row = head.weights + query * head.keys;
+    const std::size_t length = keys_in_bands(head, query);
+    if (head.is_causal) std::fill(row + query + 1, row + length, -std::numeric_limits<float>::infinity());
+    if (head.dropout.probability > 0) std::fill(row + length, row + head.keys, 0.0F);  // dropout reads all
+    HWY_DYNAMIC_DISPATCH(softmax_row)(row, length, addend.values == nullptr ? nullptr : addend[query]);
+  }
   FloatBuffer room;
-  const MatrixLines<const float> kept{kept_weights(head, room), head.keys};
-  multiply_matrices({head.queries, head.value_width, head.keys, {kept}, {head.value}, y});
+  const float* const kept = kept_weights(head, room);
+  for (const KeyBand& band : bands) {
+    const ProductFactor weights{band.corner(kept, head.keys)}, values{band.rows(head.value)};
+    multiply_matrices(
+        {band.queries, head.value_width, band.keys, weights, values, band.rows(y), band.keep()});
+  }
 }
 
 void attend_back(const AttentionHead& head, MatrixLines<const float> grad_y,
                  const AttentionGradients& gradients) {
+  const std::vector<KeyBand> bands = key_bands(head);
   FloatBuffer room, gradient(head.queries * head.keys);
-  const MatrixLines<const float> kept{kept_weights(head, room), head.keys},
-      grad_scores{gradient.data(), head.keys};
-  multiply_matrices(
-      {head.keys, head.value_width, head.queries, {kept, true}, {grad_y}, gradients.grad_value});
-  multiply_matrices({head.queries,
-                     head.keys,
-                     head.value_width,
-                     {grad_y},
-                     {head.value, true},
-                     {gradient.data(), head.keys}});
-  HWY_DYNAMIC_DISPATCH(softmax_rows_back)
-  (head.weights, kept.values, head.queries, head.keys, gradient.data());
-  multiply_matrices(
-      {head.queries, head.width, head.keys, {grad_scores}, {head.key}, gradients.grad_query, 0, head.scale});
-  multiply_matrices({head.keys,
-                     head.width,
-                     head.queries,
-                     {grad_scores, true},
-                     {head.query},
-                     gradients.grad_key,
-                     0,
-                     head.scale});
+  const float* const kept = kept_weights(head, room);
+  for (const KeyBand& band : bands) {
+    const ProductFactor weights{band.corner(kept, head.keys), true}, of_y{band.rows(grad_y)},
+        values{band.rows(head.value), true};
+    const auto of_values = band.rows(gradients.grad_value),
+               of_weights = band.corner(gradient.data(), head.keys);
+    multiply_matrices({band.keys, head.value_width, band.queries, weights, of_y, of_values});
+    multiply_matrices({band.queries, band.keys, head.value_width, of_y, values, of_weights});
+  }
+  const auto softmax_back = HWY_DYNAMIC_DISPATCH(softmax_row_back);
+  for (std::size_t query = 0, at = 0; query < head.queries; ++query, at += head.keys)
+    softmax_back(head.weights + at, kept + at, keys_in_bands(head, query), gradient.data() + at);
+  for (const KeyBand& band : bands) {
+    const ProductFactor of_scores{band.corner<const float>(gradient.data(), head.keys)},
+        turned{of_scores.lines, true};
+    const ProductFactor queries{band.rows(head.query)}, keys{band.rows(head.key)};
+    const auto of_queries = band.rows(gradients.grad_query), of_keys = band.rows(gradients.grad_key);
+    multiply_matrices(
+        {band.queries, head.width, band.keys, of_scores, keys, of_queries, band.keep(), head.scale});
+    multiply_matrices({band.keys, head.width, band.queries, turned, queries, of_keys, 0, head.scale});
+  }
 }
 
 }  // namespace gossamer

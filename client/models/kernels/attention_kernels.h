@@ -24,6 +24,7 @@ struct AttentionHead {
   MatrixLines<const float> query, key, value;
   float scale;
   DropoutMask dropout;
+  bool is_causal;  // query i sees no key beyond i; requires as many queries as keys
   float* weights;  // [queries, keys], before dropout: written by the forward pass for the backward pass
 };
 // `addend` has no values if there is none.

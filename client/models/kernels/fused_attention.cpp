@@ -32,6 +32,7 @@ struct AttentionCall {
   at::Tensor query, key, value, weights;
   double scale;
   DropoutMask dropout;
+  bool is_causal;
 
   std::int64_t heads() const { return query.size(0) * query.size(1); }
   AttentionHead head(std::int64_t i) const {
@@ -46,6 +47,7 @@ struct AttentionCall {
             lines_of_head<const float>(value, i),
             static_cast<float>(scale),
             {dropout.key, dropout.probability, static_cast<std::size_t>(i) * queries * keys},
+            is_causal,
             lines_of_head<float>(weights, i).values};
   }
 };
@@ -67,6 +69,7 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
     context->save_for_backward({query, key, value, call.weights});
     context->saved_data["scale"] = call.scale;
     context->saved_data["key"] = static_cast<std::int64_t>(call.dropout.key);
+    context->saved_data["causal"] = call.is_causal;
     context->saved_data["p"] = call.dropout.probability;
     return y;
   }
@@ -76,8 +79,13 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
     const torch::autograd::variable_list saved = context->get_saved_variables();
     const DropoutMask dropout{static_cast<std::uint64_t>(context->saved_data["key"].toInt()),
                               context->saved_data["p"].toDouble()};
-    const AttentionCall call{saved[0], saved[1], saved[2], saved[3], context->saved_data["scale"].toDouble(),
-                             dropout};
+    const AttentionCall call{saved[0],
+                             saved[1],
+                             saved[2],
+                             saved[3],
+                             context->saved_data["scale"].toDouble(),
+                             dropout,
+                             context->saved_data["causal"].toBool()};
     const at::Tensor grad_y = with_dense_rows(gradients[0]), grad_query = gradient_room(call.query);
     const at::Tensor grad_key = gradient_room(call.key), grad_value = gradient_room(call.value);
     for (std::int64_t i = 0; i < call.heads(); ++i) {
@@ -104,6 +112,16 @@ bool fits_scores(const at::Tensor& mask, at::IntArrayRef scores) {
          at::is_expandable_to(mask.sizes(), scores);
 }
 
+// Exported language models often have their causal mask as a tensor.
+bool hides_future(const at::Tensor& mask, std::int64_t keys) {
+  if (mask.dim() < 2 || mask.size(-1) != keys || mask.size(-2) != keys) return false;
+  return !(mask.scalar_type() == at::kBool ? mask : mask.ne(-HUGE_VAL))
+              .contiguous()
+              .triu(1)
+              .any()
+              .item<bool>();
+}
+
 at::Tensor score_addend(const at::Tensor& mask, at::IntArrayRef scores) {
   std::vector<std::int64_t> sizes = mask.sizes().vec();
   sizes.back() = scores.back();
@@ -128,7 +146,8 @@ at::Tensor fused_attention(const at::Tensor& query, const at::Tensor& key, const
   if (!dropout_key) return plain();
 
   c10::optional<at::Tensor> addend;
-  if (mask || is_causal)
+  const bool skips_future = scores[2] == scores[3] && (is_causal || (mask && hides_future(*mask, scores[3])));
+  if (mask || is_causal != skips_future)
     addend = score_addend(mask ? *mask : at::ones({scores[2], scores[3]}, at::kBool).tril(), scores);
   // Without a backward pass all heads share the room of one.
   const at::Tensor weights = at::GradMode::is_enabled()
@@ -139,7 +158,8 @@ at::Tensor fused_attention(const at::Tensor& query, const at::Tensor& key, const
                            with_dense_rows(value),
                            weights,
                            scale.value_or(1 / std::sqrt(static_cast<double>(query.size(3)))),
-                           {*dropout_key, dropout}};
+                           {*dropout_key, dropout},
+                           skips_future};
   return AttentionNode::apply(call.query, call.key, call.value, call, addend);
 }
 

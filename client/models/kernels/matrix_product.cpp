@@ -2,6 +2,7 @@
 
 #include <torch/torch.h>
 
+#include <algorithm>
 #include <optional>
 
 #include "client/models/kernels/product_kernels.h"
@@ -26,9 +27,9 @@ std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
 // Null if the product is better left to ATen, which also reports shapes that do not fit.
 std::optional<MatrixProduct> own_product(const at::Tensor& out, const at::Tensor& a, const at::Tensor& b) {
   const auto left = as_factor(a), right = as_factor(b), result = as_factor(out);
-  if (!products_beat_blas() || !left || !right || !result || result->transposed ||
-      result->lines.step < matrix_extent(out, 1) || a.size(1) != b.size(0) || out.size(0) != a.size(0) ||
-      out.size(1) != b.size(1))
+  if (!left || !right || !result || result->transposed || result->lines.step < matrix_extent(out, 1) ||
+      a.size(1) != b.size(0) || out.size(0) != a.size(0) || out.size(1) != b.size(1) ||
+      !products_beat_blas(std::min({matrix_extent(a, 0), matrix_extent(a, 1), matrix_extent(b, 1)})))
     return std::nullopt;
   return MatrixProduct{matrix_extent(a, 0),
                        matrix_extent(b, 1),

@@ -19,12 +19,27 @@
 HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {
 
+inline constexpr bool kHasAvx512 = HWY_TARGET <= HWY_AVX3;
 // The sums of a strip and a panel fill the registers.
-inline constexpr std::size_t kStripRows = HWY_TARGET <= HWY_AVX3 ? 8 : 6;
-inline constexpr std::size_t kProductLanes = hn::MaxLanes(RowFloats()), kProductPanel = 2 * kProductLanes;
-inline constexpr std::size_t kBlockDepth = 256, kBlockFloats = 53'248, kBlockRows = 48;
+inline constexpr std::size_t kStripRows = 6, kPanelVectors = kHasAvx512 ? 4 : 2;
+inline constexpr std::size_t kProductLanes = hn::MaxLanes(RowFloats()),
+                             kProductPanel = kPanelVectors * kProductLanes;
+inline constexpr std::size_t kBlockDepth = 256, kBlockFloats = kHasAvx512 ? 98'304 : 53'248, kBlockRows = 48;
 
 HWY_INLINE std::size_t parts_of(std::size_t whole, std::size_t part) { return (whole + part - 1) / part; }
+
+// Cache lines that later strips need. They are prefetched between the multiplications, since a burst would
+// stall the core.
+struct PrefetchQueue {
+  void add(const float* from, std::size_t count) {
+    const std::size_t added = std::min(parts_of(count, 16), lines.size() - end);
+    for (std::size_t i = 0; i < added; ++i) lines[end + i] = from + 16 * i;
+    end += added;
+  }
+
+  std::array<const float*, 384> lines;
+  std::size_t next = 0, end = 0;
+};
 
 // Rows of the left factor and of the result. Rows beyond `count` repeat the last one.
 struct Strip {
@@ -33,6 +48,7 @@ struct Strip {
   std::size_t count, step, depth;
   float keep, factor;
   const float* bias;  // only with keep = 0
+  PrefetchQueue* prefetches;
 };
 
 // The end of a row that does not fill a vector.
@@ -48,26 +64,43 @@ HWY_NOINLINE void finish_part(const Strip& strip, RowVector sums, std::size_t co
   for (std::size_t i = 0; i < width; ++i) to[column + i] = lanes[i];
 }
 
+template <std::size_t kRows, std::size_t kVectors>
+HWY_INLINE void add_outer_product(const Strip& strip, std::size_t k, const float* panel,
+                                  RowVector (&sums)[kRows][kVectors]) {
+  const RowFloats d;
+  RowVector right[kVectors];
+  for (std::size_t v = 0; v < kVectors; ++v) right[v] = hn::Load(d, panel + v * kProductLanes);
+  for (std::size_t r = 0; r < kRows; ++r) {
+    const auto left = hn::Set(d, strip.left[r][k]);
+    for (std::size_t v = 0; v < kVectors; ++v) sums[r][v] = hn::MulAdd(left, right[v], sums[r][v]);
+  }
+}
+
 template <std::size_t kRows, std::size_t kVectors, bool kWhole>
 HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_t column,
                               std::size_t columns) {
   const RowFloats d;
+  constexpr std::size_t kWidth = kVectors * kProductLanes;
   RowVector sums[kRows][kVectors];
   const std::size_t ahead = std::min(column + 3 * kProductPanel, columns) - 1;
   for (std::size_t r = 0; r < kRows; ++r) {
-    hwy::Prefetch(strip.result[r] + ahead);
+    if (!kHasAvx512 || kVectors < kPanelVectors) hwy::Prefetch(strip.result[r] + ahead);
     for (std::size_t v = 0; v < kVectors; ++v) sums[r][v] = hn::Zero(d);
   }
   const std::size_t step = strip.step, end = strip.depth * step;
-#pragma GCC unroll 2
-  for (std::size_t k = 0; k != end; k += step, panel += kProductPanel) {
-    RowVector right[kVectors];
-    for (std::size_t v = 0; v < kVectors; ++v) right[v] = hn::Load(d, panel + v * kProductLanes);
-    for (std::size_t r = 0; r < kRows; ++r) {
-      const auto left = hn::Set(d, strip.left[r][k]);
-      for (std::size_t v = 0; v < kVectors; ++v) sums[r][v] = hn::MulAdd(left, right[v], sums[r][v]);
+  std::size_t k = 0;
+  if constexpr (kHasAvx512 && kRows == kStripRows && kVectors == kPanelVectors && kWhole) {
+    PrefetchQueue& queue = *strip.prefetches;
+    const float* const* line = queue.lines.data() + queue.next;
+    queue.next = std::min(queue.end, queue.next + strip.depth / 4);
+    for (const float* const* const last = queue.lines.data() + queue.next; line != last; ++line) {
+      __builtin_prefetch(*line, 0, 2);
+#pragma GCC unroll 4
+      for (int i = 0; i < 4; ++i, k += step, panel += kWidth) add_outer_product(strip, k, panel, sums);
     }
   }
+#pragma GCC unroll 2
+  for (; k != end; k += step, panel += kWidth) add_outer_product(strip, k, panel, sums);
   const auto factor = hn::Set(d, strip.factor);
   // The last row may be one too many.
   const auto finish = [&](std::size_t vectors, const auto& start) HWY_ATTR {
@@ -103,6 +136,20 @@ HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_
 // A line between panels keeps them from competing for the same sets of the cache.
 HWY_INLINE std::size_t panel_step(std::size_t depth) { return (depth + 1) * kProductPanel; }
 
+// The columns that do not fill a panel.
+template <std::size_t kRows, std::size_t kVectors = kPanelVectors>
+HWY_NOINLINE void multiply_rest(const Strip& strip, const float* panel, std::size_t column,
+                                std::size_t columns) {
+  const std::size_t rest = columns - column;
+  if (kVectors < kPanelVectors && rest == kVectors * kProductLanes) {
+    multiply_tile<kRows, kVectors, true>(strip, panel, column, columns);
+  } else if (rest > (kVectors - 1) * kProductLanes) {
+    multiply_tile<kRows, kVectors, false>(strip, panel, column, columns);
+  } else if constexpr (kVectors > 1) {
+    multiply_rest<kRows, kVectors - 1>(strip, panel, column, columns);
+  }
+}
+
 template <std::size_t kRows = kStripRows>
 HWY_NOINLINE void multiply_strip(const Strip& strip, const float* panels, std::size_t columns) {
   if constexpr (kRows > 2) {
@@ -110,15 +157,8 @@ HWY_NOINLINE void multiply_strip(const Strip& strip, const float* panels, std::s
   }
   std::size_t column = 0;
   for (; column + kProductPanel <= columns; column += kProductPanel, panels += panel_step(strip.depth))
-    multiply_tile<kRows, 2, true>(strip, panels, column, columns);
-  const std::size_t rest = columns - column;
-  if (rest > kProductLanes) {
-    multiply_tile<kRows, 2, false>(strip, panels, column, columns);
-  } else if (rest == kProductLanes) {
-    multiply_tile<kRows, 1, true>(strip, panels, column, columns);
-  } else if (rest > 0) {
-    multiply_tile<kRows, 1, false>(strip, panels, column, columns);
-  }
+    multiply_tile<kRows, kPanelVectors, true>(strip, panels, column, columns);
+  if (column < columns) multiply_rest<kRows>(strip, panels, column, columns);
 }
 
 // Four lines of `length` floats become the first four floats of to[0] .. to[length - 1].
@@ -184,15 +224,18 @@ struct Block {
   std::size_t column, columns;
 };
 
-// `panels` becomes [panel][depth][kProductPanel], with zeros beyond the last column.
+// `panels` becomes [panel][depth][kProductPanel]. The last one may have fewer vectors, which zeros fill up.
 void pack_right(const ProductFactor& right, const Block& block, float* panels) {
   const std::size_t step = panel_step(block.depth), whole = block.columns / kProductPanel;
-  const std::size_t rest = block.columns % kProductPanel;
-  if (rest != 0) std::fill_n(panels + whole * step, step, 0.0F);
+  const std::size_t rest = block.columns % kProductPanel,
+                    last_width = parts_of(rest, kProductLanes) * kProductLanes;
+  float* const last = panels + whole * step;
+  if (rest != last_width) std::fill_n(last, block.depth * last_width, 0.0F);
   if (right.transposed) {
     for (std::size_t column = 0; column < block.columns; column += kProductPanel, panels += step) {
       transpose_block(lines_from(right.lines, block.column + column, block.first),
-                      std::min(kProductPanel, block.columns - column), block.depth, {panels, kProductPanel});
+                      std::min(kProductPanel, block.columns - column), block.depth,
+                      {panels, panels == last ? last_width : kProductPanel});
     }
     return;
   }
@@ -203,10 +246,10 @@ void pack_right(const ProductFactor& right, const Block& block, float* panels) {
                     std::min<std::size_t>(block.columns, 64));
     float* to = panels + k * kProductPanel;
     for (std::size_t panel = 0; panel < whole; ++panel, from += kProductPanel, to += step) {
-      hn::Store(hn::LoadU(d, from), d, to);
-      hn::Store(hn::LoadU(d, from + kProductLanes), d, to + kProductLanes);
+      for (std::size_t i = 0; i < kProductPanel; i += kProductLanes)
+        hn::Store(hn::LoadU(d, from + i), d, to + i);
     }
-    if (rest != 0) std::copy_n(from, rest, to);
+    if (rest != 0) std::copy_n(from, rest, last + k * last_width);
   }
 }
 
@@ -223,10 +266,29 @@ void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t dep
   }
 }
 
+// For the strip from `row` on: the next one's rows, or its share of the next rows to pack.
+HWY_INLINE void queue_prefetches(const MatrixProduct& product, const Block& block, std::size_t row,
+                                 PrefetchQueue& queue) {
+  const ProductFactor& left = product.left;
+  queue.next = queue.end = 0;
+  for (std::size_t r = row + kStripRows; r < std::min(row + 2 * kStripRows, product.rows); ++r) {
+    if (!left.transposed) queue.add(left.lines[r] + block.first, block.depth);
+    queue.add(product.result[r] + block.column, block.columns);
+  }
+  const std::size_t packed = row % kBlockRows, next = row - packed + kBlockRows;
+  if (!left.transposed || next >= product.rows) return;
+  for (std::size_t k = packed / kStripRows; k < block.depth; k += kBlockRows / kStripRows)
+    queue.add(left.lines[block.first + k] + next, std::min(kBlockRows, product.rows - next));
+}
+
 void multiply_block(const MatrixProduct& product, const Block& block, const float* panels, float* strips) {
   const ProductFactor& left = product.left;
   const bool adds_bias = block.first == 0 && product.bias != nullptr;
+  const bool queues = kHasAvx512 && block.columns >= kProductPanel &&
+                      product.rows * (product.depth + product.columns) > kBlockFloats;
+  PrefetchQueue prefetches;
   Strip strip{};
+  strip.prefetches = &prefetches;
   strip.step = left.transposed ? kStripRows : 1;
   strip.depth = block.depth;
   strip.keep = block.first > 0 ? 1 : adds_bias ? 0 : product.keep;
@@ -244,6 +306,7 @@ void multiply_block(const MatrixProduct& product, const Block& block, const floa
       strip.left[r] = left.transposed ? strips + packed * block.depth + i : left.lines[row + i] + block.first;
       strip.result[r] = product.result[row + i] + block.column;
     }
+    if (queues) queue_prefetches(product, block, row, prefetches);
     multiply_strip(strip, panels, block.columns);
   }
 }
@@ -266,7 +329,9 @@ void multiply_blocks(const MatrixProduct& product) {
 }
 
 // OpenBLAS has kernels for small matrices with AVX-512, and other processors were not measured.
-bool is_avx2() { return HWY_TARGET == HWY_AVX2; }
+bool blocks_beat_blas(std::size_t shortest_side) {
+  return HWY_TARGET == HWY_AVX2 || (kHasAvx512 && shortest_side >= 2 * kProductPanel);
+}
 
 }  // namespace gossamer::HWY_NAMESPACE
 HWY_AFTER_NAMESPACE();
@@ -275,7 +340,7 @@ HWY_AFTER_NAMESPACE();
 namespace gossamer {
 
 HWY_EXPORT(multiply_blocks);
-HWY_EXPORT(is_avx2);
+HWY_EXPORT(blocks_beat_blas);
 HWY_EXPORT(transpose_lines);
 
 void multiply_matrices(const MatrixProduct& product) {
@@ -291,7 +356,9 @@ void multiply_matrices(const MatrixProduct& product) {
     HWY_DYNAMIC_DISPATCH(multiply_blocks)(product);
   }
 }
-bool products_beat_blas() { return HWY_DYNAMIC_DISPATCH(is_avx2)(); }
+bool products_beat_blas(std::size_t shortest_side) {
+  return HWY_DYNAMIC_DISPATCH(blocks_beat_blas)(shortest_side);
+}
 void transpose_matrix(MatrixLines<const float> from, std::size_t rows, std::size_t columns,
                       MatrixLines<float> to) {
   HWY_DYNAMIC_DISPATCH(transpose_lines)(from, rows, columns, to);

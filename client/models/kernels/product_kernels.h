@@ -32,8 +32,9 @@ struct MatrixProduct {
 // The order of an element's additions depends on the depth alone. Any thread.
 void multiply_matrices(const MatrixProduct& product);
 
-// Returns whether that is known to be faster than BLAS on this processor.
-bool products_beat_blas();
+// Returns whether that is known to be faster than BLAS on this processor, by the least of rows, columns and
+// depth.
+bool products_beat_blas(std::size_t shortest_side);
 
 // to [columns, rows] = the transpose of from [rows, columns].
 void transpose_matrix(MatrixLines<const float> from, std::size_t rows, std::size_t columns,

@@ -65,13 +65,14 @@ TEST(Products, EqualBlasAtEveryEdge) {
   with_each_vector_width([] {
     int form = 0;
     for (const std::int64_t rows : {1, 2, 5, 9, 53}) {
-      for (const std::int64_t columns : {1, 4, 7, 8, 16, 27, 48, 61}) {
+      for (const std::int64_t columns : {1, 4, 7, 8, 16, 27, 32, 40, 48, 61, 64, 83}) {
         for (const std::int64_t depth : {1, 6, 259}) {
           for (int i = 0; i < 5; ++i) check_product(rows, columns, depth, form++);
         }
       }
     }
     for (form = 0; form < 12; ++form) check_product(16, 450, 511, form);
+    for (form = 0; form < 12; ++form) check_product(203, 450, 300, form);
   });
 }
 
@@ -164,7 +165,8 @@ TEST(GroupNorm, IsGroupNorm) {
 }
 
 // Heads are views of [positions, examples, heads, width], as in PyTorch's layers.
-void check_attention(const c10::optional<at::Tensor>& mask, double dropout, bool is_causal) {
+void check_attention(const c10::optional<at::Tensor>& mask, double dropout, bool is_causal,
+                     std::int64_t queries = 13, std::int64_t keys = 37) {
   const auto run = [&](const auto& attention) {
     return [&, attention](const auto& t) {
       const ScriptDraws draws(7, false);
@@ -172,8 +174,8 @@ void check_attention(const c10::optional<at::Tensor>& mask, double dropout, bool
       return attention(heads(0), heads(1), heads(2), mask, dropout, is_causal, c10::nullopt, false);
     };
   };
-  const std::vector<at::Tensor> inputs{at::randn({13, 2, 3, 10}), at::randn({37, 2, 3, 10}),
-                                       at::randn({37, 2, 3, 6})};
+  const std::vector<at::Tensor> inputs{at::randn({queries, 2, 3, 10}), at::randn({keys, 2, 3, 10}),
+                                       at::randn({keys, 2, 3, 6})};
   expect_same(run(&fused_attention), run(&plain_attention), inputs, 2e-5);
   inputs[0].set_requires_grad(true);
   const at::Tensor fused = run(&fused_attention)(inputs), plain = run(&plain_attention)(inputs);
@@ -190,6 +192,22 @@ TEST(FusedAttention, IsPlainAttention) {
       check_attention({}, dropout, true);
       check_attention(visible, dropout, false);
       check_attention(at::randn({3, 1, 37}) * 50, dropout, false);
+    }
+  });
+}
+
+TEST(FusedAttention, SkipsOnlyHiddenKeys) {
+  with_each_vector_width([] {
+    for (const std::int64_t length : {2, 64, 65, 150}) {
+      const at::Tensor past = (at::rand({2, 1, length, length}) < 0.7).tril(), leaking = past.clone();
+      leaking[1][0][length - 2][length - 1] = true;
+      for (const double dropout : {0.0, 0.3}) {
+        check_attention({}, dropout, true, length, length);
+        check_attention({}, dropout, true, length + 70, length);
+        for (const at::Tensor& mask : {past, leaking, past.narrow(2, 0, 1), past.narrow(3, 0, 1),
+                                       at::randn(past.sizes()).masked_fill(~past, -HUGE_VAL)})
+          check_attention(mask, dropout, false, length, length);
+      }
     }
   });
 }

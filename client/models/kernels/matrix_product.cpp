@@ -67,18 +67,25 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
                                                  const torch::autograd::variable_list& gradients) {
     const torch::autograd::variable_list saved = context->get_saved_variables();
     const at::Tensor &x_rows = saved[0], &weight = saved[1], grad_y = last_axis_rows(gradients[0]);
-    at::Tensor grad_x, grad_weight;
+    const bool trains_bias = context->saved_data["bias"].toBool();
+    at::Tensor grad_x, grad_weight, grad_bias;
+    if (x_rows.defined()) {
+      grad_weight = at::empty({grad_y.size(1), x_rows.size(1)}, at::kFloat);
+      auto product = own_product(grad_weight, grad_y.t(), x_rows);
+      if (product && product->left.transposed && trains_bias) {
+        grad_bias = at::zeros({grad_y.size(1)}, at::kFloat);
+        product->left_sums = grad_bias.data_ptr<float>();
+      }
+      product ? multiply_matrices(*product) : multiply_into(grad_weight, grad_y.t(), x_rows);
+    }
+    if (trains_bias && !grad_bias.defined()) grad_bias = grad_y.sum(0);
     if (weight.defined()) {
       std::vector<std::int64_t> sizes = gradients[0].sizes().vec();
       sizes.back() = weight.size(1);
       grad_x = at::empty(sizes, at::kFloat);
       multiply_into(last_axis_rows(grad_x), grad_y, weight);
     }
-    if (x_rows.defined()) {
-      grad_weight = at::empty({grad_y.size(1), x_rows.size(1)}, at::kFloat);
-      multiply_into(grad_weight, grad_y.t(), x_rows);
-    }
-    return {grad_x, grad_weight, context->saved_data["bias"].toBool() ? grad_y.sum(0) : at::Tensor()};
+    return {grad_x, grad_weight, grad_bias};
   }
 };
 

@@ -24,7 +24,9 @@ inline constexpr bool kHasAvx512 = HWY_TARGET <= HWY_AVX3;
 inline constexpr std::size_t kStripRows = 6, kPanelVectors = kHasAvx512 ? 4 : 2;
 inline constexpr std::size_t kProductLanes = hn::MaxLanes(RowFloats()),
                              kProductPanel = kPanelVectors * kProductLanes;
-inline constexpr std::size_t kBlockDepth = 256, kBlockFloats = kHasAvx512 ? 98'304 : 53'248, kBlockRows = 48;
+inline constexpr std::size_t kBlockDepth = kHasAvx512 ? 384 : 256,
+                             kBlockFloats = kHasAvx512 ? 147'456 : 53'248;
+inline constexpr std::size_t kBlockRows = 48, kStepsAhead = 4;
 
 HWY_INLINE std::size_t parts_of(std::size_t whole, std::size_t part) { return (whole + part - 1) / part; }
 
@@ -73,6 +75,7 @@ HWY_INLINE void add_outer_product(const Strip& strip, std::size_t k, const float
   for (std::size_t r = 0; r < kRows; ++r) {
     const auto left = hn::Set(d, strip.left[r][k]);
     for (std::size_t v = 0; v < kVectors; ++v) sums[r][v] = hn::MulAdd(left, right[v], sums[r][v]);
+    if (kVectors > 2 && r < kVectors) hwy::Prefetch(panel + (kStepsAhead * kVectors + r) * kProductLanes);
   }
 }
 
@@ -224,6 +227,20 @@ struct Block {
   std::size_t column, columns;
 };
 
+// The first of so many lines, in squares of cache lines, while the next ones are prefetched.
+HWY_INLINE void transpose_panel(MatrixLines<const float> from, std::size_t lines, std::size_t depth,
+                                MatrixLines<float> panel) {
+  constexpr std::size_t kSide = std::min<std::size_t>(16, kProductPanel);
+  for (std::size_t line = 0; line < std::min(kProductPanel, lines); line += kSide) {
+    for (std::size_t k = 0; k < depth; k += kSide) {
+      for (std::size_t next = line + kSide; next < std::min(line + 2 * kSide, lines); ++next)
+        __builtin_prefetch(from[next] + k, 0, 2);
+      transpose_block(lines_from(from, line, k), std::min(kSide, lines - line), std::min(kSide, depth - k),
+                      lines_from(panel, k, line));
+    }
+  }
+}
+
 // `panels` becomes [panel][depth][kProductPanel]. The last one may have fewer vectors, which zeros fill up.
 void pack_right(const ProductFactor& right, const Block& block, float* panels) {
   const std::size_t step = panel_step(block.depth), whole = block.columns / kProductPanel;
@@ -233,9 +250,8 @@ void pack_right(const ProductFactor& right, const Block& block, float* panels) {
   if (rest != last_width) std::fill_n(last, block.depth * last_width, 0.0F);
   if (right.transposed) {
     for (std::size_t column = 0; column < block.columns; column += kProductPanel, panels += step) {
-      transpose_block(lines_from(right.lines, block.column + column, block.first),
-                      std::min(kProductPanel, block.columns - column), block.depth,
-                      {panels, panels == last ? last_width : kProductPanel});
+      transpose_panel(lines_from(right.lines, block.column + column, block.first), block.columns - column,
+                      block.depth, {panels, panels == last ? last_width : kProductPanel});
     }
     return;
   }
@@ -263,6 +279,22 @@ void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t dep
     for (; row + kStripRows <= rows; row += kStripRows, to += depth * kStripRows)
       std::memcpy(to, from + row, kStripRows * sizeof(float));
     for (; row < rows; ++row) *to++ = from[row];
+  }
+}
+
+// Of a packed strip, whose rows take turns.
+HWY_INLINE void add_row_sums(const Strip& strip, float* to) {
+  std::array<float, 8 * kStripRows> sums{};
+  const float* const values = strip.left[0];
+  const std::size_t size = strip.depth * kStripRows;
+  std::size_t at = 0;
+  for (; strip.count == kStripRows && at + sums.size() <= size; at += sums.size()) {
+    for (std::size_t i = 0; i < sums.size(); ++i) sums[i] += values[at + i];
+  }
+  for (std::size_t r = 0; r < strip.count; ++r) {
+    for (std::size_t i = r + kStripRows; i < sums.size(); i += kStripRows) sums[r] += sums[i];
+    for (std::size_t i = at + r; i < size; i += kStripRows) sums[r] += values[i];
+    to[r] += sums[r];
   }
 }
 
@@ -306,6 +338,7 @@ void multiply_block(const MatrixProduct& product, const Block& block, const floa
       strip.left[r] = left.transposed ? strips + packed * block.depth + i : left.lines[row + i] + block.first;
       strip.result[r] = product.result[row + i] + block.column;
     }
+    if (product.left_sums != nullptr && block.column == 0) add_row_sums(strip, product.left_sums + row);
     if (queues) queue_prefetches(product, block, row, prefetches);
     multiply_strip(strip, panels, block.columns);
   }
@@ -316,7 +349,8 @@ void multiply_blocks(const MatrixProduct& product) {
   const std::size_t depth = parts_of(product.depth, parts_of(product.depth, kBlockDepth));
   const std::size_t all_panels = parts_of(product.columns, kProductPanel);
   const std::size_t panels = parts_of(all_panels, parts_of(all_panels, kBlockFloats / kProductPanel / depth));
-  const std::size_t right_size = panels * panel_step(depth), columns = panels * kProductPanel;
+  const std::size_t right_size = panels * panel_step(depth) + kStepsAhead * kProductPanel,
+                    columns = panels * kProductPanel;
   FloatBuffer packed(right_size + (product.left.transposed ? kBlockRows * depth : 0));
   for (std::size_t column = 0; column < product.columns; column += columns) {
     for (std::size_t first = 0; first < product.depth; first += depth) {
@@ -344,7 +378,7 @@ HWY_EXPORT(blocks_beat_blas);
 HWY_EXPORT(transpose_lines);
 
 void multiply_matrices(const MatrixProduct& product) {
-  const auto& [rows, columns, depth, left, right, result, keep, factor, bias] = product;
+  const auto& [rows, columns, depth, left, right, result, keep, factor, bias, left_sums] = product;
   // A dense layer on a small batch: packing the batch takes less time than packing the weights.
   if (!left.transposed && right.transposed && keep == 0 && bias == nullptr && rows % 16 == 0 &&
       2 * rows <= std::min(columns, depth)) {

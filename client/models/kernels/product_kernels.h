@@ -27,9 +27,10 @@ struct MatrixProduct {
   MatrixLines<float> result;    // rows that overlap neither each other nor the factors
   float keep = 0, factor = 1;   // keep = 0 does not read the result
   const float* bias = nullptr;  // [columns], in place of keep * result
+  float* left_sums = nullptr;   // [rows]: each row's sum is added to it; requires left.transposed
 };
 
-// The order of an element's additions depends on the depth alone. Any thread.
+// The order of an element's additions depends on the depth and the processor alone. Any thread.
 void multiply_matrices(const MatrixProduct& product);
 
 // Returns whether that is known to be faster than BLAS on this processor, by the least of rows, columns and

@@ -57,7 +57,10 @@ void check_product(std::int64_t rows, std::int64_t columns, std::int64_t depth, 
     product.bias = bias.data_ptr<float>();
     inside(expected).add_(bias);
   }
+  const at::Tensor sums = at::ones({rows});
+  if (turn_left) product.left_sums = sums.data_ptr<float>();
   multiply_matrices(product);
+  EXPECT_TRUE(!turn_left || at::allclose(sums, a.sum(1) + 1, 1e-5, 2e-4));
   EXPECT_TRUE(at::allclose(whole, expected, 1e-5, 2e-4));
 }
 
@@ -89,6 +92,11 @@ TEST(Products, TakeViewsAndRefuseShapesThatDoNotFit) {
 }
 
 TEST(Products, LinearLayerIsLinear) {
+  with_each_vector_width([] {
+    expect_same([](const auto& t) { return linear_layer(t[0], t[1], t[2]); },
+                [](const auto& t) { return at::linear(t[0], t[1], t[2]); },
+                {at::randn({2, 70, 130}), at::randn({133, 130}), at::randn({133})}, 1e-4);
+  });
   expect_same([](const auto& t) { return linear_layer(t[0].transpose(0, 1), t[1], t[2]); },
               [](const auto& t) { return at::linear(t[0].transpose(0, 1), t[1], t[2]).contiguous(); },
               {at::randn({3, 5, 11}), at::randn({19, 11}), at::randn({19})}, 1e-4);

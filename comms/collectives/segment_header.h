@@ -10,7 +10,7 @@
 namespace gossamer {
 
 enum class SegmentKind : std::uint8_t {
-  hello = 1,   // the first message to a peer
+  hello = 1,   // the first message to a peer; `sequence` and `checksum` may offer shared memory
   data = 2,    // a segment; the payload follows
   credit = 3,  // `consumed`; `sequence`, if not 0: so many segments, with the next message, have been sent
   failed = 4,  // the sender gives up; `sequence` is the rank that it has lost

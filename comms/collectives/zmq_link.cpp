@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <deque>
 #include <optional>
+#include <thread>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
@@ -34,8 +35,12 @@ constexpr int kMostDamages = 32;
 // To send a segment from where it lies takes a call back from libzmq; to copy a small one is less work.
 constexpr std::size_t kWorthNotCopying = std::size_t{16} << 10U;
 
+// A neighbour that is at work fills a lane sooner than a message could wake this thread.
+constexpr std::chrono::microseconds kLaneSpin{200};
+
 // One socket in, shared by all peers; one out to each. A sender has at most settings.segments unconsumed
-// segments with a receiver, which says in what it sends itself how many it has consumed.
+// segments with a receiver, which says in what it sends itself how many it has consumed. If segments take a
+// shared lane instead, the sockets still wake the other end, and notice its loss.
 template <class Socket>
 class ZmqLink final : public Link {
  public:
@@ -93,6 +98,12 @@ class ZmqLink final : public Link {
 
   bool send(Rank to, std::span<const std::byte> segment, bool stays) override {
     Peer& peer = *peers_[static_cast<std::size_t>(to)];
+    if (peer.outbox) {
+      if (!peer.outbox->push(segment)) return false;
+      if (peer.outbox->count_move()) say(to, SegmentKind::credit);
+      if (stays) staying_.push_back(-1);
+      return true;
+    }
     if (peer.sent - peer.consumed >= settings().segments) return false;
     if (peer.is_over_tcp) {
       zmq::message_t notice = header_for(peer, SegmentKind::credit, peer.sent + 1);
@@ -115,6 +126,12 @@ class ZmqLink final : public Link {
 
   std::span<const std::byte> front(Rank from) override {
     Peer& peer = *peers_[static_cast<std::size_t>(from)];
+    if (peer.writes_to_inbox()) {
+      const std::span<const std::byte> segment = peer.inbox->front();
+      if (segment.size() <= settings().segment_bytes) return segment;
+      refuse(from, "a segment is too long");
+      return {};
+    }
     if (!peer.has_next()) read();
     if (!peer.has_next()) return {};
     return {peer.arrived.front().template data<std::byte>(), peer.arrived.front().size()};
@@ -122,6 +139,11 @@ class ZmqLink final : public Link {
 
   void pop(Rank from) override {
     Peer& peer = *peers_[static_cast<std::size_t>(from)];
+    if (peer.arrived.empty()) {
+      peer.inbox->pop();
+      if (peer.inbox->count_move()) say(from, SegmentKind::credit);
+      return;
+    }
     peer.arrived.pop_front();
     ++peer.read;
     if (peer.read - peer.announced >= std::max<std::size_t>(1, settings().segments / 2)) {
@@ -146,7 +168,7 @@ class ZmqLink final : public Link {
     read();
     note_losses();
     check_progress();
-    if (awaited >= 0 && !fault_ && peer(awaited)->left && !peer(awaited)->has_next()) {
+    if (awaited >= 0 && !fault_ && peer(awaited)->left && front(awaited).empty()) {
       fault_ = Fault{FaultKind::disconnected, "rank " + std::to_string(awaited) + " has left", awaited};
     }
     if (fault_) return *fault_;
@@ -157,7 +179,11 @@ class ZmqLink final : public Link {
     if (settled() > settled_before) return std::monostate{};
     auto time = lost_at_ ? kLastWords : kLongestPoll;
     if (deadline < now + time) time = std::chrono::ceil<std::chrono::milliseconds>(deadline - now);
-    wait_for_event(time);
+    if (!lanes_move_before(now + kLaneSpin)) {
+      for (SharedLane* lane : lanes_) lane->set_sleeping(true);
+      if (!lanes_move_before(now)) wait_for_event(time);
+      for (SharedLane* lane : lanes_) lane->set_sleeping(false);
+    }
     return std::monostate{};
   }
 
@@ -167,6 +193,16 @@ class ZmqLink final : public Link {
   Result<std::monostate> wait_to_meet(Rank rank, Clock::time_point deadline) {
     if (socket_->settings.while_meeting) socket_->settings.while_meeting();
     return pause(rank, 0, deadline);
+  }
+
+  // Returns whether a neighbour has pushed or popped since the last call.
+  bool lanes_move_before(Clock::time_point end) {
+    for (;; std::this_thread::yield()) {
+      std::uint64_t moves = 0;
+      for (const SharedLane* lane : lanes_) moves += lane->moves_of_other();
+      if (std::exchange(lane_moves_, moves) != moves) return true;
+      if (moves == 0 || Clock::now() >= end) return false;
+    }
   }
 
   void wait_for_event(std::chrono::milliseconds time) {
@@ -191,6 +227,9 @@ class ZmqLink final : public Link {
     entry->let_go.bell = &bell_;
     const ZmqAddress parsed = parse_zmq_address("rank " + std::to_string(rank), address);
     entry->is_over_tcp = is_tcp(parsed);
+    if (socket_->settings.shares_memory && socket_->address.starts_with(address.substr(0, address.rfind(':') + 1)))
+      entry->inbox = SharedLane::create(settings());
+    if (entry->inbox) lanes_.push_back(entry->inbox.get());
     socket_->configure(entry->out, parsed);
     if (const auto& keys = socket_->settings.keys)
       use_keys(entry->out, ZmqClientKeys{keys->secret_key, read_public_key(public_key_file(
@@ -219,7 +258,8 @@ class ZmqLink final : public Link {
   bool say(Rank to, SegmentKind kind) {
     Peer& entry = *peer(to);
     const auto lost = static_cast<std::uint64_t>(fault_ && fault_->peer >= 0 ? fault_->peer : self_);
-    zmq::message_t header = header_for(entry, kind, kind == SegmentKind::failed ? lost : 0);
+    const auto offer = kind == SegmentKind::hello && entry.inbox ? entry.inbox->offer() : SharedLane::Offer{};
+    zmq::message_t header = header_for(entry, kind, kind == SegmentKind::failed ? lost : offer.place, offer.key);
     return entry.out.send(header, zmq::send_flags::dontwait).has_value();
   }
 
@@ -281,7 +321,9 @@ class ZmqLink final : public Link {
     if (parts != expected_parts) return refuse(rank, "message of " + std::to_string(parts) + " parts");
     switch (header.kind) {
       case SegmentKind::hello:
-        from.greets = true;
+        if (std::exchange(from.greets, true) || !from.inbox) break;
+        from.outbox = SharedLane::open({header.sequence, header.checksum}, settings());
+        if (from.outbox) lanes_.push_back(from.outbox.get());
         break;
       case SegmentKind::credit:
         if (header.sequence > from.received) from.expected.emplace(Clock::now(), 0);
@@ -411,6 +453,8 @@ class ZmqLink final : public Link {
   std::vector<std::unique_ptr<Peer>> peers_;  // null: none of our routes leads there
   std::deque<Rank> staying_;                  // whose segments stay and are not counted as settled, in order
   std::uint64_t settled_ = 0;
+  std::vector<SharedLane*> lanes_;  // of all peers
+  std::uint64_t lane_moves_ = 0;
   std::unordered_map<int, Rank> ranks_;  // connection in -> who speaks over it
   std::unordered_set<int> ended_;        // descriptors of connections in that are no more
   std::optional<Clock::time_point> lost_at_;

@@ -31,6 +31,8 @@ struct ZmqLinkSettings {
   bool resends = false;
   // If all ranks are on this machine, segments get neither checksums nor copies. All ranks agree on it.
   bool trusts_loopback = false;
+  // Segments from a rank that listens at the same IP address pass through shared memory, if it can open that.
+  bool shares_memory = false;
 };
 
 // A rank's place among peers that exchange segments over ZeroMQ: first it listens, then, when everybody knows

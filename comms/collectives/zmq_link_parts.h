@@ -7,6 +7,7 @@
 #include <zmq.hpp>
 
 #include "comms/bell.h"
+#include "comms/collectives/shared_lane.h"
 #include "comms/collectives/zmq_link.h"
 #include "comms/tcp_watch.h"
 #include "comms/zap_handler.h"
@@ -22,6 +23,7 @@ inline bool is_tcp(const ZmqAddress& address) { return address.text.starts_with(
 struct ZmqEndpoint::Socket {
   explicit Socket(const ZmqLinkSettings& given)
       : settings(given),
+        context(given.keys ? 2 : 1),
         zap(given.keys ? std::make_unique<ZapHandler>(context, *given.keys) : nullptr),
         in(context, zmq::socket_type::pull),
         monitor(context, in, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED),
@@ -51,6 +53,8 @@ struct ZmqEndpoint::Socket {
   // its heartbeats just keep bytes coming while the caller trains, and `watch` counts the bytes.
   void configure(zmq::socket_t& socket, const ZmqAddress& at) const {
     socket.set(zmq::sockopt::linger, zmq_milliseconds(settings.linger));
+    // One thread decrypts while the other encrypts.
+    if (settings.keys) socket.set(zmq::sockopt::affinity, std::uint64_t{&socket == &in ? 1U : 2U});
     if (&socket == &in && is_tcp(at)) return;
     socket.set(zmq::sockopt::heartbeat_ivl, zmq_milliseconds(settings.heartbeat_interval));
     socket.set(zmq::sockopt::heartbeat_timeout,
@@ -89,17 +93,19 @@ struct ZmqLinkPeer {
   explicit ZmqLinkPeer(zmq::context_t& context) : out(context, zmq::socket_type::push) {}
 
   bool has_next() const noexcept { return !arrived.empty() && !arrived.front().empty(); }
+  bool writes_to_inbox() const noexcept { return inbox && inbox->moves_of_other() > 0; }
 
   zmq::socket_t out;
-  std::deque<zmq::message_t> arrived;  // an empty one stands for a damaged one
-  std::deque<zmq::message_t> kept;     // with `resends`: those that it has not consumed
-  int damages = 0;                     // since all that arrived was last whole
-  std::uint64_t sent = 0;              // segments, of which ...
-  std::uint64_t consumed = 0;          // ... it says it is done with so many
-  std::uint64_t received = 0;          // segments, of which ...
-  std::uint64_t read = 0;              // ... we are done with so many, ...
-  std::uint64_t announced = 0;         // ... and have said of so many
-  std::uint64_t settled = 0;           // the part of let_go that is counted
+  std::unique_ptr<SharedLane> inbox, outbox;  // either may be null
+  std::deque<zmq::message_t> arrived;         // an empty one stands for a damaged one
+  std::deque<zmq::message_t> kept;            // with `resends`: those that it has not consumed
+  int damages = 0;                            // since all that arrived was last whole
+  std::uint64_t sent = 0;                     // segments, of which ...
+  std::uint64_t consumed = 0;                 // ... it says it is done with so many
+  std::uint64_t received = 0;                 // segments, of which ...
+  std::uint64_t read = 0;                     // ... we are done with so many, ...
+  std::uint64_t announced = 0;                // ... and have said of so many
+  std::uint64_t settled = 0;                  // the part of let_go that is counted
   LetGo let_go;
   // Since when an announced segment is awaited, and how many bytes its connection had brought by then.
   std::optional<std::pair<Link::Clock::time_point, std::uint64_t>> expected;

@@ -23,7 +23,7 @@ std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums
   settings.listen = options.text("client.listen");
   settings.insecure = options.flag("security.insecure");
   settings.keys = peer.link_keys;
-  settings.trusts_loopback = true;
+  settings.trusts_loopback = settings.shares_memory = true;
   settings.group = checksum_of(peer.terms);
   settings.heartbeat_interval = limits.heartbeat_interval;
   settings.heartbeat_timeout = limits.heartbeat_timeout;

@@ -10,6 +10,7 @@
 #include <zmq.hpp>
 
 #include "comms/collectives/segment_header.h"
+#include "comms/collectives/shared_lane.h"
 #include "comms/collectives/zmq_link.h"
 #include "comms/curve_keys.h"
 #include "core/checksum.h"
@@ -54,13 +55,15 @@ std::unique_ptr<AllReduce> join(const Topology& topology, ZmqEndpoint endpoint, 
 }
 
 // Runs the body in a thread per rank; `listen` returns where a rank listens. With `keys` all have theirs.
+// The first `sharing` ranks may share memory.
 void run(const Topology& topology, int world_size, const std::function<std::string(Rank)>& listen,
-         const std::function<void(AllReduce&)>& body, const KeyFolder* keys = nullptr) {
+         const std::function<void(AllReduce&)>& body, const KeyFolder* keys = nullptr, int sharing = 0) {
   std::vector<ZmqEndpoint> endpoints;
   std::vector<std::string> addresses;
   for (Rank rank = 0; rank < world_size; ++rank) {
     ZmqLinkSettings settings;
     settings.listen = listen(rank);
+    settings.shares_memory = rank < sharing;
     if (keys != nullptr)
       settings.keys = {read_secret_key(keys->client_secret(rank)), keys->clients(), world_size};
     addresses.push_back(endpoints.emplace_back(settings).address());
@@ -80,6 +83,7 @@ struct Case {
   bool tcp;
   int world_size;
   bool keys = false;
+  int sharing = 0;
 };
 
 class ZmqAllReduce : public testing::TestWithParam<Case> {
@@ -90,7 +94,7 @@ class ZmqAllReduce : public testing::TestWithParam<Case> {
     run(
         *topology_, GetParam().world_size,
         [this](Rank rank) { return GetParam().tcp ? "tcp://127.0.0.1:*" : folder_.address(rank); }, body,
-        GetParam().keys ? &keys : nullptr);
+        GetParam().keys ? &keys : nullptr, GetParam().sharing);
   }
   const std::unique_ptr<Topology> topology_ = make_topology(GetParam().topology);
   const Folder folder_;
@@ -107,12 +111,16 @@ std::vector<Case> cases() {
   all.push_back({"reduction_tree", true, 5});
   all.push_back({"ring", true, 3, true});
   all.push_back({"all_to_all", true, 4, true});
+  all.push_back({"ring", true, 2, false, 2});
+  all.push_back({"ring", true, 5, true, 3});
+  all.push_back({"all_to_all", true, 4, false, 3});
   return all;
 }
 
 INSTANTIATE_TEST_SUITE_P(Zmq, ZmqAllReduce, testing::ValuesIn(cases()), [](const auto& tested) {
   return tested.param.topology + (tested.param.tcp ? "_tcp_" : "_ipc_") +
-         std::to_string(tested.param.world_size) + (tested.param.keys ? "_keys" : "");
+         std::to_string(tested.param.world_size) + (tested.param.keys ? "_keys" : "") +
+         (tested.param.sharing > 0 ? "_shared" : "");
 });
 
 TEST_P(ZmqAllReduce, IsTheSumForEverySize) {
@@ -132,7 +140,7 @@ TEST(ZmqLink, SumsALargeVector) {
 }
 
 // Rank 2 is a process of its own, and killed while all are busy with sums.
-TEST(ZmqLink, AKilledPeerIsNamedToAllOthers) {
+void expect_killed_peer_named(bool shares_memory) {
   const auto topology = make_topology("ring");
   const Folder folder;
   constexpr int kRanks = 4;
@@ -141,6 +149,7 @@ TEST(ZmqLink, AKilledPeerIsNamedToAllOthers) {
   const auto sum_until_fault = [&](Rank rank, const std::function<void()>& after_each) {
     ZmqLinkSettings settings;
     settings.listen = addresses[static_cast<std::size_t>(rank)];
+    settings.shares_memory = shares_memory;
     const auto all_reduce = join(*topology, ZmqEndpoint(settings), rank, addresses);
     FloatBuffer values(1'000'000);
     while (true) {
@@ -179,6 +188,38 @@ TEST(ZmqLink, AKilledPeerIsNamedToAllOthers) {
     EXPECT_EQ(fault->kind, FaultKind::disconnected) << rank << ": " << fault->reason;
     EXPECT_EQ(fault->peer, kVictim) << rank << ": " << fault->reason;
   }
+}
+
+TEST(ZmqLink, AKilledPeerIsNamedToAllOthers) { expect_killed_peer_named(false); }
+TEST(ZmqLink, AKilledPeerIsNamedToThoseWhoShareItsMemory) { expect_killed_peer_named(true); }
+
+TEST(SharedLane, WakesASleeperOnce) {
+  const auto reader = SharedLane::create({64, 1}), writer = SharedLane::open(reader->offer(), {64, 1});
+  const std::array segment{std::byte{7}, std::byte{9}};
+  reader->set_sleeping(true);
+  ASSERT_TRUE(writer->push(segment));
+  EXPECT_TRUE(writer->count_move());
+  EXPECT_FALSE(writer->push(segment));
+  EXPECT_TRUE(std::ranges::equal(reader->front(), segment));
+  reader->pop();
+  ASSERT_TRUE(writer->push(segment));
+  EXPECT_FALSE(writer->count_move());
+  EXPECT_EQ(reader->moves_of_other(), 2U);
+}
+
+TEST(SharedLane, OpensOnlyTheOfferedMemoryWhileItsReaderLives) {
+  auto reader = SharedLane::create({});
+  const SharedLane::Offer offer = reader->offer();
+  const std::string file = "/proc/self/fd/" + std::to_string(offer.place & UINT32_MAX);
+  EXPECT_EQ(std::filesystem::status(file).permissions(), std::filesystem::perms{0600});
+  EXPECT_NE(truncate(file.c_str(), 0), 0);
+  EXPECT_TRUE(SharedLane::open(offer, {}));
+  EXPECT_FALSE(SharedLane::open(offer, {.segments = 9}));
+  EXPECT_FALSE(SharedLane::open({offer.place, offer.key + 1}, {}));
+  EXPECT_FALSE(SharedLane::open({offer.place >> 32U << 32U | STDOUT_FILENO, offer.key}, {}));
+  EXPECT_FALSE(SharedLane::open({}, {}));
+  reader.reset();
+  EXPECT_FALSE(SharedLane::open(offer, {}));
 }
 
 class TwoPeers : public testing::Test {

@@ -3,6 +3,8 @@
 import contextlib
 import copy
 import unittest
+from pathlib import Path
+from unittest import mock
 
 import torch
 from torch import nn
@@ -10,7 +12,8 @@ from torch.utils.checkpoint import checkpoint
 
 import gossamer
 from forked_peers import ForkedPeers, die
-from groups import batch, small_net, state_of
+from gossamer.peer import Peer
+from groups import batch, free_address, small_net, state_of
 
 TINY = {"bucket_cap_mb": 1e-4}  # nearly each tensor has its own bucket
 needs_scaler = unittest.skipUnless(hasattr(torch.amp, "GradScaler"), "GradScaler on the CPU needs PyTorch 2.3")
@@ -160,6 +163,51 @@ class Passes(ForkedPeers):
                 images = torch.randn(2, 3, 4, 4, generator=torch.Generator().manual_seed(seed))
                 return self.second(self.first(images).double()).square().mean()
         self.assert_mean(lambda net, step, rank: net(2 * step + rank), Mixed)
+
+    def test_gradients_travel_in_the_memory_order_of_the_lowest_rank(self):
+        def backward(net, seed):
+            net(torch.randn(2, 3, 4, 4, generator=torch.Generator().manual_seed(seed))).square().mean().backward()
+
+        def train(rank, last_at):
+            torch.manual_seed(0)
+            alone = nn.Conv2d(3, 9, (2, 3))
+            net = copy.deepcopy(alone)
+            if rank in last_at:
+                net.to(memory_format=torch.channels_last)
+            with self.ddp(net, rank) as ddp, mock.patch.object(Peer, "add", autospec=True, side_effect=Peer.add) as add:
+                for step in range(4):
+                    backward(ddp, 2 * step + rank)
+                    backward(alone, 2 * step)
+                    backward(alone, 2 * step + 1)
+                    torch.testing.assert_close(net.weight.grad, alone.weight.grad / 2)
+            return net.weight.grad.data_ptr() in add.call_args.args[2].values()
+
+        for last_at in (0, 1), (0,), (1,):
+            self.address = free_address()
+            self.assertEqual(self.together(lambda rank: train(rank, last_at)), [True, len(last_at) == 2])
+
+    def test_peers_of_one_host_share_memory_until_they_close(self):
+        def lanes():
+            return Path("/proc/self/maps").read_text().count("/memfd:gossamer-")
+
+        def train(rank):
+            with self.ddp(small_net(), rank) as ddp:
+                loss_of(ddp, 0, rank).backward()
+                during = lanes()
+                loss_of(ddp, 1, rank).backward()
+            return during, lanes()
+        self.assertEqual(self.together(train), [(2, 0)] * 2)
+
+    def test_a_model_of_16_bits_gets_a_hint_between_hosts(self):
+        def warnings(dtype, config, is_loopback):
+            with (mock.patch("gossamer.torch.ddp._is_on_loopback", return_value=is_loopback),
+                  mock.patch("gossamer.torch.ddp.warn_once") as warn):
+                self.ddp(small_net().to(dtype), 0, count=1, config=config).close()
+            return "".join(call.args[0] for call in warn.call_args_list)
+        self.assertIn("'compression.up': 'bf16'", self.fork(warnings, torch.bfloat16, None, False).result())
+        for case in ((torch.float32, None, False), (torch.half, None, True),
+                     (torch.half, {"compression": {"up": "none"}}, False)):
+            self.assertEqual(self.fork(warnings, *case).result(), "")
 
     def test_weights(self):
         def train(rank):

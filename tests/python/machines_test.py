@@ -6,6 +6,7 @@ import itertools
 import os
 import unittest
 from multiprocessing import connection
+from unittest import mock
 
 import torch
 from torch import distributed, nn
@@ -179,6 +180,19 @@ class DdpInside(Inside, Machines):
                 ddp(torch.full((2, 1), 1.0 + 2 * machine + rank)).sum().backward()
             return net.running_mean.item()
         self.assertEqual(self.two_machines(train), [1] * 4)
+
+    def test_gradients_return_in_one_broadcast_whose_senders_death_ends_the_other_rank(self):
+        def train(machine, rank):
+            with self.ddp(with_ddp(small_net()), machine, count=1) as ddp:
+                with mock.patch.object(distributed, "broadcast", wraps=distributed.broadcast) as broadcast:
+                    loss_of(ddp, batch(0, rank)).backward()
+                    self.assertEqual([call.kwargs["group"] for call in broadcast.call_args_list],
+                                     [ddp.module.process_group])
+                    broadcast.side_effect = None if rank else lambda *_, **__: die()
+                    loss_of(ddp, batch(1, rank)).backward()
+        first, second = self.machine(train, 0)
+        self.assertEqual(first.outcome(), ("killed", None))
+        self.assert_refused([second], "RunError", "another rank of this machine has failed")
 
     def test_mistakes_are_refused_at_all_ranks(self):
         def run(_, rank):

@@ -9,9 +9,9 @@ from typing import Any
 import torch
 from torch.utils._pytree import tree_map
 
-from ..config import Config
+from ..config import Config, settings_of
 from ..errors import UsageError
-from ..log import logger
+from ..log import logger, warn_once
 from ..peer import Bucketing, keys_of_peer, naming_ranks
 from . import shards
 from .backward import BackwardHooks
@@ -86,7 +86,7 @@ class DistributedDataParallel(torch.nn.Module):
                              "and the address of the rendezvous")
         if any(isinstance(part, DistributedDataParallel) for part in module.modules()):
             raise UsageError("the module is wrapped already; pass it without DistributedDataParallel")
-        if (inner := shards.inner_ranks(module)) and (rank is None or world_size is None):
+        if (inner := shards.inner_group(module)) and (rank is None or world_size is None):
             raise UsageError("the module has PyTorch's DDP or FSDP2, so a peer is a machine, which RANK does not name; "
                              "pass the machine's number as rank and the number of machines as world_size")
         if not inner and any(isinstance(part, torch.nn.SyncBatchNorm) for part in module.modules()):
@@ -126,6 +126,7 @@ class DistributedDataParallel(torch.nn.Module):
         self._statistics = [tensor.clone() for one in self._norms for tensor in one.buffers(recurse=False)]
         self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange,
                                     overlaps=bool(bucket_cap_mb) or not _shares_busy_cores(member))
+        _hint_at_16_bits(member, config)
         atexit.register(self._warn_of_local_model)
 
     @property
@@ -259,10 +260,23 @@ class DistributedDataParallel(torch.nn.Module):
         self._exchange.after_step()
 
 
+def _is_on_loopback(member: Member) -> bool:
+    return member.setting("client.listen").startswith(("tcp://127.", "tcp://[::1]"))
+
+
+def _hint_at_16_bits(member: Member, config: Config) -> None:
+    is_given = any(setting.startswith("compression.up=") for setting in settings_of(config))
+    if member.is_local or is_given or member.setting("compression.up") != "none":
+        return
+    for dtype, method in (torch.bfloat16, "bf16"), (torch.float16, "fp16"):
+        if all(tensor.dtype is dtype for tensor in member.parameters) and not _is_on_loopback(member):
+            warn_once(f"the gradients are {dtype}, but travel as float32; config={{'compression.up': '{method}'}} "
+                      "halves their bytes, and 'none' ends this warning")
+
+
 def _shares_busy_cores(member: Any) -> bool:
     """Over loopback an all-reduce is work for the CPU. Without an idle core, overlap only interrupts the pass."""
-    return (member.setting("client.listen").startswith(("tcp://127.", "tcp://[::1]"))
-            and all(tensor.is_cpu for tensor in member.parameters)
+    return (_is_on_loopback(member) and all(tensor.is_cpu for tensor in member.parameters)
             and member.world_size * torch.get_num_threads() >= (os.cpu_count() or 1))
 
 

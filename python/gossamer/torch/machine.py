@@ -48,7 +48,7 @@ class _Ranks:
 
     def call(self, function: Callable[..., object], *arguments: Any, **named: Any) -> None:
         try:
-            function(*arguments, group=self.group, **named)
+            function(*arguments, **{"group": self.group} | named)
             return
         except RuntimeError as error:
             reason = str(error).partition("\n")[0]
@@ -105,10 +105,10 @@ class Machine(Member):
 
     peer: Any
 
-    def __init__(self, module: Any, ranks: Sequence[int], config: Config, bucketing: Bucketing, sends_frozen: bool,
+    def __init__(self, module: Any, inner: Any, config: Config, bucketing: Bucketing, sends_frozen: bool,
                  sends_buffers: bool) -> None:
-        named = dict(module.named_parameters())
-        self._module, self._all = module, list(named.values())
+        named, ranks = dict(module.named_parameters()), shards.ranks_of(inner)
+        self._module, self._inner, self._all = module, inner, list(named.values())
         self._owners = [one for one in module.modules() if one._buffers and sends_buffers]
         self._trained = [index for index, tensor in enumerate(self._all) if tensor.requires_grad]
         self.parameters = [self._all[index] for index in self._trained]
@@ -264,12 +264,24 @@ class Machine(Member):
                 elif copy.numel():
                     self.peer.call(distributed.recv, getattr(copy, field), self.peer.ranks[rank])
 
+    def _broadcast(self, tensors: Sequence[Any]) -> None:
+        """Once per type, in the inner wrapper's group, so that the values stay on their devices."""
+        for kind in dict.fromkeys((tensor.device, tensor.dtype) for tensor in tensors):
+            parts = [tensor for tensor in tensors if (tensor.device, tensor.dtype) == kind]
+            sizes = [part.numel() for part in parts]
+            flat = parts[0].new_empty(sum(sizes)) if self.local_rank else torch.cat([one.reshape(-1) for one in parts])
+            self.peer.call(distributed.broadcast, flat.view(torch.uint8), self.peer.ranks[0], group=self._inner)
+            for part, values in zip(parts, flat.split(sizes)) if self.local_rank else ():
+                part.copy_(values.view(part.shape))
+
     def _scatter(self, indices: Sequence[int], field: str = "data") -> None:
         if field == "data":
             shards.reshard(self._module)
-        for index in indices:
+        replicated = set(self._trained) & {index for index in indices if not shards.is_sharded(self._all[index])}
+        self._broadcast([getattr(self._all[index], field).data for index in sorted(replicated)])
+        for index in (index for index in indices if index not in replicated):
             own = shards.local(getattr(self._all[index], field))
-            if not shards.is_sharded(self._all[index]):
+            if not shards.is_sharded(self._all[index]):  # frozen, so the inner group may not reach its device
                 host = own.cpu().contiguous()
                 self.peer.call(distributed.broadcast, host.view(-1).view(torch.uint8), self.peer.ranks[0])
             elif self.local_rank:

@@ -32,8 +32,11 @@ def checksum_of(tensors: Sequence[Any], step: int) -> int:
         return zlib.crc32(b"".join(zlib.crc32(bytes_of([tensor])).to_bytes(4, "big") for tensor in tensors))
     windows: dict[Any, list[Any]] = {}
     for tensor in tensors:
-        begin = step * _WINDOW % max(1, tensor.numel())
-        windows.setdefault(tensor.device, []).append(tensor.data.reshape(-1)[begin:begin + _WINDOW])
+        values, begin = tensor.data, step * _WINDOW % max(1, tensor.numel())
+        if not values.is_contiguous():  # reshape() copies, so it gets only the window's rows
+            row = values.numel() // len(values)
+            values, begin = values[begin // row:(begin + _WINDOW) // row + 1], begin % row
+        windows.setdefault(tensor.device, []).append(values.reshape(-1)[begin:begin + _WINDOW])
     return zlib.crc32(bytes_of([torch.cat(parts) for parts in windows.values()]))
 
 
@@ -41,6 +44,8 @@ class Member:
     """Moves parameters, gradients and buffers between a module and the library."""
 
     local_rank, local_size = 0, 1
+    # Gradients travel in their parameters' memory order. A newcomer takes the group's, whatever its own is.
+    _axes: Mapping[int, list[int]] = {}
 
     def __init__(self, module: Any, config: Config, bucketing: Bucketing, sends_frozen: bool,
                  sends_buffers: bool, terms: str = "") -> None:
@@ -68,6 +73,9 @@ class Member:
                              "in torch.nn.ModuleList([generator, critic])")
         self.buckets = self.peer.buckets()
         self._read_settings()
+        # Local steps keep moments in the library, whose order is that of checkpoints.
+        self._axes = {index: sorted(range(tensor.dim()), key=tensor.stride, reverse=True)
+                      for index, tensor in enumerate(self.parameters) if not (self.is_local or tensor.is_contiguous())}
 
     def _read_settings(self) -> None:
         self.rank, self.world_size = int(self.setting("client.id")), int(self.setting("data.clients"))
@@ -84,6 +92,7 @@ class Member:
         tensors = [self.parameters[index] if self.is_local else self.parameters[index].grad for index in indices]
         for index, tensor in zip(indices, tensors):
             self._check(index, tensor)
+        tensors = list(map(self._in_order, indices, tensors))
         staged = Staged(tensors if self.is_local or weight > LEFT_OUT else [None] * len(tensors))
         self.peer.add(bucket, dict(zip(indices, staged.addresses)), staged, weight, scale, is_overlapped)
         self._added = indices if self.is_local else self._added + indices
@@ -107,7 +116,7 @@ class Member:
         try:
             while (news := self._next_news()).event == ASKED:
                 model = self._staged_model()
-                self.peer.give(model.addresses, states.dumps((self._other_tensors(), read_state())))
+                self.peer.give(model.addresses, states.dumps((self._other_tensors(), self._axes, read_state())))
             if news.event == ADOPTED:
                 return Outcome(self._adopt(news))
             if news.event == SUMMED:
@@ -129,6 +138,9 @@ class Member:
 
     def _staged_model(self) -> Any:
         return Staged([] if self.is_local else self.parameters)
+
+    def _in_order(self, index: int, tensor: Any) -> Any:
+        return tensor.data.permute(self._axes[index]) if tensor is not None and index in self._axes else tensor
 
     def _check(self, index: int, tensor: Any) -> None:
         spec = self._specs[index]
@@ -156,7 +168,7 @@ class Member:
                 if id(value) not in known} | self._unsaved_buffers()
 
     def _adopt(self, news: News) -> Any:
-        others, state = states.loads(news.state)
+        others, self._axes, state = states.loads(news.state)
         for index, tensor in enumerate(self.parameters):
             self._check(index, tensor)
         model = Staged(self.parameters, reads=False)
@@ -182,8 +194,9 @@ class Member:
     def _load(self, news: News, takes_buffers: bool) -> None:
         targets: list[Any] = [None] * len(self.parameters)
         for index in [] if news.is_void else self._added:
-            targets[index] = self.parameters[index] if self.is_local else self._gradient_for(index, news)
-            self._check(index, targets[index])
+            target = self.parameters[index] if self.is_local else self._gradient_for(index, news)
+            self._check(index, target)
+            targets[index] = self._in_order(index, target)
         staged = [Staged([targets[index] for index in bucket], reads=self._is_overlapped) for bucket in self.buckets]
         addresses: list[int | None] = [None] * len(targets)
         for bucket, hosts in zip(self.buckets, staged):

@@ -36,8 +36,12 @@ def reshard(module: Any) -> None:
             part.reshard()
 
 
-def inner_ranks(module: Any) -> list[int]:
-    """Returns the ranks over which DDP or FSDP2 averages all of the module's gradients; none for a plain module."""
+def ranks_of(group: Any) -> list[int]:
+    return sorted(distributed.distributed_c10d._pg_group_ranks[group])
+
+
+def inner_group(module: Any) -> Any:
+    """Returns the group in which DDP or FSDP2 averages all of the module's gradients; None for a plain module."""
     reshard(module)
     groups: dict[int, Any] = {}  # by the parameter's id
     for part in module.modules():
@@ -55,10 +59,9 @@ def inner_ranks(module: Any) -> list[int]:
         if id(tensor) not in groups and (is_sharded(tensor) or (groups and tensor.requires_grad)):
             raise UsageError(f"tensor {name}: expected all parameters within PyTorch's DistributedDataParallel, or "
                              "within fully_shard() over a mesh of one dimension, and no other DTensor")
-    ranks = {tuple(sorted(distributed.distributed_c10d._pg_group_ranks[group])) for group in set(groups.values())}
-    if len(ranks) > 1:
+    if len({tuple(ranks_of(group)) for group in set(groups.values())}) > 1:
         raise UsageError("the module's parts have different process groups; expected one, of this machine's ranks")
-    return list(ranks.pop()) if ranks else []
+    return next(iter(groups.values()), None)
 
 
 def packed(state: Any) -> Any:

@@ -135,7 +135,7 @@ class WholeMember(Member):
         return {}
 
     def _adopt(self, news: News) -> Any:
-        _, state = states.loads(news.state)
+        *_, state = states.loads(news.state)
         self._load(news, True)
         return state
 

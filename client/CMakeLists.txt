@@ -149,7 +149,7 @@ if(GOSSAMER_WITH_TORCH)
       models/on_device.cpp models/torchscript/script_devices.cpp trainers/device_gradients.cpp trainers/trial_step.cpp
       models/exported/exported_archive.cpp models/exported/exported_graph.cpp models/exported/exported_module.cpp
       models/exported/exported_passes.cpp models/exported/exported_program.cpp models/exported/exported_guards.cpp
-      models/torchscript/script_guards.cpp
+      models/torchscript/script_guards.cpp trainers/early_gradients.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)

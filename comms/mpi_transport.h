@@ -11,7 +11,7 @@ namespace gossamer {
 
 class MpiWatch;
 
-// MPI from MPI_Init_thread (FUNNELED) to MPI_Finalize, which waits for the other ranks. So a rank that fails
+// MPI from MPI_Init_thread (SERIALIZED) to MPI_Finalize, which waits for the other ranks. So a rank that fails
 // calls abort(), after it has said why, and takes the job down with it; a session that is destroyed while an
 // exception passes does that by itself. One per process; made and destroyed on the thread that uses the
 // transport. Throws TransportError where MPI cannot start, and ConfigError under a launcher that it cannot

@@ -115,6 +115,7 @@ void PeerProcess::perform(const PeerProtocol::Warn& warning) { log_warning(warni
 void PeerProcess::begin_exchange(AllReduce& all_reduce) {
   ExchangeSettings settings = exchange_settings(options_, client_.model());
   settings.stopwatch = &stopwatch_;
+  settings.may_overlap = true;
   exchange_.emplace(all_reduce, *topology_, std::move(settings), [this](int turns) { wait_for_step(turns); });
 }
 

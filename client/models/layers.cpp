@@ -341,12 +341,12 @@ Tensor dense(const Tensor& x, const Tensor& weight, const Tensor& bias) {
       return y;
     }
   }
-  if (!at::GradMode::is_enabled()) return dense_forward<false>(x, weight, bias);
+  if (!at::GradMode::is_enabled() || !x.is_cpu()) return dense_forward<false>(x, weight, bias);
   return Dense<false>::apply(x, weight, bias);
 }
 
 Tensor dense_relu(const Tensor& x, const Tensor& weight, const Tensor& bias) {
-  if (!at::GradMode::is_enabled()) return dense_forward<true>(x, weight, bias);
+  if (!at::GradMode::is_enabled() || !x.is_cpu()) return dense_forward<true>(x, weight, bias);
   return Dense<true>::apply(x, weight, bias);
 }
 

@@ -92,6 +92,7 @@ at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& lab
 
 at::Tensor ModelLoss::operator()(const at::Tensor& logits, const at::Tensor& labels, bool training,
                                  std::span<const float> class_weights) const {
+  if (logits.scalar_type() == at::kBFloat16) return (*this)(logits.to(at::kFloat), labels, training, class_weights);
   // PyTorch's mean over no label at all is NaN, which would put the client out.
   if (ignores_some(labels))
     return per_label(logits, labels, training, class_weights).sum() /
@@ -110,7 +111,8 @@ at::Tensor ModelLoss::summed(const at::Tensor& logits, const at::Tensor& labels,
 }
 
 bool ModelLoss::ignores_some(const at::Tensor& labels) const {
-  return may_ignore_ && labels.eq(kIgnoredLabel).any().item<bool>();
+  // The host would have to wait for a device.
+  return may_ignore_ && (!labels.is_cpu() || labels.eq(kIgnoredLabel).any().item<bool>());
 }
 
 at::Tensor ModelLoss::per_label(const at::Tensor& logits, const at::Tensor& labels, bool training,

@@ -1,13 +1,16 @@
 #include "client/models/on_device.h"
 
-#include <ATen/Context.h>
+#include <ATen/ATen.h>
+#include <ATen/autocast_mode.h>
 #include <ATen/core/grad_mode.h>
 #include <c10/core/DeviceGuard.h>
 #include <torch/version.h>
 
+#include <algorithm>
 #include <mutex>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "core/logging.h"
 
@@ -36,6 +39,7 @@ class WarningsOnce final : public c10::WarningHandler {
 struct SharedGpu {
   std::recursive_mutex turns;  // a teacher predicts within its student's turn
   WarningsOnce warnings;
+  bool allows_tf32 = false;
 };
 
 SharedGpu& shared_gpu() {
@@ -51,31 +55,123 @@ void replace_tensors(const Model& model, const std::vector<at::Tensor>& by) {
   }
 }
 
+// Returns the setting so far. It is the process's, and so belongs to the thread whose turn it is.
+bool allow_tf32(bool allows) {
+  at::globalContext().setAllowTF32CuDNN(allows);
+  at::globalContext().setAllowTF32CuBLAS(allows);
+  return std::exchange(shared_gpu().allows_tf32, allows);
+}
+
+void set_autocast(bool casts) {
+#if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR < 204
+  at::autocast::set_autocast_gpu_dtype(at::kBFloat16);
+  at::autocast::set_enabled(casts);
+#else
+  at::autocast::set_autocast_dtype(at::kCUDA, at::kBFloat16);
+  at::autocast::set_autocast_enabled(at::kCUDA, casts);
+#endif
+  at::autocast::clear_cache();  // of cast weights
+}
+
+// libtorch keeps pinned memory for the next call, and knows when a copy has left it.
+at::Tensor staging_floats(std::int64_t count, at::Device device) {
+  return at::empty({count}, at::dtype(at::kFloat).pinned_memory(!device.is_cpu()));
+}
+
+std::int64_t aligned_floats(const at::Tensor& tensor) { return (tensor.numel() + 63) / 64 * 64; }
+
+// With one copy. At least one tensor is defined.
+void move_to_host(std::vector<at::Tensor>& tensors) {
+  std::vector<at::Tensor> parts;
+  for (const at::Tensor& tensor : tensors) {
+    if (tensor.defined()) parts.push_back(tensor.detach().reshape(-1));
+  }
+  const at::Tensor flat = at::cat(parts), host = staging_floats(flat.numel(), flat.device()).copy_(flat);
+  std::int64_t begin = 0;
+  for (at::Tensor& tensor : tensors) {
+    if (!tensor.defined()) continue;
+    tensor = host.narrow(0, begin, tensor.numel()).view(tensor.sizes());
+    begin += tensor.numel();
+  }
+}
+
+bool is_buffer_of(const Model& model, std::size_t tensor) {
+  return model.layout()->tensors()[tensor].role == TensorRole::buffer;
+}
+
 }  // namespace
 
 class OnDevice::Turn {
  public:
-  explicit Turn(at::Device device) : device_(device) {}
+  Turn(at::Device device, Precision precision)
+      : device_(device), allowed_tf32_(allow_tf32(precision != Precision::float32)) {}
+  ~Turn() { allow_tf32(allowed_tf32_); }
 
  private:
   std::scoped_lock<std::recursive_mutex> lock_{shared_gpu().turns};
   WarningsOnce::Guard warnings_{&shared_gpu().warnings};
   c10::DeviceGuard device_;
+  bool allowed_tf32_;
 };
 
-OnDevice::OnDevice(Model& model, at::Device device)
-    : model_(model), turn_(device.is_cpu() ? nullptr : std::make_unique<Turn>(device)) {
-  std::vector<at::Tensor> copies;
-  for (const at::Tensor& tensor : model.tensors()) {
-    host_.push_back(tensor.variable_data());
-    copies.push_back(host_.back().to(device, at::kFloat, /*non_blocking=*/false, /*copy=*/true));
+OnDevice::OnDevice(Model& model, at::Device device, Precision precision)
+    : model_(model), turn_(device.is_cpu() ? nullptr : std::make_unique<Turn>(device, precision)) {
+  std::vector<std::int64_t> begins{0};
+  std::int64_t weights = 0;
+  for (std::size_t i = 0; i < model.tensors().size(); ++i) {
+    host_.push_back(model.tensors()[i].variable_data());
+    begins.push_back(begins.back() + aligned_floats(host_[i]));
+    if (!is_buffer_of(model, i)) weights = begins.back();
   }
+  at::Tensor flat = staging_floats(begins.back(), device);
+  const auto part = [&](std::size_t i) {
+    return flat.narrow(0, begins[i], host_[i].numel()).view(host_[i].sizes());
+  };
+  for (std::size_t i = 0; i < host_.size(); ++i) {
+    part(i).copy_(host_[i]);
+    flat.slice(0, begins[i] + host_[i].numel(), begins[i + 1]).zero_();
+  }
+  flat = flat.to(device, /*non_blocking=*/true);
+  weights_ = flat.narrow(0, 0, weights);
+  std::vector<at::Tensor> copies(host_.size());
+  for (std::size_t i = 0; i < copies.size(); ++i) copies[i] = part(i);
   replace_tensors(model_, copies);
 }
 
 OnDevice::~OnDevice() { replace_tensors(model_, host_); }
 
-void OnDevice::fetch(std::size_t tensor) const { host_[tensor].copy_(model_.tensors()[tensor].detach()); }
+std::vector<at::Tensor> OnDevice::fetch(std::vector<at::Tensor> tensors, const at::Tensor& before) const {
+  const std::size_t asked = tensors.size();
+  for (std::size_t i = 0; i < host_.size(); ++i)
+    tensors.push_back(is_buffer_of(model_, i) ? model_.tensors()[i] : at::Tensor());
+  tensors.push_back(weights_.ne(before).any().to(at::kFloat));
+  move_to_host(tensors);
+  std::vector<at::Tensor> own(tensors.begin() + static_cast<std::ptrdiff_t>(asked), tensors.end());
+  // A module in C++ may also give a tensor other memory.
+  const auto has_moved = [&](const at::Tensor& tensor) { return !tensor.is_alias_of(weights_); };
+  if (tensors.back().item<float>() != 0 || std::ranges::any_of(model_.tensors(), has_moved)) {
+    own = model_.tensors();
+    move_to_host(own);
+  }
+  for (std::size_t i = 0; i < host_.size(); ++i) {
+    if (own[i].defined()) host_[i].copy_(own[i]);
+  }
+  tensors.resize(asked);
+  return tensors;
+}
+
+Autocast::Autocast(Precision precision) : casts_(precision == Precision::bfloat16) {
+  if (casts_) set_autocast(true);
+}
+
+Autocast::~Autocast() {
+  if (casts_) set_autocast(false);
+}
+
+at::Tensor loss_in(Precision precision, Model& model, const at::Tensor& features, const at::Tensor& labels) {
+  const Autocast autocast(precision);
+  return model.loss(model.forward(features), labels);
+}
 
 void seed_gpu(at::Device device, std::uint64_t seed) {
   at::Generator generator = at::globalContext().defaultGenerator(device);

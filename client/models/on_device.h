@@ -5,25 +5,29 @@
 #include <memory>
 #include <vector>
 
+#include "client/precision.h"
 #include "core/model.h"
 
 namespace gossamer {
 
 // While it lasts, the model's tensors are copies on a device, without gradients at first. Only forward(),
-// loss() and the tensors may be used. Each copy has its own memory, which is aligned as cuBLAS and cuDNN
-// need.
+// loss() and the tensors may be used. The copies travel as one vector, in which each is aligned as cuBLAS and
+// cuDNN need.
 //
 // The threads of a process take turns at its GPU, which then holds one pass however many they are. So nothing
 // may wait for another thread meanwhile.
 class OnDevice {
  public:
-  OnDevice(Model& model, at::Device device);
+  OnDevice(Model& model, at::Device device, Precision precision = Precision::float32);
   ~OnDevice();
   OnDevice(const OnDevice&) = delete;
   OnDevice& operator=(const OnDevice&) = delete;
 
-  // Copies one of model.tensors() back. All other changes are lost.
-  void fetch(std::size_t tensor) const;
+  // The part of that vector with the parameters and frozen tensors.
+  at::Tensor weights() const { return weights_; }
+  // Copies these tensors of the device to the host at once, and the model's buffers with them. So are its
+  // weights, if they differ from `before`. Undefined tensors stay so.
+  std::vector<at::Tensor> fetch(std::vector<at::Tensor> tensors, const at::Tensor& before) const;
 
  private:
   class Turn;
@@ -31,7 +35,23 @@ class OnDevice {
   Model& model_;
   std::unique_ptr<Turn> turn_;  // null on the CPU
   std::vector<at::Tensor> host_;
+  at::Tensor weights_;
 };
+
+// While it lasts, this thread's forward passes on a GPU use bfloat16, if the precision asks for it.
+class Autocast {
+ public:
+  explicit Autocast(Precision precision);
+  ~Autocast();
+  Autocast(const Autocast&) = delete;
+  Autocast& operator=(const Autocast&) = delete;
+
+ private:
+  bool casts_;
+};
+
+// A forward pass and its loss, under Autocast.
+at::Tensor loss_in(Precision precision, Model& model, const at::Tensor& features, const at::Tensor& labels);
 
 // The generator of a GPU is this thread's during its turn.
 void seed_gpu(at::Device device, std::uint64_t seed);

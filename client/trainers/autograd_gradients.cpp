@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/models/on_device.h"
+#include "client/trainers/device_gradients.h"
+#include "client/trainers/early_gradients.h"
 #include "client/trainers/gradients.h"
 #include "client/trainers/objective/objective.h"
 
@@ -13,22 +16,12 @@ namespace {
 // adding to ours: faster than accumulating into one flat gradient.
 class AutogradGradients final : public Gradients {
  public:
-  explicit AutogradGradients(Model& model) : model_(model) {}
+  AutogradGradients(Model& model, Precision precision) : model_(model), precision_(precision), early_(model) {}
 
   float compute(const at::Tensor& features, const at::Tensor& labels, float share, bool add) override {
-    if (!add) {
-      for (at::Tensor& parameter : model_.parameters()) parameter.mutable_grad().reset();
-    }
-    Objective* const own = model_.objective();
-    const at::Tensor logits = own != nullptr ? own->forward(model_, features) : model_.forward(features);
-    const at::Tensor loss =
-        own != nullptr ? own->loss(model_, features, logits, labels) : model_.loss(logits, labels);
-    at::Tensor whole = loss;
-    if (probabilities_.defined())
-      whole = loss - (probabilities_ * at::log_softmax(logits, 1)).sum() *
-                         (weight_ / static_cast<float>(logits.size(0)));
-    (share == 1 ? whole : whole * share).backward();
-    return loss.item<float>();
+    const Losses losses = forward(features, labels, share, add);
+    losses.minimised.backward();
+    return losses.reported.item<float>();
   }
 
   void learn_from(at::Tensor probabilities, float weight) override {
@@ -40,6 +33,11 @@ class AutogradGradients final : public Gradients {
   float compute_through(const at::Tensor& features, const at::Tensor& labels, float share,
                         GradientFlow& flow) override {
     flow.before_use(0, model_.layout()->parameter_count());
+    if (flow.overlaps()) {
+      const Losses losses = forward(features, labels, share, false);
+      early_.backward(losses.minimised, flow);
+      return losses.reported.item<float>();
+    }
     const float loss = compute(features, labels, share, false);
     give_whole(*this, model_, flow);
     return loss;
@@ -53,7 +51,29 @@ class AutogradGradients final : public Gradients {
   }
 
  private:
+  struct Losses {
+    at::Tensor reported, minimised;
+  };
+
+  Losses forward(const at::Tensor& features, const at::Tensor& labels, float share, bool add) {
+    if (!add) {
+      for (at::Tensor& parameter : model_.parameters()) parameter.mutable_grad().reset();
+    }
+    const Autocast autocast(precision_);
+    Objective* const own = model_.objective();
+    const at::Tensor logits = own != nullptr ? own->forward(model_, features) : model_.forward(features);
+    const at::Tensor loss =
+        own != nullptr ? own->loss(model_, features, logits, labels) : model_.loss(logits, labels);
+    at::Tensor whole = loss;
+    if (probabilities_.defined())
+      whole = loss - (probabilities_ * at::log_softmax(logits, 1)).sum() *
+                         (weight_ / static_cast<float>(logits.size(0)));
+    return {loss, share == 1 ? whole : whole * share};
+  }
+
   Model& model_;
+  Precision precision_;
+  EarlyGradients early_;
   at::Tensor probabilities_;
   float weight_ = 0;
 };
@@ -73,7 +93,11 @@ void give_whole(Gradients& gradients, Model& model, GradientFlow& flow) {
 }
 
 std::unique_ptr<Gradients> make_autograd_gradients(Model& model) {
-  return std::make_unique<AutogradGradients>(model);
+  return make_autograd_gradients(model, Precision::float32);
+}
+
+std::unique_ptr<Gradients> make_autograd_gradients(Model& model, Precision precision) {
+  return std::make_unique<AutogradGradients>(model, precision);
 }
 
 }  // namespace gossamer

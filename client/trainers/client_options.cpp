@@ -77,6 +77,11 @@ void add_device_option(OptionSchema& schema) {
       "run.device", "cpu",
       "where the model trains and is evaluated: cpu, cuda (the GPU of the local rank or of client.id) or "
       "cuda:N; needs a libtorch with CUDA").in(Mode::split));
+  schema.add(text_option("run.precision", "float32",
+                         "the arithmetic of training on a GPU: tf32 rounds the factors of products, and bfloat16 "
+                         "adds PyTorch's autocast")
+                 .one_of({"float32", "tf32", "bfloat16"})
+                 .local().in(Mode::split));
 }
 
 }  // namespace gossamer

@@ -14,26 +14,25 @@ namespace {
 
 class DeviceGradients final : public Gradients {
  public:
-  DeviceGradients(Model& model, at::Device device)
+  DeviceGradients(Model& model, at::Device device, Precision precision)
       : model_(model),
         device_(device),
-        autograd_(make_autograd_gradients(model)),
+        precision_(precision),
+        autograd_(make_autograd_gradients(model, precision)),
         gradients_(model.parameters().size()) {}
 
   float compute(const at::Tensor& features, const at::Tensor& labels, float share, bool add) override {
-    const OnDevice there(model_, device_);
+    const OnDevice there(model_, device_, precision_);
     // A pass may change more than buffers: an embedding with max_norm scales its weight.
-    std::vector<at::Tensor> before;
-    for (const at::Tensor& tensor : model_.tensors()) before.push_back(tensor.detach().clone());
+    const at::Tensor before = there.weights().clone();
     const float loss = autograd_->compute(features.to(device_), labels.to(device_), share, false);
-    for (std::size_t i = 0; i < before.size(); ++i) {
-      if (!at::equal(model_.tensors()[i], before[i])) there.fetch(i);
-    }
+    if (!add) std::ranges::fill(gradients_, at::Tensor());
+    std::vector<at::Tensor> fresh;
+    for (const at::Tensor& parameter : model_.parameters()) fresh.push_back(parameter.grad());
+    fresh = there.fetch(std::move(fresh), before);
     for (std::size_t i = 0; i < gradients_.size(); ++i) {
-      if (!add) gradients_[i].reset();
-      if (const at::Tensor& gradient = model_.parameters()[i].grad(); gradient.defined())
-        gradients_[i] =
-            gradients_[i].defined() ? gradients_[i].add_(gradient.cpu()) : gradient.contiguous().cpu();
+      if (fresh[i].defined())
+        gradients_[i] = gradients_[i].defined() ? gradients_[i].add_(fresh[i]) : fresh[i];
     }
     return loss;
   }
@@ -75,7 +74,7 @@ class DeviceGradients final : public Gradients {
   // By the weights of dense layers, in the form of GradientFlow::factors().
   std::map<const at::TensorImpl*, at::Tensor> factors_of(const at::Tensor& features, const at::Tensor& labels,
                                                          float share) {
-    const OnDevice there(model_, device_);
+    const OnDevice there(model_, device_, precision_);
     std::vector<LayerTrace> layers;
     const at::Tensor logits = model_.forward_traced(features.to(device_), layers);
     std::erase_if(layers, [](const LayerTrace& layer) { return layer.kind != LayerTrace::Kind::dense; });
@@ -90,6 +89,7 @@ class DeviceGradients final : public Gradients {
 
   Model& model_;
   at::Device device_;
+  Precision precision_;
   std::unique_ptr<Gradients> autograd_;
   std::vector<at::Tensor> gradients_;  // on the host; undefined if the loss does not depend on the tensor
 };
@@ -98,7 +98,8 @@ class DeviceGradients final : public Gradients {
 
 std::unique_ptr<Gradients> make_gradients_on_device(const Options& options, Model& model) {
   const at::Device device = device_of(options);
-  return device.is_cpu() ? make_gradients(model) : std::make_unique<DeviceGradients>(model, device);
+  return device.is_cpu() ? make_gradients(model)
+                         : std::make_unique<DeviceGradients>(model, device, precision_of(options));
 }
 
 }  // namespace gossamer

@@ -35,6 +35,7 @@ class DeviceTrainer final : public LocalTrainer {
     bool decay_all, nesterov;
     double clip_norm;  // 0: no clipping
     bool keeps_momentum;
+    Precision precision;
   };
   void begin(const TrainTask& task);
   // The velocity, as LocalWork keeps it in the task's state.
@@ -64,7 +65,8 @@ DeviceTrainer::DeviceTrainer(const Options& options, std::unique_ptr<Model> mode
                 options.flag("client.decay_all"),
                 options.flag("client.nesterov"),
                 options.real("client.clip_gradients"),
-                keeps_momentum(options)},
+                keeps_momentum(options),
+                precision_of(options)},
       model_(std::move(model)),
       device_(device) {
   check_batches(settings_.batches, *model_);
@@ -74,7 +76,7 @@ DeviceTrainer::DeviceTrainer(const Options& options, std::unique_ptr<Model> mode
 Update DeviceTrainer::train(std::span<const float> global, const TrainTask& task) {
   std::ranges::copy(global, model_->values().begin());
   begin(task);
-  const OnDevice there(*model_, device_);
+  const OnDevice there(*model_, device_, settings_.precision);
   const auto floats = at::TensorOptions(device_).dtype(at::kFloat);
   const at::Tensor change = at::zeros({std::ssize(global)}, floats);
   for (std::size_t i = 0; i < model_->tensors().size(); ++i) part_of(change, i).sub_(model_->tensors()[i].detach());
@@ -137,7 +139,7 @@ std::int64_t DeviceTrainer::steps(const TrainTask& task) const {
 void DeviceTrainer::compute_gradient(const at::Tensor& loss_sum) {
   for (bool last = false; !last;) {
     const Minibatches::Part& part = batches_.next();
-    const at::Tensor loss = model_->loss(model_->forward(part.features.to(device_)), part.labels.to(device_));
+    const at::Tensor loss = loss_in(settings_.precision, *model_, part.features.to(device_), part.labels.to(device_));
     const double share = static_cast<double>(part.examples) / static_cast<double>(part.batch_examples);
     (share == 1 ? loss : loss * share).backward();
     loss_sum.add_(loss.detach(), static_cast<double>(part.examples));

@@ -1,6 +1,7 @@
 #include "client/trainers/gradient_exchange.h"
 
 #include <algorithm>
+#include <future>
 #include <stdexcept>
 #include <utility>
 
@@ -12,6 +13,9 @@ namespace {
 
 // A product of few rows spends its time on bringing the input into order: rows go by so many buckets at once.
 constexpr std::size_t kRowBuckets = 16;
+// A smaller model's step does not pay for a thread.
+constexpr std::size_t kLeastOverlappedBuckets = 16;
+constexpr std::chrono::milliseconds kBetweenPolls{1};
 
 }  // namespace
 
@@ -66,12 +70,14 @@ void GradientExchange::before_use(std::size_t offset, std::size_t count) {
   wait_for(needed);
 }
 
+void GradientExchange::begin_step() {
+  wait_for_all();
+  step_.begin();
+  end_ = parameters_.size();
+}
+
 void GradientExchange::come_next(std::size_t offset, std::size_t count) {
-  if (end_ == 0) {
-    wait_for_all();
-    step_.begin();
-    end_ = parameters_.size();
-  }
+  if (end_ == 0) begin_step();
   if (count == 0 || offset + count != end_)
     throw std::logic_error("GradientExchange: a part that does not come next");
 }
@@ -106,6 +112,7 @@ std::span<float> GradientExchange::factors(const TensorSpec& weight) {
 }
 
 void GradientExchange::leave() {
+  const auto lock = overlapping_ == nullptr ? std::unique_lock<std::mutex>() : std::unique_lock(*overlapping_);
   end_ = open_part_.offset;
   buckets_.push_back(open_part_);
   if (open_part_.kind == Bucket::Kind::factors) {
@@ -116,6 +123,7 @@ void GradientExchange::leave() {
   } else {
     start(sum_of(open_part_));
   }
+  if (overlapping_ != nullptr) return;
   progress();
   if (end_ != 0) return;
   // The first layers' rows come first, which the next forward pass reads first.
@@ -125,6 +133,31 @@ void GradientExchange::leave() {
     wait_for(i + 1);
     make_rows(*weight);
   }
+}
+
+bool GradientExchange::overlaps() const noexcept {
+  return settings_.may_overlap && world_size() > 1 &&
+         parameters_.size() >= kLeastOverlappedBuckets * settings_.bucket_floats;
+}
+
+// A fault stays with the collective, and is thrown by the next wait.
+void GradientExchange::overlap(const std::function<void()>& pass) {
+  begin_step();
+  std::mutex collective;
+  std::promise<void> end;
+  auto polling = std::async(std::launch::async, [&, ended = end.get_future()] {
+    while (ended.wait_for(kBetweenPolls) == std::future_status::timeout) {
+      const std::scoped_lock lock(collective);
+      if (!all_reduce_.progress()) return;
+    }
+  });
+  std::packaged_task<void()> task(pass);
+  overlapping_ = &collective;
+  task();
+  overlapping_ = nullptr;
+  end.set_value();
+  polling.get();
+  task.get_future().get();
 }
 
 // Each peer has some of the rows of each bucket, so that all of them gather while they multiply.

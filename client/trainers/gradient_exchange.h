@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <span>
 #include <vector>
@@ -36,6 +37,7 @@ struct ExchangeSettings {
   FactorRule factors{};
   std::shared_ptr<GradientCompression> compression{};  // of this peer; null: gradients travel as floats
   Stopwatch* stopwatch = nullptr;                      // the trainer's
+  bool may_overlap = false;                            // another thread may call the collective
 };
 // `algorithm.sync_sgd.*`.
 ExchangeSettings exchange_settings(const Options& options);
@@ -48,8 +50,9 @@ ExchangeSettings exchange_settings(const Options& options, const Model& model);
 // So a gradient is never stored as a whole, unless sums are that slow. Of a layer that travels as its factors
 // those of all peers are a bucket that is gathered, and where each peer makes some of its rows, these follow
 // in buckets of their own at the end of the backward pass, when nothing else is left to compute. All peers
-// have the same layers, so their collectives meet in order. One thread; what moves the bytes are calls. After
-// an exception the collective may use this object's memory and the weights: they are to outlive that.
+// have the same layers, so their collectives meet in order. One thread; calls move the bytes, except in
+// overlap(). After an exception the collective may use this object's memory and the weights: they are to
+// outlive that.
 class GradientExchange final : public GradientFlow {
  public:
   // Rows of a weight, and the factors of all peers' examples as GradientFlow::factors() has them (zeros where
@@ -90,6 +93,8 @@ class GradientExchange final : public GradientFlow {
   std::span<float> part(std::size_t offset, std::size_t count) override;
   std::span<float> factors(const TensorSpec& weight) override;
   void leave() override;
+  bool overlaps() const noexcept override;
+  void overlap(const std::function<void()>& pass) override;
   // Waits for all sums of the last step. Throws ExchangeBroken.
   void close();
 
@@ -107,6 +112,7 @@ class GradientExchange final : public GradientFlow {
     std::size_t slot = 0;                // of a sum, also of messages
     const TensorSpec* weight = nullptr;  // of factors
   };
+  void begin_step();
   void come_next(std::size_t offset, std::size_t count);
   void use(const Bucket& bucket);
   std::span<float> sum_of(const Bucket& bucket) { return std::span(slots_[bucket.slot]).first(bucket.count); }
@@ -122,6 +128,7 @@ class GradientExchange final : public GradientFlow {
   const Topology& topology_;
   ExchangeSettings settings_;
   Idle idle_;
+  std::mutex* overlapping_ = nullptr;  // guards the collective during overlap()
 
   // Memory of buckets. What was free last is taken first: it is still in a cache.
   std::vector<FloatBuffer> slots_;

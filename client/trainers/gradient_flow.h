@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <functional>
 #include <span>
 
 #include "core/layout.h"
@@ -49,6 +50,11 @@ class GradientFlow {
   // The last part(), or the last factors(), have been written, and this pass does not read their parameters
   // any more: they may change.
   virtual void leave() = 0;
+  // Whether overlap() is worth its cost.
+  virtual bool overlaps() const noexcept { return false; }
+  // Requires overlaps(). Runs a backward pass that gives parts early, and may read any parameter until its
+  // end. The parts travel between its calls too.
+  virtual void overlap(const std::function<void()>& pass) { pass(); }
 
   std::size_t step_of(const TensorSpec& tensor) const { return part_step(tensor, longest_part()); }
   // All parts of a tensor: `write(begin, values)` fills values, which lie `begin` behind its first float.

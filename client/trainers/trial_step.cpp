@@ -29,6 +29,7 @@ TrialStep::TrialStep(const Options& options, Model& model, ExampleShape shape)
     : model_(model),
       shape_(std::move(shape)),
       device_(device_of(options)),
+      precision_(precision_of(options)),
       batch_size_(largest_part_of(BatchSettings(options))) {}
 
 void TrialStep::try_gpu() const {
@@ -40,7 +41,8 @@ void TrialStep::try_with(std::int64_t examples) const {
   if (!failure_on(at::kCPU, kFewestTrialExamples).empty()) return;
   if (const std::string reason = failure_on(device_, examples); !reason.empty() && !device_.is_cpu())
     throw ConfigError("run.device = " + device_.str() + ": the model fails there, but not on the CPU: " +
-                      reason + "; mend the module, or use run.device = cpu");
+                      reason + "; mend the module, or use " +
+                      (precision_ == Precision::bfloat16 ? "run.precision = tf32" : "run.device = cpu"));
 }
 
 std::string TrialStep::failure_on(at::Device device, std::int64_t examples) const {
@@ -53,9 +55,9 @@ std::string TrialStep::failure_on(at::Device device, std::int64_t examples) cons
       features = at::zeros(extents, shape_.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
     }
     const at::Tensor labels = at::zeros({examples * shape_.labels}, at::kLong);
-    const OnDevice there(model_, device);
+    const OnDevice there(model_, device, precision_);
     model_.set_training(true);
-    const at::Tensor loss = model_.loss(model_.forward(features.to(device)), labels.to(device));
+    const at::Tensor loss = loss_in(precision_, model_, features.to(device), labels.to(device));
     loss.backward();
     static_cast<void>(loss.item<float>());  // waits for the device
   } catch (const std::exception& error) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "client/datasets/dataset.h"
+#include "client/precision.h"
 #include "core/model.h"
 #include "core/options.h"
 
@@ -31,6 +32,7 @@ class TrialStep {
   Model& model_;
   ExampleShape shape_;
   at::Device device_;
+  Precision precision_;
   std::int64_t batch_size_;
 };
 

@@ -110,7 +110,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
                  GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c> GOSSAMER_C_CLIENT=$<TARGET_FILE:c_client>)
   endif()
   if(NOT GOSSAMER_SANITIZE)
-    gossamer_python_test(gpu_stand_in gpu CASES Quick Faults)
+    gossamer_python_test(gpu_stand_in gpu CASES Quick Counts Faults)
     gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Slow Ranks)
     set_property(TEST integration.gpu_stand_in integration.gpu_stand_in_slow APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})

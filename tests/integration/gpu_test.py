@@ -5,6 +5,7 @@ GOSSAMER_STAND_IN names the libraries of the stand-in (tests/gpu/stand_ins). Wit
 can run Quick and Slow.
 """
 
+import itertools
 import json
 import os
 import struct
@@ -174,6 +175,19 @@ class Slow(OnGpu):
             {**FACTORS, "model.name": "lenet", "client.class_weights": "balanced"},
             {"topology.name": "gossip", "sync.mode": "ssp"})
 
+    def test_lower_precisions_stay_near_float32_on_both_paths(self):
+        teacher = self.succeed({"model.name": "logistic"}, "cpu").folder / "model.safetensors"
+        models = [{}, {"model.name": "lenet", "client.class_weights": "balanced"}, {"distillation.teacher": teacher},
+                  *(self.file(make) for make in (modules.cnn, modules.Lstm, modules.Transformer)),
+                  {"model.file": EXPORTED / "2.16/images.pt2"}, {**self.file(modules.Restless), "model.loss": "module"}]
+        for model, algorithm in itertools.product(models, ("fedavg", "fedprox")):
+            with self.subTest(model=model, algorithm=algorithm):
+                keys = {**model, "algorithm.name": algorithm, "client.momentum": 0.5}
+                start, exact, rounded = (weights_in(self.succeed({**keys, **more}).folder)
+                                         for more in ({"client.lr": 1e-9}, {}, {"run.precision": "bfloat16"}))
+                self.assertGreater(error := np.linalg.norm(rounded - exact), 0)
+                self.assertLess(error, 0.2 * np.linalg.norm(exact - start))
+
     def test_random_layers_follow_the_seed_alone(self):
         keys = self.file(modules.with_dropout)
         one, again, other = (weights_in(self.succeed({**keys, **more}).folder)
@@ -215,6 +229,28 @@ class Ranks(OnGpu):
                                    STAND_IN_ERROR="device-side assert triggered")
         self.assertNotRegex(self.finish(server), "assert|machine")
         self.assertRegex(self.finish(client, code=3), r"gossamer: the GPU has failed.*assert triggered\n\Z")
+
+
+class Counts(OnGpu):
+    def per_step(self, keys, *names):
+        few, more = (self.succeed({**keys, "data.clients": 1, "run.rounds": 1, "client.local_steps": steps})
+                     for steps in (1, 5))
+        return [(more.counts(name)[0] - few.counts(name)[0]) / 4 for name in names]
+
+    def test_a_step_makes_at_most_five_blocking_copies(self):
+        restless = {**self.file(modules.Restless), **ADAM}
+        for keys, copies in ({}, 2), ({**self.file(modules.cnn), **ADAM}, 4), (restless, 5):
+            self.assertEqual(self.per_step(keys, "blocking"), [copies], keys)
+
+    def test_all_products_of_a_step_have_its_precision(self):
+        for keys in {}, ADAM:
+            for precision, products in {"float32": [0, 0], "tf32": [8, 0], "bfloat16": [0, 8]}.items():
+                self.assertEqual(self.per_step({**keys, "run.precision": precision}, "tf32", "bfloat16"), products)
+
+    def test_a_cpu_refuses_another_precision(self):
+        run = Run(self.new_path(), {"run.precision": "bfloat16"}, "cpu")
+        self.assertEqual(run.code, 2, run.said)
+        self.assertIn("run.precision", run.said)
 
 
 class Faults(OnGpu):

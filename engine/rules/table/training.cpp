@@ -103,6 +103,9 @@ void add_training_features(FeatureList& t) {
             "run.device = cpu");
   t.advise("central");
 
+  t.feature("cpu", is("run.device", "cpu"));
+  t.require("run.precision", "float32", "only a GPU computes in another precision");
+
   t.topic = "Distillation";
   // With a checksum, the teacher's host names the missing file.
   t.feature("no_teacher", !is_set(teacher) && !is_set("distillation.teacher_checksum"));

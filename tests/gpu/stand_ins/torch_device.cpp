@@ -41,6 +41,7 @@ std::uintptr_t far_offset() {
 
 struct Counts {
   std::atomic<std::int64_t> held_bytes, peak_bytes, operators, fetched_bytes, device_bits;
+  std::atomic<std::int64_t> blocking_copies, tf32_products, bfloat16_products;
 } counts;
 thread_local c10::DeviceIndex current_gpu = 0;
 
@@ -50,7 +51,10 @@ void report() {
   if (file == nullptr) return;
   std::ofstream(file, std::ios::app) << getpid() << " devices=" << counts.device_bits
                                      << " operators=" << counts.operators << " peak=" << counts.peak_bytes
-                                     << " fetched=" << counts.fetched_bytes << '\n';
+                                     << " fetched=" << counts.fetched_bytes
+                                     << " blocking=" << counts.blocking_copies
+                                     << " tf32=" << counts.tf32_products
+                                     << " bfloat16=" << counts.bfloat16_products << '\n';
 }
 
 class Memory final : public c10::Allocator {
@@ -87,6 +91,19 @@ class Memory final : public c10::Allocator {
     counts.held_bytes -= block->bytes;
   }
 } memory;
+
+// Ordinary memory, which its allocator marks.
+class PinnedMemory final : public c10::Allocator {
+ public:
+#if TORCH_VERSION_MAJOR < 2
+  c10::DataPtr allocate(std::size_t bytes) const override {
+    return c10::GetDefaultCPUAllocator()->allocate(bytes);
+  }
+#else
+  c10::DataPtr allocate(std::size_t bytes) override { return c10::GetDefaultCPUAllocator()->allocate(bytes); }
+  void copy_data(void*, const void*, std::size_t) const override { std::abort(); }
+#endif
+} pinned_memory;
 
 struct DeviceGuard final : c10::impl::DeviceGuardImplInterface {
   at::DeviceType type() const override { return at::kCUDA; }
@@ -152,6 +169,7 @@ class Call {
       if (stack[i].isDevice()) device_ = std::exchange(stack[i], at::Device(at::kCPU)).toDevice();
       stack[i] = with_tensors_changed(stack[i], [&](const at::Tensor& tensor) { return take(tensor); });
     }
+    count(stack);
     check();
     const c10::OptionalDeviceGuard guard(device_);
     for (std::size_t i = 0; i < arguments.size(); ++i) {
@@ -166,6 +184,22 @@ class Call {
   at::Tensor take(const at::Tensor& tensor) {
     if (tensor.is_cuda() && !device_) device_ = tensor.device();
     return given_.emplace_back(tensor, on_host(tensor)).second;
+  }
+
+  void count(const torch::jit::Stack& stack) const {
+    if (name_ == "aten::copy_") {
+      const at::Tensor &to = given_[0].first, &from = given_[1].first;
+      const bool is_queued = stack.back().toBool() && from.storage().allocator() == &pinned_memory;
+      if (to.is_cpu() != from.is_cpu() && !is_queued) ++counts.blocking_copies;
+    } else if (name_ == "aten::_local_scalar_dense" || name_ == "aten::equal" || name_ == "aten::nonzero") {
+      ++counts.blocking_copies;
+    } else if (name_ == "aten::mm" || name_ == "aten::addmm") {
+      if (given_[0].first.scalar_type() == at::kBFloat16) {
+        ++counts.bfloat16_products;
+      } else if (at::globalContext().allowTF32CuBLAS() && at::globalContext().allowTF32CuDNN()) {
+        ++counts.tf32_products;
+      }
+    }
   }
 
   void check() const {
@@ -280,6 +314,7 @@ namespace at {
 struct CUDAHooks final : CUDAHooksInterface {
   explicit CUDAHooks(CUDAHooksArgs) {}
   bool hasCUDA() const override { return true; }
+  Allocator* getPinnedMemoryAllocator() const override { return &gossamer::stand_in::pinned_memory; }
   int getNumGPUs() const override { return gossamer::stand_in::kGpus; }
 #if TORCH_VERSION_MAJOR < 2
   void initCUDA() const override {}

@@ -4,6 +4,7 @@
 #include <ATen/autocast_mode.h>
 #include <ATen/core/grad_mode.h>
 #include <c10/core/DeviceGuard.h>
+#include <torch/csrc/jit/passes/autocast.h>
 #include <torch/version.h>
 
 #include <algorithm>
@@ -63,6 +64,9 @@ bool allow_tf32(bool allows) {
 }
 
 void set_autocast(bool casts) {
+  // TorchScript's own pass would take the place of the operators' casts, and misses optional tensors and
+  // lists.
+  if (torch::jit::autocastEnabled()) torch::jit::setAutocastMode(false);
 #if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR < 204
   at::autocast::set_autocast_gpu_dtype(at::kBFloat16);
   at::autocast::set_enabled(casts);

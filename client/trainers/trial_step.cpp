@@ -57,7 +57,8 @@ std::string TrialStep::failure_on(at::Device device, std::int64_t examples) cons
     const at::Tensor labels = at::zeros({examples * shape_.labels}, at::kLong);
     const OnDevice there(model_, device, precision_);
     model_.set_training(true);
-    const at::Tensor loss = loss_in(precision_, model_, features.to(device), labels.to(device));
+    const at::Tensor loss = loss_in(device.is_cpu() ? Precision::float32 : precision_, model_,
+                                    features.to(device), labels.to(device));
     loss.backward();
     static_cast<void>(loss.item<float>());  // waits for the device
   } catch (const std::exception& error) {

@@ -186,6 +186,19 @@ class Passes(ForkedPeers):
             self.address = free_address()
             self.assertEqual(self.together(lambda rank: train(rank, last_at)), [True, len(last_at) == 2])
 
+    def test_moments_of_another_memory_format_get_the_strides_of_their_parameter(self):
+        def resume():
+            saved = None
+            for layout in torch.channels_last, torch.contiguous_format:
+                net = nn.Conv2d(3, 4, 2).to(memory_format=layout)
+                with self.ddp(net, 0, optimizer := adam(net), count=1, checkpoint=saved) as ddp:
+                    if not saved:
+                        ddp(torch.randn(2, 3, 4, 4)).sum().backward()
+                        optimizer.step()
+                        saved, expected = ddp.checkpoint(), optimizer.state[net.weight]["exp_avg"].contiguous()
+            torch.testing.assert_close(optimizer.state[net.weight]["exp_avg"], expected, check_stride=True)
+        self.fork(resume).result()
+
     def test_peers_of_one_host_share_memory_until_they_close(self):
         def lanes():
             return Path("/proc/self/maps").read_text().count("/memfd:gossamer-")

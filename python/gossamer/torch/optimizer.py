@@ -10,6 +10,7 @@ import torch
 from ..config import Config
 from ..errors import NumberError, UsageError
 from ..peer import keys_of_peer, naming_ranks
+from . import states
 from .averaged_gradients import AveragedGradients
 from .gradient_exchange import GradientExchange
 from .local_steps import LocalSteps
@@ -275,7 +276,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         return getattr(self._inner, name)
 
     def _resume(self, state: Mapping[str, Any]) -> None:
-        self._inner.load_state_dict({key: value for key, value in state.items() if key != _KEY})
+        states.load(self._inner, {key: value for key, value in state.items() if key != _KEY})
         if _KEY in state:
             self.steps = state[_KEY]["steps"]
             self._peer.restore(state[_KEY]["moments"].cpu().numpy())

@@ -218,7 +218,7 @@ class Progress:
             if isinstance(one, torch.optim.Optimizer) and len(one.param_groups) < len(theirs.get("param_groups", ())):
                 raise RunError(f"the group's or the checkpoint's {kind} has more param_groups than this peer's; call "
                                "add_param_group() before the loop, with lr=0 until they are to train")
-            one.load_state_dict(states.completed(theirs, one.state_dict(), self._device))
+            states.load(one, states.completed(theirs, one.state_dict(), self._device))
         if self._open_scale is not None:
             self._open_scale = self.scale()
 

@@ -110,3 +110,13 @@ def completed(theirs: Any, own: Any, device: Any = "cpu") -> Any:
         owns = own if isinstance(own, (list, tuple)) and len(own) == len(theirs) else [None] * len(theirs)
         return type(theirs)(completed(value, one, device) for value, one in zip(theirs, owns))
     return own if theirs is _OWN else theirs
+
+
+def load(one: Any, state: Any) -> None:
+    """Calls load_state_dict(). Moments get their parameter's strides, which a fused optimizer assumes unchecked."""
+    one.load_state_dict(state)
+    for parameter, moments in getattr(one, "state", {}).items() if isinstance(one, torch.optim.Optimizer) else ():
+        for name, value in moments.items() if torch.is_tensor(parameter) and isinstance(moments, dict) else ():
+            if (type(value) is torch.Tensor and value.layout is torch.strided and value.shape == parameter.shape
+                    and value.stride() != parameter.stride()):
+                moments[name] = torch.empty_like(parameter, dtype=value.dtype, device=value.device).copy_(value)

@@ -136,6 +136,10 @@ sys.exit(not torch.cuda.is_available())' "$work/torch" &&
   done
   say "" "Four clients, 64 examples per step:" "" \
     "| Model | Optimizer | Compression | Device | Examples per second | Accuracy | Bytes up |" "|---|---|---|---|---:|---:|---:|" "${rows[@]}"
+  section "Precisions beside PyTorch"
+  step "Examples per second" precisions.log "${run[@]}" PYTHONPATH=python \
+    python3 -B experiments/bench/gpu_table.py build/gpu/gossamer || true
+  say "" "$(grep '^|' "$folder/precisions.log")"
 fi
 
 if [[ -x ${tests:-} ]] && command -v compute-sanitizer >/dev/null; then

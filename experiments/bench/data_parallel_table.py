@@ -5,10 +5,11 @@ Two processes hold all subjects of a part, which alternate every 20 steps. Times
 The goal is the held-out loss of the part's first subject after --steps. A part runs --turns times, in new processes.
 Ratios are taken within each turn, and their medians must meet the bars.
 
-loopback  No compression. Bar: 0.97 of the speed of DDP with its best size of buckets.
+loopback  No compression. Bar: 0.98 of the speed of DDP with its best size of buckets.
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
           than DDP with its PowerSGD hook. DDP with its fp16 hook is timed too, without a bar.
-slow      100 Mbit/s. PowerSGD reaches the goal in a fifth of DDP's time, and no later than DDP with its hook.
+slow      100 Mbit/s. PowerSGD reaches the goal in a fifth of DDP's time, no later than DDP with its PowerSGD hook, and
+          1.5 times as fast as DDP with its fp16 hook.
 diloco    100 Mbit/s, 20 local steps. Streaming keeps 0.9 of the steps per second of a process without all-reduces, and
           reaches the goal sooner than plain DiLoCo. Their losses are those of copies of the peers' mean model.
 kill      Three processes on one host, one of which is killed in a step. The time lost is the longest wait of a survivor
@@ -42,7 +43,8 @@ CONFIGS: dict[str, dict[str, Any]] = {
     "DiLoCo": DILOCO,
     "streaming": DILOCO | {"algorithm.diloco.fragments": 2, "algorithm.diloco.overlap_steps": OVERLAP}}
 SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, HOOK, "uncompressed", "powersgd", "int8"],
-            "slow": ["DDP, 4 MB", HOOK, "powersgd"], "diloco": ["DiLoCo", "streaming", "alone"]}
+            "slow": ["DDP, 4 MB", "DDP, 1 MB, fp16 hook", HOOK, "powersgd"],
+            "diloco": ["DiLoCo", "streaming", "alone"]}
 
 
 class Subject:
@@ -246,14 +248,14 @@ def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
               *(f"{loss:.3f}" for loss in losses))
     bars = []
     if "uncompressed" in step:
-        bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.97))
+        bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.98))
     if HOOK in step:
         best = min(times.get(name, float("inf")) for name in ("powersgd", "int8"))
         plain = min(times.get(name, float("inf")) for name in DDP)
         bars += [("speed to the goal, of the best DDP's", plain / best, 1.25 if part == "gigabit" else 5),
                  ("speed to the goal, of the hook's", times[HOOK] / best, 1)]
-        if part == "gigabit":
-            bars.append(("speed to the goal, of the fp16 hook's", min(times[name] for name in FP16) / best, 0))
+        halved = min(times.get(name, float("inf")) for name in FP16)
+        bars.append(("speed to the goal, of the fp16 hook's", halved / best, 0 if part == "gigabit" else 1.5))
     if part == "diloco":
         bars += [("steps per second, of a lone process's", step["alone"] / step["streaming"], 0.9),
                  ("speed to the goal, of plain DiLoCo's", times["DiLoCo"] / times["streaming"], 1)]

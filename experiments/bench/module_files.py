@@ -1,15 +1,14 @@
 """Gossamer's speed on a module's export and on its TorchScript, in turns. It needs the packages of pytorch_table.sh.
 
-    python experiments/bench/module_files.py build/release/gossamer
+    PYTHONPATH=python python experiments/bench/module_files.py build/release/gossamer
 """
 from __future__ import annotations
 
+import dataclasses
 import sys
 import tempfile
 import warnings
 from pathlib import Path
-
-import torch
 
 from pytorch_rows import ROWS, Row, perceptron
 from pytorch_table import our_rate, spread
@@ -18,11 +17,7 @@ TURNS = 15
 
 
 def ratios(gossamer: str, row: Row, folder: Path) -> list[float]:
-    scripted, file = row.write(folder), str(folder / "module.pt2")
-    torch.manual_seed(1)
-    program = torch.export.export(row.module(), (row.data()[0][:2],), dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}])
-    torch.export.save(program, file)
-    exported = [file if word.endswith("module.pt") else word for word in scripted]
+    scripted, exported = row.write(folder), dataclasses.replace(row, exported=True).write(folder)
     return [our_rate(gossamer, row, exported) / our_rate(gossamer, row, scripted) for _ in range(TURNS)]
 
 

@@ -2,9 +2,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 import torch
 from torch import Tensor, nn
+from torch.nn.attention import SDPBackend, sdpa_kernel
 from torch.nn.functional import cross_entropy
 from torch.utils.flop_counter import FlopCounterMode
 
@@ -13,12 +15,16 @@ from pytorch_rows import CLIP_NORM, NOISE_MULTIPLIER, Row
 Step = Callable[[Tensor, Tensor], None]
 
 
-def plain_step(row: Row, module: nn.Module) -> Step:
-    optimizer = row.fused_optimizer(module.parameters())
+def loss_of(scores: Tensor, y: Tensor) -> Tensor:
+    return cross_entropy(scores.flatten(0, -2), y.flatten())
+
+
+def plain_step(row: Row, module: Any, layout: torch.memory_format = torch.contiguous_format) -> Step:
+    optimizer = row.fused_optimizer(module.to(memory_format=layout).parameters())
 
     def step(x: Tensor, y: Tensor) -> None:
         optimizer.zero_grad()
-        cross_entropy(module(x), y).backward()
+        loss_of(module(x.contiguous(memory_format=layout)), y).backward()
         optimizer.step()
 
     return step
@@ -69,13 +75,17 @@ def opacus_step(row: Row, module: nn.Module) -> Step:
 def peers_of(row: Row) -> dict[str, Step]:
     if row.private:
         return {"PyTorch": layer_norms_step(row, row.module()), "Opacus": opacus_step(row, row.module())}
-    return {"PyTorch": plain_step(row, row.module())}
+    peers, layout = {"eager": plain_step(row, row.module())}, torch.contiguous_format
+    if len(row.example) == 3:
+        peers["channels_last"] = plain_step(row, row.module(), layout := torch.channels_last)
+    return peers | {"`torch.compile`": plain_step(row, torch.compile(row.module(), dynamic=False), layout)}
 
 
 def operations_per_sample(row: Row) -> float:
     """Floating-point operations of the products and convolutions in a plain step."""
     x, y = (tensor[:2] for tensor in row.data())
-    # The counter does not know oneDNN's LSTM.
-    with torch.backends.mkldnn.flags(enabled=False), FlopCounterMode(display=False) as counter:
-        cross_entropy(row.module()(x), y).backward()
+    counter = FlopCounterMode(display=False)
+    # It knows neither oneDNN's LSTM nor the CPU's fused attention.
+    with torch.backends.mkldnn.flags(enabled=False), sdpa_kernel(SDPBackend.MATH), counter:
+        loss_of(row.module()(x), y).backward()
     return counter.get_total_flops() / len(x)

@@ -10,6 +10,8 @@ import torch
 from torch import Tensor, nn
 from torch.jit._script import script  # PyTorch 2.16 has no public name for it
 
+import gossamer.torch
+
 CLASSES = 10
 RATE = 0.01
 ADAMW_RATE = 0.001
@@ -51,6 +53,31 @@ class Transformer(nn.Module):
         return self.head(self.layers(self.embedding(tokens) + self.places).mean(1))
 
 
+class DecoderBlock(nn.Module):
+    def __init__(self, width: int) -> None:
+        super().__init__()
+        self.norm, self.heads, self.merge = nn.LayerNorm(width), nn.Linear(width, 3 * width), nn.Linear(width, width)
+        self.mlp = nn.Sequential(nn.LayerNorm(width), nn.Linear(width, 4 * width), nn.GELU(),
+                                 nn.Linear(4 * width, width))
+
+    def forward(self, x: Tensor) -> Tensor:
+        query, key, value = (one.unflatten(2, (-1, 64)).transpose(1, 2) for one in self.heads(self.norm(x)).chunk(3, 2))
+        mixed = nn.functional.scaled_dot_product_attention(query, key, value, is_causal=True)
+        x = x + self.merge(mixed.transpose(1, 2).flatten(2))
+        return x + self.mlp(x)
+
+
+class Gpt(nn.Module):
+    def __init__(self, width: int = 384) -> None:
+        super().__init__()
+        self.embedding, self.places = nn.Embedding(128, width), nn.Parameter(torch.zeros(256, width))
+        self.layers = nn.Sequential(*(DecoderBlock(width) for _ in range(4)), nn.LayerNorm(width),
+                                    nn.Linear(width, 128))
+
+    def forward(self, tokens: Tensor) -> Tensor:
+        return self.layers(self.embedding(tokens) + self.places)
+
+
 def signal_net() -> nn.Module:
     def unit(inputs: int, outputs: int, kernel: int) -> list[nn.Module]:
         return [nn.Conv1d(inputs, outputs, kernel, padding=kernel // 2), nn.GroupNorm(8, outputs), nn.ReLU()]
@@ -65,23 +92,26 @@ class Row:
     module: Callable[[], nn.Module]
     example: tuple[int, ...]
     batch: int
-    steps: int  # in a round, which then takes about a second
+    steps: int  # in a round, which then takes a second or more
     vocabulary: int = 0  # 0: the features are floats
     optimizer: str = "sgd"
+    momentum: float = 0
     private: bool = False
     built_in: str = ""  # Gossamer trains this model in place of the file
+    exported: bool = False  # the file is that of gossamer.torch.save(), and not TorchScript
+    next_token: bool = False
 
     def data(self) -> tuple[Tensor, Tensor]:
         generator = torch.Generator().manual_seed(1)
         shape = (20 * self.batch, *self.example)
         features = (torch.randint(self.vocabulary, shape, generator=generator) if self.vocabulary
                     else torch.randn(shape, generator=generator))
-        return features, torch.arange(len(features)) % CLASSES
+        return features, features.roll(-1, 1) if self.next_token else torch.arange(len(features)) % CLASSES
 
     def fused_optimizer(self, parameters: Iterable[Tensor]) -> torch.optim.Optimizer:
         if self.optimizer == "adamw":
             return torch.optim.AdamW(parameters, ADAMW_RATE, weight_decay=DECAY, fused=True)
-        return torch.optim.SGD(parameters, RATE, fused=True)
+        return torch.optim.SGD(parameters, RATE, self.momentum, fused=True)
 
     def write(self, folder: Path) -> list[str]:
         """Writes module and data, and returns the flags with which `gossamer simulate` trains on them."""
@@ -92,14 +122,19 @@ class Row:
             "data.dataset": "npy", "data.path": folder / "data.npz", "data.clients": 1, "cohort.size": 1,
             "client.batch_size": self.batch, "client.local_steps": self.steps, "client.lr": RATE,
             "run.threads": 1, "server.evaluate": "never", "server.checkpoint_every": 0}
+        torch.manual_seed(1)
         if self.built_in:
             keys["model.name"] = self.built_in
+        elif self.exported:
+            gossamer.torch.save(self.module(), torch.tensor(x[:2]), path=folder / "module.pt2")
+            keys |= {"model.file": folder / "module.pt2", "data.target": "classes" if self.next_token else "class"}
         else:
-            torch.manual_seed(1)
             script(self.module()).save(str(folder / "module.pt"))
             keys["model.file"] = folder / "module.pt"
         if self.optimizer == "adamw":
             keys |= {"client.optimizer": "adamw", "client.lr": ADAMW_RATE, "client.weight_decay": DECAY}
+        elif self.momentum:
+            keys["client.momentum"] = self.momentum
         if self.private:
             keys |= {"privacy.mechanism": "gaussian", "privacy.placement": "example", "data.classes": CLASSES,
                      "privacy.clip_norm": CLIP_NORM, "privacy.noise_multiplier": NOISE_MULTIPLIER}
@@ -107,6 +142,9 @@ class Row:
 
 
 ROWS = {
+    "gpt": Row("GPT of 7 M parameters, AdamW", Gpt, (256,), 4, 10, vocabulary=128, optimizer="adamw", exported=True,
+               next_token=True),
+    "resnet_224": Row("ResNet-18, 224x224, momentum", resnet, (3, 224, 224), 8, 10, momentum=0.9, exported=True),
     "dp_sgd": Row("MLP with DP-SGD", perceptron, (784,), 64, 400, private=True),
     "lstm": Row("LSTM", Recurrent, (80,), 10, 16, vocabulary=90),
     "resnet": Row("torchvision's ResNet-18, 32x32", resnet, (3, 32, 32), 32, 6),

@@ -4,7 +4,9 @@ from __future__ import annotations
 import argparse
 import ctypes
 import json
+import math
 import os
+import signal
 import statistics
 import subprocess
 import sys
@@ -12,15 +14,21 @@ import tempfile
 import time
 import warnings
 from collections import defaultdict
+from collections.abc import Collection
 from pathlib import Path
 
 import torch
+from torch._inductor.cpu_vec_isa import pick_vec_isa
 
 from pytorch_loops import Step, operations_per_sample, peers_of
 from pytorch_rows import ROWS, Row
 
 WARM_ROUNDS = 1
-TIMED_ROUNDS = 2
+TIMED_S = 2
+SLICE_S = 0.25
+# All subjects share one core, and the polling keeps away from it.
+TIMED_CORE = {max(os.sched_getaffinity(0))}
+OTHER_CORES = os.sched_getaffinity(0) - TIMED_CORE or TIMED_CORE
 
 
 def processor_clock(process: int) -> int:
@@ -30,44 +38,55 @@ def processor_clock(process: int) -> int:
     return clock.value
 
 
-def our_rate(gossamer: str, row: Row, flags: list[str]) -> float:
-    """Samples per second of processor time in whole rounds of a simulation."""
+class Peer:
+    def __init__(self, row: Row, step: Step) -> None:
+        self._batch, self._step, (self._x, self._y) = row.batch, step, row.data()
+        self.samples, self.seconds = 0, 0.0
+
+    def train_until(self, seconds: float) -> None:
+        os.sched_setaffinity(0, TIMED_CORE)
+        start = time.process_time() - self.seconds
+        while self.seconds < seconds:
+            chosen = torch.randint(len(self._x), (self._batch,))
+            self._step(self._x[chosen], self._y[chosen])
+            self.samples, self.seconds = self.samples + self._batch, time.process_time() - start
+        os.sched_setaffinity(0, OTHER_CORES)
+
+
+def our_rate(gossamer: str, row: Row, flags: list[str], peers: Collection[Peer] = ()) -> float:
+    """Samples per second of processor time in whole rounds of a simulation.
+
+    A core's speed changes within seconds, so the simulation is stopped after each slice, and the peers catch up.
+    """
     environment = {name: value for name, value in os.environ.items() if not name.startswith("MALLOC_")}
     with tempfile.TemporaryDirectory() as folder, open(Path(folder, "log"), "w+") as log:
         records = Path(folder, "run", "metrics.jsonl")
         words = [gossamer, "simulate", *flags, "--run.rounds", "100", "--run.out", str(records.parent)]
         with subprocess.Popen(words, stdout=log, stderr=log, env=environment) as process:
+            os.sched_setaffinity(process.pid, TIMED_CORE)
             clock = processor_clock(process.pid)
 
-            def after(rounds: int) -> tuple[int, float]:
+            def after(rounds: int, start: float = math.inf) -> tuple[int, float]:
                 while process.poll() is None:
                     lines = records.read_text().split("\n")[:-1] if records.exists() else []
                     if lines and (last := json.loads(lines[-1])["round"]) >= rounds:
                         return last, time.clock_gettime(clock)
-                    time.sleep(0.002)
+                    spent = time.clock_gettime(clock) - start
+                    if any(peer.seconds + SLICE_S < spent for peer in peers):
+                        process.send_signal(signal.SIGSTOP)
+                        for peer in peers:
+                            peer.train_until(spent)
+                        process.send_signal(signal.SIGCONT)
+                    time.sleep(0.005)
                 sys.exit(f"{' '.join(words)}: exit code {process.returncode}\n{Path(log.name).read_text()}")
 
             try:
-                first, start = after(WARM_ROUNDS)
-                last, end = after(first + TIMED_ROUNDS)
+                first, start = last, end = after(WARM_ROUNDS)
+                while end - start < TIMED_S:
+                    last, end = after(last + 1, start)
             finally:
                 process.kill()
     return (last - first) * row.steps * row.batch / (end - start)
-
-
-def peer_rate(row: Row, step: Step) -> float:
-    x, y = row.data()
-
-    def train(steps: int, seconds: float) -> float:
-        start, done = time.process_time(), 0
-        while done < steps or time.process_time() - start < seconds:
-            chosen = torch.randint(len(x), (row.batch,))
-            step(x[chosen], y[chosen])
-            done += 1
-        return done * row.batch / (time.process_time() - start)
-
-    train(2, 0.3)
-    return train(4, 2)
 
 
 def spread(values: list[float], form: str) -> str:
@@ -84,6 +103,8 @@ def main() -> None:
     if unknown := [name for name in arguments.rows if name not in ROWS]:
         parser.error(f"{unknown[0]}: expected {', '.join(ROWS)}")
     warnings.simplefilter("ignore")
+    if not pick_vec_isa():
+        sys.exit("torch.compile finds no vector instructions with this compiler, and would be too slow a peer")
     torch.set_num_threads(1)
     rows = {name: ROWS[name] for name in arguments.rows or ROWS}
     peers = {name: peers_of(row) for name, row in rows.items()}
@@ -91,12 +112,15 @@ def main() -> None:
     peak = 0.0
     with tempfile.TemporaryDirectory() as folder:
         flags = {name: row.write(Path(folder, name)) for name, row in rows.items()}
-        for _ in range(int(os.environ.get("REPEATS", "3"))):
+        for turn in range(int(os.environ.get("REPEATS", "5"))):
             peak = max(peak, float(subprocess.check_output([arguments.peak])))
             for name, row in rows.items():
-                rates[name]["Gossamer"].append(our_rate(arguments.gossamer, row, flags[name]))
-                for peer, step in peers[name].items():
-                    rates[name][peer].append(peer_rate(row, step))
+                for step in [*peers[name].values()] * (1 if turn else 2):
+                    Peer(row, step).train_until(SLICE_S)
+                timed = {peer: Peer(row, step) for peer, step in peers[name].items()}
+                rates[name]["Gossamer"].append(our_rate(arguments.gossamer, row, flags[name], timed.values()))
+                for peer, one in timed.items():
+                    rates[name][peer].append(one.samples / one.seconds)
     print(f"PyTorch {torch.__version__}; peak of the core: {peak / 1e9:.0f} GFLOP/s\n")
     print("| Module | B | Gossamer | Peer | Peer's samples | Ratio | Shares of the peak |")
     print("|---|---:|---:|---|---:|---:|---:|")
@@ -105,7 +129,7 @@ def main() -> None:
         for peer in peers[name]:
             theirs = rates[name][peer]
             shares = ", ".join(f"{statistics.median(side) * operations / peak:.0%}" for side in (ours, theirs))
-            print(f"| {row.title} | {row.batch} | {spread(ours, ',.0f')} | {peer} | {spread(theirs, ',.0f')} | "
+            print(f"| {row.title} | {row.batch} | {spread(ours, ',.1f')} | {peer} | {spread(theirs, ',.1f')} | "
                   f"{spread([a / b for a, b in zip(ours, theirs)], '.2f')} | {shares} |")
     if arguments.json:
         Path(arguments.json).write_text(json.dumps({"torch": torch.__version__, "peak": peak, "rates": rates}))

@@ -104,7 +104,7 @@ void add_training_features(FeatureList& t) {
   t.advise("central");
 
   t.feature("cpu", is("run.device", "cpu"));
-  t.require("run.precision", "float32", "only a GPU computes in another precision");
+  t.require("run.precision", "float32", "has an effect only if run.device names a GPU");
 
   t.topic = "Distillation";
   // With a checksum, the teacher's host names the missing file.

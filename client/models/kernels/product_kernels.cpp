@@ -282,7 +282,7 @@ void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t dep
   }
 }
 
-// Of a packed strip, whose rows take turns.
+// The strip must be packed, so that its rows are interleaved.
 HWY_INLINE void add_row_sums(const Strip& strip, float* to) {
   std::array<float, 8 * kStripRows> sums{};
   const float* const values = strip.left[0];

@@ -34,6 +34,7 @@ void add_loop_features(FeatureList& t) {
   t.require_default("pipeline.stages pipeline.cuts", "cuts the model into stages" + own);
   t.require_default("split.cut", "cuts the model between device and edge" + own);
   t.require("run.device", "cpu", "chooses the device of the local steps" + own);
+  t.require("run.precision", "float32", "chooses the arithmetic of the local steps" + own);
   t.require_declared(Mode::loop | Mode::advice | Mode::built_in,
                      "only Gossamer's own training loop is known to honour it");
 

@@ -35,7 +35,8 @@ expect 77 'no NVIDIA GPU was found'
 pretend "$work/bin/nvidia-smi" 'echo "NVIDIA Pretend, 9.0, 580.1"; echo "NVIDIA Other, 7.5, 580.1"'
 pretend "$work/bin/cmake" "echo cmake \"\$@\" >>$work/calls"
 pretend "$work/bin/compute-sanitizer" "echo compute-sanitizer \"\$2\" >>$work/calls"
-pretend "$work/bin/python3" "case \$# in 3) printf /opt/pretend/torch >\"\$3\" ;; 4) echo python3 \"\$2\" >>$work/calls ;; esac"
+pretend "$work/bin/python3" "[ \$1 != -B ] || exec echo \"| rates of \$2 |\"
+  case \$# in 3) printf /opt/pretend/torch >\"\$3\" ;; 4) echo python3 \"\$2\" >>$work/calls ;; esac"
 for tests in compression/tests/compression/compression_cuda gpu/tests/client/trainers/trainer; do
   pretend "build/${tests}_tests" "echo ${tests##*/} >>$work/calls
     cat $work/results >\"\$GOSSAMER_TEST_REPORT\"; ! grep -q failed $work/results"
@@ -51,6 +52,7 @@ pretend build/gpu/gossamer "echo simulate \"\$3\" \"\$7\" >>$work/calls
 echo 'passed 0.1 0.1 Some.Test' >"$work/results"
 expect 0 '| `int8` | 0.5 | 80.5 | 204 | 0.85 |'
 expect 0 '| `cnn` | `sgd` | `top_k` | `cuda` | 1234 | 0.9 | 56 |'
+expect 0 '| rates of experiments/bench/gpu_table.py |'
 grep -qF '# CUDA code on NVIDIA Pretend' "$work/report/report.md" || fail "no report: $(ls "$work/report")"
 order=$(cut -d ' ' -f 1,2 "$work/calls" | uniq | head -n 11 | paste -sd ,)
 [[ $order == 'cmake --preset,cmake --build,compression_cuda,bench cpu,bench cuda,cmake --preset,cmake --build,trainer,python3 tests/integration/gpu_test.py,simulate cnn,'* ]] ||

@@ -15,6 +15,8 @@ set(sources
   run/initial_model.cpp
   list.cpp
   help/man_page.cpp
+  help/usage.cpp
+  help/version.cpp
   pca.cpp
   peers.cpp
   picture.cpp
@@ -98,7 +100,11 @@ gossamer_library(gossamer_cli SHARED SETUP
         gossamer_engine gossamer_export gossamer_split
   PACKAGES Boost::program_options gossamer_page_files ${CMAKE_DL_LIBS})
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
-set_source_files_properties(bench.cpp fleet/status_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(bench.cpp fleet/status_server.cpp help/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+foreach(part HAVE_MPI HAVE_ZMQ HAVE_CUDA HAVE_ONNX WITH_BENCHMARKS)
+  string(REGEX REPLACE "^(HAVE|WITH)" GOSSAMER_BUILT name ${part})
+  set_property(SOURCE help/version.cpp APPEND PROPERTY COMPILE_DEFINITIONS "${name}=$<IF:$<BOOL:${GOSSAMER_${part}}>,true,false>")
+endforeach()
 if(GOSSAMER_SANITIZE MATCHES thread)  # as in comms/web
   set_source_files_properties(fleet/status_server.cpp PROPERTIES COMPILE_DEFINITIONS BOOST_ASIO_DISABLE_FENCED_BLOCK)
 endif()
@@ -138,7 +144,7 @@ if(GOSSAMER_CONDA)
   endforeach()
 endif()
 
-# A library of their own, so that adding them to a build compiles nothing but bench.cpp again.
+# A library of their own, so that adding them to a build compiles only bench.cpp and version.cpp again.
 if(GOSSAMER_WITH_BENCHMARKS)
   set(sources bench_aggregation.cpp bench_clipping.cpp bench_compression.cpp bench_privacy.cpp bench_secagg.cpp
               bench_server.cpp bench_train.cpp bench_virtual_time.cpp)

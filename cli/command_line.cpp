@@ -191,35 +191,7 @@ std::size_t command_position(const std::vector<std::string>& arguments) {
   return static_cast<std::size_t>(found - arguments.begin());
 }
 
-constexpr std::array<CommonFlag, 3> kCommonFlags{{{"-q, --quiet", "less output; twice: errors only"},
-                                                  {"-v, --verbose", "more output"},
-                                                  {"-h, --help", "this text"}}};
-
-std::string help_lines(std::span<const CommonFlag> flags) {
-  std::string text;
-  for (const CommonFlag& flag : flags)
-    text += padded("  " + std::string(flag.words), 25) + std::string(flag.help) + '\n';
-  return text;
-}
-
 }  // namespace
-
-std::span<const CommonFlag> common_flags() { return kCommonFlags; }
-
-std::string synopsis(const CommandSpec& spec) {
-  std::string line = "gossamer " + spec.name;
-  if (!spec.positional.empty()) {
-    const std::string dots = spec.max_positional > 1 ? "..." : "";
-    line += spec.min_positional == 0 ? " [" + spec.positional + "]" + dots : " " + spec.positional + dots;
-  }
-  if (spec.takes_config && !spec.keys_only) line += spec.takes_configs ? " [CONFIG]..." : " [CONFIG]";
-  for (const CommandFlag& flag : spec.flags) {
-    const std::string words = "--" + flag.name + (flag.value.empty() ? "" : " " + flag.value);
-    line += flag.required ? " " + words : " [" + words + "]";
-  }
-  if (spec.takes_config) line += " [--section.setting VALUE ...]";
-  return line;
-}
 
 CommandLine parse_command_line(const std::vector<std::string>& arguments,
                                const std::vector<CommandSpec>& specs,
@@ -308,40 +280,9 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
   return line;
 }
 
-std::string usage(const std::vector<CommandSpec>& specs) {
-  std::string text = "gossamer trains one model on many machines.\n\nusage:\n";
-  std::size_t width = 0;
-  for (const CommandSpec& spec : specs) width = std::max(width, spec.name.size());
-  for (const CommandSpec& spec : specs)
-    text += "  gossamer " + padded(spec.name, width + 2) + spec.help + '\n';
-  text += "\nflags:\n" + help_lines(kCommonFlags) + help_lines({&kVersionFlag, 1}) +
-          "\ngossamer COMMAND --help describes a command. Every setting has a default.\n";
-  return text;
-}
-
 std::string usage(const std::vector<CommandSpec>& specs, std::string_view command,
                   const OptionSchema& schema) {
-  const CommandSpec& spec = find_command(specs, command);
-  std::string text = synopsis(spec) + "\n    " + spec.help + "\n\nflags:\n";
-  std::size_t flag_width = 25;
-  const auto flag_words = [](const CommandFlag& flag) {
-    return "      --" + flag.name + (flag.value.empty() ? "" : " " + flag.value);
-  };
-  for (const CommandFlag& flag : spec.flags) flag_width = std::max(flag_width, flag_words(flag).size() + 2);
-  for (const CommandFlag& flag : spec.flags) text += padded(flag_words(flag), flag_width) + flag.help + '\n';
-  if (spec.takes_config)
-    text += padded("      " + std::string(kDryRunFlag.words), 27) + std::string(kDryRunFlag.help) + '\n';
-  text += help_lines(kCommonFlags);
-  if (!spec.takes_config) return text;
-  text += "\nsettings, with their defaults (in a configuration file: [section], then name = value):\n";
-  std::size_t width = 0;
-  for (const OptionSpec& key : schema.specs())
-    width = std::max(width, key.key.size() + key.default_value.size());
-  for (const OptionSpec& key : schema.specs()) {
-    text += "  --" + padded(key.key + " " + key.default_value, std::min<std::size_t>(width, 40) + 3) +
-            key.help + '\n';
-  }
-  return text;
+  return command_usage(find_command(specs, command), schema);
 }
 
 }  // namespace gossamer

@@ -22,6 +22,8 @@ struct CommandFlag {
 struct CommandSpec {
   std::string name;
   std::string help;           // one line
+  std::string group;          // its heading in the help
+  std::string example;        // a complete command line
   bool takes_config = false;  // [CONFIG] [--section.key VALUE ...], --dry-run
   std::string positional;     // what further words are called in the help; empty: there are none
   std::size_t min_positional = 0;

@@ -10,13 +10,11 @@
 #include <set>
 
 #include "cli/commands.h"
-#include "cli/drawing/report_page.h"
 #include "cli/failure.h"
 #include "cli/help/help.h"
 #include "cli/list.h"
 #include "cli/plot.h"
 #include "cli/stop_signal.h"
-#include "client/datasets/pictures/formats/stb.h"
 #include "core/end_process.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -80,9 +78,7 @@ int run(int argc, char** argv, Standby* standby) {
   CommandLine line = parse_command_line({argv + 1, argv + argc}, commands(), schema);
   line.standby = standby;
   if (line.version) {
-    std::cout << "gossamer " GOSSAMER_VERSION "\n";
-    if (!has_stb()) std::cout << "built without stb\n";
-    if (!can_write_pages()) std::cout << "built without Chart.js\n";
+    std::cout << version_text();
     return 0;
   }
   if (line.help) {

@@ -12,6 +12,12 @@ namespace gossamer {
 // How a command is called: gossamer plot RUN_DIR... [--x FIELDS] ...
 std::string synopsis(const CommandSpec& spec);
 
+// Returns the text of `gossamer COMMAND --help`.
+std::string command_usage(const CommandSpec& spec, const OptionSchema& schema);
+
+// Returns the text of --version: a line with the version, then one per optional part of the build.
+std::string version_text();
+
 // A flag with its letter, and what it does.
 struct CommonFlag {
   std::string_view words;

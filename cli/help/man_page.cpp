@@ -27,7 +27,7 @@ std::string entry(std::string_view words, std::string_view help) {
 }
 
 std::string command_entry(const CommandSpec& spec) {
-  std::string text = entry(synopsis(spec), spec.help);
+  std::string text = entry(synopsis(spec), spec.help) + ".br\n$ " + escaped(spec.example) + '\n';
   if (spec.flags.empty()) return text;
   text += ".RS\n";
   for (const CommandFlag& flag : spec.flags)

@@ -5,8 +5,10 @@
 
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 
 #include "core/error.h"
+#include "engine/configuration.h"
 
 namespace gossamer {
 namespace {
@@ -203,6 +205,24 @@ TEST(CommandLine, HelpAndVersionNeedNothingElse) {
 TEST(CommandLine, ControlCharactersAreNoValues) {
   EXPECT_THAT(refusal({"simulate", "--run.name", "a\nb"}),
               HasSubstr("--run.name: the value holds a control"));
+}
+
+TEST(CommandLine, EveryExampleOfTheHelpIsUnderstood) {
+  for (const CommandSpec& spec : commands()) {
+    std::istringstream example(spec.example.substr(spec.example.find("gossamer " + spec.name) + 9));
+    std::vector<std::string> words;
+    for (std::string word; example >> word;) {
+      if (!word.ends_with(".ini")) words.push_back(word);
+    }
+    EXPECT_EQ(parse_command_line(words, commands(), full_schema()).command, spec.name);
+  }
+}
+
+TEST(CommandLine, TheCommonSettingsFillTheFirstScreen) {
+  std::istringstream help(usage(commands(), "simulate", *full_schema()));
+  int lines = 0;
+  for (std::string line; std::getline(help, line) && line != "flags:"; ++lines) EXPECT_LE(line.size(), 80U) << line;
+  EXPECT_EQ(lines, 24) << "an unknown setting would be left out";
 }
 
 TEST(CommandLine, UsageNamesEveryCommandFlagAndKey) {

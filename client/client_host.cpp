@@ -89,7 +89,7 @@ void ClientHost::record(Parcel& answer) {
     turns_->note_update(answer.header().client, answer.header().round);
   if (!reason) return answers_.record(answer);
   log_warning("round " + std::to_string(answer.header().round) + ": client " +
-              std::to_string(answer.header().client) + " stays out of a secure sum: " + *reason);
+              std::to_string(answer.header().client) + " stays out of a secure aggregation: " + *reason);
 }
 
 bool ClientHost::stays() const {

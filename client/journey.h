@@ -45,7 +45,8 @@ struct Assignment {
   Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
 };
 
-// The client's half of a phase. Its answer is neither clipped nor noised, so private runs refuse it.
+// Answers the server's requests of one phase, such as an evaluation. The answer is neither clipped nor
+// noised, so private runs refuse it.
 struct PhaseHandler {
   std::string subject;       // for messages: "an evaluation"
   bool takes_model = true;   // otherwise Assignment::content
@@ -75,8 +76,9 @@ struct JourneySetup {
 // Work for the caller, or the answer to send.
 using Opened = std::variant<Assignment, Parcel>;
 
-// A client's half of the journey of an update, before and after training. Serves any number of client ids one
-// after another; one instance per thread.
+// Does a client's work around local training: open() decodes the server's model, and close() clips, noises
+// and compresses the update. It serves any number of client ids one after another. Use one instance per
+// thread.
 class Journey {
  public:
   Journey(const Options& options, std::shared_ptr<const ParameterLayout> layout, JourneySetup setup = {});
@@ -98,19 +100,21 @@ class Journey {
   // (see zeros_for()). Throws RunError if the update has another length than the model, or is not finite in a
   // run without privacy. With secure aggregation the update is masked, and a failure loses its reason.
   Result<Parcel> close(const Assignment& work, Result<Update> update);
-  // The first half of close(): all of it for a peer, whose exchange does the compressing.
+  // Clips and noises the update, as close() does first. Peers call only this, since their exchange
+  // compresses.
   Result<PrivateUpdate> privatize(const Assignment& work, Result<Update> update);
   // Encodes the answer to a phase's question; with secure aggregation it is masked as in close().
   Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
 
-  // The client's server has gone back to this round: base models of later rounds are forgotten.
+  // Forgets the base models of later rounds, after the client's server has resumed from `round`.
   void rewind(ClientId client, Round round);
 
   // Null without secure aggregation.
   SiteSums* sums() const noexcept;
-  // Before the first request, if several journeys serve the same clients. Requires secure aggregation.
+  // Shares the state of secure aggregation between journeys that serve the same clients. Call it before the
+  // first request, and only with secure aggregation.
   void share_sums(std::shared_ptr<SiteSums> sums);
-  // The same for the masks of a pruned model. Requires pruning.
+  // Shares the masks of a pruned model in the same way. Requires pruning.
   void share_masks(std::shared_ptr<ReceivedMasks> masks);
 
   bool keeps_state() const noexcept { return keeps_state_; }
@@ -133,8 +137,8 @@ class Journey {
   std::map<std::int64_t, PhaseHandler> handlers_;
 };
 
-// Whether a client can train tells something of its data. So in a private run the failure goes to this
-// process's log alone, and this update of zeros takes the usual way, through clipping and noise.
+// Logs the failure locally, and returns an update of zeros to be clipped and noised like any other. Private
+// runs use it, because reporting a failure would reveal something about the client's data.
 Update zeros_for(const Fault& failure, std::size_t floats);
 
 }  // namespace gossamer

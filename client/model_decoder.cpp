@@ -80,7 +80,7 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
   Result<SumRequest> sum = SumRequest{};
   if (has_sums_ && work.terms.task != WorkTerms::kScale) {
     if (phase != nullptr && !is_summed(work.terms.task))
-      return malformed("asked for " + phase->subject + ", which no secure sum takes");
+      return malformed("asked for " + phase->subject + ", which no secure aggregation takes");
     sum = SumRequest::decode(payload);
     if (!sum) return sum;
     payload = sum.value().content;
@@ -131,7 +131,7 @@ Result<SharedFloats> ModelDecoder::read_whole(const Parcel& models, const Receiv
                                               FloatBuffer& buffer) const {
   const std::size_t floats = pruned ? pruned->packing->layout()->size() : plan_.floats();
   for (std::size_t s = 0; s < plan_.shards(); ++s) {
-    if (base_of(models[s].header) != 0) return malformed("a difference where models travel as a whole");
+    if (base_of(models[s].header) != 0) return malformed("a difference although models are sent whole");
     const auto content = decode_model(models[s]);
     if (!content) return content.fault();
     const Compressor& down = pruned ? *pruned->down : *down_[s];

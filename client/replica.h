@@ -14,23 +14,27 @@
 
 namespace gossamer {
 
-// The middle of a Client's journey, and the part that needs libtorch: one model with its trainer, which works
-// on the data of any client. One instance per thread.
+// A libtorch model with its trainer. It does the local training between Journey::open() and Journey::close(),
+// on the data of any client. Use one instance per thread.
 class Replica {
  public:
   // `data` outlives the replica; `model` is make_federated_model()'s. Throws if it cannot train on
   // run.device.
   Replica(const Options& options, const FederatedData& data, std::unique_ptr<Model> model);
 
-  // Local training, for Journey::close(). Throws WorkCalledOff if `called_off` says so in between.
+  // Trains on the assignment, and returns the update. Throws WorkCalledOff as soon as `called_off` returns
+  // true.
   Result<Update> train(const Assignment& work, std::function<bool()> called_off = {});
-  // The same for a task, whose examples it sets. Exceptions of the task's `exchange` pass.
+  // Trains likewise on a task, after filling in its examples. Exceptions from the task's `exchange`
+  // propagate.
   Result<Update> train(std::span<const float> model, TrainTask task);
-  // sync.pull = on_request: the training that follows the answer. A failure is kept in the client's state.
+  // Continues training after the update was sent, under sync.pull = on_request. A failure is recorded in the
+  // client's state.
   void go_on(const Assignment& work, std::function<bool()> called_off);
-  // The assignment's model, with the client's personal layers, on the client's test examples.
+  // Evaluates the assignment's model, with the client's personal layers, on the client's test examples.
   SiteReport evaluate(const Assignment& work);
-  // The ranges of that model's values on the client's training examples, in the order of range_tensors().
+  // Returns the ranges of that model's activations on the client's training examples, for quantization. They
+  // are in the order of range_tensors().
   std::vector<ValueRange> calibrate(const Assignment& work, std::int64_t most_examples);
 
   // The key of the client's random streams.

@@ -36,7 +36,7 @@ SiteSums::SiteSums(const Options& options, Clients clients)
 
 Result<secure_sum::Bytes> SiteSums::answer(ClientId client, secure_sum::ByteSpan question) {
   if (settings_.scheme != secure_sum::Scheme::bonawitz)
-    return malformed("a step of a secure sum of another scheme");
+    return malformed("a step of a secure aggregation of another scheme");
   const auto [member, held] = lock(client);
   const secure_sum::Step step = secure_sum::Cursor(question).get<secure_sum::Header>().step;
   const secure_sum::Context* const open = member.sums->context();
@@ -62,7 +62,8 @@ Result<secure_sum::Bytes> SiteSums::answer(ClientId client, secure_sum::ByteSpan
 
 Result<secure_sum::Terms> SiteSums::terms(ClientId client, Round round, secure_sum::ByteSpan invitation) {
   const auto of_round = [&](const secure_sum::Context& context) -> Result<secure_sum::Terms> {
-    if (context.terms().id.round != round) return malformed("a request with the secure sum of another round");
+    if (context.terms().id.round != round)
+      return malformed("a request with the secure aggregation of another round");
     return context.terms();
   };
   if (settings_.scheme == secure_sum::Scheme::two_servers) {

@@ -40,7 +40,7 @@ void SumFolder::restore(secure_sum::SumClient& client, secure_sum::Bytes& mask_q
     throw FileError(state_.string() + ": " + damage.what() +
                     "; delete it to go on without the record of this run's sums");
   }
-  log_info("going on after the secure sums in " + state_.string() +
+  log_info("resuming secure aggregation from " + state_.string() +
            "; to repeat the run from its start, give a new client.state_dir");
 }
 

@@ -143,7 +143,7 @@ class SecureSumEncoder final : public UpdateEncoder {
 
   Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> released) override {
     if (!released) return is_skip(released.fault()) ? released.fault() : concealed(released.fault(), work);
-    if (!work.sum) throw std::logic_error("an update without a secure sum");
+    if (!work.sum) throw std::logic_error("an update without a secure aggregation");
     use_packing(work.packing);
     const std::span<float> state = residuals(work.state, form_->state_floats());
     PrivateUpdate& update = released.value();

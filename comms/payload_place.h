@@ -8,22 +8,23 @@
 
 namespace gossamer {
 
-// Takes in one long payload, piece by piece.
+// The destination of one large payload, in memory or on disk. A transport fills it as the pieces arrive.
 class PayloadPlace {
  public:
   virtual ~PayloadPlace() = default;
   virtual void write(std::size_t offset, std::span<const std::byte> piece) = 0;
-  // Once, when all bytes are written.
+  // Returns the payload. Call it once, after all bytes are written.
   virtual SharedBytes take() = 0;
 };
 
-// Called on a transport's own thread when a long payload begins. Null leaves the choice to the transport.
+// Chooses the destination when a large payload begins to arrive. It runs on the transport's thread. If it
+// returns null, the transport uses its own memory.
 using ChoosePlace = std::function<std::unique_ptr<PayloadPlace>(const FrameHeader&)>;
 
-// The payload keeps `token` alive.
+// Returns a destination that reuses the memory of `spare`. Its payload keeps `token` alive.
 std::unique_ptr<PayloadPlace> place_in_buffer(std::shared_ptr<SpareBuffer> spare, std::size_t bytes,
                                               std::shared_ptr<const void> token = {});
-// In reusable_floats(), so that a client can write its update over the model.
+// Returns a destination in reusable_floats(), so that a client can overwrite the model with its update.
 std::unique_ptr<PayloadPlace> place_in_floats(std::size_t bytes);
 
 }  // namespace gossamer

@@ -8,7 +8,7 @@
 namespace gossamer {
 
 PeerPace::PeerPace(const Options& options)
-    : counts_rounds_(kind_of_sync(options) != SyncKind::single_updates),
+    : has_common_rounds_(kind_of_sync(options) != SyncKind::single_updates),
       exchanges_together_(in_lockstep(options) || options.text("topology.name") != "gossip"),
       is_private_(options.text("privacy.mechanism") != "none"),
       rounds_(options.integer("run.rounds")),
@@ -22,13 +22,13 @@ PeerPace::PeerPace(const Options& options)
 Round PeerPace::grant_after(Round version) const noexcept {
   // With backup workers all begin together, or a peer that evaluates for the recorder would always be late.
   const Round ahead = exchanges_together_ && backups_ == 0 ? kRoundsAhead : 1;
-  if (counts_rounds_) return std::min(version + staleness_ + ahead, rounds_);
+  if (has_common_rounds_) return std::min(version + staleness_ + ahead, rounds_);
   return is_private_ ? version + 2 + (version + 5) / 4 : version + 1;
 }
 
 // Near the last grant before the checkpoint, since each grant of a resumed run is paid for anew.
 Round PeerPace::clock_at(Round version) const noexcept {
-  return !counts_rounds_ && is_private_ ? version + version / 4 : version;
+  return !has_common_rounds_ && is_private_ ? version + version / 4 : version;
 }
 
 }  // namespace gossamer

@@ -7,31 +7,34 @@
 
 namespace gossamer {
 
-// What sync.mode means among peers: how far the recorder's grants let them go. A `version` is the last round
-// of the run that the recorder has closed.
+// Applies sync.mode to peers. The recorder (the process that keeps metrics and checkpoints) paces them with
+// grants, each of which allows training up to some round. A `version` is the last round that it has closed.
 class PeerPace {
  public:
   explicit PeerPace(const Options& options);
 
-  // A round of the run is that round of each peer; otherwise as many rounds of any peers as there are peers.
-  bool counts_rounds() const noexcept { return counts_rounds_; }
-  // All peers take part in one exchange per round; otherwise each gossips when it has trained.
+  // Returns true under bsp and ssp, where a round of the run ends when every peer has completed it. Under
+  // async, N peers end a round with any N reports.
+  bool has_common_rounds() const noexcept { return has_common_rounds_; }
+  // Returns true if all peers join one exchange per round, and false if each gossips as soon as it has
+  // trained.
   bool exchanges_together() const noexcept { return exchanges_together_; }
-  // Otherwise the first grant is for all rounds. A private run counts its releases by grants.
-  bool obeys_grants() const noexcept { return counts_rounds_ || is_private_; }
-  // The rounds by which training may be ahead of the all-reduces.
+  // Returns false if the first grant allows all rounds. Private runs always obey grants, because the ledger
+  // counts their releases by them.
+  bool obeys_grants() const noexcept { return has_common_rounds_ || is_private_; }
+  // Returns how many rounds training may run ahead of the all-reduces.
   Round lag() const noexcept { return exchanges_together_ ? staleness_ : 0; }
-  // The peers per round that are not waited for.
+  // Returns the number of backup workers: the peers for which a round does not wait.
   std::int64_t backups() const noexcept { return backups_; }
 
-  // The last round that a peer may begin.
+  // Returns the last round that a peer may begin once `version` is closed.
   Round grant_after(Round version) const noexcept;
   Round last_grant() const noexcept { return grant_after(rounds_ - 1); }
-  // The rounds that a peer is taken to have completed if the run begins or resumes there.
+  // Returns how many rounds each peer counts as completed if the run begins or resumes at `version`.
   Round clock_at(Round version) const noexcept;
 
  private:
-  bool counts_rounds_, exchanges_together_, is_private_;
+  bool has_common_rounds_, exchanges_together_, is_private_;
   Round rounds_, staleness_;
   std::int64_t backups_;
 };

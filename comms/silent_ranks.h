@@ -40,7 +40,7 @@ class SilentRanks {
                std::to_string(static_cast<long long>(now_ - state.heard)) + " s)";
     }
     if (count > kMostNames) names += " and " + std::to_string(count - kMostNames) + " more";
-    return count == 0 ? "" : "no word from " + names + ": busy or stalled; the job may be waiting for that";
+    return count == 0 ? "" : "no message from " + names + ": busy or stalled; the job may be waiting for it";
   }
 
  private:

@@ -20,7 +20,7 @@ ModelCodec::ModelCodec(const Options& options, const ParameterLayout& layout) {
 Result<std::monostate> ModelCodec::decode(const Compressed& content, std::uint64_t base, Held held,
                                           std::span<float> values) const {
   if (base == 0) return whole_->decompress(content, values);
-  if (!difference_) return malformed("a difference where models travel as a whole");
+  if (!difference_) return malformed("a difference although models are sent whole");
   if (held.mark != base || held.values.size() != values.size())
     return malformed("a difference to a model that is not the one held here");
   std::ranges::copy(held.values, values.begin());

@@ -185,7 +185,7 @@ MethodTable<CompressorEntry>& method_table() {
        make_low_rank,
        Memory::by_default},
       {{"random_mask",
-        "the vector restricted to a random mask, of which only the seed travels",
+        "the vector restricted to a random mask, of which only the seed is sent",
         "Konecny, McMahan, Yu, Richtarik, Suresh, Bacon: Strategies for improving communication efficiency, "
         "2016",
         {real_option("compression.random_mask.density", 0.1, "fraction of the values that is sent")
@@ -354,7 +354,7 @@ void check_down_form(const Options& options) {
   const std::string chosen = "compression.down = " + found->info.name;
   if (form == "model" && !found->fits_models)
     throw ConfigError("compression.down_form = model: " + chosen +
-                      " is for differences; whole models travel with " + whole_model_methods());
+                      " is for differences; whole models are sent with " + whole_model_methods());
   if (sends_differences(options) && found->feedback == Memory::own)
     throw ConfigError(
         chosen +

@@ -10,22 +10,23 @@
 
 namespace gossamer {
 
-// Every registry of the program, in the order of `gossamer list`.
+// Returns all methods, grouped by kind in the order of `gossamer list`.
 std::vector<MethodGroup> all_methods();
 
-// Every key that exists: the program and the libraries have this one schema.
+// Returns the schema of all settings. The CLI and the libraries share it.
 std::shared_ptr<const OptionSchema> full_schema();
 
-// Applies what the chosen algorithm implies and refuses what cannot work together, with one line that says
-// why and what to use instead. Call once, after all keys have been set and the data has been loaded (which
-// settles data.clients). `examples_a_client`: on average, 0 where there is no data; the same in all processes
-// of a run. A caller that has a model.file sets model.file_checksum afterwards. Throws ConfigError.
+// Applies the algorithm's presets and validates the combination of settings. Throws ConfigError with one line
+// that gives the reason and a remedy. Call it once, after all settings are given and the data is loaded,
+// which settles data.clients. `examples_a_client` is the mean per client, or 0 without data, and must be
+// equal in all processes of a run. A caller with a model.file sets model.file_checksum afterwards.
 void resolve(Options& options, RunsIn place = RunsIn::anywhere, double examples_a_client = 0);
 
 // Returns whether resolve() would take run.resume for a run with these resolved options.
 bool can_resume(const Options& options);
 
-// The defaults of a run of pipelines. They include data.clients, so this comes before the data is read, too.
+// Sets the defaults of pipeline parallelism. Call it before reading the data, since they include
+// data.clients.
 void set_pipeline_defaults(Options& options);
 
 // Throws ConfigError if this model has nothing to prune.

@@ -18,10 +18,11 @@ struct ServerParts {
   LinkTimes link_times{};                  // for a simulated tree
 };
 
-// The coordinator of a run's root, in a simulation, under mpirun and over ZeroMQ alike. Not for peers.
+// Returns the root server's coordinator, which is the same in a simulation, under mpirun and over ZeroMQ.
+// Requires that are_peers() is false.
 std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts = {});
 
-// An aggregator in a process of its own.
+// Returns the coordinator of a tree's aggregator that runs in its own process.
 std::unique_ptr<EdgeAggregator> make_edge_aggregator(const RunSetup& setup, const TreePlan& plan,
                                                      const TreeNode& node);
 

@@ -16,7 +16,8 @@ struct Driving {
   std::string clock = "wall";  // or "virtual"
   // Trains, and returns the reason for the end.
   std::function<std::string(RunKeeper&)> drive;
-  // Only save_clients, recorded, saved and spilled_bytes; the others come from the RunSetup.
+  // The caller sets save_clients, recorded, saved and spilled_bytes. The other services come from the
+  // RunSetup.
   RunServices services;
   std::function<void(const CheckpointReader&)> restore_clients;  // empty if this process holds no clients
   bool journaled = false;                                        // see RunKeeper::resume()
@@ -28,11 +29,11 @@ struct RunResult {
   std::filesystem::path folder;
 };
 
-// The course of every run: resumes `subject`, drives it to its end, and writes the results into the folder.
+// Runs any kind of training: resumes `subject`, drives it to its end, and writes the results into the folder.
 // Releases `setup.initial`. If the run fails, it writes the results so far and throws the RunError.
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving);
 
-// The newest model, with the epsilon that it has cost. Throws like VersionedModel::model().
+// Returns the newest model and the epsilon spent on it. Throws like VersionedModel::model().
 FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper);
 
 }  // namespace gossamer

@@ -23,19 +23,20 @@ class ProgressPrinter;
 class Strategy;
 class Transport;
 
-// All that the engine knows of the examples. The defaults suit a model that it does not know.
+// Describes the data set to the engine, which never reads it. The defaults suit a user's own loop.
 struct ExampleFacts {
   std::int64_t classes = 0;
   std::size_t scale_width = 0;       // the number of means that clients agree on; 0 without a shared scale
   std::vector<float> given_scale{};  // data.shared_scale: means, then deviations
 };
 
-// The input of a run. The functions are its host's, and are called on the thread that runs it.
+// The input of a run. The host (the CLI or the C interface) supplies the callbacks, and the engine calls them
+// on the run's thread.
 struct RunSetup {
   Options options;                              // resolved
   std::shared_ptr<const Parameters> initial{};  // released when the run begins
   ExampleFacts examples{};
-  // Keys of local training that the clients' loops may or may not follow; the summary lists them.
+  // Settings of local training that a user's loop is free to ignore. The summary lists them.
   std::vector<std::string> advisory_keys{};
 
   // Required. Writes a model version; `path` ends with .pt, and RunFolder::described() names the file beside
@@ -47,16 +48,17 @@ struct RunSetup {
   // The following are optional.
   std::function<bool()> stop_requested = [] { return false; };
   ProgressPrinter* progress = nullptr;
-  // The coordinator has the initial values, so the host may free its own.
+  // Called once the coordinator has the initial weights, so that the host can free its copy.
   std::function<void()> began{};
-  // The clients have agreed on this scale (data.standardize = shared), now or before a checkpoint.
+  // Called with the normalization statistics of data.standardize = shared, after the clients have computed
+  // them or a checkpoint has restored them.
   std::function<void(std::span<const float>, const RunFolder&)> scaled{};
   std::function<void(const RoundMetrics&)> recorded{};
-  // Summary and models are in this folder, also after a failure.
+  // Called once the summary and the models are written, also after a failure.
   std::function<void(const RunFolder&)> written{};
 
-  // For a server that trains some layers itself, whose `initial` has only the clients' tensors. The first
-  // replaces choose_coordinator(), and the second wraps the transport on which the root listens.
+  // These two serve split learning, in which the server trains some layers and `initial` has only the
+  // clients' tensors. `coordinator` replaces choose_coordinator(), and `listener` wraps the root's transport.
   std::function<std::unique_ptr<Coordinator>()> coordinator{};
   std::function<std::unique_ptr<Transport>(std::unique_ptr<Transport>)> listener{};
   std::uint64_t least_payload_bytes = 0;  // for frames that may be longer than the model
@@ -67,9 +69,9 @@ struct RunSetup {
 
   // The launcher leaves no time to save after a signal, so the run writes extra checkpoints.
   bool may_be_killed = false;
-  // Before the first round. The folder has the earlier rounds of a resumed run.
+  // Called before the first round. If the run is resumed, the folder holds its earlier rounds.
   std::function<void(const RunFolder&)> opened{};
-  // The ledger's total, before `opened` and before each release.
+  // Called with the total epsilon of the privacy ledger, before `opened` and before each noisy release.
   std::function<void(double epsilon)> spent{};
 };
 

@@ -161,14 +161,13 @@ void add_own_site_options(OptionSchema& schema) {
   schema.add(flag_option("site.stay", false, "a client waits for the next run after each one")
                  .local()
                  .in(Mode::loop));
-  schema.add(
-      integer_option(
-          "data.first_clients", 0,
-          "set by the program: data.clients at the start of a run that was resumed with another number")
-          .at_least(0)
-          .local()
-          .shared()
-          .in(Mode::federated));
+  schema.add(integer_option(
+                 "data.first_clients", 0,
+                 "set by Gossamer: data.clients at the start of a run that was resumed with another number")
+                 .at_least(0)
+                 .local()
+                 .shared()
+                 .in(Mode::federated));
 }
 
 MethodGroup quantization_descriptions() {
@@ -209,7 +208,7 @@ void add_distillation_options(OptionSchema& schema) {
                  .local()
                  .path(FileUse::model));
   schema.add(text_option("distillation.teacher_checksum", "",
-                         "set by the program: the checksum of the teacher, which processes and resumed runs "
+                         "set by Gossamer: the checksum of the teacher, which processes and resumed runs "
                          "compare in place of its path")
                  .newer()
                  .shared());
@@ -244,11 +243,12 @@ void add_split_options(OptionSchema& schema) {
                  .one_of({"latency", "energy"})
                  .newer()
                  .in(Mode::federated));
-  schema.add(text_option("split.labels", "edge",
-                         "edge: labels travel with the activations; device: they stay, with the last layers")
-                 .one_of({"edge", "device"})
-                 .newer()
-                 .in(Mode::federated));
+  schema.add(
+      text_option("split.labels", "edge",
+                  "edge: labels are sent with the activations; device: they stay, with the last layers")
+          .one_of({"edge", "device"})
+          .newer()
+          .in(Mode::federated));
   schema.add(
       flag_option("split.frozen", false,
                   "the layers in front of the cut are not trained, so no gradients come back; always in "
@@ -301,7 +301,7 @@ std::shared_ptr<const OptionSchema> full_schema() {
   add_methods(*schema, model_descriptions(), Mode::inputs);
   add_model_options(*schema);
   schema->add(text_option("model.file_checksum", "",
-                          "set by the program: the checksum of the code of model.file, which the processes "
+                          "set by Gossamer: the checksum of the code of model.file, which the processes "
                           "of a run compare in place of its path")
                   .local()
                   .shared()

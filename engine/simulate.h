@@ -4,22 +4,24 @@
 #include "simulation/simulated_clients.h"
 #include "simulation/virtual_peers.h"
 
-// The course of a run in virtual time, whoever trains. Both functions throw like run_to_end().
+// Runs training in virtual time, with built-in clients or a user's loop. Both overloads of simulate() throw
+// like run_to_end().
 namespace gossamer {
 
-// An empty store for the states of a simulation's clients, within run.client_state_mb.
+// Returns an empty store for the simulated clients' states, which spills to disk beyond run.client_state_mb.
 ClientStates client_states_in(const RunFolder& folder, const Options& options);
 
 struct SimulationRules {
-  // The training keeps states of which the configuration knows nothing.
+  // True if a user's loop keeps client states, which the settings alone do not reveal.
   bool has_loop_states = false;
 };
 
-// A server or a tree. A stop ends with a checkpoint, and completes the open round if the run cannot be saved
-// inside it.
+// Simulates a parameter server or a tree. If a stop is requested, it writes a checkpoint; a run that cannot
+// be saved inside a round first completes that round.
 RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients, SimulationRules rules = {});
 
-// Peers, which complete their granted rounds after a stop. `states`: of their loops, for the checkpoints.
+// Simulates all-reduce or gossip. If a stop is requested, the peers complete the rounds that were granted.
+// `states` holds the states of a user's loop, which go into the checkpoints.
 RunResult simulate(RunSetup& setup, RunFolder folder, VirtualPeers& peers, ClientStates* states = nullptr);
 
 }  // namespace gossamer

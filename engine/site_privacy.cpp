@@ -68,8 +68,8 @@ std::string accepted_noise(const Options& options) {
 }
 
 std::string accepted_sums(const Options& options) {
-  const std::string sums = "secure sums of at least " + options.raw("privacy.least_cohort") + " clients (" +
-                           options.text("privacy.secure_aggregation") + "), ";
+  const std::string sums = "secure aggregation of at least " + options.raw("privacy.least_cohort") +
+                           " clients (" + options.text("privacy.secure_aggregation") + "), ";
   if (options.text("security.roster").empty())
     return sums + "against a curious server only, since security.roster is not set";
   const bool has_record = options.text("privacy.secure_aggregation") == "bonawitz" ||

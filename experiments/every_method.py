@@ -20,7 +20,7 @@ TARGET = 0.9
 DEFAULT_KEYS = ["algorithm.name", "compression.up", "client.optimizer", "server.optimizer", "server.aggregator"]
 COMMON = ["--data.dataset", "mnist", "--model.name", "mlp", "--run.target_accuracy", str(TARGET),
           "--server.checkpoint_every", "0", "--run.overwrite", "-q"]
-# Methods that are slow by their nature, and the keys with which they reach the target (docs/choosing.md).
+# Methods that are slow by their nature, and the keys with which they reach the target (docs/algorithms.md).
 SLOW = {"algorithm.name=codistillation": "--data.clients 4"}
 
 

@@ -44,7 +44,7 @@ std::size_t most_peer_floats(const Options& options, std::size_t floats) {
 PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial)
     : options_(options),
       pace_(options),
-      lockstep_(pace_.counts_rounds()),
+      lockstep_(pace_.has_common_rounds()),
       needs_everybody_(kind_of(options) != TopologyKind::gossip),
       shows_more_(peers_show_more(options)),
       learns_(!needs_everybody_ && options.text("topology.gossip.method") == "codistillation"),

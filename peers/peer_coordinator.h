@@ -145,7 +145,7 @@ class PeerCoordinator final : public VersionedModel {
 
   const Options options_;
   const PeerPace pace_;
-  const bool lockstep_;         // PeerPace::counts_rounds()
+  const bool lockstep_;         // PeerPace::has_common_rounds()
   const bool needs_everybody_;  // and all have the same model
   const bool shows_more_;       // each of them: peers_show_more()
   const bool learns_;           // from each other; their models are never mixed

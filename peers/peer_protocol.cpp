@@ -51,7 +51,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
                    (exchanges_gradients && compresses(options) && keeps_state(options))),
       survives_(membership::min_peers(options) > 0),
       is_private_(options.text("privacy.mechanism") != "none"),
-      follows_recorder_(!pace_.counts_rounds() && has_rate_schedule(options)),
+      follows_recorder_(!pace_.has_common_rounds() && has_rate_schedule(options)),
       topology_(topologies().make(options)),
       plan_(topology_->gossip_plan(static_cast<int>(population_))),
       overlaps_(plan_ && lockstep_ && plan_->settings().overlap),

@@ -46,7 +46,7 @@ class LeaderLinks final : public StageNetwork {
     for (Node named = 0; addresses_.size() < followers.size();) {
       const Node missing = *std::ranges::find_if_not(followers, is_here);
       if (!plan_.is_stage(missing) && std::exchange(named, missing) != missing)
-        log_info("all stages are here; waiting for " + plan_.name_of(missing));
+        log_info("all stages are connected; waiting for " + plan_.name_of(missing));
       if (stop_requested()) return false;
       const std::optional<Frame> frame = receive(Clock::now() + kDriverPoll);
       if (frame && frame->header.type == FrameType::address) {

@@ -41,7 +41,7 @@ class FailedSumAccountant final : public PrivacyAccountant {
   }
   double delta(double epsilon) const override { return std::min(1.0, inner_->delta(epsilon) + failure_); }
   std::string explain(double delta) const override {
-    return delta > failure_ ? inner_->explain(delta - failure_) : "failed secure sums use up delta";
+    return delta > failure_ ? inner_->explain(delta - failure_) : "failed secure aggregations use up delta";
   }
 
  private:

@@ -23,12 +23,12 @@ SharedBytes SumRequest::encode() const {
 }
 
 Result<SumRequest> SumRequest::decode(const SharedBytes& payload) {
-  if (payload.size() < own_bytes(0)) return malformed("a request without the terms of a secure sum");
+  if (payload.size() < own_bytes(0)) return malformed("a request without the terms of a secure aggregation");
   const secure_sum::ByteSpan parts = payload.bytes.first(payload.size() - own_bytes(0));
   secure_sum::Cursor lengths(payload.bytes.last(own_bytes(0)));
   const std::size_t invitation = lengths.get<std::uint32_t>(), own = lengths.get<std::uint32_t>();
   auto bounds = invitation + own <= parts.size() ? bounds_in(parts.last(own)) : std::nullopt;
-  if (!bounds) return malformed("a request with invalid terms of a secure sum");
+  if (!bounds) return malformed("a request with invalid terms of a secure aggregation");
   const std::size_t content = parts.size() - own - invitation;
   // The invitation is a copy, since it is needed for longer than the model.
   const secure_sum::ByteSpan invited = parts.subspan(content, invitation);

@@ -1,4 +1,4 @@
-// How a run's secure sums use its frames (docs/internals/wire_format.md#secure-sums).
+// How a run's secure sums use its frames (docs/internals/wire_format.md#secure-aggregation).
 #pragma once
 
 #include <cstddef>

@@ -22,7 +22,7 @@ NamedMetrics summed_named_metrics(std::span<const std::uint64_t> totals);
 // Returns whether summed_named_metrics() leaves out names, and the round's note for that.
 bool loses_named_metrics(std::span<const std::uint64_t> totals);
 inline constexpr const char* kLostNamedMetrics =
-    "some named metrics cannot be read from the secure sum; all clients together may report 32 names";
+    "some named metrics cannot be read from the secure aggregation; all clients together may report 32 names";
 
 // FedNova's steps and a foreign loop's metrics, behind the totals of an update. A private run has none.
 class SummedNotes {

@@ -5,7 +5,7 @@ set -euo pipefail
 usage() {
   cat <<'USAGE'
 usage: scripts/fleet.sh [N]          a server and N clients (100 unless given); Ctrl-C ends them
-       scripts/fleet.sh --clients    the clients of the fleet that runs: state, round, bytes, last word
+       scripts/fleet.sh --clients    the clients of the fleet that runs: state, round, bytes, last message
        scripts/fleet.sh --help
 
 The environment chooses the rest:
@@ -15,7 +15,7 @@ The environment chooses the rest:
   RESULTS    where the run's folder goes (docker/results)
   RATE       what each client may send, such as 10mbit
   GOSSAMER_PROJECT
-             folder of a CMake project whose executable takes the program's place (docs/libtorch.md)
+             folder of a CMake project whose executable takes the CLI's place (docs/libtorch.md)
 docs/fleet.md has further variables.
 USAGE
 }
@@ -64,16 +64,16 @@ fi
 containers() { docker ps --all --quiet --filter "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME" "$@"; }
 server_container() { containers --filter label=com.docker.compose.service=server; }
 
-# Out of the server's status. A client's last word stays as JSON escapes it.
+# Out of the server's status. A client's last message stays as JSON escapes it.
 table() {
   local server status client here round speed updates bytes word
   server=$(server_container)
   [[ -n $server ]] || fail "no fleet runs here (project $COMPOSE_PROJECT_NAME)"
   status=$(docker exec "$server" /opt/gossamer/docker/status.sh 2>/dev/null) || fail "the server does not answer yet"
-  printf '%6s  %-5s  %5s  %9s  %7s  %12s  %s\n' client state round samples/s updates bytes 'last word'
+  printf '%6s  %-9s  %5s  %9s  %7s  %12s  %s\n' client state round samples/s updates bytes 'last message'
   while read -r client here round speed updates bytes word; do
-    [[ $here == true ]] && here=here || here=away
-    printf '%6s  %-5s  %5s  %9s  %7s  %12s  %s\n' "$client" "$here" "$round" "$speed" "$updates" "$bytes" "$word"
+    [[ $here == true ]] && here=connected || here=offline
+    printf '%6s  %-9s  %5s  %9s  %7s  %12s  %s\n' "$client" "$here" "$round" "$speed" "$updates" "$bytes" "$word"
   done < <(
     grep -oE '\{"client":[0-9]+,"here":[a-z]+,("[a-z_]+":[0-9]+,)+"last_word":"([^"\\]|\\.)*"\}' <<<"$status" |
       sed -E 's/.*"client":([0-9]+),"here":([a-z]+),"updates":([0-9]+),.*"samples_per_s":([0-9]+),"last_round":([0-9]+),"bytes_up":([0-9]+),"last_word":"(.*)"\}/\1 \2 \5 \4 \3 \6 \7/'

@@ -14,7 +14,7 @@
 
 namespace gossamer {
 
-// What the coordinator asks its driver to do, in order.
+// The coordinator does no I/O. It returns these actions, and its driver carries them out in order.
 struct SendModel {
   Round round;                    // of work: the run's in lockstep, otherwise these clients' own
   std::vector<ClientId> clients;  // ascending
@@ -24,14 +24,15 @@ struct SendModel {
   bool again = false;  // the same work on the same model as before, for one who may have lost it
   WorkTerms terms{};
   std::vector<Compressed> more{};  // the ranges of a server's further shards, where they are in this process
-  // Of a difference: the mark of what it is a difference to, of each range. Empty: a whole model.
+  // If the model is sent as a difference, this identifies the base model of each shard. Otherwise it is
+  // empty.
   std::vector<std::uint64_t> bases{};
   // The bytes of a mask that these clients have had before a restart. They are not counted again.
   std::size_t repeated_bytes = 0;
 
   std::uint64_t base() const noexcept { return bases.empty() ? 0 : bases.front(); }
 };
-// These clients need not finish this round's work: nobody waits for it any more.
+// Tells these clients to cancel the round's work, since the server no longer waits for it.
 struct Abandon {
   Round round;
   std::vector<ClientId> clients;  // ascending
@@ -48,25 +49,25 @@ struct Finish {
   bool success;
   std::string reason;
 };
-// This client's update of the round does not count. It stays, and is told why.
+// Tells a client why its update of this round does not count. The client stays in the run.
 struct Refuse {
   ClientId client;
   Round round;
   std::string reason;
 };
 std::string describe(const Refuse& refusal, const Children& children);
-// Of an aggregator: its answer to its parent's model.
+// Sends an aggregator's combined update to its parent in the tree.
 struct Report {
   CompressedUpdate update;
   std::string note{};  // for people, of its secure sums; mostly empty
 };
-// The driver keeps a virtual clock: at this time it says deadline(token).
+// Asks a driver with a virtual clock to deliver Deadline{token} at this time.
 struct Wake {
   std::int64_t token;
   Seconds at;
 };
-// data.standardize = shared: what all examples are scaled by, the means of all features and then their
-// deviations.
+// Announces the normalization statistics of data.standardize = shared: the means of all features, then their
+// standard deviations.
 struct Scaled {
   std::vector<float> scale;
   std::string warning{};  // for people; mostly empty

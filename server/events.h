@@ -10,13 +10,13 @@
 
 namespace gossamer {
 
-// What happens to a coordinator. Its driver says so, with the time.
+// The inputs of a coordinator. Its driver passes each event to handle(), with the current time.
 struct Joined {
   ClientId client;
   Round busy_with = 0;     // the earlier round that it is still at, if any
   bool has_scale = false;  // data.standardize = shared: it got the scale before the checkpoint
 };
-// Work starts with those who are here. (It starts by itself when all have joined.)
+// Starts training with the clients that have joined. Once all have joined, training starts without it.
 struct Begin {};
 struct Left {
   ClientId client;
@@ -30,7 +30,7 @@ struct Dropped {
   ClientId client;
   Round round;
 };
-// That of a SendModel has passed, or the time of a Wake has come.
+// The deadline of a SendModel has passed, or the time of a Wake has come.
 struct Deadline {
   Round token;
 };
@@ -49,7 +49,7 @@ struct Keyed {
 };
 using Event = std::variant<Joined, Begin, Left, Arrived, Dropped, Deadline, Ready, Committed, Keyed>;
 
-// Whom it is about; nobody in particular for Begin, Deadline, Committed and Keyed.
+// Returns the client that the event concerns, or nothing for Begin, Deadline, Committed and Keyed.
 std::optional<ClientId> client_of(const Event& event);
 
 }  // namespace gossamer

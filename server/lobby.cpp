@@ -26,7 +26,8 @@ std::optional<std::string> Lobby::news(const Children& children, std::int64_t po
   last_ = now;
   if (here >= needed) return std::nullopt;
   std::string line = std::to_string(here) + " of " + std::to_string(population) +
-                     (children.are_aggregators ? " aggregators" : " clients") + " are here; waiting for ";
+                     (children.are_aggregators ? " aggregators" : " clients") +
+                     " are connected; waiting for ";
   if (needed < population) return line + std::to_string(needed - here) + " more";
   for (std::size_t i = 0; i < missing.size() && i < kNamed; ++i)
     line += (i > 0 ? ", " : "") + children.name_of(missing[i]);

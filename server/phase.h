@@ -11,28 +11,29 @@
 
 namespace gossamer {
 
-// A question that a round asks besides its training, such as for the accuracy of its model: to whom it goes,
-// until when, and what they have answered. A coordinator opens one phase after another, and passes events on
-// while one is open. No I/O, no clock.
+// Tracks one poll of clients outside training, such as a federated evaluation: who was asked, the deadline,
+// and the answers so far. A coordinator opens one phase at a time, and forwards events to it while it is
+// open. It has no I/O and no clock.
 class Phase {
  public:
   static constexpr Seconds kNoDeadline = std::numeric_limits<Seconds>::infinity();
 
-  // `task`: of WorkTerms.
+  // Opens a poll of `clients`. `task` is one of the tasks of WorkTerms.
   void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until = kNoDeadline);
-  // `number`: of the question among those with this round and task. Above 0, answers have to repeat it.
+  // `number` tells apart several polls of one round and task. If it is above 0, answers must repeat it.
   void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until, std::int64_t number);
-  // Puts it to some of them, ascending. What a task reads from `content` is its own affair.
+  // Returns the request for some of the polled clients, whose ids must ascend. The task defines `content`.
   SendModel ask(std::vector<ClientId> clients, Compressed content, Seconds now);
-  // Puts its own question again to one who has come back without an answer; nothing for other events.
+  // Repeats the request for a client that has reconnected without answering. Returns no action for other
+  // events.
   Actions ask_again(const Event& event, Seconds now) const;
-  // False if the event matters to others too.
+  // Records the event. Returns false if the caller must handle it too.
   bool hear(const Event& event, Seconds now);
 
   bool is_open() const noexcept { return open_; }
-  // Nobody is waited for any more.
+  // Returns true once the deadline has passed, or every client has answered or left.
   bool is_over() const noexcept { return open_ && (late_ || waiting_.empty()); }
-  // Who has neither answered nor left.
+  // Returns the clients that have neither answered nor left.
   const std::set<ClientId>& waiting() const noexcept { return waiting_; }
 
   struct Outcome {
@@ -55,7 +56,7 @@ class Phase {
   std::map<ClientId, CompressedUpdate> answers_;
 };
 
-// Whether it brings the answer to a question, and no update.
+// Returns whether the event carries the answer to a poll rather than a training update.
 bool is_answer(const Event& event);
 
 }  // namespace gossamer

@@ -100,7 +100,7 @@ void RunKeeper::check_reductions(RoundMetrics& metrics) {
       if (reductions_.is_summable(name) || !secure_sum::is_chosen(options_)) return false;
       if (!std::exchange(warned_of_extreme_, true))
         log_warning("the metric " + name +
-                    " is not recorded, since a secure sum hides the largest; run.reduce = " + name +
+                    " is not recorded, since secure aggregation hides the largest; run.reduce = " + name +
                     ":mean records the mean");
       return true;
     });

@@ -84,8 +84,8 @@ Actions ServerCoordinator::finish(bool success, std::string reason) {
     return {
         Finish{false, "no update counted: none arrived in time in run.rounds = " + std::to_string(rounds_)}};
   if (success && version_ >= rounds_ && 2 * lost_sums_ > version_)
-    return {Finish{false, "the secure sums of " + std::to_string(lost_sums_) + " of " +
-                              std::to_string(version_) + " rounds were given up" +
+    return {Finish{false, "secure aggregation of " + std::to_string(lost_sums_) + " of " +
+                              std::to_string(version_) + " rounds was given up" +
                               (last_refusal_.empty() ? "" : ": " + last_refusal_)}};
   return {Finish{success, std::move(reason)}};
 }

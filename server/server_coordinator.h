@@ -20,37 +20,37 @@ namespace gossamer {
 
 class SecureSums;
 
-// A round of work that a client is at, and which version of the model it was given, versions being numbered
-// from 0 in the order in which they first appear: as a checkpoint numbers them.
+// A client's unfinished round, and the model version that it began with. `base` numbers the versions from 0
+// in the order of their first appearance, as a checkpoint does.
 struct HeldWork {
   ClientId client;
   Round round;
   std::uint64_t base;
 };
 
-// The state machine of a run, or of an aggregator and its children: membership, who works on what, when
-// updates become a model.
+// The state machine of a parameter server or of a tree's aggregator. It tracks the clients, assigns their
+// work, and decides when updates become a new model. Subclasses implement the sync modes.
 class ServerCoordinator : public Coordinator {
  public:
-  // data.clients children.
+  // The coordinator has data.clients children, which are clients or aggregators.
   ServerCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children);
 
   Actions handle(Event event, Seconds now) override;
   void spill_with(const Spill& spill) override { server_.spill_with(spill); }
-  // Of an aggregator, after a commit or before the first round: goes on from its parent's model. In lockstep
-  // the next round is the one after `version`.
+  // Makes an aggregator continue from its parent's model. Call it before the first round or after a commit.
+  // Under bsp the next round is `version` + 1.
   virtual void rebase(std::shared_ptr<const Parameters> model, Round version);
-  // Of an aggregator with secure sums: WorkTerms::model_round of its next rounds, which their masks cover.
+  // Sets WorkTerms::model_round for an aggregator's next rounds. The masks of secure aggregation cover it.
   void follow_round(Round model_round) noexcept { model_round_ = model_round; }
   void avoid(const std::vector<ClientId>& stalled) final { stalled_ = {stalled.begin(), stalled.end()}; }
-  // The children's updates are encoded otherwise than compression.up says.
+  // Decodes the children's updates with `codec` instead of the method of compression.up.
   void read_updates_with(std::unique_ptr<Compressor> codec) { server_.read_updates_with(std::move(codec)); }
 
-  // Of a server in several shards: what it does to its range from now on, for those that hold the others
-  // (Server::take_notes()).
+  // Starts recording the operations on this shard's range, so that the other shards can repeat them. See
+  // Server::take_notes().
   void take_notes() { server_.take_notes(); }
   std::vector<ShardOrder> notes() { return server_.notes(); }
-  // Empty where a checkpoint has no work in it.
+  // Returns the unfinished work that a checkpoint would hold, if any.
   virtual std::vector<HeldWork> held_work() const { return {}; }
 
   const Progress& progress() const noexcept override { return progress_; }
@@ -65,7 +65,7 @@ class ServerCoordinator : public Coordinator {
   void restore(const CheckpointReader& reader) override;
 
  protected:
-  // Not asked once the run is over.
+  // Each returns the actions for one event. None is called after the run has ended.
   virtual Actions hear(const Joined& event, Seconds now) = 0;
   virtual Actions hear(const Begin& event, Seconds now) = 0;
   virtual Actions hear(const Left& event, Seconds now) = 0;
@@ -74,11 +74,11 @@ class ServerCoordinator : public Coordinator {
   virtual Actions hear(const Deadline& event, Seconds now) = 0;
   virtual Actions hear(const Ready& event, Seconds now) = 0;
   virtual Actions hear(const Keyed& event, Seconds now) = 0;
-  // The next round, or as far as the workers can go now.
+  // Starts the next round, or all work that the sync mode allows now.
   virtual Actions go_on(Seconds now) = 0;
 
   Actions finish(bool success, std::string reason);
-  // Notes it down for refusals(), which goes with the next actions.
+  // Queues a Refuse action, which refusals() returns.
   void refuse(const UpdateInfo& info, const std::string& reason);
   Actions refusals() { return std::exchange(refusals_, {}); }
   // Opens the metrics of the round after this version.
@@ -86,7 +86,7 @@ class ServerCoordinator : public Coordinator {
   void count_update(const UpdateInfo& info, Round staleness);
   // All updates of a secure sum; `info` is that of one client with all their data.
   void count_sum(const UpdateInfo& info, std::int64_t updates, double weight);
-  // For the end of a run in which no update has counted.
+  // Remembers the reason, to report it if the run ends without any counted update.
   void note_lost_round(const std::string& reason);
   Commit close_round(Seconds now);
 
@@ -122,7 +122,7 @@ class ServerCoordinator : public Coordinator {
   std::string last_refusal_;
 };
 
-// The coordinator of this `sync.mode`.
+// Returns the coordinator that implements `sync.mode`.
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children = {});

@@ -90,7 +90,7 @@ class LoopTrainer final : public LocalTrainer {
       const std::span<const float> before = global.subspan(spec.offset, spec.size);
       if (spec.role == TensorRole::frozen) {
         TORCH_CHECK(std::ranges::equal(after, before), "the loop has changed ", spec.name,
-                    ", which does not travel, since a new module has it frozen");
+                    ", which is not sent, since a new module has it frozen");
       } else {
         std::ranges::transform(after, before, change.data() + spec.offset, std::minus());
       }

@@ -45,7 +45,7 @@ std::filesystem::path find_experiment(const std::string& word) {
     names.push_back(file.stem().string());
   }
   throw ConfigError("experiment " + word + ": no such file or name; " +
-                    (names.empty() ? "share/gossamer/experiments is missing beside the program"
+                    (names.empty() ? "share/gossamer/experiments is missing beside the executable"
                                    : expected_one_of(word, names)));
 }
 

@@ -102,7 +102,7 @@ int list_experiments(const CommandLine& line) {
     throw ConfigError("gossamer experiment list: unexpected word " + line.positional[1]);
   const Options defaults(full_schema());
   const auto files = included_experiments();
-  if (files.empty()) throw FileError("share/gossamer/experiments is missing beside the program");
+  if (files.empty()) throw FileError("share/gossamer/experiments is missing beside the executable");
   ReportTable table{"", {"name", "data", "claims", "subject"}, {}};
   for (const std::filesystem::path& file : files) {
     const Plan plan = make_plan(read_experiment(file, defaults.schema()), {}, defaults);

@@ -188,7 +188,7 @@ ModelDescription exported_description(const SavedModel& saved, const std::option
     if (description.privacy) description.privacy->not_covered.emplace_back(name);
   };
   if (saved.federation && measures_own_scale(saved.federation->options))
-    release("scale", "the scale of the training examples");
+    release("scale", "the normalization statistics of the training examples");
   if (saved.federation && !saved.federation->is_fill_given && !description.data.preparation.fill.empty())
     release("fill", "the fill values of the training examples");
   if (projection && projection->lacks_noise)

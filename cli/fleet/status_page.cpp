@@ -73,7 +73,7 @@ std::string client_row(ClientId id, const StatusBoard::Client& client) {
   const auto memory = static_cast<double>(client.capabilities.memory_bytes);
   std::string row = client.is_here ? "<tr>" : "<tr class=\"away\">";
   for (const std::string& cell :
-       {std::to_string(id), std::string(client.is_here ? "here" : "away"),
+       {std::to_string(id), std::string(client.is_here ? "connected" : "offline"),
         if_known(client.capabilities.examples), if_known(client.capabilities.processors),
         memory > 0 ? readable_bytes(memory) : "", if_known(client.samples_per_s),
         std::to_string(client.updates), std::to_string(client.refused), std::to_string(client.last_round),
@@ -108,7 +108,7 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
     page += figure("epsilon spent", epsilon);
   }
   if (lists_clients(status))
-    page += figure("clients here",
+    page += figure("clients connected",
                    std::to_string(count_here(status)) + " / " + std::to_string(status.population));
   page += figure("received", readable_bytes(static_cast<double>(status.bytes_up)));
   page += figure("sent", readable_bytes(static_cast<double>(status.bytes_down)));

@@ -76,7 +76,8 @@ std::unique_ptr<Federation> federation_of(const CommandLine& line) {
 void tell_of_measuring(const Options& given, const SavedModel& saved) {
   const Options& found = saved.federation->options;
   if (!measures_own_scale(found)) return;
-  const std::string measured = "the scale is measured again on data.path = " + found.text("data.path");
+  const std::string measured =
+      "the normalization statistics are measured again on data.path = " + found.text("data.path");
   const std::string &before = given.text("data.checksum"), &now = found.text("data.checksum");
   if (!before.empty() && !now.empty() && before != now) {
     log_warning(measured +

@@ -295,7 +295,7 @@ class Parser {
     if (columns.empty()) return;
     refuse_file(
         file_, 0,
-        "too many different texts for categories in column " + joined(columns) + "; " + without(columns));
+        "too many different strings for categories in column " + joined(columns) + "; " + without(columns));
   }
 
   void name_features() {

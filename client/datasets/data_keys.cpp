@@ -86,7 +86,7 @@ void add_missing_options(OptionSchema& schema) {
   schema.add(
       text_option(
           "data.measured_fill", "",
-          "set by the program: the value of data.fill if it was measured, and so is not sent to the sites")
+          "set by Gossamer: the value of data.fill if it was measured, and so is not sent to the sites")
           .local()
           .in(Mode::inputs));
 }

@@ -83,7 +83,7 @@ MethodGroup built_in_datasets() {
             text_option(
                 "data.categorical", "",
                 "columns to treat as categorical although they look numeric or have very many different "
-                "texts: names or numbers, separated by commas; columns of words are detected")
+                "strings: names or numbers, separated by commas; columns of words are detected")
                 .local()
                 .by_default(),
             text_option(

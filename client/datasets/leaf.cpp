@@ -48,7 +48,7 @@ class UserReader {
 
   bool string(const std::string& text) {
     if (part_ == Part::none) return true;
-    if (depth_ != 4) return refuse("x has lists of texts, which are not read; expected numbers");
+    if (depth_ != 4) return refuse("x has lists of strings, which are not read; expected numbers");
     if (part_ == Part::x) {
       texts_ += text;
       return count_example(text.size(), true);
@@ -107,7 +107,7 @@ class UserReader {
   }
 
   bool other(const char* what) {
-    return part_ == Part::none || refuse(std::string(what) + " in x or y; expected numbers or texts");
+    return part_ == Part::none || refuse(std::string(what) + " in x or y; expected numbers or strings");
   }
 
   bool number(double value) {

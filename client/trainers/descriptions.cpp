@@ -63,7 +63,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.keeps_partial_work = true}},
       {.info =
            {"scaffold",
-            "fedavg whose clients correct their steps by control variates, for data that differs among them",
+            "fedavg whose clients correct their steps by control variates, for non-IID data",
             "Karimireddy, Kale, Mohri, Reddi, Stich, Suresh: SCAFFOLD: stochastic controlled averaging for "
             "federated learning, 2020",
             {}},
@@ -91,8 +91,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                   .keeps_partial_work = true},
        .preset = preset_fednova},
       {.info = {"feddyn",
-                "fedavg with dynamic regularisation, which aligns the clients' optima, for data that differs "
-                "among them",
+                "fedavg with dynamic regularisation, which aligns the clients' optima, for non-IID data",
                 "Acar, Zhao, Matas, Mattina, Whatmough, Saligrama: Federated learning based on dynamic "
                 "regularization, 2021",
                 {real_option("algorithm.feddyn.alpha", 0.1, "weight of the proximal term").above(0).newer()}},

@@ -80,13 +80,15 @@ void add_learning_rate_options(OptionSchema& schema) {
   };
   add("step", integer_option("client.lr_schedule.step.rounds", 30, "rounds between steps").at_least(1));
   add("step", real_option("client.lr_schedule.step.factor", 0.1, "factor of each step").above(0).at_most(1));
-  add("cosine", integer_option(kCosineRounds, 0,
-                               "rounds after which the rate is at its lowest, where it stays; 0: those "
-                               "that run.rounds leaves after the warm-up")
-                    .at_least(0));
-  add("cosine", real_option("client.lr_schedule.cosine.final", 0, "the lowest rate, as a share of client.lr")
-                    .at_least(0)
-                    .at_most(1));
+  add("cosine",
+      integer_option(kCosineRounds, 0,
+                     "rounds after which the learning rate is at its lowest, where it stays; 0: those "
+                     "that run.rounds leaves after the warm-up")
+          .at_least(0));
+  add("cosine",
+      real_option("client.lr_schedule.cosine.final", 0, "the lowest learning rate, as a share of client.lr")
+          .at_least(0)
+          .at_most(1));
   add("exponential",
       real_option("client.lr_schedule.exponential.factor", 0.99, "factor per round").above(0).at_most(1));
 }

@@ -103,7 +103,7 @@ Result<Wanted> decode_copies_as(const Frame& frame) {
   auto message = decode_copies(frame);
   if (!message) return message.fault();
   if (auto* const wanted = std::get_if<Wanted>(&message.value())) return std::move(*wanted);
-  return malformed("an unexpected message about copies");
+  return malformed("an unexpected message about replicas");
 }
 // The addresses in a CopyRoster, or in the `roster` frame of a server without copies.
 Result<std::vector<std::string>> decode_shard_addresses(const Frame& frame);

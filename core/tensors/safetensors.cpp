@@ -84,7 +84,7 @@ Safetensors parse_safetensors(const std::string& file, std::string_view bytes) {
                            [](const nlohmann::json& value) { return value.is_string(); })) {
       content.metadata = entry->get<std::map<std::string, std::string>>();
     } else if (!entry->is_null()) {
-      throw FileError(file + ": its metadata is damaged; expected texts");
+      throw FileError(file + ": its metadata is damaged; expected strings");
     }
   }
   std::ranges::stable_sort(content.tensors, {}, [](const StoredTensor& tensor) {

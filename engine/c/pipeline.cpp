@@ -26,7 +26,7 @@ void check_keys_of_called_stages(const Options& options) {
                                       std::ranges::find(unsupported, spec.key) != unsupported.end()))
       throw ConfigError(
           spec.key + " = " + options.raw(spec.key) +
-          ": only used with the program's models and data, not with a list of stages; leave it out");
+          ": only used with the CLI's models and data, not with a list of stages; leave it out");
   }
 }
 

@@ -3,8 +3,9 @@
 #include "engine/c/request_queue.h"
 #include "engine/run_setup.h"
 
-// Questions without a model are the polls of one phase, in a run that never comes to its training. So they
-// have the keys, the repaired links and the deadlines of any run.
+// Federated analytics: the server asks the sites questions, and trains no model. It is implemented as a run
+// that stays in its first phase and polls the clients once per question. So encryption, reconnection and
+// deadlines work as in training.
 namespace gossamer {
 
 inline constexpr std::uint64_t kMostQuestionBytes = std::uint64_t{1} << 30U;
@@ -16,9 +17,9 @@ struct ReceivedQuestion {
 };
 ReceivedQuestion read_question(const SharedBytes& payload);
 
-// Before the settings are resolved: fixes those of rounds, and gives the setup a stand-in for its model.
+// Presets the settings of rounds, and gives the setup a placeholder model. Call it before resolve().
 void set_up_questions(RunSetup& setup);
-// It gets its questions from `queue`, which outlives it.
+// Returns a coordinator that takes its questions from `queue`. The queue must outlive it.
 std::unique_ptr<Coordinator> make_question_coordinator(const RunSetup& setup, RequestQueue& queue);
 
 }  // namespace gossamer

@@ -12,11 +12,13 @@ namespace gossamer {
 // The weight, masks and extras of a gossamer_result.
 class UpdateParts {
  public:
-  // Checks them. Throws CallError, or ConfigError if the run cannot honour them. The arguments outlive it.
+  // Validates the result's weight, masks and extras. Throws CallError if they are invalid, and ConfigError if
+  // the run's settings do not support them. The arguments must outlive this object.
   UpdateParts(const Options& options, RunTensors run, const gossamer_result& result);
 
   bool is_partial() const noexcept { return sent_.has_value(); }
-  // The update has its floats, unless there are neither masks nor extras.
+  // Writes the weight, masks and extras into `update`. If there are masks or extras, its values must already
+  // be allocated.
   void add_to(Update& update) const;
 
  private:

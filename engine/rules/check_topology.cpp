@@ -73,7 +73,7 @@ void check_shards(const Options& options) {
   const std::string chosen = with_value(options, "server.shards");
   if (options.integer("server.replicas") > 0) {
     refuse_if(shards < CopyPlan::kLeastShards, options, "server.replicas",
-              "the shards beside shard 0 hold each other's copies, and " + chosen +
+              "the shards beside shard 0 hold each other's replicas, and " + chosen +
                   " has too few; use at least 3 shards");
     refuse_if(options.integer("server.checkpoint_every") == 0, options, "server.replicas",
               "the copy of shard 0 is its journal; use server.checkpoint_every of at least 1");

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -39,28 +40,44 @@ std::string table_of_aggregators() {
 }
 
 std::string words_of(const Feature& feature) {
-  std::string words = feature.name == "foreign_loop" ? "own loop" : feature.name;
+  static const std::map<std::string, std::string> terms{{"foreign_loop", "own loop"},
+                                                        {"copies", "replicas"},
+                                                        {"all_reduce", "all-reduce"},
+                                                        {"example_privacy", "DP-SGD"},
+                                                        {"client_privacy", "local DP"},
+                                                        {"central_privacy", "central DP"},
+                                                        {"distributed_privacy", "distributed DP"}};
+  std::string words = terms.contains(feature.name) ? terms.at(feature.name) : feature.name;
   std::ranges::replace(words, '_', ' ');
   return words;
 }
 
-// Each row names the fewer: those that go with its feature, or those that do not.
+// Returns a matrix of the pairs that work, whose columns have the rows' numbers, and a table of the examples.
 std::string table_of_features() {
-  const std::vector<FeaturePair> pairs = feature_pairs();
-  std::string table = "| feature | example | goes with the examples of |\n|---|---|---|\n";
+  std::set<std::pair<const Feature*, const Feature*>> allowed;
+  for (const FeaturePair& pair : feature_pairs()) {
+    if (pair.refusal.empty()) allowed.insert({{pair.first, pair.second}, {pair.second, pair.first}});
+  }
+  std::string head = "| |", rule = "|---|", rows, examples = "\n| feature | example |\n|---|---|\n";
+  int number = 0;
   for (const Feature& feature : feature_table()) {
     if (feature.example.empty()) continue;
-    MethodNames settings, allowed, refused;
-    for (const auto& [key, value] : feature.example) settings.push_back(joined({key, value}, " = "));
-    for (const FeaturePair& pair : pairs) {
-      if (pair.first != &feature && pair.second != &feature) continue;
-      (pair.refusal.empty() ? allowed : refused)
-          .push_back(words_of(pair.first == &feature ? *pair.second : *pair.first));
+    head += ' ' + std::to_string(++number) + " |";
+    rule += ":-:|";
+    rows += "| " + std::to_string(number) + ' ' + words_of(feature) + " |";
+    for (const Feature& other : feature_table()) {
+      if (&other == &feature) {
+        rows += " - |";
+      } else if (!other.example.empty()) {
+        rows += allowed.contains({&feature, &other}) ? " ✓ |" : " |";
+      }
     }
-    table += "| " + words_of(feature) + " | " + cell_of(settings) + " | " +
-             (allowed.size() <= refused.size() ? joined(allowed) : "**all but** " + joined(refused)) + " |\n";
+    rows += '\n';
+    MethodNames settings;
+    for (const auto& [key, value] : feature.example) settings.push_back(joined({key, value}, " = "));
+    examples += "| " + words_of(feature) + " | " + cell_of(settings) + " |\n";
   }
-  return table;
+  return head + '\n' + rule + '\n' + rows + examples;
 }
 
 using SpecSet = std::set<const OptionSpec*>;
@@ -127,9 +144,10 @@ std::string combinations_page() {
   const auto schema = full_schema();
   const MethodNames& topologies = schema->find("topology.name")->choices;
   std::string page =
-      "# Combinations\n\nThe program refuses whatever does not go together at the start, in one line that "
+      "# Combinations\n\nGossamer refuses whatever does not go together at the start, in one line that "
       "names an alternative.\n\n## Features\n\n"
-      "The table tries one example per feature, with `data.clients = 8`. Other values can differ either way: "
+      "A ✓ marks two features that work together; columns have the rows' numbers. The matrix tries one "
+      "example per feature, with `data.clients = 8`. Other values can differ either way: "
       "secure aggregation refuses `compression.up = int8`, but takes `random_k`, `random_mask` and "
       "`low_rank`; gossip takes `compression.up = int8`, but refuses `adacomp`. "
       "[Requirements](#requirements) has "
@@ -163,7 +181,7 @@ std::string combinations_page() {
     page += '\n';
   }
   return page + "\n## Aggregators\n\n" + table_of_aggregators() +
-         "\n## Requirements\n\nA method's own settings follow the setting that chooses it. The program names "
+         "\n## Requirements\n\nA method's own settings follow the setting that chooses it. Gossamer names "
          "further "
          "requirements if they are not met, such as the size of a cohort.\n" +
          lists_of_requirements() +

@@ -100,7 +100,7 @@ void announce_companions(const Options& options) {
   for (const char* key : {"compression.up", "compression.down"}) {
     if (options.text(key) == "none") continue;
     log_warning(std::string(key) + " = " + options.text(key) + ": saves at most half of the bytes, since " +
-                companions.front().name + " is as long as the model and travels uncompressed; " +
+                companions.front().name + " is as long as the model and is sent uncompressed; " +
                 "algorithm.name = fedavg has no such vector");
   }
 }

@@ -166,7 +166,8 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
        strategy_plans(run)))
     throw PolicyRefusal(
         "least_cohort",
-        "it needs secure sums, or sync.mode = bsp with cohort.min_size = " + std::to_string(least_cohort) +
+        "it needs secure aggregation, or sync.mode = bsp with cohort.min_size = " +
+            std::to_string(least_cohort) +
             " and without a strategy's plan; cohort.wait_for = each then keeps the wait for each site");
   if (secure_sums && !secure_sum::is_chosen(run))
     throw PolicyRefusal("secure_sums", "the server reads each update");

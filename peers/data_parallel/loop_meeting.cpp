@@ -189,7 +189,7 @@ std::string LoopMeeting::lack_of_peers(const std::string& after) const {
     return "only " + std::to_string(peers_.size()) + " of " +
            (host_.has_leader() ? "topology.min_peers = " + std::to_string(group.min_peers)
                                : "data.clients = " + std::to_string(group.population)) +
-           " peers are here" + after;
+           " peers are connected" + after;
   }
   return "no majority of the group's last members is here" + after + "; start " + named(missing) + " again" +
          (group_.members.empty() ? ", or all peers from a checkpoint" : "") +

@@ -20,7 +20,7 @@ TotalEncoding::TotalEncoding(std::uint64_t clients, double bound) : bound_(bound
 std::uint64_t TotalEncoding::encode(double value) const {
   // The message leaves the value out, since a client's errors reach the server.
   if (!(std::abs(value) <= bound_))
-    throw RunError("secure sum: a weight or metric is not a number within +-" + shortest(bound_));
+    throw RunError("secure aggregation: a weight or metric is not a number within +-" + shortest(bound_));
   return static_cast<std::uint64_t>(std::llround(value / unit_));
 }
 

@@ -26,7 +26,7 @@ Context::Context(Terms terms, Plan plan) : terms_(std::move(terms)), plan_(plan)
 Result<Context> Context::of(Terms terms) {
   const auto& cohort = terms.cohort;
   if (terms.scheme > Scheme::two_servers || terms.threat > Threat::lying)
-    return malformed("an unknown scheme of secure sums");
+    return malformed("an unknown scheme of secure aggregation");
   if (terms.id.round < 1 || terms.id.number < 0)
     return malformed("sum " + std::to_string(terms.id.number) + " of round " +
                      std::to_string(terms.id.round) + ": expected sums from 0 and rounds from 1");
@@ -61,7 +61,7 @@ Result<Context> Context::read(Cursor& in) {
   terms.lost = in.get<std::uint32_t>();
   terms.shape = in.get<Shape>();
   in.get(terms.cohort, in.get<std::uint32_t>());
-  if (!in.ok()) return malformed("truncated terms of a secure sum");
+  if (!in.ok()) return malformed("truncated terms of a secure aggregation");
   return of(std::move(terms));
 }
 
@@ -84,13 +84,13 @@ std::vector<Position> Context::holders(Position position) const {
 std::optional<Fault> check_terms(const Context& context, Scheme scheme, const SiteRules& rules,
                                  bool has_roster) {
   const Terms& terms = context.terms();
-  if (terms.scheme != scheme) return malformed("a secure sum of another scheme");
-  if (terms.run != rules.run) return malformed("a secure sum of another run");
+  if (terms.scheme != scheme) return malformed("a secure aggregation of another scheme");
+  if (terms.run != rules.run) return malformed("a secure aggregation of another run");
   if (context.is_signed() != has_roster)
-    return malformed(has_roster ? "a secure sum without signatures, but this site has a roster"
-                                : "a secure sum with signatures, but this site has no roster");
+    return malformed(has_roster ? "a secure aggregation without signatures, but this site has a roster"
+                                : "a secure aggregation with signatures, but this site has no roster");
   const auto beyond = [](std::uint32_t given, const char* what, std::uint32_t bound) {
-    return malformed("a secure sum with " + std::to_string(given) + what + std::to_string(bound));
+    return malformed("a secure aggregation with " + std::to_string(given) + what + std::to_string(bound));
   };
   if (const auto survivors = context.plan().least_survivors; survivors < rules.least_cohort)
     return beyond(survivors, " survivors: this site expects at least ", rules.least_cohort);

@@ -13,8 +13,8 @@ std::optional<Fault> Contribution::check(const Shape& asked) const {
     return std::to_string(value_count) + " values of " + std::to_string(width) + " bits and " +
            std::to_string(total_count) + " totals";
   };
-  return malformed("a secure sum of " + in_words(asked.values, asked.bits, asked.totals) + ": expected " +
-                   in_words(values.size(), bits, totals.size()));
+  return malformed("a secure aggregation of " + in_words(asked.values, asked.bits, asked.totals) +
+                   ": expected " + in_words(values.size(), bits, totals.size()));
 }
 
 void Contribution::put_masked(Bytes& out, std::span<const Mask> masks) const {
@@ -25,7 +25,7 @@ void Contribution::put_masked(Bytes& out, std::span<const Mask> masks) const {
 std::optional<Fault> SpentModels::check(const Digest& model, bool fresh_noise) const {
   const auto end = models_.begin() + std::min<std::uint64_t>(added_, models_.size());
   if (fresh_noise || std::find(models_.begin(), end, model) == end) return std::nullopt;
-  return malformed("a second secure sum over one model: expected another model, or fresh noise");
+  return malformed("a second secure aggregation over one model: expected another model, or fresh noise");
 }
 
 }  // namespace gossamer::secure_sum

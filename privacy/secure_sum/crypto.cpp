@@ -104,7 +104,7 @@ Cursor checked_state(ByteSpan state, std::string_view kind) {
 
 void require_of_state(bool fits, std::string_view kind) {
   if (!fits)
-    throw FileError("secure sum: the " + std::string(kind) + " is damaged or belongs to another run");
+    throw FileError("secure aggregation: the " + std::string(kind) + " is damaged or belongs to another run");
 }
 
 }  // namespace gossamer::secure_sum

@@ -59,7 +59,8 @@ std::string cohort_in_words(std::uint32_t clients, std::uint32_t colluding, std:
 
 std::uint32_t count_of_share(double share, std::size_t clients) {
   if (!(share >= 0 && share <= 1))
-    throw ConfigError("secure sum: a share of " + shortest(share) + " of the clients: expected 0 to 1");
+    throw ConfigError("secure aggregation: a share of " + shortest(share) +
+                      " of the clients: expected 0 to 1");
   return static_cast<std::uint32_t>(share * static_cast<double>(clients) + 1e-9);  // 0.29 * 100 < 29
 }
 

@@ -25,7 +25,7 @@ SumClient::SumClient(ClientId self, SiteRules rules, std::optional<Identity> ide
     : self_(self), rules_(rules), identity_(std::move(identity)) {
   start_crypto();
   if (identity_ && !(identity_->roster && identity_->roster->lists(self, identity_->key.public_key())))
-    throw ConfigError("secure sum: the roster does not list client " + std::to_string(self) +
+    throw ConfigError("secure aggregation: the roster does not list client " + std::to_string(self) +
                       " with its key");
 }
 

@@ -28,7 +28,8 @@ std::optional<Position> SumServer::asked_position(ClientId client) const {
 
 Bytes SumServer::question(ClientId client) const {
   const std::optional<Position> position = asked_position(client);
-  if (!position) throw RunError("secure sum: there is no question for client " + std::to_string(client));
+  if (!position)
+    throw RunError("secure aggregation: there is no question for client " + std::to_string(client));
   Bytes message = begin_message(step_, context_);
   if (step_ == Step::advertise) {
     put(message, context_.encoded());
@@ -93,7 +94,7 @@ std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
 }
 
 std::optional<Fault> SumServer::close_step() {
-  if (!is_open()) throw RunError("secure sum: no step is open");
+  if (!is_open()) throw RunError("secure aggregation: no step is open");
   // In the last step the shares count, not their senders.
   std::optional<Fault> fault = step_ == Step::unmask ? unmask() : check_enough(answered(step_), context_);
   inboxes_.clear();
@@ -176,7 +177,8 @@ std::optional<Fault> SumServer::add_masks_of(Position owner, const Secret& secre
 }
 
 const Residues& SumServer::sum() const {
-  if (step_ != Step::done) throw RunError(std::string("secure sum: no result in step ") + name_of(step_));
+  if (step_ != Step::done)
+    throw RunError(std::string("secure aggregation: no result in step ") + name_of(step_));
   return sum_;
 }
 

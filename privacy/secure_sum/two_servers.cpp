@@ -62,7 +62,7 @@ Result<Bytes> TwoServerClient::answer(ByteSpan invitation, const Contribution& c
                                  static_cast<std::uint8_t>(contribution.fresh_noise)}};
   Bytes reply = begin_message(Step::mask, context);
   if (!seal(reply, second_server, bytes_of(plain.value)))
-    throw ConfigError("secure sum: the second server's key is invalid");
+    throw ConfigError("secure aggregation: the second server's key is invalid");
   if (key) put(reply, key->sign(envelope_statement(plain.value.address, ByteSpan(reply).last(kSealedBytes))));
   const Mask mask = own_mask(context, contribution.model, *position, bytes_of(plain.value.seed));
   contribution.put_masked(reply, std::span(&mask, 1));

@@ -1,4 +1,4 @@
-"""python -m gossamer: the commands for sites and their operator, as the program has them."""
+"""python -m gossamer: the commands for sites and their operator, as in the CLI."""
 
 import ctypes
 import sys

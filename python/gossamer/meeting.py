@@ -1,4 +1,4 @@
-"""A meeting point of data-parallel peers in a process of its own: python -m gossamer.meeting ADDRESS [KEY=VALUE...]"""
+"""A rendezvous for data-parallel peers in a process of its own: python -m gossamer.meeting ADDRESS [KEY=VALUE...]"""
 
 import ctypes
 import logging

@@ -35,7 +35,7 @@ def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
         return {"dict": {key: _header_of(item, f"{place}[{key!r}]", parts) for key, item in value.items()}}
     if isinstance(value, Mapping):
         for key in itertools.filterfalse(_is_key, value):
-            raise UsageError(f"{place} has the key {key!r:.80}; expected texts or integers as keys")
+            raise UsageError(f"{place} has the key {key!r:.80}; expected strings or integers as keys")
         return {"pairs": [[_header_of(key, place, parts), _header_of(item, f"{place}[{key!r}]", parts)]
                           for key, item in value.items()]}
     if isinstance(value, bytes):
@@ -47,7 +47,7 @@ def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
             return {"array": [array.dtype.name, array.shape]}
     except TensorError:
         pass
-    raise UsageError(f"{place} has type {type(value).__name__}; expected numbers, texts, bytes or arrays of numbers, "
+    raise UsageError(f"{place} has type {type(value).__name__}; expected numbers, strings, bytes or arrays of numbers, "
                      "or lists or dicts of these")
 
 
@@ -59,7 +59,7 @@ def dumps(value: Any, name: str) -> bytes:
     except RecursionError:
         raise UsageError(f"{name} contains itself, or is nested too deeply") from None
     if len(header) > _MOST_HEADER_BYTES:
-        raise UsageError(f"{name} has more than 16 MiB of texts and single numbers; use arrays or bytes")
+        raise UsageError(f"{name} has more than 16 MiB of strings and single numbers; use arrays or bytes")
     if _LENGTH_BYTES + len(header) + sum(part.nbytes for part in parts) > _MOST_BYTES:
         raise UsageError(f"{name} has more than 1 GiB")
     return b"".join([len(header).to_bytes(_LENGTH_BYTES, "little"), header, *(part.tobytes() for part in parts)])

@@ -126,11 +126,11 @@ void ReplicatedShards::lose(const ShardRegistry::Lost& lost) {
     for (const std::size_t shard : plan_.holders_of(*range))
       names.push_back(name_of_shard(shard) + " (" + (losses_.contains(shard) ? losses_[shard] : "absent") +
                       ")");
-    throw RunError("both copies of range " + std::to_string(*range) + " of the model are lost: " +
+    throw RunError("both replicas of range " + std::to_string(*range) + " of the model are lost: " +
                    joined(names) + "; start all processes again, shard 0 with run.resume");
   }
   log_warning(name_of_shard(lost.shard) + " is lost (" + lost.reason +
-              "); the run goes on with the copies of its ranges, until it is started again");
+              "); the run goes on with the replicas of its ranges, until it is started again");
   holders_ = rest;
   announced_ = 0;  // also if it is back at once, since its address may be another
 }

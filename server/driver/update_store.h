@@ -13,8 +13,8 @@
 
 namespace gossamer {
 
-// Where a server's updates wait until they are added: a few in memory, and the others in a file without a
-// name. An update that could not be written throws RunError when it is read. Safe from any thread.
+// Holds the updates that a server has received but not yet aggregated: up to `memory_bytes` in memory, and
+// the rest in an unlinked file. Reading an update that could not be written throws RunError. Thread-safe.
 class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
  public:
   struct Settings {
@@ -22,15 +22,16 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
     bool encrypts = false;  // each update with a key that only this process's memory has
     std::uint64_t memory_bytes = std::uint64_t{32} << 20U;
   };
-  // Its folder is $TMPDIR, or else /var/tmp.
+  // Until use_folder() is called, the file goes into $TMPDIR, or else /var/tmp.
   explicit UpdateStore(Settings settings);
 
   void use_folder(std::filesystem::path folder);
-  // A ChoosePlace; null for anything but an update of training.
+  // Implements ChoosePlace: returns the destination for a training update, and null for any other frame.
   std::unique_ptr<PayloadPlace> place(const FrameHeader& header);
-  // For a transport that has received the whole frame into memory.
+  // Takes over a frame that a transport has received into its own memory. The returned frame's payload may be
+  // on disk.
   Frame keep(Frame frame);
-  // For updates that were decoded, and wait for the rest of their round.
+  // Returns a function that stores decoded updates until the rest of their round has arrived.
   Spill spill();
   // Frees the unused end of the file, so that a run's last files have room.
   void shrink();

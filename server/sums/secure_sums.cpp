@@ -131,8 +131,8 @@ void SecureSums::begin(RoundView& view) {
   const std::size_t here = present.size();
   present.resize(std::min(here, static_cast<std::size_t>(cohort_size_)));
   if (const auto usual = terms_for(std::move(present), view.round); !usual) {
-    view.note = "no secure sum is possible with the " + std::to_string(here) +
-                " clients that are here: " + usual.fault().reason;
+    view.note = "no secure aggregation is possible with the " + std::to_string(here) +
+                " connected clients: " + usual.fault().reason;
     unbegun_ = Verdict::fail;
     return;
   }
@@ -211,7 +211,7 @@ Verdict SecureSums::read_gradient(RoundView& view) {
   auto pooled = SummedAnswers(WorkTerms::kTrial, gradient_).pooled(exchange_->sum().totals);
   if (!pooled) return give_up_updates(view, pooled.fault().reason);
   if (pooled.value().content.payload.size() == 0) {
-    view.note = "a client's gradient is beyond the range of the secure sum; standardise the data";
+    view.note = "a client's gradient is beyond the range of the secure aggregation; standardise the data";
     return Verdict::fail;
   }
   const double weight = pooled.value().info.weight;
@@ -227,7 +227,7 @@ void SecureSums::save(CheckpointWriter& writer, Round version) const {
 
 void SecureSums::restore(const CheckpointReader& reader) {
   auto bounds = reader.has(kBoundsSection) ? bounds_in(reader.section(kBoundsSection)) : SumBounds();
-  if (!bounds) throw FileError("checkpoint: the bounds of its secure sums are invalid");
+  if (!bounds) throw FileError("checkpoint: the bounds of its secure aggregation are invalid");
   bounds_ = std::move(*bounds);
   series_.digests().restore(reader);
 }

@@ -137,7 +137,7 @@ Poll SumExchange::ask() {
 
 std::optional<std::string> SumExchange::declined(const CompressedUpdate& answer) {
   const auto reason = reason_of_decline(answer.content.payload.bytes);
-  return reason ? std::optional("it declines the secure sum: " + *reason) : std::nullopt;
+  return reason ? std::optional("it declines the secure aggregation: " + *reason) : std::nullopt;
 }
 
 std::optional<std::string> SumExchange::read(const CompressedUpdate& answer) {

@@ -49,7 +49,7 @@ secure_sum::Digest SumSeries::digest_of(const WorkTerms& terms, const Compressed
 
 void note_given_up(RoundView& view, const std::string& subject, const std::string& reason) {
   view.metrics.sums_given_up = view.metrics.sums_given_up.value_or(0) + 1;
-  view.add_note("the secure sum of " + subject + " is given up: " + reason);
+  view.add_note("the secure aggregation of " + subject + " is given up: " + reason);
 }
 
 }  // namespace gossamer

@@ -20,7 +20,7 @@ class MethodTerms final : public RoundTerms {
   std::optional<std::string> refuse(const CompressedUpdate& update) const override {
     const auto report = method_report(update.content);
     if (report && report->method == choice_.method()) return std::nullopt;
-    return "it does not travel by the method that was asked for";
+    return "it is not compressed by the method that was asked for";
   }
 
   void observe(const CompressedUpdate& update) override {

@@ -41,9 +41,9 @@ TEST(StatusPage, ShowsTheRunAndItsClients) {
   EXPECT_THAT(html, HasSubstr("<h1>my &lt;run&gt;</h1>"));
   EXPECT_THAT(html, HasSubstr("<b>2 / 10</b>round"));
   EXPECT_THAT(html, HasSubstr("<b>50.00%</b>test accuracy"));
-  EXPECT_THAT(html, HasSubstr("<b>1 / 3</b>clients here"));
+  EXPECT_THAT(html, HasSubstr("<b>1 / 3</b>clients connected"));
   EXPECT_THAT(html, HasSubstr("<polyline"));
-  EXPECT_THAT(html, HasSubstr("<td>here</td><td>600</td><td>4</td><td>2.00 GB</td><td>300</td>"));
+  EXPECT_THAT(html, HasSubstr("<td>connected</td><td>600</td><td>4</td><td>2.00 GB</td><td>300</td>"));
 }
 
 TEST(StatusPage, LeavesTheTextOfClientsText) {

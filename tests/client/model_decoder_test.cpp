@@ -116,10 +116,10 @@ TEST(ModelDecoder, ASumIsBoundToTheModelThatADifferenceMakes) {
 
 TEST(ModelDecoder, RefusesRequestsBesideASecureSum) {
   Decoding site(summed_keys());
-  EXPECT_THAT(site.refusal(content_of({1})), HasSubstr("without the terms of a secure sum"));
+  EXPECT_THAT(site.refusal(content_of({1})), HasSubstr("without the terms of a secure aggregation"));
   site.phase = &kEvaluation;
   site.task = kPhase;
-  EXPECT_THAT(site.refusal(with_sum(content_of(kModel))), HasSubstr("which no secure sum takes"));
+  EXPECT_THAT(site.refusal(with_sum(content_of(kModel))), HasSubstr("which no secure aggregation takes"));
 }
 
 }  // namespace

@@ -107,7 +107,7 @@ TEST_P(Lies, TheSameModelAgainWithoutOneClientIsDeclinedAlsoAfterARestart) {
   EXPECT_THAT(why_declined(server_.ask(server_.begin(server_.terms({1, 0}, others)), 1)),
               HasSubstr("expected one after"));
   SumServer same_round = server_.prepare(server_.terms({2, 1}, others));
-  EXPECT_THAT(why_declined(bytes_in(server_.train(1, 2, kStep))), HasSubstr("a second secure sum"));
+  EXPECT_THAT(why_declined(bytes_in(server_.train(1, 2, kStep))), HasSubstr("a second secure aggregation"));
   EXPECT_EQ(server_.mask(same_round), 5);
 }
 
@@ -129,7 +129,7 @@ TEST_P(Lies, AnUpdateLeavesOnlyUnderAMaskOfItsRound) {
   int calls = 0;
   server_.site(0).journey.handle(kPhase, echo(calls));
   EXPECT_THAT(server_.site(0).host.open(request(0, 1, {.task = kPhase})).fault().reason,
-              HasSubstr("no secure sum takes"));
+              HasSubstr("no secure aggregation takes"));
   EXPECT_EQ(calls, 0);
 }
 

@@ -47,7 +47,7 @@ TEST(DownForm, FollowsTheMethodUnlessAsked) {
 
 TEST(DownForm, WhatDoesNotFitIsRefused) {
   EXPECT_THAT(refusal({{"compression.down", "one_bit"}, {"compression.down_form", "model"}}),
-              HasSubstr("whole models travel with none, fp16, bf16, int8"));
+              HasSubstr("whole models are sent with none, fp16, bf16, int8"));
   EXPECT_THAT(refusal({{"compression.down_form", "difference"}}), HasSubstr("choose a method"));
   for (const char* method : {"adacomp", "esgd"}) {
     EXPECT_THAT(down_compressors().names(), testing::Not(testing::Contains(method)));

@@ -130,7 +130,7 @@ class Slow(Jobs):
                  (2, "--pipeline.stages 2 --topology.name parameter_server --data.clients 1")]
         for rank, flags, job in [(rank, flags, self.pause(rank, flags)[0]) for rank, flags in cases]:
             with self.subTest(flags):
-                self.wait_until(lambda: "no word from" in job.said(), job)
+                self.wait_until(lambda: "no message from" in job.said(), job)
                 self.assertEqual(re.findall(r"rank (\d) on \S+ \(2\d s\)", job.said()), [str(rank)])
 
 

@@ -189,7 +189,7 @@ class Training(Exported):
                 self.assertNotIn(".pt2", self.train_on(guarded(guard), keys))
                 self.assertIn("excludes a batch of 6", self.refusal(guarded(f"not ({guard})"), keys, 2))
         for guard in "open('ran', 'w')", "(" * 5000:
-            self.assertIn("which the program cannot check", self.train_on(guarded(guard), keys))
+            self.assertIn("which Gossamer cannot check", self.train_on(guarded(guard), keys))
         self.assertFalse(pathlib.Path("ran").exists())
         self.assertIn("size()[0] <= 5", self.refusal(self.replaced('"max_val": null', '"max_val": 5'), keys, 2))
 

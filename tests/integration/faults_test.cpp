@@ -98,7 +98,7 @@ TEST(Faults, TheServerSaysWhomItWaitsForAndBeginsWithFewer) {
   Fleet fleet(keys, folder, {2, {}, {}});
   fleet.finish();
   fleet.expect_others_end(0);
-  EXPECT_THAT(fleet.root().output(), HasSubstr("1 of 3 clients are here; waiting for 1 more"));
+  EXPECT_THAT(fleet.root().output(), HasSubstr("1 of 3 clients are connected; waiting for 1 more"));
   EXPECT_THAT(fleet.client(0).output(), HasSubstr("taking part as client 0"));
 }
 

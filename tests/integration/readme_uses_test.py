@@ -43,7 +43,7 @@ class Curves(InAClone):
         command = self.readme.command("experiments/fedavg_vs_easgd.sh")
         self.shell(f"env -u GOSSAMER -u GOSSAMER_DATA {command} --seeds 1 --set 'steps=128 client.batch_size=2'")
         picture = (self.top / re.search(r"runs/\S+\.svg", self.readme.text)[0]).read_text()
-        for label in ("FedAvg", "EASGD", "same data", "divided by label"):
+        for label in ("FedAvg", "EASGD", "same data", "label skew"):
             self.assertIn(label, picture)
 
 

@@ -84,7 +84,7 @@ def main():
         page = browse(url, "--dump-dom")
         if len(sys.argv) > 1:
             browse(url, f"--screenshot={sys.argv[1]}")
-    for expected in ("<title>digits</title>", "<b>2 / 3</b>clients here", "&amp; &lt;b&gt;gone&lt;/b&gt;"):
+    for expected in ("<title>digits</title>", "<b>2 / 3</b>clients connected", "&amp; &lt;b&gt;gone&lt;/b&gt;"):
         assert expected in page, page
     assert "<img" not in page, page
 

@@ -18,7 +18,7 @@ def needs(*packages):
 
 class Accounting(PageTest):
     def test_pages_without_a_test_have_nothing_to_run(self):
-        for name in ("docs/README.md", "docs/comparison.md", "docs/packages.md", "examples/python/README.md"):
+        for name in ("docs/README.md", "docs/comparison.md", "examples/python/README.md"):
             self.page(name)
 
     def test_longer_tests_have_the_commands_that_are_left_to_them(self):
@@ -47,7 +47,8 @@ class Install(PageTest):
         (self.top / "build/release").mkdir(parents=True)
         shutil.move(self.tools / "gossamer", self.top / "build/release")
         said = self.shell(f"{page.command('export PATH')}\n{page.command('gossamer --version')}")
-        self.assertIn(gossamer.__version__, said)
+        self.assertEqual(said.splitlines()[0], f"gossamer {gossamer.__version__}")
+        self.assertRegex(said, r"(?s)\nbuilt with libtorch \d.*\nbuilt with ZeroMQ\n")
 
 
 class PyTorch(PageTest):

@@ -232,7 +232,7 @@ class Reductions(Simulations):
             return {"examples": 1, **names(work)}
         self.simulate(SECURE, {"run.rounds": 1}, evaluate_client=test,
                       function=lambda work: work.submit({"w": work.arrays()["w"] + 1}, metrics=names(work)))
-        self.assertRegex(self.log.text, "WARNING round 1: .*cannot be read from the secure sum.*cannot be read")
+        self.assertRegex(self.log.text, "WARNING round 1: .*cannot be read from the secure aggregation.*cannot be read")
 
     def test_private_clients_send_none(self):
         self.assertNotIn("metrics", json.dumps(self.simulate(REDUCE, PRIVATE, {"run.rounds": 1}).records))

@@ -61,6 +61,6 @@ cat >"$work/status.json" <<'JSON'
 JSON
 export FLEET=$work/status.json
 expect 1 'a fleet runs already' scripts/fleet.sh 3
-expect 0 '    12  away       2          0        1            42  said \"{1}\", and left' scripts/fleet.sh --clients
-expect 0 '     0  here       4       1250        3       6653480' scripts/fleet.sh --clients
+expect 0 '    12  offline        2          0        1            42  said \"{1}\", and left' scripts/fleet.sh --clients
+expect 0 '     0  connected      4       1250        3       6653480' scripts/fleet.sh --clients
 [[ $(wc -l <"$work/said") == 3 ]]

@@ -54,22 +54,23 @@ TEST(Lobby, NamesTheMissingAtOnceAndThenNowAndThen) {
   };
   EXPECT_EQ(news(0s), "");  // that it listens has just been said
   here = 1;
-  EXPECT_EQ(
-      news(1s),
-      "1 of 9 clients are here; waiting for client 1, client 2, client 3, client 4, client 5 and 3 more");
+  EXPECT_EQ(news(1s),
+            "1 of 9 clients are connected; waiting for client 1, client 2, client 3, client 4, client 5 and "
+            "3 more");
   here = 7;
   EXPECT_EQ(news(2s), "");
-  EXPECT_EQ(news(7s), "7 of 9 clients are here; waiting for client 7, client 8");
+  EXPECT_EQ(news(7s), "7 of 9 clients are connected; waiting for client 7, client 8");
   EXPECT_EQ(news(60s), "");
-  EXPECT_EQ(news(67s), "7 of 9 clients are here; waiting for client 7, client 8");
+  EXPECT_EQ(news(67s), "7 of 9 clients are connected; waiting for client 7, client 8");
   here = 8;
-  EXPECT_EQ(news(80s, 9), "8 of 9 clients are here; waiting for client 8");
+  EXPECT_EQ(news(80s, 9), "8 of 9 clients are connected; waiting for client 8");
   here = 9;
   EXPECT_EQ(news(90s), "");
 
   Lobby fewer;
   here = 2;
-  EXPECT_EQ(fewer.news({}, 9, 4, is_here, start).value_or(""), "2 of 9 clients are here; waiting for 2 more");
+  EXPECT_EQ(fewer.news({}, 9, 4, is_here, start).value_or(""),
+            "2 of 9 clients are connected; waiting for 2 more");
 }
 
 }  // namespace

@@ -282,7 +282,7 @@ TEST_F(Copies, TheLossOfBothEndsTheRunWhichResumesAtItsCheckpoint) {
   kill_after(fleet, {{22, 1}, {22, 2}});
   const std::string error = fleet.run().error;
   EXPECT_THAT(error,
-              HasSubstr("both copies of range 1 of the model are lost: shard 1 (its connection ended)"));
+              HasSubstr("both replicas of range 1 of the model are lost: shard 1 (its connection ended)"));
   EXPECT_THAT(error, HasSubstr("run.resume"));
 
   const Fleet::Outcome resumed = Fleet(folder(), {{"run.resume", "true"}}, 2).run();

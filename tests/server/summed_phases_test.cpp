@@ -66,7 +66,8 @@ TEST_P(PhasesOfEachScheme, AnEvaluationThatIsGivenUpLeavesTheModelAndNoModelIsEv
   fleet.run();
   ASSERT_EQ(fleet.commits.size(), 4);
   EXPECT_TRUE(fleet.is_exact(1, {0, 1, 2, 3}));
-  EXPECT_THAT(fleet.commits[0].note, ::testing::HasSubstr("the secure sum of the evaluation is given up"));
+  EXPECT_THAT(fleet.commits[0].note,
+              ::testing::HasSubstr("the secure aggregation of the evaluation is given up"));
   EXPECT_EQ(fleet.commits[0].metrics.absent_clients, 4);
   for (const Commit& commit : fleet.commits) {
     EXPECT_EQ(commit.metrics.is_evaluated(), commit.metrics.round % 2 == 0);
@@ -158,7 +159,8 @@ TEST_P(PhasesOfEachScheme, ALineSearchFindsTheMinimumAndUnmasksNoTrialWithoutAll
   ASSERT_TRUE(fleet.end);
   EXPECT_EQ(fleet.end->reason, "converged");
   EXPECT_EQ(fleet.models.at(2)->values, fleet.models.at(1)->values);
-  EXPECT_THAT(fleet.commits.at(1).note, ::testing::HasSubstr("the secure sum of a trial point is given up"));
+  EXPECT_THAT(fleet.commits.at(1).note,
+              ::testing::HasSubstr("the secure aggregation of a trial point is given up"));
   EXPECT_THAT(fleet.models.back()->values, ::testing::Each(::testing::FloatNear(2, 1e-5F)));
 }
 

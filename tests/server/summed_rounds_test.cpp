@@ -104,7 +104,7 @@ TEST_P(EachScheme, BelowTheThresholdTheRoundIsGivenUpAndTheNextOneCounts) {
     EXPECT_EQ(lost.metrics.dropped, turn <= Turn::request ? 2 : 0);
     EXPECT_EQ(lost.metrics.sums_given_up, 1);
     EXPECT_EQ(lost.weight, 0);
-    EXPECT_THAT(lost.note, HasSubstr("the secure sum of the updates is given up: step "));
+    EXPECT_THAT(lost.note, HasSubstr("the secure aggregation of the updates is given up: step "));
     EXPECT_THAT(lost.note, HasSubstr("expected at least 4"));
     EXPECT_TRUE(fleet.is_exact(3, all_of(5))) << fleet.commits.at(2).note;
     EXPECT_TRUE(fleet.refusals.empty());
@@ -222,7 +222,8 @@ TEST(SummedRounds, ARunFailsIfMostOfItsSumsAreGivenUpAlsoAcrossARestart) {
     fleet.run();
     ASSERT_TRUE(fleet.end);
     EXPECT_EQ(fleet.end->success, lost == 2);
-    EXPECT_THAT(fleet.end->reason, HasSubstr(lost == 2 ? "rounds" : "sums of 3 of 4 rounds were given up"));
+    EXPECT_THAT(fleet.end->reason,
+                HasSubstr(lost == 2 ? "rounds" : "aggregation of 3 of 4 rounds was given up"));
   }
 }
 
@@ -304,7 +305,7 @@ TEST(SummedRounds, AClientWithoutItsSecretsDeclinesAndStays) {
   fleet.join_all();
   fleet.run();
   ASSERT_EQ(fleet.refusals.size(), 1);
-  EXPECT_THAT(fleet.refusals[0].reason, HasSubstr("it declines the secure sum: "));
+  EXPECT_THAT(fleet.refusals[0].reason, HasSubstr("it declines the secure aggregation: "));
   EXPECT_EQ(fleet.commits.at(0).metrics.rejected, 1);
   EXPECT_TRUE(fleet.is_exact(1, {0, 1, 3}));
   EXPECT_TRUE(fleet.is_exact(2, all_of(4)));
@@ -320,10 +321,10 @@ TEST(SummedRounds, FewerUpdatesThanTheLeastCohortAreNotUnmasked) {
   fleet.run();
   ASSERT_TRUE(fleet.end);
   EXPECT_FALSE(fleet.end->success);
-  EXPECT_EQ(
-      fleet.end->reason,
-      "no update counted: in round 1 the secure sum of the updates is given up: step mask: 7 of 8 clients "
-      "are left: expected at least 8");
+  EXPECT_EQ(fleet.end->reason,
+            "no update counted: in round 1 the secure aggregation of the updates is given up: step mask: 7 "
+            "of 8 clients "
+            "are left: expected at least 8");
 }
 
 TEST(SummedRounds, ARunWithTooFewClientsForAnySumFailsInsteadOfUsingUpItsRounds) {
@@ -335,7 +336,7 @@ TEST(SummedRounds, ARunWithTooFewClientsForAnySumFailsInsteadOfUsingUpItsRounds)
   fleet.run();
   ASSERT_TRUE(fleet.end);
   EXPECT_FALSE(fleet.end->success);
-  EXPECT_THAT(fleet.end->reason, HasSubstr("no secure sum is possible with the 2 clients that are here"));
+  EXPECT_THAT(fleet.end->reason, HasSubstr("no secure aggregation is possible with the 2 connected clients"));
   EXPECT_EQ(fleet.commits.size(), 2);
 }
 

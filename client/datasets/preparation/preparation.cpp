@@ -130,7 +130,7 @@ Preparation measure_preparation(const Options& options, const std::string& datas
   }
   if (options.flag("data.standardize")) {
     if (training->shape().kind == FeatureKind::tokens)
-      throw ConfigError("data.standardize = true: " + dataset + " has texts, not numbers; leave it out");
+      throw ConfigError("data.standardize = true: " + dataset + " has text, not numbers; leave it out");
     steps.scales.push_back(remembered_scale(*training));
   }
   if (options.flag("data.standardize_target") && !scales_together(options)) {

@@ -163,7 +163,7 @@ std::unique_ptr<FederatedData> with_shared_scale(const Options& options,
   }
   if (data->shape().kind == FeatureKind::tokens)
     throw ConfigError("data.standardize = shared: data.dataset = " + options.text("data.dataset") +
-                      " has texts, not numbers; leave it out");
+                      " has text, not numbers; leave it out");
   if (data->shape().has_label_array() && options.flag("data.standardize_target"))
     throw ConfigError(
         "data.standardize_target = true: data.standardize = shared agrees on the scale of a single number, "

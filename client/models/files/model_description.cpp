@@ -189,7 +189,7 @@ class DescribedField {
     return ranges;
   }
   std::map<std::string, std::string> texts_by_name() const {
-    expect(value_->is_object(), "texts by their names");
+    expect(value_->is_object(), "strings by their names");
     std::map<std::string, std::string> values;
     for (auto entry = value_->begin(); entry != value_->end(); ++entry)
       values[entry.key()] = (*this)[entry.key()].text();

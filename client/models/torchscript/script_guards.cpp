@@ -22,7 +22,7 @@ ScriptGuards::ScriptGuards(const torch::jit::Module& module, const std::vector<c
     if (module.hasattr(attribute)) guards = module.attr(attribute).to<std::vector<std::string>>();
     std::erase_if(guards, [&](const std::string& guard) {
       if (exported::guard_holds(guard, sizes_).has_value()) return false;
-      warning_ = "is right only if " + exported::shown_name(guard) + ", which the program cannot check";
+      warning_ = "is right only if " + exported::shown_name(guard) + ", which Gossamer cannot check";
       return true;
     });
     return guards;

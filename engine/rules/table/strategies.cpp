@@ -76,7 +76,7 @@ void add_update_features(FeatureList& t) {
   t.require("sync.mode", modes_like("bsp"), partial + " needs synchronous rounds");
   t.require("server.aggregator", "mean", partial + " can only be averaged");
   t.require_default("server.neighbour_mixing", partial + " can only be averaged");
-  t.require("compression.up pruning.method attack.name", "none", partial + " travels as it is");
+  t.require("compression.up pruning.method attack.name", "none", partial + " is sent as it is");
 
   t.feature("aggregated_partial_update", known_to_caller("its strategy also has `aggregate`"));
   t.require_default(kStrategyKey, "aggregate() takes whole updates, without a mask or smaller tensors",

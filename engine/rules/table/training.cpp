@@ -24,7 +24,7 @@ void add_compression_features(FeatureList& t) {
   t.features.back().when = Checked::before_presets;  // or compression.up would be blamed
 
   t.feature("whole_models", !differences);
-  t.require_default("topology.gossip.consensus_step", "is for models whose differences travel",
+  t.require_default("topology.gossip.consensus_step", "is for models whose differences are sent",
                     "compression.down_form = difference");
 
   t.feature("model_differences", differences, {{"compression.down", "top_k"}});

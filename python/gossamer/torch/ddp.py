@@ -270,7 +270,7 @@ def _hint_at_16_bits(member: Member, config: Config) -> None:
         return
     for dtype, method in (torch.bfloat16, "bf16"), (torch.float16, "fp16"):
         if all(tensor.dtype is dtype for tensor in member.parameters) and not _is_on_loopback(member):
-            warn_once(f"the gradients are {dtype}, but travel as float32; config={{'compression.up': '{method}'}} "
+            warn_once(f"the gradients are {dtype}, but are sent as float32; config={{'compression.up': '{method}'}} "
                       "halves their bytes, and 'none' ends this warning")
 
 

@@ -1,4 +1,4 @@
-"""save(): a module as a file for the program, with a graph per mode."""
+"""save(): a module as a file for the CLI, with a graph per mode."""
 
 import inspect
 import os

@@ -73,7 +73,7 @@ class _Reader(pickle.Unpickler):
 
 
 def dumps(state: object) -> bytes:
-    """Values other than dense tensors, numbers, texts and their containers are left out."""
+    """Values other than dense tensors, numbers, strings and their containers are left out."""
     stream = io.BytesIO()
     writer = _Writer(stream)
     writer.dump(state)

@@ -62,7 +62,7 @@ TEST(Leaf, RefusalsNameFileOffsetAndReason) {
   EXPECT_THAT(of_user(R"("x": [[1, 2], [1]], "y": [1, 2])"),
               HasSubstr("an example of 1 numbers; expected 2 numbers as in the first one"));
   EXPECT_THAT(of_user(R"("x": [1, 2], "y": [1, 2])"), HasSubstr("x has numbers; expected a list of numbers"));
-  EXPECT_THAT(of_user(R"("x": [["id", "a tweet"]], "y": [1])"), HasSubstr("x has lists of texts"));
+  EXPECT_THAT(of_user(R"("x": [["id", "a tweet"]], "y": [1])"), HasSubstr("x has lists of strings"));
   EXPECT_THAT(of_user(R"("x": [[1]], "y": [0.5])"), HasSubstr("y has a label that is not a whole number"));
   EXPECT_THAT(of_user(R"("x": [[1]], "y": [-1])"), HasSubstr("y has a label that is not a whole number"));
   EXPECT_THAT(of_user(R"("x": [[null]], "y": [1])"), HasSubstr("null in x or y"));

@@ -66,7 +66,7 @@ def resumes_exactly(plan, way):
 
 
 def may_give_up_sums(plan, clients_stay, has_state_dir):
-    """A fleet's clients answer each secure sum once, and need its secrets and their noise for an open one."""
+    """A fleet's clients answer each secure aggregation once, and need its secrets and their noise for an open one."""
     if plan.keys.get("privacy.secure_aggregation", "none") == "none":
         return False
     keep_their_part = clients_stay or (has_state_dir and plan.keys["privacy.mechanism"] == "none")

@@ -104,7 +104,8 @@ TEST_F(LoopMeetings, FreshPeersDoNotBeginWithoutAll) {
   pass(59s);
   EXPECT_EQ(orders<membership::Call>(0), 0);
   pass(2s);
-  EXPECT_EQ(last_text(0), "only 1 of data.clients = 3 peers are here after client.server_timeout_s = 60");
+  EXPECT_EQ(last_text(0),
+            "only 1 of data.clients = 3 peers are connected after client.server_timeout_s = 60");
 }
 
 TEST_F(LoopMeetings, ARestartedHostTakesTheStateOfThoseWhoHaveTrained) {

@@ -156,9 +156,9 @@ TEST(LyingServer, CannotRepeatARoundWithoutOneClient) {
   fleet.terms.cohort.pop_back();
   EXPECT_THAT(repeat(), HasSubstr("expected one after sum 0 of round 1"));
   ++fleet.terms.id.number;
-  EXPECT_THAT(repeat(), HasSubstr("a second secure sum over one model"));
+  EXPECT_THAT(repeat(), HasSubstr("a second secure aggregation over one model"));
   ++fleet.terms.id.round;
-  EXPECT_THAT(repeat(), HasSubstr("a second secure sum over one model"));
+  EXPECT_THAT(repeat(), HasSubstr("a second secure aggregation over one model"));
   ++fleet.terms.id.round;
   fleet.fresh_noise = true;
   EXPECT_EQ(repeat(), "");

@@ -195,8 +195,9 @@ TEST(SecureSum, ASitesOwnRulesBind) {
   const Bytes question = fleet.new_server().question(5);
   const auto refusal = [&](SiteRules rules) { return reason_of(SumClient(5, rules).answer(question)); };
   EXPECT_EQ(refusal({77, 16, 0.1, 0.2}), "");
-  EXPECT_EQ(refusal({78, 16, 0.1, 0.2}), "a secure sum of another run");
-  EXPECT_EQ(refusal({77, 17, 0.1, 0.2}), "a secure sum with 16 survivors: this site expects at least 17");
+  EXPECT_EQ(refusal({78, 16, 0.1, 0.2}), "a secure aggregation of another run");
+  EXPECT_EQ(refusal({77, 17, 0.1, 0.2}),
+            "a secure aggregation with 16 survivors: this site expects at least 17");
   EXPECT_THAT(refusal({77, 16, 0.15, 0.2}), HasSubstr("2 colluding clients: this site expects at least 3"));
   EXPECT_THAT(refusal({77, 16, 0.1, 0.2, 4}), HasSubstr("2 colluding clients: this site expects at least 4"));
   EXPECT_THAT(refusal({77, 16, 0.1, 0.15}), HasSubstr("4 lost clients: this site expects at most 3"));

@@ -77,7 +77,7 @@ TEST(TwoServers, TheSecondAnswersOncePerRoundAndModel) {
   const auto without_one = [&] { return reason_of(fleet.second.answer(fleet.question_for({5, 8, 11}))); };
   EXPECT_EQ(without_one(), "a second question for round 1; a run that begins anew needs another run.seed");
   ++fleet.terms.id.round;
-  EXPECT_THAT(without_one(), HasSubstr("a second secure sum over one model"));
+  EXPECT_THAT(without_one(), HasSubstr("a second secure aggregation over one model"));
   fleet.fresh_noise = true;
   EXPECT_EQ(without_one(), "");
   EXPECT_THROW(SecondServer(fleet.secret, {.run = 78}, 1000).restore(fleet.second.save()), FileError);

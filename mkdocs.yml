@@ -64,12 +64,19 @@ plugins:
   - redirects:
       redirect_maps:
         benchmarks.md: internals/benchmarks.md
+        distillation.md: small_models.md#distillation
         files_and_memory.md: images.md
+        grid.md: sync_modes.md#on-every-topology
         how_to.md: contents.md
         init.md: tables.md
+        internals/batched_pass.md: internals/local_training.md#the-batched-pass-for-dp-sgd
         measures.md: metrics.md
+        packages.md: install.md#debian-package
         pictures.md: images.md
+        plots.md: experiments.md#plots
         privacy_accounting.md: internals/privacy_accounting.md
+        pruning.md: small_models.md#pruning
+        quantization.md: small_models.md#quantization
         refused_clients.md: joining.md
 
 extra:
@@ -77,10 +84,13 @@ extra:
   polyfills: [iframe-worker.js]
   # For scripts/manual/ranking.py: words that lead to a page first, and weights of pages.
   search_terms:
+    algorithms.md: [EASGD, FedAvg, FedProx, SCAFFOLD]
     cuda.md: [CPU]
     data_parallel.md: [DDP]
+    monitoring.md: [dashboard]
     peers.md: [allreduce]
     resuming.md: [checkpoint]
+    sync_modes.md: [straggler]
   search_boosts:
     internals/*: 0.5
     repository/*: 0.3
@@ -110,8 +120,16 @@ nav:
       - data_parallel.md
       - trainers.md
       - pipelines.md
-      - c_interface.md
-  - Program guides:
+  - CLI guides:
+      - Running:
+          - cluster.md
+          - fleet.md
+          - experiments.md
+          - monitoring.md
+          - troubleshooting.md
+          - resuming.md
+          - cuda.md
+          - without_root.md
       - Data and models:
           - tables.md
           - arrays.md
@@ -121,24 +139,13 @@ nav:
           - model_file.md
           - metrics.md
           - exact_regression.md
-      - Running:
-          - experiments.md
-          - plots.md
-          - resuming.md
-          - cluster.md
-          - fleet.md
-          - monitoring.md
-          - cuda.md
-          - without_root.md
-          - packages.md
-          - library.md
       - Small devices:
           - small_models.md
-          - pruning.md
-          - quantization.md
-          - distillation.md
           - export.md
           - split_learning.md
+  - C and C++:
+      - library.md
+      - c_interface.md
   - Privacy and security:
       - privacy_guarantees.md
       - privacy_limits.md
@@ -151,15 +158,16 @@ nav:
       - audit.md
       - bad_clients.md
       - Security policy: repository/SECURITY.md
-  - Concepts:
+  - Methods:
+      - choosing.md
+      - algorithms.md
+      - non_iid.md
       - sync_modes.md
+      - compression.md
+      - peers.md
       - shards.md
       - trees.md
-      - peers.md
-      - grid.md
-      - compression.md
       - simulation.md
-      - choosing.md
       - glossary.md
   - Results:
       - results.md
@@ -186,5 +194,4 @@ nav:
       - internals/distributed_noise.md
       - internals/forecast.md
       - internals/secure_sum.md
-      - internals/batched_pass.md
       - internals/benchmarks.md

@@ -9,7 +9,7 @@ and of the scripts. A fenced block with a file name behind its language (```cpp 
 file. On a page with Python code, `run.NAME` may also be an attribute of the package's class Run, and likewise for
 other sections.
 
-README.md may have 900 written words. Code blocks, generated pages and generated parts do not count. Exit code: 0
+README.md may have 1000 written words. Code blocks, generated pages and generated parts do not count. Exit code: 0
 without findings, otherwise 1.
 """
 import argparse
@@ -24,7 +24,7 @@ from pathlib import Path
 
 MOST_WORDS = 90
 MOST_CELL = 160
-MOST_README_WORDS = 900
+MOST_README_WORDS = 1000
 
 GENERATED_PAGES = {"docs/combinations.md", "docs/commands.md"}
 # Written by `gossamer list --reference` and by experiments/publish.py. A part without its end counts as written.

@@ -95,6 +95,7 @@ class Page(hospitals_test.PageTest):
     def commands(self):
         """Runs the page's init. Returns its simulations by name, and its evaluation."""
         page = self.page("docs/privacy_guarantees.md")
+        page.command("gossamer simulate --model.name")  # guides_test.py runs it
         self.said = self.shell(page.command("gossamer init"))
         return ({name: page.command(f"gossamer simulate private.ini --run.name {name}")
                  for name in ("server", "ring", "gossip")}, page.command("gossamer evaluate"))

@@ -105,7 +105,7 @@ counted() {
 paragraphs() { printf 'word\n\n%.0s' $(seq "$1"); }
 
 # Words: cells count; code blocks, signs and generated text do not. The heading of reference.md is one word.
-paragraphs 900 >"$work/README.md"
+paragraphs 1000 >"$work/README.md"
 echo 'a generated page' >"$work/docs/combinations.md"
 cat >"$work/docs/results.md" <<'PAGE'
 # One
@@ -128,33 +128,33 @@ fenced code
 generated words
 <!-- end -->
 PAGE
-counted 906
+counted 1006
 expect '     5 docs/results.md'
 # A part without an end does not hide the text up to the next part's end.
 printf '<!-- experiment a -->\nthree\n<!-- experiment b -->\ngenerated\n<!-- end -->\n' >"$work/docs/results.md"
-counted 904
+counted 1004
 rm "$work/docs/results.md"
 
-paragraphs 901 >"$work/README.md"
+paragraphs 1001 >"$work/README.md"
 fails
-expect 'README.md:1: 901 words; at most 900'
-paragraphs 900 >"$work/README.md"
+expect 'README.md:1: 1001 words; at most 1000'
+paragraphs 1000 >"$work/README.md"
 
 # The total includes pages outside docs/, but not ignored ones.
 paragraphs 99 >"$work/core/notes.md"
 mkdir "$work/data"
 echo /data/ >"$work/.gitignore"
 echo word >"$work/data/README.md"
-counted 1000
+counted 1100
 echo word >"$work/CHANGELOG.md"
-counted 1001
+counted 1101
 
 # In a clone, only tracked pages count.
 git -C "$work" init --quiet
 git -C "$work" add README.md docs core
-counted 1000
+counted 1100
 git -C "$work" add CHANGELOG.md
-counted 1001
+counted 1101
 # Nor does an untracked file satisfy a link or a name.
 touch "$work/core/new.h"
 # shellcheck disable=SC2016  # Markdown

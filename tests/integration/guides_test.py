@@ -1,0 +1,106 @@
+"""Runs the first commands of the guides, and compares their output with the page's."""
+
+import json
+import pathlib
+import random
+import re
+import shutil
+import sys
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tests/python"))
+from pages import Page, PageTest, check_docs  # noqa: E402
+
+ACCURACY = re.compile(r"^done: .*test accuracy ([\d.]+)%", re.MULTILINE)
+
+
+def form(line):
+    """Returns the line without its figures, which differ between machines."""
+    line = re.sub(r"\d[\d.]*( ([kMG]?B|ms|s|min)\b)?", "N", line.replace("curve.svg, ", ""))
+    return re.sub(r"( N)+ left$", "", " ".join(line.split()))
+
+
+class Guides(PageTest):
+    def code(self, name):
+        return [block for block in check_docs.page_of(ROOT, f"docs/{name}.md").blocks if block.kind == "code"]
+
+    def follow(self, name, change=lambda script: script, points=3):
+        """Runs the first block of commands. Accuracies must be within `points` of those in the block after it."""
+        blocks = self.code(name)
+        first = [block.info for block in blocks].index("sh")
+        commands, shown = blocks[first:first + 2]
+        said = self.shell(change(commands.text))
+        self.assertEqual(shown.info, "text")
+        for line in set(shown.lines) - {"..."}:
+            self.assertIn(form(line), list(map(form, said.splitlines())), said)
+        if points:
+            for expected, found in zip(ACCURACY.findall(shown.text), ACCURACY.findall(said), strict=True):
+                self.assertAlmostEqual(float(found), float(expected), delta=points)
+        self.assertNotIn("warning", said)
+        return said
+
+    def assert_draws(self, file, *labels):
+        for label in labels:
+            self.assertIn(label, (self.top / file).read_text())
+
+    def test_cluster(self):
+        shutil.copytree(ROOT / "experiments/cluster", self.top / "experiments/cluster")
+        self.follow("cluster")
+
+    def test_fleet(self):
+        self.follow("fleet", lambda script: script + "\nwait $!")
+
+    def test_experiments(self):
+        self.save(Page("docs/experiments.md"), "experiment compressors.experiment")
+        self.follow("experiments")
+        self.assert_draws("report/curves.svg", "int8", "terngrad", "one")
+
+    def test_sync_modes(self):
+        self.follow("sync_modes", points=None)
+        for name, seconds in ("wait", 23), ("backup", 8), ("buffered", 9):
+            last = (self.top / "runs" / name / "metrics.jsonl").read_text().splitlines()[-1]
+            self.assertEqual(round(json.loads(last)["time_s"]), seconds)
+        self.assert_draws("stragglers.svg", "wait", "backup", "buffered")
+
+    def test_compression(self):
+        self.follow("compression")
+
+    def test_privacy(self):
+        self.follow("privacy_guarantees", points=8)  # the noise has no seed
+
+    def test_algorithms(self):
+        self.follow("algorithms")
+        self.assert_draws("algorithms.svg", "fedavg", "easgd")
+
+    def test_non_iid(self):
+        self.follow("non_iid")
+
+    def test_fedavg_and_easgd_on_a_table_with_label_skew(self):
+        rng = random.Random(0)
+        rows = [(site, rng.random() < (0.9 if site < 2 else 0.1)) for site in range(4) for _ in range(100)]
+        (self.top / "patients.csv").write_text("hospital,dose,outcome\n" + "".join(
+            f"h{site},{rng.gauss(4 * is_ill, 1):.2f},{'ill' if is_ill else 'well'}\n" for site, is_ill in rows))
+        said = self.shell(next(block.text for block in self.code("non_iid") if "patients.csv" in block.text))
+        self.assertEqual([float(accuracy) > 90 for accuracy in ACCURACY.findall(said)], [True] * 6, said)
+        self.assert_draws("curves.svg", "fedavg", "easgd")
+
+    def test_monitoring(self):
+        port = self.address.rpartition(":")[2]
+        self.follow("monitoring", lambda script: script.replace("400", "3").replace("8080", port), points=None)
+
+    def test_troubleshooting(self):
+        self.assertIn("exit code 2", self.follow("troubleshooting", lambda script: script + " || echo exit code $?"))
+
+    def test_the_quoted_messages_exist(self):
+        folders = "cli client comms core engine python scripts server".split()
+        files = [file for folder in folders for file in (ROOT / folder).rglob("*")]
+        source = "".join(file.read_text() for file in files if file.suffix in {".cpp", ".h", ".py", ".sh"})
+        source = re.sub(r'"\s*\n\s*f?"', "", source)
+        quoted = re.findall(r'^\| "(.*?)" \|', Page("docs/troubleshooting.md").text, re.MULTILINE)
+        self.assertGreater(len(quoted), 20)
+        self.assertEqual([message for message in quoted if message not in source], [])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -73,11 +73,11 @@ void do_work_of_sites(const Options& given, Options& options, const FederatedDat
   if (evaluates) check_tested(options, data);
   if (!tells || (!measures && !evaluates)) return;
   log_info(std::string("these rounds cannot ask the sites, so this process, which has all their data, ") +
-           (measures ? "measures the shared scale" : "") + (measures && evaluates ? " and " : "") +
+           (measures ? "computes the normalization statistics" : "") + (measures && evaluates ? " and " : "") +
            (evaluates ? "evaluates on all held-out examples" : ""));
   if (kind_of_sync(options) == SyncKind::single_updates && !are_peers(options) && given.given("run.rounds"))
-    log_info("sync.mode = async: each round is a single update; run.rounds = " +
-             std::to_string(options.integer("run.rounds") * cohort_size(options)) + " would train as much as bsp");
+    log_info("sync.mode = async: each round is a single update, so " + std::to_string(cohort_size(options)) +
+             " of them train as much as one round of bsp");
 }
 
 }  // namespace

@@ -181,8 +181,13 @@ void draw_curve(const RunFolder& folder) {
     std::string name = run.metric_field();
     if (name == "test_loss")
       name = run.is_regression() ? "test_r2" : "test_accuracy";  // it has the second row
-    const PlotField metric = y_field(name);
     Picture picture;
+    // A private run without a test set records neither metrics nor losses.
+    if (!run.rounds.empty() && run.rounds.back().epsilon && run.setting("server.evaluate") == "never") {
+      picture.panels.push_back(panel_of_runs(runs, x_field("round"), {y_field("epsilon")}, "epsilon"));
+      return draw(picture, folder.curve());
+    }
+    const PlotField metric = y_field(name);
     picture.columns = 3;
     for (const char* x : {"round", "bytes", "time"})
       picture.panels.push_back(panel_of_runs(runs, x_field(x), {metric}, metric.label));

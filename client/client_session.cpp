@@ -148,8 +148,8 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
     host_.states().resume(header.round, clients(),
                           takes_folders_ ? decode_text(message.frame).value_or("") : "");
   if (!std::exchange(has_greeted_, true))
-    log_info("taking part as client " + std::to_string(header.client) + " of the server at " +
-             transport_.endpoint() + "; waiting for its first model");
+    log_info("taking part as client " + std::to_string(header.client) + " (" + transport_.endpoint() +
+             "); waiting for its first model");
   if (!is_first) return;
   if (copies_ && message.from > 0) {
     copies_->welcomed(message.from);

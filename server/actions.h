@@ -44,6 +44,7 @@ struct Commit {
   bool last = false;   // the run ends with it, and it is evaluated whatever run.eval_every says
   double weight = 0;   // of the updates that went into the round, together
   std::string note{};  // for people; mostly empty
+  std::string warning{};
 };
 struct Finish {
   bool success;

@@ -146,6 +146,7 @@ Actions LockstepCoordinator::hear(Arrived&& event, Seconds now) {
   if (found->second.slot != Slot::waiting) return {};  // a duplicate: applied at most once
   found->second = {Slot::answered, now - since_};
   ++progress_.arrived;
+  late_streaks_.note_answer(client);
   if (sum_->add(std::move(update))) {
     up_to_date_.insert(client);
     for (const auto& chosen : chosen_) chosen->note_answer(client);
@@ -288,6 +289,7 @@ Actions LockstepCoordinator::commit_if_ready(Seconds now) {
     if (participant.slot != Slot::waiting) continue;
     lose(participant);
     late_[client] = progress_.round;
+    late_streaks_.note_late(client, children().name_of(client));
     if (sync_->cancels_late_work()) abandon.clients.push_back(client);
   }
   sum_->close();
@@ -317,6 +319,7 @@ Actions LockstepCoordinator::make_model(bool gives_up, Seconds now) {
   commit_ = close_round(now);
   commit_.last = end.last || phases_.ends_run();
   commit_.note = std::move(end.note);
+  commit_.warning = late_streaks_.take_warning();
   if (server_.model() == end.sent) commit_.weight = 0;  // nothing came of them
   view.last = commit_.last || version_ == rounds_;
   return run_phases(Moment::review, now);

@@ -9,6 +9,7 @@
 #include "server/strategy/round_plan.h"
 #include "server/sums/round_sum.h"
 #include "server/terms/round_terms.h"
+#include "server/late_streaks.h"
 
 namespace gossamer {
 
@@ -91,6 +92,7 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   std::set<ClientId> up_to_date_;  // whose update of the newest round came in: they hold its model
   std::map<ClientId, Participant> participants_;
   std::map<ClientId, Round> late_;  // who had not answered when that round was over, and has not since
+  LateStreaks late_streaks_;
   Strategy* planner_ = nullptr;
   RoundPlan plan_;
   bool is_training_ = false;    // the round's models are sent, and its sum is open

@@ -147,6 +147,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   const bool warns = metrics.sums_given_up > 0 || (secure_sum::is_chosen(options_) && !metrics.exchanges);
   if (!commit.note.empty())
     (warns ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
+  if (!commit.warning.empty()) log_warning(commit.warning);
   save_if_due(metrics.round, subject);
   if (stops_ && goes_on && end_ == nullptr) end_ = "signal";
   return metrics.test_accuracy;

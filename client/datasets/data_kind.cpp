@@ -56,8 +56,8 @@ std::optional<std::string> dataset_at(const std::filesystem::path& place) {
 
 void settle_dataset(Options& options) {
   if (is_added(options, "data.dataset") && !options.given("data.dataset") && options.changed("data.path"))
-    log_info("data.path is left to data.dataset = " + options.text("data.dataset") +
-             ", this executable's default; a built-in reader, such as csv, has to be named");
+    log_info("data.path is read by this executable's data.dataset = " + options.text("data.dataset") +
+             "; for a built-in reader, such as csv, set data.dataset");
   if (options.text("data.dataset") != "digits") return;
   const bool has_path = !options.text("data.path").empty();
   const std::string key = has_path ? "data.path" : "data.test_path";

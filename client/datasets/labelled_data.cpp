@@ -65,6 +65,7 @@ void drop_empty_owners(LabelledExamples& examples) {
 void log_missing(const Options& options, const ExampleSet& train, const ExampleSet& test) {
   if (train.is_on_demand() || test.is_on_demand()) return;
   const std::int64_t missing = count_missing(train).values + count_missing(test).values;
+  if (missing == 0) return;
   const std::int64_t values = (train.size() + test.size()) * train.shape().feature_count();
   log_info("data.missing = mean: " + std::to_string(missing) + " of " + std::to_string(values) +
            " values are missing and replaced by " +

@@ -52,6 +52,12 @@ void preset_elastic(Options& options, const std::string& method) {
   options.preset("server.optimizer", "sgd", method);
   options.preset("server.lr", async ? "1" : shortest(beta), method);
   options.preset("server.weighting", "uniform", method);
+  if (options.given("client.momentum") && options.real("client.momentum") > 0) {
+    const std::string& momentum = options.raw("client.momentum");
+    throw ConfigError("client.momentum = " + momentum +
+                      ": elastic averaging has a momentum of its own; use " +
+                      "client.momentum = 0, and for eamsgd set algorithm.eamsgd.momentum to " + momentum);
+  }
   preset_plain_steps(options, method);
 }
 

@@ -63,6 +63,22 @@ class Guides(PageTest):
             self.assertEqual(round(json.loads(last)["time_s"]), seconds)
         self.assert_draws("stragglers.svg", "wait", "backup", "buffered")
 
+    def test_a_client_that_never_counts_is_named_once(self):
+        run = ("gossamer simulate --model.name logistic --data.clients 4 --cohort.fraction 1 --run.rounds 25 "
+               "--data.partition quantity_skew --data.alpha 5 --client.batch_size 1 --sync.backup_workers 1")
+        self.assertEqual(len(re.findall(r"warning: client \d was too late", self.shell(run))), 1)
+        self.assertNotIn("too late", self.shell(run + " --client.local_steps 8"))
+
+    def test_easgd_names_its_own_momentum(self):
+        said = self.shell("gossamer simulate --algorithm.name easgd --client.momentum 0.9 || echo exit code $?")
+        self.assertIn("algorithm.eamsgd.momentum to 0.9\nexit code 2", said)
+
+    def test_a_private_run_without_metrics_draws_epsilon(self):
+        self.shell("env -u GOSSAMER_RANK_SOCKET " + self.code("privacy_guarantees")[0].text.replace("4000", "400")
+                   + " --server.evaluate never")
+        self.assert_draws("runs/run/curve.svg", "epsilon")
+        self.assertNotIn("no data", (self.top / "runs/run/curve.svg").read_text())
+
     def test_compression(self):
         self.follow("compression")
 

@@ -67,7 +67,7 @@ class Quick(OwnData):
     def test_a_ring_takes_the_number_of_ranks_unless_the_data_has_sites(self):
         self.init(self.table(), "--run.rounds", "4")
         ring = self.run_of("--topology.name ring", ranks=2)
-        self.assertEqual(self.said.count("measures the shared scale and evaluates"), 1)
+        self.assertEqual(self.said.count("computes the normalization statistics and evaluates"), 1)
         self.assertEqual(model_in(ring), model_in(self.run_of("--topology.name ring --data.clients 2")))
         self.init(self.sites())
         self.run_of("--topology.name ring", ranks=2, code=2)

@@ -80,7 +80,9 @@ std::unique_ptr<FederatedData> with_shared_examples(const Options& options,
     throw ConfigError(given + "data.dataset = " + options.text("data.dataset") +
                       " is text, which clients cannot share; leave it out");
   if (options.flag("data.own"))
-    throw ConfigError(given + "with data.own = true each site's data stays there; leave it out");
+    throw ConfigError(
+        given +
+        "with data.own = true each site's data stays there; leave it out, or simulate with data.own = false");
   return std::make_unique<SharedData>(std::move(data), fraction,
                                       static_cast<std::uint64_t>(options.integer("run.seed")));
 }

@@ -128,7 +128,7 @@ void describe(const std::string& file, const CsvTable& table, const CsvColumns& 
            " features, " + (columns.numbers ? "a number" : std::to_string(table.classes) + " classes") +
            " from column " + table.label_column +
            (table.class_names.empty() ? "" : " (" + joined(table.class_names) + ")") +
-           (table.left_out > 0 ? ", " + std::to_string(table.left_out) + " columns left out" : "") +
+           (table.left_out > 0 ? ", " + std::to_string(table.left_out) + " of its columns left out" : "") +
            (table.title_lines > 0 ? ", below " + std::to_string(table.title_lines) + " other lines" : "") +
            (table.clients.empty() ? "" : ", " + std::to_string(table.clients.size()) + " clients") +
            (categories.empty() ? "" : "; one feature for each category of " + categories));

@@ -44,7 +44,7 @@ const PhaseHandler kEvaluation{.subject = "an evaluation"};
 
 TEST(ModelDecoder, RefusesWhatIsNoWholeModel) {
   Decoding site(Keys{});
-  EXPECT_THAT(site.refusal(content_of(kModel), 1, 5), HasSubstr("a difference where"));
+  EXPECT_THAT(site.refusal(content_of(kModel), 1, 5), HasSubstr("models are sent whole"));
   EXPECT_THAT(site.refusal(content_of({1, 2})), HasSubstr("for 4 floats"));
   const Frame frame = request(0, 1).first;
   EXPECT_THAT(site.decoder.decode({frame, {frame}}, nullptr, site.work).fault().reason, HasSubstr("ranges"));
@@ -87,7 +87,7 @@ TEST(ModelDecoder, RefusesInvalidPrunedModels) {
   renamed.back() ^= std::byte{1};
   EXPECT_THAT(site.refusal({2, SharedBytes::of(std::move(renamed))}), HasSubstr("the id of another one"));
   EXPECT_THAT(site.refusal(packing->with_mask(content_of({5, 6, 7}))), HasSubstr("for 2 floats"));
-  EXPECT_THAT(site.refusal(model, 1, 5), HasSubstr("a difference where"));
+  EXPECT_THAT(site.refusal(model, 1, 5), HasSubstr("models are sent whole"));
 }
 
 TEST(ModelDecoder, OnlyTheSumOfAPhaseIsBoundToTheBytesOfTheMask) {

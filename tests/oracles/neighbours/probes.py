@@ -192,6 +192,9 @@ class Drowned(Probe):
             draw.add_features(r"client\.|privacy\.|sync\.staleness$", fixed)
         else:
             draw.add_features("", fixed)
+        # Gossiping peers begin at time 0, where even 1e-198 s decide who is first. This jitter rounds times to 0.
+        if "devices.speed" in fixed and draw.keys.get("topology.name") == "gossip":
+            draw.keys["devices.jitter"] = 100
         draw.draw_rows(may_add_client=False, rare=True)
         return draw
 

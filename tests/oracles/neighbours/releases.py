@@ -91,13 +91,13 @@ def are_close(first, second):
 
 
 def differing_parts(name, first, second):
-    """The base model of compression.down counts by its positions, of which one at least differs if the whole does.
+    """What a compressor leaves behind counts by its positions, of which one at least differs if the whole does.
 
-    It follows from the released models alone. If updates have few distinct values, as terngrad's, top_k chooses among
-    ties by their last bits: with any noise some positions differ, but each time others.
+    That is the base model of compression.down, and a peer's state. If updates have few distinct values, as terngrad's
+    or Adam's first, last bits decide ties and signs: with any noise some positions differ, but each time others.
     """
     are_alike = isinstance(first, array) and isinstance(second, array) and len(first) == len(second)
-    if not (name.endswith(".ckpt reference") and are_alike):
+    if not (re.search(r"\.ckpt (reference|peer \d+)$", name) and are_alike):
         return [name]
     most = TOLERANCE * math.hypot(*first) / math.sqrt(len(first))
     return [f"{name}[{at}]" for at, (a, b) in enumerate(zip(first, second)) if not abs(a - b) <= most]

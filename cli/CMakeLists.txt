@@ -117,31 +117,22 @@ if(GOSSAMER_CONDA)
   target_compile_definitions(gossamer_cli PRIVATE GOSSAMER_GNUPLOT="${GOSSAMER_CONDA}/bin/gnuplot")
 endif()
 set_target_properties(gossamer_cli PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
-# The installed program finds the libtorch of its build.
 cmake_path(GET GOSSAMER_TORCH_LOCATION PARENT_PATH torch_folder)
-if(NOT torch_folder MATCHES "^/usr/lib(/${CMAKE_LIBRARY_ARCHITECTURE})?$" AND NOT CMAKE_CROSSCOMPILING)
-  set_target_properties(gossamer_cli PROPERTIES INSTALL_RPATH ${torch_folder})
+if(torch_folder MATCHES "^/usr/lib(/${CMAKE_LIBRARY_ARCHITECTURE})?$" OR CMAKE_CROSSCOMPILING)
+  set(torch_folder "")
 endif()
+gossamer_search_path(gossamer_cli ${torch_folder})
 
 add_executable(gossamer main.cpp load.cpp $<$<BOOL:${GOSSAMER_HAVE_ZMQ}>:fleet/standby.cpp>)
 target_link_libraries(gossamer PRIVATE gossamer_comms ${CMAKE_DL_LIBS})
-set_target_properties(gossamer PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
-                                          BUILD_RPATH "$ORIGIN" INSTALL_RPATH "$ORIGIN/../lib")
+set_target_properties(gossamer PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+gossamer_search_path(gossamer "$ORIGIN" "$ORIGIN/../lib")
 add_dependencies(gossamer gossamer_cli)
 if(GOSSAMER_SANITIZE)
   # The sanitizer calls dlopen() in the program's place, and then only DT_RPATH is searched, not DT_RUNPATH.
   target_link_options(gossamer PRIVATE -Wl,--disable-new-dtags)
 else()
   include(GossamerEmptyLibraries)
-endif()
-
-# One search path serves the build and an installation. CMake would pad the former with empty entries, which stand for the
-# current folder.
-if(GOSSAMER_CONDA)
-  foreach(target gossamer gossamer_cli)
-    set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN" ${GOSSAMER_CONDA}/lib)
-    set_target_properties(${target} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
-  endforeach()
 endif()
 
 # A library of their own, so that adding them to a build compiles only bench.cpp and version.cpp again.
@@ -172,6 +163,7 @@ if(GOSSAMER_WITH_BENCHMARKS)
   add_executable(gossamer-bench-reference bench_reference.cpp)
   target_link_libraries(gossamer-bench-reference PRIVATE gossamer_flags gossamer_torch)
   set_target_properties(gossamer-bench-reference PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+  gossamer_search_path(gossamer-bench-reference ${torch_folder})
   install(TARGETS gossamer-bench-reference RUNTIME DESTINATION bin OPTIONAL)
 endif()
 

@@ -190,3 +190,16 @@ function(gossamer_precompile_torch name)
     target_precompile_headers(${name} REUSE_FROM gossamer_model)
   endif()
 endfunction()
+
+# gossamer_search_path(TARGET FOLDER...): where an installed target finds its libraries, besides the folders outside the
+# project that it was linked from. The build has the same path: CMake would pad another one with empty entries, which
+# stand for the current folder.
+function(gossamer_search_path name)
+  set_property(TARGET ${name} APPEND PROPERTY INSTALL_RPATH ${ARGN})
+  if(GOSSAMER_CONDA AND NOT GOSSAMER_WHEEL)
+    set_property(TARGET ${name} APPEND PROPERTY INSTALL_RPATH ${GOSSAMER_CONDA}/lib)
+  endif()
+  if(NOT CMAKE_CROSSCOMPILING)
+    set_target_properties(${name} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
+  endif()
+endfunction()

@@ -15,7 +15,6 @@ function(gossamer_install_in_wheel)
   # A wheel cannot hold symbolic links: one file, without a version in its name.
   set_property(TARGET gossamer_c PROPERTY VERSION)
   set_property(TARGET gossamer_c PROPERTY SOVERSION)
-  set_target_properties(gossamer_c PROPERTIES INSTALL_RPATH_USE_LINK_PATH ON)
   if(GOSSAMER_CONDA)  # its C++ library is newer than that of any system, and so is the one that its spdlog needs
     target_link_options(gossamer_c PRIVATE -static-libstdc++ -Wl,--as-needed)
     set_property(TARGET spdlog::spdlog PROPERTY INTERFACE_COMPILE_DEFINITIONS SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)

@@ -17,6 +17,7 @@ target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSIO
 set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c
   VERSION ${interface_version} SOVERSION ${interface_major} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map)
+gossamer_search_path(gossamer_c)
 # Only the functions of the header are exported, so that nothing clashes with the host's libraries. MPI is not needed.
 target_link_options(gossamer_c PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map
                                        LINKER:--as-needed LINKER:--gc-sections)

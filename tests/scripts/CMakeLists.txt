@@ -26,6 +26,9 @@ foreach(how installed fetched)
 endforeach()
 set_tests_properties(scripts.own_compressor.fetched PROPERTIES LABELS "integration;slow" TIMEOUT 3600)
 
+add_test(NAME scripts.search_path COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/search_path_test.sh ${PROJECT_BINARY_DIR})
+set_tests_properties(scripts.search_path PROPERTIES LABELS integration TIMEOUT 60)
+
 add_test(NAME scripts.start COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/start_test.sh ${PROJECT_BINARY_DIR})
 set_tests_properties(scripts.start PROPERTIES LABELS integration TIMEOUT 60 SKIP_RETURN_CODE 77)
 # Both install, by way of the same files in the build.

@@ -138,6 +138,11 @@ void set_y_range(Panel& panel, PlotUnit unit) {
   } else if (unit == PlotUnit::score) {
     // The R^2 of the first rounds may be far below zero.
     if (low < -1 && high > 0) panel.y_range = {-1, 1};
+    // A narrower range would magnify noise, and its long ticks would cover the axis label.
+    if (low >= -1 && high - low < 0.01) {
+      const double bottom = std::min(std::floor(100 * low), 99.0);
+      panel.y_range = {bottom / 100, std::max(std::ceil(100 * high), bottom + 1) / 100};
+    }
   } else if (low > 0 && high / low >= 50) {
     panel.y_log = true;
   } else if (low >= 0) {

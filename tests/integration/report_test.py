@@ -91,6 +91,12 @@ class Plots(made_runs.MadeRuns):
         (label,) = [place for place in places if "rotate" in place]
         self.assertGreater(float(label.removeprefix("translate(").split(",")[0]), 15)  # the height of its letters
 
+    def test_scores_that_hardly_differ_have_short_ticks(self):
+        runs = [self.make_run(name, [0.5] * 10, test_auc=auc) for name, auc in (("a", 0.99991), ("b", 0.99996))]
+        texts = texts_in(self.plot("a.svg", *runs, "--y", "test_auc"))
+        self.assertEqual([text for text in texts if text.startswith("0.9")],
+                         ["0.99", "0.992", "0.994", "0.996", "0.998"])
+
     def test_the_default_is_the_metric_of_the_run(self):
         ranked = self.make_run("ranked", [0.5], {"run.metric": "auc"}, test_auc=0.75)
         self.assertEqual(self.plot("a.csv", ranked).read_text(), "run,round,test_auc\nranked,1,0.75\n")

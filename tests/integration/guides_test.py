@@ -10,7 +10,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/python"))
-from pages import Page, PageTest, check_docs  # noqa: E402
+from pages import Page, PageTest  # noqa: E402
 
 ACCURACY = re.compile(r"^done: .*test accuracy ([\d.]+)%", re.MULTILINE)
 
@@ -22,9 +22,6 @@ def form(line):
 
 
 class Guides(PageTest):
-    def code(self, name):
-        return [block for block in check_docs.page_of(ROOT, f"docs/{name}.md").blocks if block.kind == "code"]
-
     def follow(self, name, change=lambda script: script, points=3):
         """Runs the first block of commands. Accuracies must be within `points` of those in the block after it."""
         blocks = self.code(name)
@@ -50,6 +47,9 @@ class Guides(PageTest):
 
     def test_fleet(self):
         self.follow("fleet", lambda script: script + "\nwait $!")
+
+    def test_shards(self):
+        self.follow("shards", lambda script: script + "\nwait")
 
     def test_experiments(self):
         self.save(Page("docs/experiments.md"), "experiment compressors.experiment")

@@ -136,6 +136,10 @@ class PageTest(unittest.TestCase):
         self.addCleanup(lambda: self.assertEqual(page.left(), [], f"no test runs these parts of {name}"))
         return page
 
+    def code(self, name):
+        """Returns the fenced blocks of a guide, of which a test need not take all."""
+        return [block for block in check_docs.page_of(ROOT, f"docs/{name}.md").blocks if block.kind == "code"]
+
     def save(self, page, info, folder=None):
         """Saves the block ```LANGUAGE FILE as that file."""
         file = (folder or self.top) / info.split()[1]

@@ -121,7 +121,7 @@ cmake_path(GET GOSSAMER_TORCH_LOCATION PARENT_PATH torch_folder)
 if(torch_folder MATCHES "^/usr/lib(/${CMAKE_LIBRARY_ARCHITECTURE})?$" OR CMAKE_CROSSCOMPILING)
   set(torch_folder "")
 endif()
-gossamer_search_path(gossamer_cli ${torch_folder})
+gossamer_search_path(gossamer_cli "$ORIGIN" ${torch_folder})
 
 add_executable(gossamer main.cpp load.cpp $<$<BOOL:${GOSSAMER_HAVE_ZMQ}>:fleet/standby.cpp>)
 target_link_libraries(gossamer PRIVATE gossamer_comms ${CMAKE_DL_LIBS})

@@ -41,6 +41,10 @@ class Guides(PageTest):
         for label in labels:
             self.assertIn(label, (self.top / file).read_text())
 
+    def virtual_seconds(self, run):
+        last = (self.top / "runs" / run / "metrics.jsonl").read_text().splitlines()[-1]
+        return round(json.loads(last)["time_s"])
+
     def test_cluster(self):
         shutil.copytree(ROOT / "experiments/cluster", self.top / "experiments/cluster")
         self.follow("cluster")
@@ -58,10 +62,21 @@ class Guides(PageTest):
 
     def test_sync_modes(self):
         self.follow("sync_modes", points=None)
-        for name, seconds in ("wait", 23), ("backup", 8), ("buffered", 9):
-            last = (self.top / "runs" / name / "metrics.jsonl").read_text().splitlines()[-1]
-            self.assertEqual(round(json.loads(last)["time_s"]), seconds)
+        self.assertEqual([self.virtual_seconds(run) for run in ("wait", "backup", "buffered")], [23, 8, 9])
         self.assert_draws("stragglers.svg", "wait", "backup", "buffered")
+
+    def test_simulation(self):
+        self.follow("simulation")
+        self.assertEqual([self.virtual_seconds(run) for run in ("even", "uneven")], [29, 85])
+        self.assert_draws("curve.svg", "uneven")
+
+    def test_pipelines(self):
+        self.follow("pipelines")
+
+    def test_small_models_keep_their_accuracy(self):
+        if "built with ONNX" not in self.shell("gossamer --version"):
+            self.skipTest("built without ONNX")
+        self.follow("small_models")
 
     def test_a_client_that_never_counts_is_named_once(self):
         run = ("gossamer simulate --model.name logistic --data.clients 4 --cohort.fraction 1 --run.rounds 25 "

@@ -27,6 +27,8 @@ struct StoredRun {
   bool corrected = false;  // its method, so that it goes on to another model (CHANGELOG.md)
 
   bool is_sample() const {
+    if (commit == "9c9de6eb" && (name == "server_dgc" || name == "gossip_dgc" || name == "init_arrays"))
+      return true;
     return name == "table" || name == "private_seeded" || (name == "secure" && commit == "e41dd70c");
   }
 };
@@ -56,8 +58,13 @@ std::vector<StoredRun> stored_runs() {
     runs.push_back({"e41dd70c", name, true});
   for (const char* name :
        {"backup", "filters", "gossip_async", "lbfgs", "pipeline", "pipeline_reset", "pruned", "ring_chunks",
-        "ring_ssp", "secure", "shards_one_bit", "split", "table", "tree_of_peers", "turns", "two_servers"})
+        "ring_ssp", "secure", "shards_one_bit", "split", "table", "tree_of_peers", "turns", "two_servers"}) {
     runs.push_back({"ba1adabc", name});
+    runs.push_back({"9c9de6eb", name});
+  }
+  for (const char* name : {"buffered_momentum", "gossip_dgc", "gossip_terngrad", "init_arrays", "init_corpus",
+                           "ring_adamw", "ring_dgc", "server_dgc", "sync_sgd_one_bit", "sync_sgd_powersgd"})
+    runs.push_back({"9c9de6eb", name});
   return runs;
 }
 
@@ -175,7 +182,7 @@ INSTANTIATE_TEST_SUITE_P(Stored, ReleasedRun, ::testing::ValuesIn(stored_runs())
 
 TEST_F(Released, NoStoredRunIsLeftOut) {
   const std::vector<StoredRun> runs = stored_runs();
-  for (const char* commit : {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc"}) {
+  for (const char* commit : {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb"}) {
     const std::string table = read_file(released(commit) / "expected.tsv");
     EXPECT_EQ(std::ranges::count(runs, std::string(commit), &StoredRun::commit),
               std::ranges::count(table, '\n') - 1)
@@ -214,7 +221,7 @@ TEST_F(Released, ModelOfATablePredictsTheSame) {
 }
 
 TEST_F(Released, ModelFileAlonePredictsTheSame) {
-  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc"}) {
+  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb"}) {
     SCOPED_TRACE(commit);
     std::filesystem::remove(out);
     const std::filesystem::path stored = released(commit);

@@ -108,5 +108,9 @@ class CommitBa1adabc(Release, unittest.TestCase):
         self.assert_resumes("strategy.py", self.stored / "strategy")
 
 
+class Commit9c9de6eb(Release, unittest.TestCase):
+    commit = "9c9de6eb"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -22,6 +22,7 @@ struct CompressorTraits {
   bool unbiased = false;            // E decoded(x) = x
   bool norm_nonincreasing = false;  // |decoded(x)| <= |x|, in the Euclidean norm
   bool telescopes = false;  // the sum of all x is that of all decoded(x), and what the state begins with
+  bool fades = false;       // it would telescope, but each message drops a part of the residual
 };
 
 // What a message may depend on besides its values.

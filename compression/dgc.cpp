@@ -6,12 +6,17 @@
 // Over the first compression.dgc.warmup_rounds rounds the share falls in four equal steps, as it does in the
 // paper: 25%, 6.25%, 1.5625%, 0.390625%; it is never below compression.dgc.density. A receiver does not know
 // the sender's round: the payload is how many values travel (u32), and these (sparse_floats.h).
+//
+// With compression.dgc.values = signs the payload is their mean magnitude (a float) and their signs
+// (sparse_signs.h), and the residual keeps the difference.
 #include <algorithm>
+#include <cmath>
 #include <cstring>
 
 #include "compression/dgc_schedule.h"
 #include "compression/methods.h"
 #include "compression/sparse_floats.h"
+#include "compression/sparse_signs.h"
 
 namespace gossamer {
 namespace {
@@ -80,11 +85,64 @@ class Dgc final : public FusedMethod {
   const DgcSchedule schedule_;
 };
 
+class DgcSigns final : public FusedMethod {
+ public:
+  explicit DgcSigns(DgcSchedule schedule) : schedule_(schedule) {}
+
+  CompressorTraits traits() const noexcept override { return {.norm_nonincreasing = true}; }
+  bool by_tensor() const noexcept override { return true; }
+  bool has_fixed_length() const noexcept override { return false; }
+  std::size_t most_bytes(std::size_t floats) const noexcept override {
+    return sizeof(float) + most_sign_bytes(floats);
+  }
+  std::size_t scratch_bytes(std::size_t floats) const noexcept override { return choice_bytes(floats); }
+
+  bool is_valid(std::span<const std::byte> payload, std::size_t floats) const noexcept override {
+    return payload.size() >= sizeof(float) && std::isfinite(magnitude_of(payload)) &&
+           !std::signbit(magnitude_of(payload)) && is_valid_sparse_signs(payload.subspan(sizeof(float)), floats);
+  }
+  void add(std::span<const std::byte> payload, float weight, std::span<float> sum) const noexcept override {
+    add_sparse_signs(payload.subspan(sizeof(float)), weight * magnitude_of(payload), sum);
+  }
+
+ private:
+  static float magnitude_of(std::span<const std::byte> payload) noexcept {
+    float magnitude;
+    std::memcpy(&magnitude, payload.data(), sizeof magnitude);
+    return magnitude;
+  }
+
+  std::optional<std::size_t> write(std::span<const float> values, float* residual, EncodeContext context,
+                                   std::span<std::byte> payload) const override {
+    const std::size_t n = values.size(), k = kept_values(schedule_.density_in(context.round), n);
+    const auto chosen = choose_largest(values, residual, k, payload.subspan(most_bytes(n)));
+    if (!chosen) return std::nullopt;
+    const auto [indices, largest] = *chosen;
+    std::size_t count = 0;
+    double total = 0;
+    for (std::size_t i = 0; i < k; ++i) {
+      if (residual != nullptr) residual[indices[i]] = largest[i];
+      if (largest[i] == 0) continue;  // it has no sign, as in the unused rows of an embedding
+      total += static_cast<double>(std::abs(largest[i]));
+      indices[count] = indices[i];
+      largest[count++] = largest[i];
+    }
+    const float magnitude = count == 0 ? 0.0F : static_cast<float>(total / static_cast<double>(count));
+    std::memcpy(payload.data(), &magnitude, sizeof magnitude);
+    return sizeof magnitude + write_sparse_signs({indices.first(count), largest.first(count)}, n, magnitude,
+                                                 residual, payload.data() + sizeof magnitude);
+  }
+
+  const DgcSchedule schedule_;
+};
+
 }  // namespace
 
 std::unique_ptr<Method> make_dgc(const Options& options) {
-  return std::make_unique<Dgc>(
-      DgcSchedule(options.real("compression.dgc.density"), options.integer("compression.dgc.warmup_rounds")));
+  const DgcSchedule schedule(options.real("compression.dgc.density"),
+                             options.integer("compression.dgc.warmup_rounds"));
+  if (options.text("compression.dgc.values") == "signs") return std::make_unique<DgcSigns>(schedule);
+  return std::make_unique<Dgc>(schedule);
 }
 
 }  // namespace gossamer

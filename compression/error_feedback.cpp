@@ -1,6 +1,8 @@
 #include <utility>
 
 #include "compression/method.h"
+#include "compression/one_bit_matrix.h"
+#include "core/simd.h"
 
 namespace gossamer {
 
@@ -16,12 +18,16 @@ std::optional<std::size_t> Method::encode_with_residual(std::span<const float> v
 
 namespace {
 
+GOSSAMER_MULTIVERSION void fade(std::span<float> residual, float share) {
+  for (float& x : residual) x *= share;
+}
+
 class ErrorFeedback final : public Method {
  public:
-  explicit ErrorFeedback(std::unique_ptr<Method> inner) : inner_(std::move(inner)) {}
+  ErrorFeedback(std::unique_ptr<Method> inner, float share) : inner_(std::move(inner)), share_(share) {}
 
   // What is sent is what was left over, too.
-  CompressorTraits traits() const noexcept override { return {.telescopes = true}; }
+  CompressorTraits traits() const noexcept override { return {.telescopes = share_ == 1, .fades = share_ < 1}; }
   bool by_tensor() const noexcept override { return inner_->by_tensor(); }
   std::size_t state_floats(std::size_t floats) const noexcept override {
     return floats + inner_->state_floats(floats);
@@ -34,11 +40,13 @@ class ErrorFeedback final : public Method {
   }
   std::optional<std::size_t> encode(std::span<const float> values, std::span<float> state,
                                     EncodeContext context, std::span<std::byte> payload) const override {
+    if (share_ < 1) fade(state.first(values.size()), share_);
     return inner_->encode_with_residual(values, state, context, payload);
   }
   std::optional<EncodedVelocity> encode_velocity(std::span<const float> values, const Momentum& momentum,
                                                  std::span<float> state, EncodeContext context,
                                                  std::span<std::byte> payload) const override {
+    if (share_ < 1) fade(state.first(values.size()), share_);
     return inner_->encode_velocity_with_residual(values, momentum, state, context, payload);
   }
   bool is_valid(std::span<const std::byte> payload, std::size_t floats) const noexcept override {
@@ -50,12 +58,17 @@ class ErrorFeedback final : public Method {
 
  private:
   std::unique_ptr<Method> inner_;
+  const float share_;
 };
 
 }  // namespace
 
 std::unique_ptr<Method> make_error_feedback(std::unique_ptr<Method> inner) {
-  return std::make_unique<ErrorFeedback>(std::move(inner));
+  return std::make_unique<ErrorFeedback>(std::move(inner), 1.0F);
+}
+
+std::unique_ptr<Method> make_fading_feedback(std::unique_ptr<Method> inner, float share) {
+  return std::make_unique<ErrorFeedback>(std::move(inner), share);
 }
 
 }  // namespace gossamer

@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "compression/methods.h"
+#include "compression/one_bit_matrix.h"
 
 #undef HWY_TARGET_INCLUDE
 #define HWY_TARGET_INCLUDE "compression/one_bit.cpp"
@@ -116,9 +117,10 @@ constexpr std::size_t kMeans = 2 * sizeof(float);
 
 class OneBit final : public FusedMethod {
  public:
-  explicit OneBit(std::size_t block) : block_(block) {}
+  OneBit(std::size_t block, bool by_tensor) : block_(block), by_tensor_(by_tensor) {}
 
   CompressorTraits traits() const noexcept override { return {.norm_nonincreasing = true}; }
+  bool by_tensor() const noexcept override { return by_tensor_; }
   std::size_t most_bytes(std::size_t floats) const noexcept override {
     return floats / block_ * block_bytes(block_) + (floats % block_ > 0 ? block_bytes(floats % block_) : 0);
   }
@@ -165,12 +167,14 @@ class OneBit final : public FusedMethod {
   }
 
   const std::size_t block_;
+  const bool by_tensor_;
 };
 
 }  // namespace
 
 std::unique_ptr<Method> make_one_bit(const Options& options) {
-  return std::make_unique<OneBit>(static_cast<std::size_t>(options.integer("compression.one_bit.block")));
+  return std::make_unique<OneBit>(static_cast<std::size_t>(options.integer("compression.one_bit.block")),
+                                  has_matrix_scales(options));
 }
 
 }  // namespace gossamer

@@ -1,8 +1,10 @@
 #include <algorithm>
+#include <utility>
 
 #include "compression/add_compressor.h"
 #include "compression/methods.h"
 #include "compression/model_codec.h"
+#include "compression/one_bit_matrix.h"
 #include "compression/qsgd_schedule.h"
 #include "compression/shrunk.h"
 #include "compression/travelling_part.h"
@@ -56,12 +58,18 @@ MethodTable<CompressorEntry>& method_table() {
        Memory::on_demand,
        true},
       {{"one_bit",
-        "one sign bit per value, and two means per block",
+        "one sign bit per value, and scales per block, or per row and column",
         "Seide, Fu, Droppo, Li, Yu: 1-bit stochastic gradient descent, 2014",
         {integer_option("compression.one_bit.block", 8192,
                         "values per block, which share two means; a multiple of 16 is best")
-             .at_least(16)}},
-       any_shape<make_one_bit>,
+             .at_least(16),
+         text_option("compression.one_bit.scales", "blocks",
+                     "matrix: a scale per row and per column, and a residual that fades; other tensors have "
+                     "blocks, by default of 256; if neither this nor the block is set, gradients and updates "
+                     "of one step use matrix")
+             .one_of({"blocks", "matrix"})
+             .newer()}},
+       make_one_bit_matrix,
        Memory::by_default},
       {{"terngrad",
         "stochastic rounding to zero or to plus or minus each tensor's largest magnitude",
@@ -99,17 +107,23 @@ MethodTable<CompressorEntry>& method_table() {
        any_shape<make_top_k>,
        Memory::by_default},
       {{"dgc",
-        "the largest values of each tensor, after a warm-up; with momentum correction for single steps",
+        "the largest values of each tensor; as few as the length of the run allows",
         "Lin, Han, Mao, Wang, Dally: Deep gradient compression, 2018",
         {real_option("compression.dgc.density", 0.001,
-                     "fraction of the values that is sent after the warm-up")
+                     "fraction of the values that is sent after the warm-up; if not set, 5 / the messages of "
+                     "a client in the run (10 in gossip), between 0.001 and 0.25")
              .above(0)
              .at_most(1),
          integer_option("compression.dgc.warmup_rounds", 4,
                         "first rounds of the run, over which the fraction falls in four stages: 25%, 6.25%, "
-                        "1.56%, 0.39%")
+                        "1.56%, 0.39%; if not set, 0 in a run that is too short for a density of 0.001")
              .at_least(0)
-             .at_most(1e9)}},
+             .at_most(1e9),
+         text_option("compression.dgc.values", "floats",
+                     "signs: a sign per chosen value, and one magnitude per tensor; if neither this nor the "
+                     "density is set, a run that needs a density of 0.01 or more uses signs")
+             .one_of({"floats", "signs"})
+             .newer()}},
        any_shape<make_dgc>,
        Memory::required,
        false,
@@ -226,7 +240,13 @@ const CompressorEntry* find_method(const std::string& name) {
 }
 
 std::optional<MomentumSettings> momentum_of(const CompressorEntry& entry, const Options& options) {
-  if (!has_around(options, entry, "compression.momentum_correction", entry.momentum)) return std::nullopt;
+  const char* const key = "compression.momentum_correction";
+  // Masking resets the velocity where the residual is zero, and a sign leaves a residual.
+  const bool has_signs = entry.info.name == "dgc" && options.text("compression.dgc.values") == "signs";
+  if (has_signs && options.text(key) == "on")
+    throw ConfigError("compression.dgc.values = signs: compression.momentum_correction = on needs floats; leave "
+                      "one of them out");
+  if (has_signs || !has_around(options, entry, key, entry.momentum)) return std::nullopt;
   return momentum_settings(options);
 }
 
@@ -239,7 +259,10 @@ std::unique_ptr<Method> make_with_memory(const CompressorEntry& entry, const Opt
                                          std::span<const std::int64_t> shape) {
   auto method = entry.make(options, shape);
   if (is_shrunk_for_feedback(entry.info.name, options)) method = make_shrunk(std::move(method));
-  return with_memories(std::move(method), memories_of(entry, options));
+  Memories memories = memories_of(entry, options);
+  if (entry.info.name == "one_bit" && has_matrix_scales(options) && std::exchange(memories.residual, false))
+    method = make_fading_feedback(std::move(method), kMatrixResidualShare);
+  return with_memories(std::move(method), memories);
 }
 
 std::unique_ptr<Compressor> make_up(const CompressorEntry& method, const Options& options,
@@ -426,7 +449,8 @@ void add_compression_options(OptionSchema& schema) {
                          "compression in an all-reduce. gather: each peer's update is compressed once and "
                          "passed to all; reduce_scatter: partial sums are compressed again at every hop of a "
                          "ring or tree; auto: whichever of these sends fewer bytes, unless the error would "
-                         "grow at every hop; shared_scaler "
+                         "grow at every hop; if not set, dgc and top_k gather while that sends at most a quarter "
+                         "of the uncompressed bytes; shared_scaler "
                          "(compression.up = terngrad): exact sums of ternary values with a common scale")
                  .one_of({"auto", "gather", "reduce_scatter", "shared_scaler"})
                  .in(Mode::loop | Mode::data_parallel));
@@ -436,9 +460,9 @@ void add_compression_options(OptionSchema& schema) {
                   "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd")
           .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
-                         "apply momentum before compression instead of after it; auto: on for dgc; the "
-                         "default is off if an update of dgc is more than one local step, or if clients "
-                         "keep their optimizer's momentum")
+                         "apply momentum before compression instead of after it; auto: on for dgc with floats; the "
+                         "default is off if an update of dgc is more than one local step, if the client or "
+                         "the server has momentum, or if the run is too short for a density of 0.001")
                  .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
       real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1)

@@ -29,7 +29,14 @@ Result<std::monostate> EdgeReferences::exchange(ClientId other, const Compressed
   for (std::size_t i = 0; i < reference.size(); ++i) reference[i] += (step[i] + sent[i]) / 2;
   for (std::size_t i = 0; i < step.size(); ++i) step[i] = (step[i] - sent[i]) / 2;
   model.add(step);
+  if (latest_ != other) previous_ = std::exchange(latest_, other);
   return std::monostate{};
+}
+
+void EdgeReferences::write_latest(std::span<float> mean, const std::set<ClientId>& lost) const {
+  const std::span<const float> latest = of(latest_.value());
+  const std::span<const float> previous = previous_ && !lost.contains(*previous_) ? of(*previous_) : latest;
+  for (std::size_t i = 0; i < latest.size(); ++i) mean[i] = (latest[i] + previous[i]) / 2;
 }
 
 }  // namespace gossamer

@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
+#include <set>
 #include <span>
 #include <variant>
 
@@ -26,10 +28,14 @@ class EdgeReferences {
   // If a message is malformed, nothing has changed.
   Result<std::monostate> exchange(ClientId other, const Compressed& own, const Compressed& theirs,
                                   const Compressor& method, PeerModel& model);
+  // Writes the mean reference of the last two neighbours that it has exchanged with, without the statistics.
+  // On a dense graph, the other references are many rounds old. Requires an exchange.
+  void write_latest(std::span<float> mean, const std::set<ClientId>& lost) const;
 
  private:
   FloatBuffer first_;  // without the statistics, like the others
   std::map<ClientId, FloatBuffer> moved_;
+  std::optional<ClientId> latest_, previous_;
 };
 
 }  // namespace gossamer

@@ -24,7 +24,7 @@ std::size_t most_message_bytes(std::size_t floats) {
 // A mean so far may be compressed again where what is left out of it is all that is kept: momentum belongs to
 // one peer's updates.
 bool can_recompress(const Compressor& compressor) {
-  return compressor.state_floats() == 0 || compressor.traits().telescopes;
+  return compressor.state_floats() == 0 || compressor.traits().telescopes || compressor.traits().fades;
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ void PeerProtocol::hold_copies(ClientId client, Round round) {
 void PeerProtocol::share_model(ClientId client) {
   Peer& peer = peers_.at(client);
   const Round round = peer.completed + 1;
-  peer.own = peer.model.share();
+  peer.own = private_model(peer).share();
   const Compressed content =
       copies_ ? copies_->next(client, peer.own, round) : encoded(peer.own, client, client, round);
   for (const MixingWeight& entry : peer.row) {
@@ -93,7 +93,37 @@ std::size_t PeerProtocol::approach_copies(Peer& peer, Rank self,
     if (!copies_->add(from, content, round) && was_known) ++malformed;
   }
   peer.model.approach(peer.row, self, peer.own.values, *copies_, round, plan_->settings().consensus_step);
+  if (peer.residual.empty()) return malformed;
+  PeerModel mean;
+  mean.approach(peer.row, self, copies_->after(round, self), *copies_, round, 1);
+  train_from(peer, FloatBuffer(mean.values().begin(), mean.values().end()));
   return malformed;
+}
+
+PeerModel PeerProtocol::private_model(const Peer& peer) {
+  PeerModel model = peer.model;
+  if (!peer.residual.empty()) model.add(peer.residual);
+  return model;
+}
+
+// Private models drift apart by what their messages leave out, and a deep network's updates then fit only the
+// model that they came from. So that part waits in the residual. Statistics travel whole, and have none.
+void PeerProtocol::train_from(Peer& peer, FloatBuffer shared) const {
+  for (std::size_t i = 0; i < trained_floats_; ++i) peer.residual[i] = peer.model.values()[i] - shared[i];
+  peer.model = PeerModel(std::move(shared), peer.model.weight());
+}
+
+Result<std::monostate> PeerProtocol::exchange_differences(ClientId client, ClientId other,
+                                                          const Compressed& own, const Compressed& theirs) {
+  Peer& peer = peers_.at(client);
+  if (peer.residual.empty()) return peer.references->exchange(other, own, theirs, *down_, peer.model);
+  PeerModel model = private_model(peer);
+  if (auto read = peer.references->exchange(other, own, theirs, *down_, model); !read) return read;
+  FloatBuffer shared(model.values().begin(), model.values().end());
+  peer.references->write_latest(shared, lost_);
+  peer.model = std::move(model);
+  train_from(peer, std::move(shared));
+  return std::monostate{};
 }
 
 void PeerProtocol::note_statistics(Peer& peer) const {
@@ -114,8 +144,8 @@ void PeerProtocol::talk(ClientId client, bool line_is_free) {
   if (!other || !(asks || line_is_free)) return complete(client);
   const double weight = method == GossipMethod::go_sgd ? peer.model.halve_weight() : 0;
   const Compressed content =
-      encoded(peer.references ? peer.references->difference(*other, peer.model) : peer.model.share(), client,
-              *other, round);
+      encoded(peer.references ? peer.references->difference(*other, private_model(peer)) : peer.model.share(),
+              client, *other, round);
   send(FrameType::share, {client, *other, round, weight, content});
   if (peer.references) peer.asked = content;
   if (!asks) return complete(client);
@@ -175,13 +205,12 @@ void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
 
 void PeerProtocol::answer(const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
-  Result<SharedFloats> values = peer.references ? peer.references->difference(share.from, peer.model)
+  Result<SharedFloats> values = peer.references ? peer.references->difference(share.from, private_model(peer))
                                                 : peer.model.half_difference(share.content, *down_);
   if (!values) return drop(share, values.fault().reason);
   const Compressed own = encoded(std::move(values).value(), share.to, share.from, share.round);
-  const auto taken = peer.references
-                         ? peer.references->exchange(share.from, own, share.content, *down_, peer.model)
-                         : peer.model.take(own, *down_);
+  const auto taken = peer.references ? exchange_differences(share.to, share.from, own, share.content)
+                                     : peer.model.take(own, *down_);
   if (!taken) return drop(share, taken.fault().reason);
   send(FrameType::difference, {share.to, share.from, share.round, 0, own});
 }
@@ -191,9 +220,8 @@ void PeerProtocol::take_answer(const PeerShare& share) {
   if (peer.waits_for != share.from || share.round != peer.completed + 1)
     return drop(share, "an answer that was not asked for");
   peer.model.set_last(peer.statistics);
-  const auto given =
-      peer.references ? peer.references->exchange(share.from, peer.asked, share.content, *down_, peer.model)
-                      : peer.model.give(share.content, *down_);
+  const auto given = peer.references ? exchange_differences(share.to, share.from, peer.asked, share.content)
+                                     : peer.model.give(share.content, *down_);
   if (!given) drop(share, given.fault().reason);
   complete(share.to);
 }

@@ -70,6 +70,8 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
   for (const ClientId client : clients) {
     Peer& peer = peers_[client];
     if (peers_are_centres(options)) peer.centre.emplace(options, layout, client);
+    if ((copies_ || has_references_) && plan_->settings().trains_from_shared)
+      peer.residual.assign(floats_, 0.0F);
     if (!compresses_sums) continue;
     const auto self = static_cast<Rank>(client);
     const auto all = static_cast<int>(population_);
@@ -328,8 +330,13 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
   if (!more.empty() && more.size() < optimizer_floats_)
     return malformed("a model without its optimizer's state");
   const std::size_t of_trainer = exchanges_gradients_ || more.empty() ? more.size() : optimizer_floats_;
-  const std::span<const float> kept = more.first(more.size() - of_trainer);
+  std::span<const float> kept = more.first(more.size() - of_trainer);
   auto restored = read_floats(model, values, search_ ? floats_ : values.size());
+  if (restored && !kept.empty() && !peer.residual.empty()) {
+    if (kept.size() < 2 * floats_) return malformed("a model without the residual of its peer");
+    std::ranges::copy(kept.last(floats_), peer.residual.begin());
+    kept = kept.first(kept.size() - floats_);
+  }
   if (restored && search_ && model.header.round > 0) restored = search_->restore(kept);
   if (restored && peer.mean) restored = peer.mean->restore(kept);
   if (restored && peer.repeatable_mean) restored = peer.repeatable_mean->restore(kept);
@@ -353,8 +360,9 @@ std::vector<std::span<const float>> PeerProtocol::kept_by(ClientId client) const
   if (peer.mean) return {peer.mean->left_out()};
   if (peer.repeatable_mean) return {peer.repeatable_mean->residual()};
   if (peer.centre && lockstep_) return {peer.centre->residual()};
-  if (copies_) return copies_->kept(client);
-  return {};
+  auto kept = copies_ ? copies_->kept(client) : std::vector<std::span<const float>>{};
+  if (!peer.residual.empty()) kept.emplace_back(peer.residual);
+  return kept;
 }
 
 void PeerProtocol::show(ClientId client) {

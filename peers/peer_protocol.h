@@ -118,6 +118,8 @@ class PeerProtocol {
     std::deque<std::vector<FloatBuffer>> later_states;
     std::optional<EdgeReferences> references;  // if it gossips differences without common rounds
     Compressed asked;                          // with these: what it has sent to waits_for
+    // If it trains from what it shares with its neighbours: its private model less that one. Otherwise empty.
+    FloatBuffer residual;
     FloatBuffer sums;
     Round completed = 0;
     Round granted = 0;
@@ -167,6 +169,10 @@ class PeerProtocol {
   void use_models(ClientId client);
   void mix(ClientId client, const std::map<ClientId, Compressed>& arrived);
   std::size_t approach_copies(Peer& peer, Rank self, const std::map<ClientId, Compressed>& arrived);
+  static PeerModel private_model(const Peer& peer);
+  void train_from(Peer& peer, FloatBuffer shared) const;
+  Result<std::monostate> exchange_differences(ClientId client, ClientId other, const Compressed& own,
+                                              const Compressed& theirs);
   void note_statistics(Peer& peer) const;
   void talk(ClientId client, bool line_is_free);
   void take(FrameType type, PeerShare share);

@@ -36,8 +36,10 @@ std::size_t most_gradient_memory(const Options& options, const ParameterLayout& 
 std::size_t most_exchange_floats(const Options& options, const ParameterLayout& layout) {
   if (has_line_search(options)) return LineSearch::most_saved_bytes(options, layout.size()) / sizeof(float);
   if (peers_are_centres(options)) return layout.parameter_count();
-  if (sends_differences(options))
-    return layout.size() + down_compressors().make(options, layout)->state_floats();
+  if (sends_differences(options)) {
+    const std::size_t vectors = options.text("topology.gossip.trains_from") == "shared" ? 2 : 1;
+    return vectors * layout.size() + down_compressors().make(options, layout)->state_floats();
+  }
   const auto topology = topologies().make(options);
   if (topology->kind() != TopologyKind::all_reduce || !keeps_state(options)) return 0;
   if (compresses_gradients(options)) return most_gradient_memory(options, layout);

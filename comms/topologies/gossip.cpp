@@ -27,6 +27,7 @@ class Gossip final : public Topology {
                                                                              : GraphWeights::metropolis;
     settings_.overlap = options.flag("topology.gossip.overlap");
     settings_.consensus_step = options.real("topology.gossip.consensus_step");
+    settings_.trains_from_shared = options.text("topology.gossip.trains_from") == "shared";
     settings_.probability = options.real("topology.gossip.probability");
     settings_.seed = static_cast<std::uint64_t>(options.integer("run.seed"));
   }
@@ -119,6 +120,11 @@ std::vector<OptionSpec> gossip_options() {
                   "squared norm that a message carries, such as 0.7 with one_bit and 0.05 with top_k")
           .above(0)
           .at_most(1),
+      text_option("topology.gossip.trains_from", "own",
+                  "if compression.down sends differences: a peer trains from its own model, or from the one "
+                  "that it shares with its neighbours; shared if neither this nor the consensus step is set")
+          .one_of({"own", "shared"})
+          .newer(),
       real_option("topology.gossip.probability", 1, "ssp and async: probability of an exchange after a round of work")
           .above(0)
           .at_most(1),

@@ -22,6 +22,7 @@ struct GossipSettings {
   double consensus_step = 1;  // d_psgd of differences: of the way to the neighbours' mean
   double probability = 1;     // asynchronous: of talking to somebody after a round of work
   std::uint64_t seed = 1;
+  bool trains_from_shared = false;  // with differences: from what its neighbours know too
 };
 
 // Who mixes with whom, when and by how much. Pure: nothing depends on the order of the questions.

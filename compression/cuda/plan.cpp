@@ -6,6 +6,7 @@
 
 #include "compression/bounded_error.h"
 #include "compression/methods.h"
+#include "compression/one_bit_matrix.h"
 #include "compression/qsgd_schedule.h"
 #include "compression/shrunk.h"
 #include "compression/sparse_floats.h"
@@ -23,7 +24,7 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
   } else if (method == "int8") {
     plan.kind = Plan::Kind::int8;
     plan.stochastic = options.text("compression.int8.rounding") == "stochastic";
-  } else if (method == "one_bit") {
+  } else if (method == "one_bit" && !has_matrix_scales(options)) {
     plan.kind = Plan::Kind::one_bit;
     plan.block = static_cast<std::size_t>(options.integer("compression.one_bit.block"));
   } else if (method == "terngrad") {
@@ -36,7 +37,7 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
   } else if (method == "top_k") {
     plan.kind = Plan::Kind::top_k;
     plan.density = options.real("compression.top_k.density");
-  } else if (method == "dgc") {
+  } else if (method == "dgc" && options.text("compression.dgc.values") == "floats") {
     plan.kind = Plan::Kind::dgc;
     plan.schedule = DgcSchedule(options.real("compression.dgc.density"),
                                 options.integer("compression.dgc.warmup_rounds"));

@@ -5,12 +5,10 @@
 #include "compression/model_codec.h"
 #include "compression/pruning/prunable.h"
 #include "compression/qsgd_schedule.h"
-#include "core/kept_momentum.h"
 #include "core/pruning_plan.h"
 #include "core/resumed_folder.h"
 #include "core/text.h"
 #include "engine/configuration.h"
-#include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
 #include "server/edge_aggregator.h"
@@ -57,35 +55,6 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
             "gather, or leave compression.error_feedback and compression.momentum_correction as they are");
 }
 
-// dgc's momentum is for gradients. On updates of many steps it overshoots, unless the rate is made for it.
-// So it does on top of a kept optimizer's.
-void preset_momentum_correction(Options& options) {
-  if (options.text("compression.up") != "dgc" || (is_one_step(options) && !keeps_momentum(options))) return;
-  if (is_one_step(options)) keep_stored_value(options, "compression.momentum_correction");
-  for (const char* key : {"compression.momentum", "compression.nesterov", "compression.factor_masking",
-                          "compression.local_clip"}) {
-    if (options.given(key)) return;
-  }
-  options.set_default("compression.momentum_correction", "off");
-}
-
-// CHOCO-SGD diverges if its step is well above the share of a difference that a message carries, and models
-// drift apart if it is far below. Few values, so that rounding does not decide.
-void set_consensus_step(Options& options) {
-  const char* const key = "topology.gossip.consensus_step";
-  if (!has_consensus_step(options)) return;
-  keep_stored_value(options, key);
-  // The share that these two carry depends on the size of the model's values.
-  const std::string& method = options.text("compression.down");
-  if (method == "threshold" || method == "bounded_error") return;
-  constexpr Round kAfterWarmUp = 1'000'000'000;
-  constexpr double kMargin = 1.12;
-  const double most = kMargin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
-  double chosen = 0.02;
-  for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;
-  options.set_default(key, shortest(chosen));
-}
-
 // A client stores its state piece by piece. Only one float per value, such as a residual, fits other cuts.
 void check_resumed_shards(const Options& options) {
   const std::string& now = options.raw("server.shards");
@@ -113,13 +82,12 @@ void compress_models_for_updates(Options& options) {
 }
 
 // A method for each way, and what each needs.
-void check_compression(Options& options, const Topology& topology) {
+void check_compression(Options& options, const Topology& topology, bool has_known_length) {
   static_cast<void>(fewest_qsgd_bits(options));  // refuses an invalid schedule
-  preset_momentum_correction(options);
+  check_down_form(options);
+  fit_compression(options, topology, has_known_length);
   check_resumed_shards(options);
   if (topology.kind() == TopologyKind::all_reduce) check_all_reduce_form(options, topology);
-  check_down_form(options);
-  set_consensus_step(options);
   const auto tree =
       sends_differences(options) ? topology.tree_plan(options.integer("data.clients")) : nullptr;
   if (tree) check_tree_of_differences(options, *tree);

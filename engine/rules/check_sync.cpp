@@ -1,6 +1,7 @@
 #include "client/trainers/presets.h"
 #include "core/cohort_size.h"
 #include "core/kept_momentum.h"
+#include "core/resumed_folder.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
@@ -11,6 +12,16 @@ namespace {
 // How many the server has at work at a time: clients, or in a tree the root's children.
 std::int64_t at_work(const Options& options, const TreePlan* tree) {
   return tree != nullptr ? tree->root().children : cohort_size(options);
+}
+
+// Staleness is a momentum of its own (Mitliagkas et al. 2016). On top of the clients', whole means of small
+// buffers make the loss swing, so a cohort's updates together make one step.
+void set_buffered_rate(Options& options, std::int64_t cohort) {
+  const std::int64_t buffer = options.integer("sync.buffer");
+  const std::string& optimizer = options.text("server.optimizer");
+  if (!keeps_momentum(options) || buffer >= cohort || (optimizer != "sgd" && optimizer != "momentum")) return;
+  keep_stored_value(options, "server.lr");
+  options.set_default("server.lr", std::to_string(static_cast<double>(buffer) / static_cast<double>(cohort)));
 }
 
 }  // namespace
@@ -69,6 +80,7 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     set_adaptive_rate(options, options.integer("data.clients"));  // each update is a step
     return;
   }
+  if (mode == "buffered") set_buffered_rate(options, at_work(options, tree));
   // A round is one model version here, so as many as the cohort's are one round's work.
   if (policy->applies_single_updates()) {
     const std::int64_t cohort = at_work(options, tree);

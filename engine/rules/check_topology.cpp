@@ -99,8 +99,6 @@ void settle_data_parallel(Options& options) {
   if (options.text("algorithm.name") == "sync_sgd") {
     check_feature(options, "data_parallel_gradients");
     options.set("client.local_steps", "1");
-    // A long block gives small gradients the size of large ones, and Adam then learns slowly.
-    if (options.text("compression.up") == "one_bit") options.set_default("compression.one_bit.block", "256");
   } else {
     rules_of_algorithm(options).preset(options);
     refuse_if(options.integer("client.local_steps") < 1, options, "client.local_steps", "expected 1 or more");
@@ -113,7 +111,7 @@ void settle_data_parallel(Options& options) {
               "expected at most " + std::to_string(between) + ", the steps between two fragments");
   }
   options.check_methods();
-  check_compression(options, *topologies().make(options));
+  check_compression(options, *topologies().make(options), /*has_known_length=*/false);
 }
 
 }  // namespace gossamer

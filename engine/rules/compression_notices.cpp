@@ -41,26 +41,20 @@ void announce_unused_memories(const Options& options) {
   }
 }
 
-// An adaptive optimizer takes the size of its steps from that of the gradients, which signs do not carry.
-void announce_signs_of_gradients(const Options& options) {
-  if (options.text("compression.up") == "one_bit" && compresses_gradients(options) &&
-      options.text("client.optimizer") != "sgd" && !options.given("compression.one_bit.block"))
-    log_warning("compression.up = one_bit: hides the gradients' sizes from " +
-                with_value(options, "client.optimizer") +
-                ", which can cost much accuracy; use terngrad, or compression.one_bit.block = 32");
-}
-
-// In fewer rounds, not every value can have its turn.
-void announce_short_dgc(const Options& options) {
+void announce_fitted_dgc(const Options& options) {
   const char* const key = "compression.dgc.density";
-  if (options.text("compression.up") == "dgc" && !options.given(key) &&
-      options.real(key) * static_cast<double>(options.integer("run.rounds")) < 1)
-    log_warning(with_value(options, key) + ": needs thousands of rounds, so with " +
-                with_value(options, "run.rounds") +
-                " a deep network loses much accuracy; give 0.1, or use one_bit");
+  const bool is_for_updates = options.text("compression.up") == "dgc";
+  if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
+  const bool is_fitted = options.raw(key) != options.schema().find(key)->default_value;
+  std::string line = std::string(is_fitted ? "dgc fits the length of the run: " : "dgc as in its paper: ") +
+                     with_value(options, key) + ", as " + options.text("compression.dgc.values");
+  if (is_for_updates && memories_of("dgc", options).momentum) line += ", with momentum correction";
+  if (options.text("compression.all_reduce") == "gather") line += "; the peers gather all messages";
+  log_info(line);
 }
 
 void announce_dgc_momentum(const Options& options) {
+  if (options.text("compression.up") == "dgc" && !memories_of("dgc", options).momentum) return;
   const char* const key = "compression.momentum_correction";
   const bool is_stored_default = options.flag("run.resume") && options.text(key) == "auto";
   if (asks_for_momentum_correction(options) && !is_stored_default && keeps_momentum(options) &&
@@ -80,16 +74,12 @@ void announce_compressed_gossip(const Options& options) {
   if (options.given("compression.up"))
     log_info("gossip sends models, so its compression is " + with_value(options, "compression.down"));
   const char* const step = "topology.gossip.consensus_step";
-  constexpr double kSlowStep = 0.1;
-  if (has_consensus_step(options) && !options.given(step) && options.real(step) <= kSlowStep)
-    log_warning(
-        with_value(options, "compression.down") + ": allows only " + with_value(options, step) +
-        ", so the peers' models take hundreds of rounds to agree, and their mean may be poor; for deep "
-        "networks use one_bit, or topology.name = ring");
-  else if (options.text("compression.down") == "dgc" && !options.changed("compression.dgc.density"))
-    log_warning(with_value(options, "compression.dgc.density") +
-                ": with so few values the models of gossip can drift apart, most of all if the peers' data "
-                "differ; give 0.01 or more");
+  constexpr double kSlowStep = 0.1, kEnoughMixing = 20;
+  if (has_consensus_step(options) && !options.given(step) && options.real(step) <= kSlowStep &&
+      options.real(step) * static_cast<double>(options.integer("run.rounds")) < kEnoughMixing)
+    log_warning(with_value(options, "compression.down") + ": allows only " + with_value(options, step) +
+                ", so the peers' models take hundreds of rounds to agree; for a run as short as " +
+                with_value(options, "run.rounds") + " use one_bit, or dgc without a density");
 }
 
 // The server's copy has to stay the exact mean of the clients' states.
@@ -148,8 +138,7 @@ bool has_consensus_step(const Options& options) {
 
 void announce_compression(const Options& options) {
   announce_unused_memories(options);
-  announce_signs_of_gradients(options);
-  announce_short_dgc(options);
+  announce_fitted_dgc(options);
   announce_dgc_momentum(options);
   announce_companions(options);
   announce_compressed_gossip(options);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cmath>
 #include <cstdint>
 
 #include "compression/compressor.h"
@@ -11,6 +12,9 @@ namespace gossamer {
 struct CompressionTrial {
   double values = 1;  // the share that is not zero
   double energy = 1;  // 1 less the squared error's share of the squared norm
+  double bytes = 1;   // the payload's share of the floats' bytes
+  double gain = 1;    // the factor along the matrix itself
+  double norm = 1;    // the factor of its norm
 };
 
 inline CompressionTrial try_compressor(Options options, const CompressorRegistry& registry, Round round) {
@@ -27,13 +31,17 @@ inline CompressionTrial try_compressor(Options options, const CompressorRegistry
   const MessageContext context{.round = std::max<Round>(1, round), .method = compressor->choices() - 1};
   const Compressed sent = compressor->compress(SharedFloats::of(FloatBuffer(values)), state, context, rng);
   if (!compressor->decompress(sent, decoded)) return {};
-  double error = 0, norm = 0;
+  double error = 0, squares = 0, product = 0, decoded_squares = 0;
   for (std::size_t i = 0; i < values.size(); ++i) {
     error += double{values[i] - decoded[i]} * (values[i] - decoded[i]);
-    norm += double{values[i]} * values[i];
+    squares += double{values[i]} * values[i];
+    product += double{values[i]} * decoded[i];
+    decoded_squares += double{decoded[i]} * decoded[i];
   }
-  return {1 - static_cast<double>(std::ranges::count(decoded, 0.0F)) / static_cast<double>(values.size()),
-          1 - error / norm};
+  const auto floats = static_cast<double>(values.size());
+  return {1 - static_cast<double>(std::ranges::count(decoded, 0.0F)) / floats, 1 - error / squares,
+          static_cast<double>(sent.payload.size()) / (floats * sizeof(float)), product / squares,
+          std::sqrt(decoded_squares / squares)};
 }
 
 }  // namespace gossamer

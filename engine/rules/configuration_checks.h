@@ -64,7 +64,10 @@ void check_aggregator(Options& options, const TreePlan* tree);
 
 // Gossip sends models, so its compression.up becomes compression.down.
 void compress_models_for_updates(Options& options);
-void check_compression(Options& options, const Topology& topology);
+// `has_known_length`: false if a loop ends the run, and not run.rounds.
+void check_compression(Options& options, const Topology& topology, bool has_known_length = true);
+// Its defaults, which depend on the run's length, its optimizers and its number of peers.
+void fit_compression(Options& options, const Topology& topology, bool has_known_length);
 // Settles the schedule of pruning.method. To be called after check_sync() and check_compression().
 void check_pruning(Options& options);
 // May set quantization.warmup_rounds.

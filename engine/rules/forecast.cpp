@@ -5,6 +5,7 @@
 
 #include "core/cohort_size.h"
 #include "core/settings/added_methods.h"
+#include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/noise_shares.h"
 #include "server/run_privacy.h"
@@ -40,7 +41,23 @@ double affordable_rounds(const Options& options, const PrivacyPlan& plan) {
   return rounds * std::min(1.0, static_cast<double>(steps) / static_cast<double>(planned));
 }
 
-// The deviation of the noise on each weight in the mean of one step, in clip norms.
+// How decoding scales the signal (gain) and the clients' noise (norm). With error feedback both arrive whole.
+CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan& plan) {
+  if (options.text("compression.up") == "none" || keeps_state(options)) return {};
+  const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
+  const CompressorTraits traits = up_compressors().make(options, any_model)->traits();
+  if (!traits.linear && !traits.unbiased) return {};
+  CompressionTrial trial = try_compressor(options, up_compressors(), options.integer("run.rounds"));
+  if (traits.unbiased) {
+    // A sparse trial's gain is 1 only on average, and its squared norm is off by the same factor.
+    trial.norm /= std::sqrt(trial.gain);
+    trial.gain = 1;
+  }
+  if (plan.placement == Placement::central) trial.norm = 1;  // the server adds it after decoding
+  return trial;
+}
+
+// The deviation of the noise on each weight in the mean of one step, in clip norms, before compression.
 double noise_per_step(const Options& options, const PrivacyPlan& plan) {
   const double updates = averaged_updates(options);
   const double deviation = plan.noise_multiplier * (plan.noise == NoiseKind::gaussian ? 1 : std::sqrt(2));
@@ -88,15 +105,18 @@ double fitted_step_length(const Options& options) {
   constexpr double kLongestStep = 2;
   const PrivacyPlan plan = privacy_plan(options);
   const double steps = affordable_rounds(options, plan) * static_cast<double>(plan.steps);
-  return std::min(kNoisePerWeight / (noise_per_step(options, plan) * std::sqrt(steps)), kLongestStep);
+  const double noise = noise_per_step(options, plan) * effect_of_compression(options, plan).norm;
+  return std::min(kNoisePerWeight / (noise * std::sqrt(steps)), kLongestStep);
 }
 
 Forecast forecast_of(const Options& options, std::size_t weights) {
   const PrivacyPlan plan = privacy_plan(options);
   const double directions = std::min(static_cast<double>(weights), kMostDirections);
   const double steps = affordable_rounds(options, plan) * static_cast<double>(plan.steps);
-  const double signal = steps * signal_per_step(options, plan, directions);
-  Forecast forecast{.noise = noise_per_step(options, plan) * std::sqrt(steps * directions) / signal};
+  const CompressionTrial compression = effect_of_compression(options, plan);
+  const double signal = steps * signal_per_step(options, plan, directions) * compression.gain;
+  const double noise = noise_per_step(options, plan) * compression.norm;
+  Forecast forecast{.noise = noise * std::sqrt(steps * directions) / signal};
   const auto length = known_step_length(options, plan, weights);
   if (!length) return forecast;
   const double reach = signal * *length;

@@ -7,6 +7,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/text.h"
+#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/rules/forecast.h"
@@ -32,6 +33,7 @@ std::vector<ForecastAdvice> possible_changes(const Options& options, const Param
   const PrivacyPlan plan = privacy_plan(options);
   const std::string epsilon = plan.target_epsilon ? "" : "changes epsilon";
   std::vector<ForecastAdvice> changes{{}};
+  if (options.text("compression.up") != "none") changes.push_back({{{"compression.up", "none"}}});
   const std::int64_t clients = options.integer("data.clients"), cohort = cohort_size(options);
   if (cohort < clients) {
     // A round should stay affordable among millions of clients.
@@ -92,11 +94,25 @@ void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_
   for (const char* rate : {"0.1", "0.3", "1", "3"}) consider("client.lr", rate);
 }
 
+// Settings of a compressor would be refused without it.
+Options without_compressor(const Options& given) {
+  Options options(full_schema());
+  for (const OptionSpec& spec : given.schema().specs()) {
+    if (spec.key.starts_with("compression.") && !spec.method.empty() &&
+        spec.method != given.text("compression.down"))
+      continue;
+    given.given(spec.key) ? options.set(spec.key, given.raw(spec.key))
+                          : options.set_default(spec.key, given.raw(spec.key));
+  }
+  return options;
+}
+
 ForecastAdvice best_change(const PlannedRun& run) {
   ForecastAdvice best;
   for (ForecastAdvice& change : possible_changes(run.resolved, run.layout)) {
     if (best.ratio <= kLearningRatio && change.price != best.price) break;
-    Options options = run.given;
+    const bool drops_compressor = !change.settings.empty() && change.settings[0].first == "compression.up";
+    Options options = drops_compressor ? without_compressor(run.given) : run.given;
     try {
       for (const auto& [key, value] : change.settings) options.set(key, value);
       options.set("privacy.accountant", "rdp");  // quick, and never more hopeful

@@ -182,15 +182,6 @@ void announce_advice_to_loop(const Options& options) {
   }
 }
 
-// Staleness is a momentum of its own (Mitliagkas et al. 2016), and a buffer's mean is applied in full.
-void announce_stale_momentum(const Options& options) {
-  if (options.text("sync.mode") == "buffered" && keeps_momentum(options) && !options.given("server.lr") &&
-      options.integer("sync.buffer") < cohort_size(options))
-    log_warning(
-        "client.optimizer_state = keep: with the stale updates of sync.mode = buffered the loss may swing; "
-        "give a lower server.lr, such as 0.5");
-}
-
 // Other values than the defaults have been refused.
 void announce_unused_defaults(const Options& options) {
   for (const std::string& line : unused_defaults(options)) log_warning(line);
@@ -239,7 +230,6 @@ void announce_choices(const Options& options) {
                 ": not used, since sync_sgd weights all examples alike");
   announce_unused_defaults(options);
   announce_reset_optimizers(options);
-  announce_stale_momentum(options);
   announce_advice_to_loop(options);
   announce_cohort(options);
   announce_wait(options);

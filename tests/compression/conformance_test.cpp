@@ -76,6 +76,9 @@ const std::vector<Setting>& settings() {
       {"sketched", {{"compression.sketched.bits", "8"}, {"compression.sketched.density", "0.4"}}},
       {"sketched", {{"compression.sketched.bits", "4"}}},
       {"auto", {}},
+      {"one_bit", {{"compression.one_bit.scales", "matrix"}}},
+      {"one_bit", {{"compression.one_bit.scales", "matrix"}, {"compression.error_feedback", "off"}}},
+      {"dgc", {{"compression.dgc.values", "signs"}, {"compression.momentum_correction", "off"}}},
   };
   return all;
 }
@@ -289,6 +292,7 @@ TEST_P(Conformance, ErrorFeedbackTelescopes) {
     const auto compressor =
         compressor_of(setting(), layout,
                       {{"compression.error_feedback", "on"}, {"compression.momentum_correction", "off"}});
+    if (compressor->traits().fades) return;  // signs_test.cpp has its rule
     if (!compressor->traits().telescopes) {
       ASSERT_THAT(setting().name, AnyOf("adacomp", "esgd"));
       return;  // their own memory is not made to: sparse_methods_test.cpp says what it is

@@ -76,6 +76,28 @@ TEST(Forecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
               HasSubstr("privacy.lot_size = 200"));
 }
 
+TEST(Forecast, KnowsHowACompressorScalesTheNoise) {
+  const auto factor = [](const char* placement, GivenKeys keys) {
+    const auto noise = [&](const GivenKeys& given) {
+      Options options = forecast_options(placement, given);
+      options.set("server.optimizer", "adam");
+      settle_for_forecast(options);
+      return forecast_of(options, 100).noise;
+    };
+    return noise(keys) / noise({});
+  };
+  const GivenKeys sparse{{"compression.up", "random_k"}, {"compression.random_k.density", "0.01"}};
+  EXPECT_NEAR(factor("client", sparse), 10, 0.1);
+  EXPECT_NEAR(factor("example", {{"compression.up", "random_mask"}}), std::sqrt(10), 0.2);
+  EXPECT_EQ(factor("client", {{"compression.up", "random_k"}, {"compression.error_feedback", "on"}}), 1);
+  EXPECT_EQ(factor("client", {{"compression.up", "one_bit"}}), 1);
+
+  GivenKeys keys{{"privacy.secure_aggregation", "bonawitz"}, {"cohort.fraction", "1"}};
+  EXPECT_EQ(warning_of("distributed", keys), "");
+  keys.insert(keys.end(), sparse.begin(), sparse.end());
+  EXPECT_THAT(warning_of("distributed", keys), HasSubstr("; use compression.up = none"));
+}
+
 TEST(Forecast, AdvisesTheRateThatFitsTheNoise) {
   const auto warning = [](GivenKeys keys) {
     keys.insert(keys.begin(),

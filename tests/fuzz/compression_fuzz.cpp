@@ -46,6 +46,8 @@ const std::vector<Keys>& settings() {
       {{"compression.down", "qsgd"}},
       {{"compression.down", "random_k"}},
       {{"compression.up", "qsgd"}, {"compression.qsgd.schedule", "2:8,3:2"}},
+      {{"compression.up", "dgc"}, {"compression.dgc.values", "signs"}},
+      {{"compression.up", "one_bit"}, {"compression.one_bit.scales", "matrix"}},
   };
   return all;
 }
@@ -60,7 +62,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (const auto& [key, value] : settings()[data[0] % settings().size()]) options.set(key, value);
   options.set("compression.min_size", "9");
   const auto floats = static_cast<std::int64_t>(data[1]) * 5 + 1;
-  const ParameterLayout layout({{"a", {5, (floats + 4) / 5}, 0, 0, TensorRole::parameter},
+  const std::int64_t rows = options.given("compression.one_bit.scales") ? 8 : 5;  // fewer would get blocks
+  const ParameterLayout layout({{"a", {rows, (floats + 4) / 5}, 0, 0, TensorRole::parameter},
                                 {"b", {8}, 0, 0, TensorRole::parameter},
                                 {"c", {floats}, 0, 0, TensorRole::parameter}});
   const auto& registry = options.given("compression.down") ? down_compressors() : up_compressors();

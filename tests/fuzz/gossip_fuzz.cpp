@@ -20,7 +20,7 @@ constexpr std::size_t kFloats = 8;
 constexpr Round kRounds = 5;
 
 std::vector<Options> make_settings() {
-  const std::string method = "topology.gossip.method";
+  const std::string method = "topology.gossip.method", start = "topology.gossip.trains_from";
   std::vector<Options> settings;
   for (Keys keys :
        std::vector<Keys>{{},
@@ -33,7 +33,12 @@ std::vector<Options> make_settings() {
                          {{"sync.mode", "async"}, {method, "pairwise"}},
                          {{"sync.mode", "async"}, {method, "go_sgd"}},
                          {{"sync.mode", "async"}, {method, "codistillation"}},
-                         {{"sync.mode", "ssp"}, {method, "pairwise"}, {"compression.down", "one_bit"}}}) {
+                         {{"sync.mode", "ssp"}, {method, "pairwise"}, {"compression.down", "one_bit"}},
+                         {{start, "shared"}, {"compression.down", "one_bit"}},
+                         {{start, "shared"},
+                          {"sync.mode", "ssp"},
+                          {method, "pairwise"},
+                          {"compression.down", "one_bit"}}}) {
     keys.insert({{"topology.name", "gossip"},
                  {"data.clients", "3"},
                  {"compression.min_size", "0"},

@@ -230,9 +230,6 @@ class Defaults(Recipes):
 
     def test_a_recipe_that_learns_poorly_warns_until_it_is_mended(self):
         for flags, warning, remedy in (
-                (f"{SYNC_SGD} {ADAM} --compression.up one_bit", "gradients' sizes", "--compression.one_bit.block 32"),
-                ("--cohort.size 3 --compression.up dgc", "thousands of rounds", "--run.rounds 1000"),
-                (f"{SERVERS[-1]} {ADAM} {KEEP}", "may swing", "--server.lr 0.5"),
                 (f"--topology.name ring {ADAM} --client.batch_size 512", "only one step", KEEP),
                 (f"{SYNC_SGD} --client.warmup_rounds 9", "before client.lr is reached", "--run.rounds 10")):
             with self.subTest(flags):
@@ -246,6 +243,10 @@ class Defaults(Recipes):
                 ("--topology.name gossip --compression.up top_k", "topology.gossip.consensus_step", "0.1", "0.05"),
                 (f"--topology.name ring --client.local_steps 1 {ADAM}", "client.optimizer_state", "reset", "keep"),
                 (f"{SYNC_SGD} --client.local_epochs 1", "client.local_steps", "10", "0"),
+                ("--cohort.size 3 --compression.up dgc", "compression.dgc.density", "0.001", "0.25"),
+                ("--topology.name ring --compression.up dgc", "compression.all_reduce", "auto", "gather"),
+                (f"{SYNC_SGD} {ADAM} --compression.up one_bit", "compression.one_bit.block", "8192", "256"),
+                (f"{SERVERS[-1]} {ADAM} {KEEP}", "server.lr", "1", "0.666667"),
                 (f"--cohort.size 3 --compression.up dgc --client.local_steps 1 {ADAM} {KEEP}",
                  "compression.momentum_correction", "auto", "off")):
             with self.subTest(flags):

@@ -34,6 +34,22 @@ class Edge : public ::testing::Test {
   End a_ = random_end(), b_ = random_end();
 };
 
+TEST_F(Edge, TheLatestReferencesAreThoseOfTwoNeighboursWhoAreLeft) {
+  const auto plain = make_no_compressor(kFloats);
+  const auto latest_after = [&](ClientId other, float step, const std::set<ClientId>& lost) {
+    const Compressed both = as_they_are(SharedFloats::of(FloatBuffer(kFloats, step)));
+    EXPECT_TRUE(a_.references.exchange(other, both, both, *plain, a_.model).ok());
+    FloatBuffer mean(kFloats);
+    a_.references.write_latest(mean, lost);
+    return mean.back();
+  };
+  EXPECT_EQ(latest_after(1, 1, {}), 2);
+  EXPECT_EQ(latest_after(2, 3, {}), (2 + 4) / 2);
+  EXPECT_EQ(latest_after(2, 2, {}), (2 + 6) / 2);
+  EXPECT_EQ(latest_after(3, 9, {}), (6 + 10) / 2);
+  EXPECT_EQ(latest_after(3, 1, {2}), 11);
+}
+
 TEST_F(Edge, BothEndsAgreeAndMeetAtTheirMeanEvenIfRequestsCross) {
   const End first_a = a_, first_b = b_;
   for (int turn = 0; turn < 300; ++turn) {

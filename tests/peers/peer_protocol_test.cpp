@@ -128,6 +128,26 @@ TEST(PeerProtocol, GossipInLockstepIsTrainSendMixReport) {
   EXPECT_THAT(find<PeerProtocol::Train>(place.grant(2)), SizeIs(1));
 }
 
+TEST(PeerProtocol, APeerTrainsFromTheMeanOfThePublicCopiesAndSendsTheRestLater) {
+  Place place({{"compression.down", "one_bit"},
+               {"topology.gossip.trains_from", "shared"},
+               {"topology.gossip.consensus_step", "0.5"}});
+  const auto one_bit =
+      down_compressors().make(options_of_peers({{"compression.down", "one_bit"}}), small_layout());
+  Rng rng(1, Purpose::test);
+  place.give_model(1);
+  place.grant(2);
+  place.train(0, 1, all_of(2));
+  place->arrived(FrameType::difference, {1, 0, 1, 0, one_bit->compress(shared(5), {}, {}, rng)});
+  const auto next =
+      place->arrived(FrameType::difference, {2, 0, 1, 0, one_bit->compress(shared(8), {}, {}, rng)});
+  EXPECT_FLOAT_EQ(find<PeerProtocol::Train>(next).at(0).model.values[0], 6) << "the mean of 3, 6 and 9";
+  FloatBuffer sent(kWidth);
+  const auto shares = find<PeerProtocol::Send>(place.train(0, 2, all_of(1)));
+  ASSERT_TRUE(one_bit->decompress(shares.at(0).share.content, sent).ok());
+  EXPECT_FLOAT_EQ(sent[0], 2.5F) << "half of the way from 3 to 6, and the update";
+}
+
 TEST(PeerProtocol, AModelThatComesBeforeItsReceiversOwnIsKept) {
   Place place(Keys{});
   EXPECT_THAT(place.hear_from(1, 1, 6), IsEmpty());

@@ -250,6 +250,23 @@ class Passes(ForkedPeers):
             for name, value in values(0).items():
                 self.assertTrue(torch.equal(found[name], value), name)
 
+    def test_dgc_has_no_momentum_on_top_of_the_optimizers(self):
+        def trained(momentum, **given):
+            def train(rank):
+                net = small_net()
+                optimizer = torch.optim.SGD(net.parameters(), lr=0.1, momentum=momentum)
+                with self.ddp(net, rank, optimizer, config={"compression": {"up": "dgc", **given}}) as ddp:
+                    for step in range(3):
+                        optimizer.zero_grad()
+                        loss_of(ddp, step, rank).backward()
+                        optimizer.step()
+                return net[0].bias.tolist()
+            return self.together(train)[0]
+        without = trained(0.9, momentum_correction="off")
+        self.assertEqual(trained(0.9), without)
+        self.assertNotEqual(trained(0.9, momentum=0.9), without)
+        self.assertEqual(trained(0), trained(0, momentum_correction="on"))
+
     @needs_scaler
     def test_residuals_survive_an_overflow_and_follow_the_scale(self):
         def train(rank, overflows):

@@ -17,6 +17,7 @@ using ::testing::HasSubstr;
 
 const Keys kRing{{"topology.name", "ring"}}, kGossip{{"topology.name", "gossip"}};
 const Keys kSsp{{"sync.mode", "ssp"}}, kAsync{{"sync.mode", "async"}}, kBackup{{"sync.backup_workers", "1"}};
+const Keys kOwn{{"topology.gossip.trains_from", "own"}};
 const Keys kNoise{{"privacy.mechanism", "gaussian"},
                   {"privacy.placement", "client"},
                   {"privacy.clip_norm", "1"},
@@ -97,7 +98,7 @@ class Quadratics final : public VirtualPeers {
         train.client, train.round, version(), 0, {start.begin(), start.end()}, FloatBuffer(kFloats, 0.0F)};
     while (work.steps < kSteps && !(train.is_late && train.is_late(work.steps / double{kSteps})))
       ++work.steps;
-    const auto share = static_cast<float>(1 - std::pow(0.8, work.steps));
+    const auto share = train.round > last_update ? 0.0F : static_cast<float>(1 - std::pow(0.8, work.steps));
     Rng rng(1, Purpose::test, static_cast<std::uint64_t>(train.client));
     for (std::size_t i = 0; i < kFloats; ++i) {
       const double target = i < kWeights ? 5 + rng.normal() : 1e-3 * rng.uniform();
@@ -117,6 +118,7 @@ class Quadratics final : public VirtualPeers {
   }
 
   std::map<ClientId, Round> fails;
+  Round last_update = INT64_MAX;  // later ones are zero
   std::vector<Work> works;
   std::vector<RoundMetrics> rounds;
   Round paid = 0;  // grants in the ledger
@@ -162,10 +164,25 @@ TEST(PeerSync, GossipConservesTheSumOfTheModels) {
       if (method == std::string("int8") && !mode.contains("sync.mode"))
         continue;  // d_psgd rounds whole models
       const TemporaryFolder folder;
-      Quadratics peers(folder,
-                       kGossip + kThirty + mode + Keys{{"data.clients", "6"}, {"compression.up", method}});
+      Quadratics peers(
+          folder, kGossip + kThirty + mode + kOwn + Keys{{"data.clients", "6"}, {"compression.up", method}});
       EXPECT_EQ(peers.run(), "rounds");
       EXPECT_LT(peers.drift(6), 1e-5) << method;
+      EXPECT_NEAR(peers.model()[0], 5, 1.5) << method;
+    }
+  }
+}
+
+TEST(PeerSync, GossipFromSharedModelsLosesNoUpdate) {
+  const Keys keys{
+      {"data.clients", "6"}, {"run.rounds", "300"}, {"devices.jitter", "0.5"}, {"network.loss", "0.3"}};
+  for (const Keys& mode : {kSsp, kAsync, kBackup, Keys{{"topology.gossip.overlap", "true"}}}) {
+    for (const char* method : {"one_bit", "terngrad"}) {
+      const TemporaryFolder folder;
+      Quadratics peers(folder, kGossip + keys + mode + Keys{{"compression.up", method}});
+      peers.last_update = 10;
+      EXPECT_EQ(peers.run(), "rounds");
+      EXPECT_LT(peers.drift(6), 1e-4) << method << ' ' << mode.begin()->second;
       EXPECT_NEAR(peers.model()[0], 5, 1.5) << method;
     }
   }

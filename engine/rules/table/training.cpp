@@ -24,8 +24,8 @@ void add_compression_features(FeatureList& t) {
   t.features.back().when = Checked::before_presets;  // or compression.up would be blamed
 
   t.feature("whole_models", !differences);
-  t.require_default("topology.gossip.consensus_step", "is for models whose differences are sent",
-                    "compression.down_form = difference");
+  t.require_default("topology.gossip.consensus_step topology.gossip.trains_from",
+                    "is for models whose differences are sent", "compression.down_form = difference");
 
   t.feature("model_differences", differences, {{"compression.down", "top_k"}});
   t.exclude("algorithm.name", "codistillation", sends + "it learns from whole models", whole);

@@ -3,6 +3,8 @@
 import atexit
 import contextlib
 import os
+import pathlib
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -105,7 +107,7 @@ class DistributedDataParallel(torch.nn.Module):
         gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
         size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
         with naming_ranks():
-            keys = keys_of_peer(address, config, rank, world_size)
+            keys = keys_of_peer(address, [_defaults_for(progress.optimizers, config), config], rank, world_size)
             bucketing = Bucketing(size, progress.all_reduces or progress.steps)
             self._member = member = (Machine(module, inner, keys, bucketing, init_sync, broadcast_buffers) if inner
                                      else Member(module, keys, bucketing, init_sync, broadcast_buffers))
@@ -262,6 +264,19 @@ class DistributedDataParallel(torch.nn.Module):
 
 def _is_on_loopback(member: Member) -> bool:
     return member.setting("client.listen").startswith(("tcp://127.", "tcp://[::1]"))
+
+
+def _defaults_for(optimizers: Iterable[Any], config: Config) -> dict[str, str]:
+    """The library cannot see the optimizers, on top of whose momentum that of dgc would overshoot."""
+    given = settings_of(config)
+    files = [one.removeprefix("config=") for one in given if one.startswith("config=")]
+    given += [pathlib.Path(file).read_text(errors="replace") for file in files if os.path.isfile(file)]
+    words = set(re.findall(r"\w+", re.sub(r"(?m)^\s*(config=|[#;]).*", "", "\n".join(given))))
+    if "dgc" not in words or words & {"momentum_correction", "momentum", "nesterov", "factor_masking", "local_clip"}:
+        return {}
+    groups = [group for one in optimizers for group in one.param_groups]
+    has_momentum = any(group.get("momentum") or group.get("betas", [0])[0] for group in groups)
+    return {"compression.momentum_correction": "off"} if has_momentum else {}
 
 
 def _hint_at_16_bits(member: Member, config: Config) -> None:

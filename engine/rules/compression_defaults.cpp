@@ -1,0 +1,132 @@
+// Fits a compressor's settings to the run. The schema's defaults are the papers' rules, which a stored run
+// has in its config.ini and keeps.
+#include <algorithm>
+#include <cmath>
+
+#include "client/trainers/training_rules.h"
+#include "compression/model_codec.h"
+#include "core/cohort_size.h"
+#include "core/kept_momentum.h"
+#include "core/resumed_folder.h"
+#include "core/settings/sync_kind.h"
+#include "core/text.h"
+#include "engine/rules/compression_trial.h"
+#include "engine/rules/configuration_checks.h"
+#include "engine/rules/notices.h"
+
+namespace gossamer {
+namespace {
+
+constexpr Round kAfterWarmUp = 1'000'000'000;
+
+// Returns whether neither the user nor the run that is resumed has a value.
+bool is_open(Options& options, const char* key) {
+  keep_stored_value(options, key);
+  return !options.given(key);
+}
+
+// Unlike a default, this counts in the digest as it does when it is read from config.ini.
+void choose_rule(Options& options, const char* key, const char* rule, bool applies) {
+  if (is_open(options, key) && applies) options.set(key, rule);
+}
+
+// Over the whole run, of a client or of an aggregator below the root.
+double messages_per_sender(const Options& options, const Topology& topology) {
+  const auto rounds = static_cast<double>(options.integer("run.rounds"));
+  const std::int64_t clients = options.integer("data.clients");
+  if (topology.kind() == TopologyKind::gossip && !in_lockstep(options)) {
+    // Each edge has a reference of its own, and either end may ask.
+    const std::size_t degree = topology.gossip_plan(static_cast<int>(clients))->graph().largest_degree();
+    return 2 * rounds * options.real("topology.gossip.probability") /
+           std::max(1.0, static_cast<double>(degree));
+  }
+  if (topology.kind() != TopologyKind::server || options.text("compression.up") != "dgc") return rounds;
+  const auto tree = topology.tree_plan(clients);
+  const auto senders = static_cast<double>(tree ? tree->root().children : clients);
+  if (!has_unbounded_staleness(options))
+    return rounds * static_cast<double>(cohort_size(options)) / static_cast<double>(clients);
+  return rounds / senders *
+         (options.text("sync.mode") == "buffered" ? static_cast<double>(options.integer("sync.buffer")) : 1);
+}
+
+// A value waits 1 / density messages for its turn, so the paper's density needs thousands. Returns whether
+// the run is too short for it.
+bool fit_dgc(Options& options, const Topology& topology, bool has_known_length) {
+  constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
+  const double turns = topology.kind() == TopologyKind::gossip ? 10 : 5;  // its messages carry the mixing too
+  const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
+  if (options.text("compression.up") != "dgc" && options.text("compression.down") != "dgc") return false;
+  const double messages = std::max(1.0, messages_per_sender(options, topology));
+  const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, kMostDensity);
+  const bool is_short = is_open(options, density) && has_known_length && fitted > options.real(density);
+  if (is_short) options.set_default(density, shortest(fitted));
+  if (is_open(options, warmup) && is_short) options.set_default(warmup, "0");
+  choose_rule(options, "compression.dgc.values", "signs",
+              is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
+  return is_short;
+}
+
+bool server_has_momentum(const Options& options) {
+  const std::string& name = options.text("server.optimizer");
+  const std::string key = "server." + name + (name == "momentum" ? ".beta" : ".beta1");
+  return options.schema().find(key) != nullptr && options.real(key) > 0;
+}
+
+// dgc's momentum is for rare messages of plain gradients. It overshoots on updates of many steps, on top of
+// another momentum, and if values hardly wait.
+void fit_momentum_correction(Options& options, bool is_short) {
+  const char* const key = "compression.momentum_correction";
+  if (options.text("compression.up") != "dgc") return;
+  if (is_one_step(options)) keep_stored_value(options, key);
+  const bool overshoots =
+      !is_one_step(options) || has_momentum(options) || server_has_momentum(options) || is_short;
+  if (overshoots && !asks_for_momentum_correction(options)) options.set_default(key, "off");
+}
+
+void fit_one_bit(Options& options) {
+  const char *const block = "compression.one_bit.block", *const scales = "compression.one_bit.scales";
+  if (options.text("compression.up") != "one_bit") return;
+  const bool has_gradients = compresses_gradients(options) || is_one_step(options);
+  const bool has_no_block = is_open(options, block);
+  choose_rule(options, scales, "matrix", has_gradients && has_no_block);
+  if (options.text(scales) == "matrix") options.set_default(block, "256");
+}
+
+// A sum of sparse vectors is dense, so each hop would drop most of what the earlier ones have chosen.
+void fit_all_reduce(Options& options) {
+  constexpr double kMostShareOfBytes = 0.25;
+  const std::string& method = options.text("compression.up");
+  if ((method != "dgc" && method != "top_k") || !is_open(options, "compression.all_reduce")) return;
+  // A peer sends p - 1 messages, in place of 2 (p - 1) / p whole vectors.
+  const double share = try_compressor(options, up_compressors(), kAfterWarmUp).bytes *
+                       static_cast<double>(options.integer("data.clients")) / 2;
+  if (share <= kMostShareOfBytes) options.set_default("compression.all_reduce", "gather");
+}
+
+// CHOCO-SGD diverges if its step is well above the share of a difference that a message carries, and models
+// drift apart if it is far below. Few values, so that rounding does not decide.
+void fit_gossip(Options& options) {
+  const char* const key = "topology.gossip.consensus_step";
+  if (!sends_differences(options)) return;
+  const bool has_no_step = is_open(options, key);
+  choose_rule(options, "topology.gossip.trains_from", "shared", has_no_step);
+  // The share that these two carry depends on the size of the model's values.
+  const std::string& method = options.text("compression.down");
+  if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
+  constexpr double kMargin = 1.12;
+  const double most = kMargin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
+  double chosen = 0.02;
+  for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;
+  options.set_default(key, shortest(chosen));
+}
+
+}  // namespace
+
+void fit_compression(Options& options, const Topology& topology, bool has_known_length) {
+  fit_momentum_correction(options, fit_dgc(options, topology, has_known_length));
+  fit_one_bit(options);
+  if (topology.kind() == TopologyKind::all_reduce) fit_all_reduce(options);
+  if (topology.kind() == TopologyKind::gossip) fit_gossip(options);
+}
+
+}  // namespace gossamer

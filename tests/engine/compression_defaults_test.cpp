@@ -1,0 +1,139 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+#include "core/error.h"
+#include "core/ini.h"
+#include "engine/rules/configuration_checks.h"
+#include "tests/core/temporary_folder.h"
+#include "tests/engine/configured.h"
+
+namespace gossamer {
+namespace {
+
+using testing::GivenKeys;
+
+// Returns the resolved values of these settings, separated by spaces. Its config.ini must repeat the run.
+std::string fitted(const char* method, GivenKeys keys, const std::vector<std::string>& names) {
+  keys.insert(keys.begin(), {{"data.clients", "8"}, {"run.rounds", "100"}, {"compression.up", method}});
+  const Options options = testing::resolved_for(RunsIn::simulation, keys);
+  const TemporaryFolder folder;
+  std::ofstream(folder / "config.ini") << options.to_ini();
+  GivenKeys stored;
+  for (const IniEntry& entry : read_ini((folder / "config.ini").string()))
+    stored.emplace_back(entry.key, entry.value);
+  const Options again = testing::resolved_for(RunsIn::simulation, stored);
+  EXPECT_EQ(again.to_ini(), options.to_ini());
+  EXPECT_EQ(again.digest(), options.digest());
+  std::string values;
+  for (const std::string& name : names) values += (values.empty() ? "" : " ") + options.raw(name);
+  return values;
+}
+
+std::string dgc_of(GivenKeys keys) {
+  keys.insert(keys.begin(), {"cohort.fraction", "1"});
+  return fitted("dgc", keys,
+                {"compression.dgc.density", "compression.dgc.values", "compression.dgc.warmup_rounds"});
+}
+
+TEST(CompressionDefaults, DgcCountsTheMessagesOfAClient) {
+  EXPECT_EQ(dgc_of({}), "0.05 signs 0");
+  EXPECT_EQ(dgc_of({{"cohort.fraction", "0.5"}}), "0.1 signs 0");
+  EXPECT_EQ(dgc_of({{"sync.mode", "ssp"}}), "0.05 signs 0");
+  EXPECT_EQ(dgc_of({{"sync.mode", "async"}, {"run.rounds", "800"}}), "0.05 signs 0");
+  EXPECT_EQ(dgc_of({{"sync.mode", "buffered"}, {"sync.buffer", "4"}}), "0.1 signs 0");
+  EXPECT_EQ(dgc_of({{"topology.name", "ring"}}), "0.05 signs 0");
+  EXPECT_EQ(dgc_of({{"topology.name", "gossip"}, {"topology.graph", "complete"}}), "0.1 signs 0");
+  EXPECT_EQ(dgc_of({{"topology.name", "gossip"},
+                    {"topology.graph", "exponential"},
+                    {"sync.mode", "async"},
+                    {"run.rounds", "200"}}),
+            "0.125 signs 0");
+  EXPECT_EQ(dgc_of({{"run.rounds", "0"}}), "0.25 signs 0");
+  EXPECT_EQ(dgc_of({{"run.rounds", "2000"}}), "0.0025 floats 0");
+}
+
+TEST(CompressionDefaults, DgcKeepsThePapersMethodInLongRunsAndWhatIsGiven) {
+  EXPECT_EQ(dgc_of({{"run.rounds", "5000"}}), "0.001 floats 4");
+  EXPECT_EQ(dgc_of({{"compression.dgc.density", "0.001"}}), "0.001 floats 4");
+  EXPECT_EQ(dgc_of({{"compression.dgc.density", "0.1"}}), "0.1 floats 4");
+  EXPECT_EQ(dgc_of({{"compression.dgc.warmup_rounds", "4"}, {"compression.dgc.values", "floats"}}),
+            "0.05 floats 4");
+  EXPECT_EQ(dgc_of({{"compression.momentum_correction", "on"}}), "0.05 floats 0");
+  EXPECT_THROW(dgc_of({{"compression.momentum_correction", "on"}, {"compression.dgc.values", "signs"}}),
+               ConfigError);
+  Options of_unknown_length = testing::configured({{"data.clients", "4"}, {"compression.up", "dgc"}});
+  settle_data_parallel(of_unknown_length);
+  EXPECT_EQ(of_unknown_length.raw("compression.dgc.density"), "0.001");
+}
+
+TEST(CompressionDefaults, DgcAddsNoSecondMomentum) {
+  const auto correction = [](GivenKeys keys) {
+    keys.insert(keys.begin(), {{"run.rounds", "100000"}, {"client.local_steps", "1"}});
+    return fitted("dgc", keys, {"compression.momentum_correction"});
+  };
+  EXPECT_EQ(correction({}), "auto");
+  EXPECT_EQ(correction({{"server.optimizer", "momentum"}, {"server.momentum.beta", "0"}}), "auto");
+  EXPECT_EQ(correction({{"server.optimizer", "momentum"}, {"compression.momentum", "0.5"}}), "auto");
+  for (const GivenKeys& keys : std::vector<GivenKeys>{{{"client.momentum", "0.9"}},
+                                                      {{"client.optimizer", "adam"}},
+                                                      {{"server.optimizer", "momentum"}},
+                                                      {{"server.optimizer", "yogi"}},
+                                                      {{"client.local_steps", "2"}},
+                                                      {{"run.rounds", "100"}}})
+    EXPECT_EQ(correction(keys), "off") << keys[0].first;
+}
+
+TEST(CompressionDefaults, ARingGathersSparseMessagesWhileThatSavesEnough) {
+  const auto form = [](const char* method, GivenKeys keys) {
+    keys.emplace_back("topology.name", "ring");
+    return fitted(method, keys, {"compression.all_reduce"});
+  };
+  EXPECT_EQ(form("dgc", {}), "gather");
+  EXPECT_EQ(form("top_k", {}), "gather");
+  EXPECT_EQ(form("dgc", {{"data.clients", "64"}}), "auto");
+  EXPECT_EQ(form("dgc", {{"data.clients", "64"}, {"run.rounds", "5000"}}), "gather");
+  EXPECT_EQ(form("dgc", {{"compression.all_reduce", "auto"}}), "auto");
+  EXPECT_EQ(form("one_bit", {}), "auto");
+}
+
+TEST(CompressionDefaults, OneBitHasScalesByRowAndColumnForGradients) {
+  const auto scales = [](const GivenKeys& keys) {
+    return fitted("one_bit", keys, {"compression.one_bit.scales", "compression.one_bit.block"});
+  };
+  EXPECT_EQ(scales({{"algorithm.name", "sync_sgd"}, {"topology.name", "ring"}}), "matrix 256");
+  EXPECT_EQ(scales({{"algorithm.name", "fedsgd"}}), "matrix 256");
+  EXPECT_EQ(scales({{"algorithm.name", "fedsgd"}, {"compression.one_bit.block", "8192"}}), "blocks 8192");
+  EXPECT_EQ(scales({{"client.local_steps", "2"}}), "blocks 8192");
+}
+
+TEST(CompressionDefaults, GossipTrainsFromWhatIsSharedUnlessItsStepIsGiven) {
+  const auto start = [](const char* method, GivenKeys keys) {
+    keys.emplace_back("topology.name", "gossip");
+    return fitted(method, keys, {"topology.gossip.trains_from"});
+  };
+  for (const char* mode : {"bsp", "ssp", "async"})
+    EXPECT_EQ(start("terngrad", {{"sync.mode", mode}}), "shared");
+  EXPECT_EQ(start("one_bit", {{"topology.gossip.consensus_step", "0.7"}}), "own");
+  EXPECT_EQ(start("int8", {}), "own");
+  EXPECT_THROW(start("int8", {{"topology.gossip.trains_from", "shared"}}), ConfigError);
+}
+
+TEST(BufferedRate, IsTheBuffersShareOfTheCohortWithKeptMomentum) {
+  const auto rate = [](GivenKeys keys) {
+    keys.insert(keys.begin(), {{"sync.mode", "buffered"},
+                               {"sync.buffer", "2"},
+                               {"cohort.fraction", "1"},
+                               {"client.momentum", "0.9"},
+                               {"client.optimizer_state", "keep"}});
+    return fitted("none", keys, {"server.lr"});
+  };
+  EXPECT_EQ(rate({}), "0.25");
+  EXPECT_EQ(rate({{"server.lr", "1"}}), "1");
+  EXPECT_EQ(rate({{"client.optimizer_state", "reset"}}), "1");
+  EXPECT_EQ(rate({{"server.optimizer", "adam"}}), "0.03");
+}
+
+}  // namespace
+}  // namespace gossamer

@@ -99,7 +99,8 @@ class DgcSigns final : public FusedMethod {
 
   bool is_valid(std::span<const std::byte> payload, std::size_t floats) const noexcept override {
     return payload.size() >= sizeof(float) && std::isfinite(magnitude_of(payload)) &&
-           !std::signbit(magnitude_of(payload)) && is_valid_sparse_signs(payload.subspan(sizeof(float)), floats);
+           !std::signbit(magnitude_of(payload)) &&
+           is_valid_sparse_signs(payload.subspan(sizeof(float)), floats);
   }
   void add(std::span<const std::byte> payload, float weight, std::span<float> sum) const noexcept override {
     add_sparse_signs(payload.subspan(sizeof(float)), weight * magnitude_of(payload), sum);

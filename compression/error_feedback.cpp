@@ -27,7 +27,9 @@ class ErrorFeedback final : public Method {
   ErrorFeedback(std::unique_ptr<Method> inner, float share) : inner_(std::move(inner)), share_(share) {}
 
   // What is sent is what was left over, too.
-  CompressorTraits traits() const noexcept override { return {.telescopes = share_ == 1, .fades = share_ < 1}; }
+  CompressorTraits traits() const noexcept override {
+    return {.telescopes = share_ == 1, .fades = share_ < 1};
+  }
   bool by_tensor() const noexcept override { return inner_->by_tensor(); }
   std::size_t state_floats(std::size_t floats) const noexcept override {
     return floats + inner_->state_floats(floats);

@@ -244,8 +244,8 @@ std::optional<MomentumSettings> momentum_of(const CompressorEntry& entry, const 
   // Masking resets the velocity where the residual is zero, and a sign leaves a residual.
   const bool has_signs = entry.info.name == "dgc" && options.text("compression.dgc.values") == "signs";
   if (has_signs && options.text(key) == "on")
-    throw ConfigError("compression.dgc.values = signs: compression.momentum_correction = on needs floats; leave "
-                      "one of them out");
+    throw ConfigError("compression.dgc.values = signs: compression.momentum_correction = on needs floats; "
+                      "leave one of them out");
   if (has_signs || !has_around(options, entry, key, entry.momentum)) return std::nullopt;
   return momentum_settings(options);
 }
@@ -449,8 +449,8 @@ void add_compression_options(OptionSchema& schema) {
                          "compression in an all-reduce. gather: each peer's update is compressed once and "
                          "passed to all; reduce_scatter: partial sums are compressed again at every hop of a "
                          "ring or tree; auto: whichever of these sends fewer bytes, unless the error would "
-                         "grow at every hop; if not set, dgc and top_k gather while that sends at most a quarter "
-                         "of the uncompressed bytes; shared_scaler "
+                         "grow at every hop; if not set, dgc and top_k gather while that sends at most a "
+                         "quarter of the uncompressed bytes; shared_scaler "
                          "(compression.up = terngrad): exact sums of ternary values with a common scale")
                  .one_of({"auto", "gather", "reduce_scatter", "shared_scaler"})
                  .in(Mode::loop | Mode::data_parallel));
@@ -460,9 +460,9 @@ void add_compression_options(OptionSchema& schema) {
                   "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd")
           .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
-                         "apply momentum before compression instead of after it; auto: on for dgc with floats; the "
-                         "default is off if an update of dgc is more than one local step, if the client or "
-                         "the server has momentum, or if the run is too short for a density of 0.001")
+                         "apply momentum before compression instead of after it; auto: on for dgc with "
+                         "floats; the default is off if an update of dgc is more than one local step, if the "
+                         "client or the server has momentum, or if the run is too short for a density of 0.001")
                  .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
       real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1)

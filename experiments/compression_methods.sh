@@ -7,11 +7,12 @@
 # NAME-DENSITY: of esgd and top_k. ring-terngrad-shared: sums of whole numbers, by a scaler that all share.
 keys_of() {
   case $1 in
+    ring-top_k) echo "--compression.all_reduce reduce_scatter --topology.name ring $(keys_of top_k)" ;;
     ring-*) echo "--topology.name ring $(keys_of "${1#ring-}")" ;;
     gossip-powersgd) echo "--topology.gossip.consensus_step 0.05 $(keys_of gossip-)powersgd" ;;
     gossip-*) echo "--topology.name gossip --client.lr $lr --compression.down ${1#gossip-}" ;;
     momentum) echo "--client.lr $momentum_lr --server.optimizer momentum --server.momentum.beta 0.9" ;;
-    dgc) echo "--client.lr $dgc_lr --compression.up dgc" ;;
+    dgc) echo "--client.lr $dgc_lr --compression.up dgc --compression.dgc.density 0.001" ;;
     esgd-*) echo "--client.lr $lr --compression.up esgd --compression.esgd.density ${1#esgd-}" ;;
     top_k-0*) echo "--client.lr $lr --compression.up top_k --compression.top_k.density ${1#top_k-}" ;;
     *-without) echo "--client.lr $lr --compression.up ${1%-without} --compression.error_feedback off" ;;

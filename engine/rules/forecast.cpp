@@ -53,7 +53,8 @@ CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan
     trial.norm /= std::sqrt(trial.gain);
     trial.gain = 1;
   }
-  if (plan.placement == Placement::central) trial.norm = 1;  // the server adds it after decoding
+  // The server clips decoded updates again, and then adds the noise.
+  if (plan.placement == Placement::central) return {.gain = trial.gain / std::max(1.0, trial.norm)};
   return trial;
 }
 

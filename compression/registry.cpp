@@ -4,6 +4,7 @@
 #include "compression/add_compressor.h"
 #include "compression/methods.h"
 #include "compression/model_codec.h"
+#include "compression/nearest_ternary.h"
 #include "compression/one_bit_matrix.h"
 #include "compression/qsgd_schedule.h"
 #include "compression/shrunk.h"
@@ -288,6 +289,7 @@ std::unique_ptr<Compressor> make_down(const CompressorEntry& method, const Optio
   return make_pieces(
       own, layout,
       [&](Shape shape) {
+        if (rounds_to_nearest(own)) return make_nearest_ternary(own);
         auto made = method.make(own, shape);
         return differs && method.spreads ? make_shrunk(std::move(made)) : std::move(made);
       },
@@ -449,10 +451,10 @@ void add_compression_options(OptionSchema& schema) {
                          "compression in an all-reduce. gather: each peer's update is compressed once and "
                          "passed to all; reduce_scatter: partial sums are compressed again at every hop of a "
                          "ring or tree; auto: whichever of these sends fewer bytes, unless the error would "
-                         "grow at every hop; if not set, dgc and top_k gather while that sends at most a "
-                         "quarter of the uncompressed bytes; shared_scaler "
+                         "grow at every hop; sparse: as auto, but dgc and top_k gather while that sends at most "
+                         "half of the uncompressed bytes, and it is their default; shared_scaler "
                          "(compression.up = terngrad): exact sums of ternary values with a common scale")
-                 .one_of({"auto", "gather", "reduce_scatter", "shared_scaler"})
+                 .one_of({"auto", "gather", "reduce_scatter", "shared_scaler", "sparse"})
                  .in(Mode::loop | Mode::data_parallel));
   schema.add(
       text_option("compression.error_feedback", "auto",

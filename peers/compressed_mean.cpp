@@ -1,6 +1,7 @@
 #include "peers/compressed_mean.h"
 
 #include <algorithm>
+#include <cmath>
 #include <iterator>
 #include <optional>
 #include <stdexcept>
@@ -8,6 +9,7 @@
 
 #include "comms/topologies/route_checks.h"
 #include "compression/qsgd_schedule.h"
+#include "compression/tensor_ways.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "peers/payload_mean.h"
@@ -55,7 +57,28 @@ bool error_grows_by_hop(const Options& options) {
   return is_coarse && options.text("privacy.mechanism") != "none";
 }
 
-// None: auto.
+// A sum of sparse vectors is dense, so each hop would drop most of what the earlier ones have chosen.
+bool gathers_sparse_messages(const Options& options, const ParameterLayout& layout, int world_size) {
+  constexpr double kMostShareOfBytes = 0.5, kFloatBits = 32;
+  const std::string& method = options.text("compression.up");
+  if (options.text("compression.all_reduce") != "sparse" || (method != "dgc" && method != "top_k"))
+    return false;
+  const double density = options.real("compression." + method + ".density");
+  const bool has_signs = method == "dgc" && options.text("compression.dgc.values") == "signs";
+  const double index_bits = 1.5 - std::log2(density);  // sparse_indices.h
+  const double sparse_bits = density * (index_bits + (has_signs ? 1 : kFloatBits));
+  const TensorWays ways(options);
+  double message = 0, plain = 0;
+  for (const TensorSpec& tensor : layout.tensors()) {
+    const auto floats = static_cast<double>(tensor.travels() ? tensor.size : 0);
+    message += floats * (ways.of(tensor) == TensorWay::compressed ? sparse_bits : kFloatBits);
+    plain += floats * kFloatBits;
+  }
+  // A peer sends p - 1 messages, in place of 2 (p - 1) / p whole vectors.
+  return message * world_size / 2 <= kMostShareOfBytes * plain;
+}
+
+// None: auto or sparse.
 std::optional<MeanForm> form_named(const std::string& name) {
   for (const MeanForm form : {MeanForm::gather, MeanForm::reduce_scatter, MeanForm::shared_scaler}) {
     if (name == name_of(form)) return form;
@@ -104,6 +127,7 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
                         " sends cannot be passed on chunk by chunk; use gather");
     return *form;
   }
+  if (gathers_sparse_messages(options, layout, world_size)) return MeanForm::gather;
   if (!can_take(MeanForm::reduce_scatter, options, topology, layout, world_size)) return MeanForm::gather;
   const auto bytes = [&](MeanForm form) {
     return payload_mean_cost(options, layout, topology, world_size, form).bytes;

@@ -17,8 +17,6 @@
 namespace gossamer {
 namespace {
 
-constexpr Round kAfterWarmUp = 1'000'000'000;
-
 // Returns whether neither the user nor the run that is resumed has a value.
 bool is_open(Options& options, const char* key) {
   keep_stored_value(options, key);
@@ -92,15 +90,10 @@ void fit_one_bit(Options& options) {
   if (options.text(scales) == "matrix") options.set_default(block, "256");
 }
 
-// A sum of sparse vectors is dense, so each hop would drop most of what the earlier ones have chosen.
 void fit_all_reduce(Options& options) {
-  constexpr double kMostShareOfBytes = 0.25;
+  const char* const key = "compression.all_reduce";
   const std::string& method = options.text("compression.up");
-  if ((method != "dgc" && method != "top_k") || !is_open(options, "compression.all_reduce")) return;
-  // A peer sends p - 1 messages, in place of 2 (p - 1) / p whole vectors.
-  const double share = try_compressor(options, up_compressors(), kAfterWarmUp).bytes *
-                       static_cast<double>(options.integer("data.clients")) / 2;
-  if (share <= kMostShareOfBytes) options.set_default("compression.all_reduce", "gather");
+  if ((method == "dgc" || method == "top_k") && is_open(options, key)) options.set_default(key, "sparse");
 }
 
 // CHOCO-SGD diverges if its step is well above the share of a difference that a message carries, and models
@@ -113,6 +106,7 @@ void fit_gossip(Options& options) {
   // The share that these two carry depends on the size of the model's values.
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
+  constexpr Round kAfterWarmUp = 1'000'000'000;
   constexpr double kMargin = 1.12;
   const double most = kMargin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
   double chosen = 0.02;

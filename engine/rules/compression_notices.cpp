@@ -41,7 +41,7 @@ void announce_unused_memories(const Options& options) {
   }
 }
 
-void announce_fitted_dgc(const Options& options) {
+void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) {
   const char* const key = "compression.dgc.density";
   const bool is_for_updates = options.text("compression.up") == "dgc";
   if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
@@ -49,8 +49,21 @@ void announce_fitted_dgc(const Options& options) {
   std::string line = std::string(is_fitted ? "dgc fits the length of the run: " : "dgc as in its paper: ") +
                      with_value(options, key) + ", as " + options.text("compression.dgc.values");
   if (is_for_updates && memories_of("dgc", options).momentum) line += ", with momentum correction";
-  if (options.text("compression.all_reduce") == "gather") line += "; the peers gather all messages";
+  if (const auto topology = topologies().make(options); topology->kind() == TopologyKind::all_reduce) {
+    const auto peers = static_cast<int>(options.integer("data.clients"));
+    line +=
+        std::string(", by ") + name_of(possible_form_of_compressed_mean(options, layout, *topology, peers));
+  }
   log_info(line);
+}
+
+// In fewer rounds, not every value can have its turn.
+void announce_short_dgc(const Options& options) {
+  const char* const key = "compression.dgc.density";
+  if (options.text("compression.up") == "dgc" && options.chosen(key) && !options.flag("run.resume") &&
+      options.real(key) * static_cast<double>(options.integer("run.rounds")) < 1 && options.real(key) < 0.25)
+    log_warning(with_value(options, key) + ": too low for " + with_value(options, "run.rounds") +
+                ", so a deep network loses much accuracy; leave it out, and it fits the run");
 }
 
 void announce_dgc_momentum(const Options& options) {
@@ -138,13 +151,14 @@ bool has_consensus_step(const Options& options) {
 
 void announce_compression(const Options& options) {
   announce_unused_memories(options);
-  announce_fitted_dgc(options);
+  announce_short_dgc(options);
   announce_dgc_momentum(options);
   announce_companions(options);
   announce_compressed_gossip(options);
 }
 
 void announce_uncompressed(const Options& options, const ParameterLayout& layout) {
+  announce_fitted_dgc(options, layout);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
   if (options.text("compression.up") == "none") return;

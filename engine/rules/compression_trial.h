@@ -12,7 +12,6 @@ namespace gossamer {
 struct CompressionTrial {
   double values = 1;  // the share that is not zero
   double energy = 1;  // 1 less the squared error's share of the squared norm
-  double bytes = 1;   // the payload's share of the floats' bytes
   double gain = 1;    // the factor along the matrix itself
   double norm = 1;    // the factor of its norm
 };
@@ -40,8 +39,7 @@ inline CompressionTrial try_compressor(Options options, const CompressorRegistry
   }
   const auto floats = static_cast<double>(values.size());
   return {1 - static_cast<double>(std::ranges::count(decoded, 0.0F)) / floats, 1 - error / squares,
-          static_cast<double>(sent.payload.size()) / (floats * sizeof(float)), product / squares,
-          std::sqrt(decoded_squares / squares)};
+          product / squares, std::sqrt(decoded_squares / squares)};
 }
 
 }  // namespace gossamer

@@ -6,6 +6,7 @@
 #include "core/error.h"
 #include "core/ini.h"
 #include "engine/rules/configuration_checks.h"
+#include "peers/compressed_mean.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/configured.h"
 
@@ -87,15 +88,38 @@ TEST(CompressionDefaults, DgcAddsNoSecondMomentum) {
 
 TEST(CompressionDefaults, ARingGathersSparseMessagesWhileThatSavesEnough) {
   const auto form = [](const char* method, GivenKeys keys) {
-    keys.emplace_back("topology.name", "ring");
-    return fitted(method, keys, {"compression.all_reduce"});
+    keys.insert(keys.begin(),
+                {{"topology.name", "ring"}, {"data.clients", "16"}, {"compression.up", method}});
+    const Options options = testing::resolved_for(RunsIn::simulation, keys);
+    const ParameterLayout layout({{"weight", {300, 300}, 0, 0, TensorRole::parameter},
+                                  {"head", {100, 100}, 0, 0, TensorRole::parameter}});
+    const auto peers = static_cast<int>(options.integer("data.clients"));
+    return form_of_compressed_mean(options, layout, *topologies().make(options), peers);
   };
-  EXPECT_EQ(form("dgc", {}), "gather");
-  EXPECT_EQ(form("top_k", {}), "gather");
-  EXPECT_EQ(form("dgc", {{"data.clients", "64"}}), "auto");
-  EXPECT_EQ(form("dgc", {{"data.clients", "64"}, {"run.rounds", "5000"}}), "gather");
-  EXPECT_EQ(form("dgc", {{"compression.all_reduce", "auto"}}), "auto");
-  EXPECT_EQ(form("one_bit", {}), "auto");
+  EXPECT_EQ(fitted("dgc", {{"topology.name", "ring"}}, {"compression.all_reduce"}), "sparse");
+  EXPECT_EQ(form("dgc", {}), MeanForm::gather);
+  EXPECT_EQ(form("top_k", {}), MeanForm::gather);
+  EXPECT_EQ(form("dgc", {{"data.clients", "128"}}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("dgc", {{"data.clients", "128"}, {"run.rounds", "5000"}}), MeanForm::gather);
+  EXPECT_EQ(form("dgc", {{"compression.skip", "head"}}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("dgc", {{"compression.all_reduce", "auto"}}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("one_bit", {{"compression.all_reduce", "sparse"}}), MeanForm::reduce_scatter);
+}
+
+TEST(CompressionDefaults, GossipRoundsTernaryDifferencesToTheNearest) {
+  const auto sent = [](GivenKeys keys) {
+    keys.insert(keys.begin(),
+                {{"topology.name", "gossip"}, {"compression.up", "terngrad"}, {"compression.min_size", "0"}});
+    const ParameterLayout layout({{"weight", {6}, 0, 0, TensorRole::parameter}});
+    const auto method = down_compressors().make(testing::resolved_for(RunsIn::simulation, keys), layout);
+    FloatBuffer values{1, -5, 3, 0, -1, 4};
+    Rng rng(1, Purpose::test);
+    EXPECT_TRUE(method->decompress(method->compress(SharedFloats::of(values), {}, {}, rng), values).ok());
+    return values;
+  };
+  const FloatBuffer nearest{0, -4, 4, 0, 0, 4};
+  EXPECT_EQ(sent({}), nearest);
+  EXPECT_NE(sent({{"topology.gossip.consensus_step", "0.5"}}), nearest);
 }
 
 TEST(CompressionDefaults, OneBitHasScalesByRowAndColumnForGradients) {

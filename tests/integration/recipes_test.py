@@ -230,6 +230,8 @@ class Defaults(Recipes):
 
     def test_a_recipe_that_learns_poorly_warns_until_it_is_mended(self):
         for flags, warning, remedy in (
+                ("--cohort.size 3 --compression.up dgc --compression.dgc.density 0.001", "too low for",
+                 "--run.rounds 1000"),
                 (f"--topology.name ring {ADAM} --client.batch_size 512", "only one step", KEEP),
                 (f"{SYNC_SGD} --client.warmup_rounds 9", "before client.lr is reached", "--run.rounds 10")):
             with self.subTest(flags):
@@ -244,7 +246,7 @@ class Defaults(Recipes):
                 (f"--topology.name ring --client.local_steps 1 {ADAM}", "client.optimizer_state", "reset", "keep"),
                 (f"{SYNC_SGD} --client.local_epochs 1", "client.local_steps", "10", "0"),
                 ("--cohort.size 3 --compression.up dgc", "compression.dgc.density", "0.001", "0.25"),
-                ("--topology.name ring --compression.up dgc", "compression.all_reduce", "auto", "gather"),
+                ("--topology.name ring --compression.up dgc", "compression.all_reduce", "auto", "sparse"),
                 (f"{SYNC_SGD} {ADAM} --compression.up one_bit", "compression.one_bit.block", "8192", "256"),
                 (f"{SERVERS[-1]} {ADAM} {KEEP}", "server.lr", "1", "0.666667"),
                 (f"--cohort.size 3 --compression.up dgc --client.local_steps 1 {ADAM} {KEEP}",

@@ -88,8 +88,10 @@ TEST(CompressionDefaults, DgcAddsNoSecondMomentum) {
 
 TEST(CompressionDefaults, ARingGathersSparseMessagesWhileThatSavesEnough) {
   const auto form = [](const char* method, GivenKeys keys) {
-    keys.insert(keys.begin(),
-                {{"topology.name", "ring"}, {"data.clients", "16"}, {"compression.up", method}});
+    keys.insert(keys.begin(), {{"topology.name", "ring"},
+                               {"data.clients", "16"},
+                               {"run.rounds", "100"},
+                               {"compression.up", method}});
     const Options options = testing::resolved_for(RunsIn::simulation, keys);
     const ParameterLayout layout({{"weight", {300, 300}, 0, 0, TensorRole::parameter},
                                   {"head", {100, 100}, 0, 0, TensorRole::parameter}});

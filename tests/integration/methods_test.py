@@ -105,7 +105,7 @@ class Aggregators(Runs):
             ("median", "random_k", True),
             ("median", "random_k --compression.random_k.density 0.3", True),
             ("trimmed_mean", "random_k --compression.random_k.density 0.3", False),
-            ("trimmed_mean", "dgc", True),
+            ("trimmed_mean", "dgc --compression.dgc.density 0.001", True),
             ("median", "auto", True),
             ("median", "one_bit", False),
             ("centered_clipping", "top_k", False),

@@ -72,9 +72,9 @@ class KeptOptimizers(Recipes):
     def test_make_equal_peers_one_process_also_after_resuming(self):
         flags = f"--model.name logistic {ADAM} --client.batch_size 0"
         alone = weights_in(self.on_rows(12, 6, f"{flags} --data.clients 1 --client.local_steps 8 --run.rounds 1"))
+        gossip = "--topology.name gossip --compression.up one_bit --topology.gossip.trains_from own"
         for pair in ("--topology.name ring --compression.up fp16 --compression.error_feedback on",
-                     "--topology.name gossip --compression.up one_bit",
-                     "--topology.name gossip --compression.up one_bit --sync.mode ssp --sync.staleness 0",
+                     gossip, f"{gossip} --sync.mode ssp --sync.staleness 0",
                      "--topology.name gossip --topology.gossip.method gaia --topology.gossip.significance 0"):
             with self.subTest(pair):
                 peers = self.on_rows(12, 6, f"{flags} --data.clients 2 --data.shared_fraction 1 {pair} "

@@ -109,6 +109,9 @@ class LearningRate(Runs):
         self.assertEqual(run.last_round_that_learns(), 3)
 
 
+PAPERS_DGC = "dgc --compression.dgc.density 0.001"
+
+
 class Dgc(Runs):
     def assert_stages(self, sent):
         """Bytes of rounds 1 to 6: four stages, each of a quarter of the values before, and the final density."""
@@ -120,16 +123,17 @@ class Dgc(Runs):
     def test_warms_up_in_the_first_rounds_of_the_run(self):
         for keys in ONE_AT_WORK, f"{ONE_AT_WORK} --sync.mode async", TREE, "--data.clients 2 --topology.name ring":
             with self.subTest(keys):
-                self.assert_stages(self.simulate(f"--compression.up dgc --run.rounds 6 {keys}").column("bytes_up"))
+                run = self.simulate(f"--compression.up {PAPERS_DGC} --run.rounds 6 {keys}")
+                self.assert_stages(run.column("bytes_up"))
 
     def test_warms_up_the_models_of_an_aggregator_by_the_roots_rounds(self):
-        sent = self.simulate(f"--compression.down dgc --run.rounds 6 {TREE}").column("bytes_down")
+        sent = self.simulate(f"--compression.down {PAPERS_DGC} --run.rounds 6 {TREE}").column("bytes_down")
         self.assertGreater(sent[3] - sent[5], 12 * 50, sent)  # 12 messages with 0.39% of the values for 0.1%
         self.assertLess(abs(sent[4] - sent[5]), 100, sent)
 
     def test_has_momentum_for_single_steps_only(self):
         for steps, default, other in (1, "on", "off"), (3, "off", "on"):
-            keys = f"--compression.up dgc --data.clients 2 --run.rounds 5 --client.local_steps {steps}"
+            keys = f"--compression.up {PAPERS_DGC} --data.clients 2 --run.rounds 5 --client.local_steps {steps}"
             run = self.simulate(keys)
             self.assertNotIn("momentum", run.said)
             self.assertEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction {default}").model)

@@ -177,14 +177,13 @@ TEST(PeerSync, GossipFromSharedModelsLosesNoUpdate) {
   const Keys keys{
       {"data.clients", "6"}, {"run.rounds", "300"}, {"devices.jitter", "0.5"}, {"network.loss", "0.3"}};
   for (const Keys& mode : {kSsp, kAsync, kBackup, Keys{{"topology.gossip.overlap", "true"}}}) {
-    for (const char* method : {"one_bit", "terngrad"}) {
-      const TemporaryFolder folder;
-      Quadratics peers(folder, kGossip + keys + mode + Keys{{"compression.up", method}});
-      peers.last_update = 10;
-      EXPECT_EQ(peers.run(), "rounds");
-      EXPECT_LT(peers.drift(6), 1e-4) << method << ' ' << mode.begin()->second;
-      EXPECT_NEAR(peers.model()[0], 5, 1.5) << method;
-    }
+    const TemporaryFolder folder;
+    Quadratics peers(folder, kGossip + keys + mode +
+                                 Keys{{"compression.up", "top_k"}, {"compression.top_k.density", "0.2"}});
+    peers.last_update = 10;
+    EXPECT_EQ(peers.run(), "rounds");
+    EXPECT_LT(peers.drift(6), 1e-5) << mode.begin()->first << " = " << mode.begin()->second;
+    EXPECT_NEAR(peers.model()[0], 5, 1.5);
   }
 }
 

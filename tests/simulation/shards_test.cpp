@@ -107,7 +107,8 @@ TEST(SimulatedShards, AResidualFitsAnotherNumberOfThem) {
 TEST(SimulatedShards, MoreStateThanAResidualResumesOnlyWithTheSameNumber) {
   for (const char* method : {"dgc", "adacomp", "esgd", "powersgd"}) {
     SCOPED_TRACE(method);
-    const Keys keys = kFew + Keys{{"server.checkpoint_every", "1"}, {"compression.up", method}, {"client.local_steps", "1"}};
+    Keys keys = kFew + Keys{{"server.checkpoint_every", "1"}, {"compression.up", method}, {"client.local_steps", "1"}};
+    if (method == std::string("dgc")) keys["compression.momentum_correction"] = "on";
     const TemporaryFolder folder;
     simulate_in(folder, keys + shards(2), 2, Lengths::known, 2);
     for (const int count : {1, 3}) {

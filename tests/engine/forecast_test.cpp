@@ -77,7 +77,7 @@ TEST(Forecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
 }
 
 TEST(Forecast, KnowsHowACompressorScalesTheNoise) {
-  const auto factor = [](const char* placement, GivenKeys keys) {
+  const auto factor = [](const char* placement, const GivenKeys& keys) {
     const auto noise = [&](const GivenKeys& given) {
       Options options = forecast_options(placement, given);
       options.set("server.optimizer", "adam");

@@ -251,10 +251,10 @@ class Passes(ForkedPeers):
                 self.assertTrue(torch.equal(found[name], value), name)
 
     def test_dgc_has_no_momentum_on_top_of_the_optimizers(self):
-        def trained(momentum, **given):
+        def trained(of_optimizer, **given):
             def train(rank):
                 net = small_net()
-                optimizer = torch.optim.SGD(net.parameters(), lr=0.1, momentum=momentum)
+                optimizer = torch.optim.SGD(net.parameters(), lr=0.1, momentum=of_optimizer)
                 with self.ddp(net, rank, optimizer, config={"compression": {"up": "dgc", **given}}) as ddp:
                     for step in range(3):
                         optimizer.zero_grad()

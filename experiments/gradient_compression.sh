@@ -21,7 +21,7 @@ export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
 for way in floats one_bit auto; do
   case $way in
     floats) keys=(--algorithm.sync_sgd.factors never) ;;
-    one_bit) keys=(--algorithm.sync_sgd.factors never --compression.up one_bit) ;;
+    one_bit) keys=(--algorithm.sync_sgd.factors never --compression.up one_bit --compression.one_bit.block 8192) ;;
     auto) keys=() ;;
   esac
   "$GOSSAMER_ON_HOST" host0 mpirun --mca plm ^slurm --mca plm_rsh_agent "$GOSSAMER_ON_HOST" --mca pml ob1 --mca btl tcp,self \

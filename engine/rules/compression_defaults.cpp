@@ -107,8 +107,9 @@ void fit_gossip(Options& options) {
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
   constexpr Round kAfterWarmUp = 1'000'000'000;
-  constexpr double kMargin = 1.12;
-  const double most = kMargin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
+  // Most values of a sparsifier wait for many rounds, in which their steps add up.
+  const double margin = method == "dgc" || method == "top_k" ? 0.85 : 1.12;
+  const double most = margin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
   double chosen = 0.02;
   for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;
   options.set_default(key, shortest(chosen));

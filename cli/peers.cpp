@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "client/trainers/gradient_compression.h"
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "engine/simulate.h"
 #include "peers/compressed_mean.h"
+#include "peers/peer_process_exchange.h"
 #include "simulation/peer_simulation.h"
 #include "simulation/pooled_peers.h"
 
@@ -25,7 +25,6 @@ void simulate_peers(Federation& federation) {
 
 namespace {
 
-// As if all messages were of the same length.
 void plan_compressed_mean(const Options& options, const ParameterLayout& layout, const Topology& topology,
                           PeerWires& wires, std::span<Seconds> at, PeerPlan& plan) {
   const auto peers = static_cast<int>(at.size());
@@ -33,24 +32,9 @@ void plan_compressed_mean(const Options& options, const ParameterLayout& layout,
   plan.bytes = cost.bytes;
   plan.known = cost.known;
   plan.form = name_of(cost.form);
-  std::vector<Routes> routes;
-  for (Rank rank = 0; rank < peers; ++rank)
-    routes.push_back(routes_of_compressed_mean(topology, rank, peers, cost.form));
-  std::size_t sends = 0;
-  for (const Routes& own : routes) {
-    for (const Stage& stage : own.stages) sends += stage.sends.size();
-  }
-  if (sends == 0) return;
-  const std::size_t message = cost.bytes / sends;
-  for (std::size_t stage = 0; stage < routes[0].stages.size(); ++stage) {
-    std::vector<PeerWires::Message> messages;
-    for (Rank rank = 0; rank < peers; ++rank) {
-      const auto i = static_cast<std::size_t>(rank);
-      for (const Send& send : routes[i].stages[stage].sends)
-        messages.push_back({rank, send.to, message, at[i]});
-    }
-    wires.deliver(std::move(messages), 1, at);
-  }
+  RoutedMessages messages = messages_of_mean(options, layout, topology, peers, cost.form);
+  messages.bytes = cost.bytes;
+  wires.pass(messages, 1, at);
 }
 
 }  // namespace
@@ -62,8 +46,13 @@ PeerPlan plan_of_peers(const Options& options, const Model& model, const Federat
   PeerWires wires(devices, peers);
   std::vector<Seconds> at(static_cast<std::size_t>(peers));
   const bool every_step = algorithms().make(options)->traits().exchanges_gradients;
-  const StepFloats floats =
-      every_step ? floats_of_step(options, model) : StepFloats{model.layout()->size(), 0};
+  StepFloats floats{model.layout()->size(), 0};
+  std::vector<RoutedMessages> means;
+  if (every_step) {
+    const StepPlan step(options, model, *topology, peers);
+    floats = step.floats();
+    means = step.means();
+  }
   PeerPlan plan;
   if (const auto gossip = topology->gossip_plan(peers)) {
     const auto payload = down_compressors().make(options, *model.layout())->payload_bytes();
@@ -87,9 +76,11 @@ PeerPlan plan_of_peers(const Options& options, const Model& model, const Federat
       bytes += gather_bytes(*topology, peer, peers, floats.gathered, (floats.gathered + shares - 1) / shares);
       plan.bytes += static_cast<std::uint64_t>(steps) * bytes.sent;
     }
+    for (const RoutedMessages& mean : means) plan.bytes += static_cast<std::uint64_t>(steps) * mean.bytes;
     for (std::int64_t step = 0; step < steps && topology->kind() == TopologyKind::all_reduce; ++step) {
       wires.all_reduce(*topology, floats.summed + 1, 1, at);
       wires.gather(*topology, floats.gathered, 1, at);
+      for (const RoutedMessages& mean : means) wires.pass(mean, 1, at);
     }
   }
   plan.exchange = *std::ranges::max_element(at);

@@ -25,7 +25,8 @@ set(GOSSAMER_MAY_LINK_gossamer_peer_process
     ${GOSSAMER_MAY_LINK_gossamer_client} gossamer_client gossamer_server gossamer_peers)
 set(GOSSAMER_MAY_LINK_gossamer_virtual_time ${GOSSAMER_MAY_LINK_gossamer_peers} gossamer_descriptions
     gossamer_session gossamer_peers)
-set(GOSSAMER_MAY_LINK_gossamer_simulation ${GOSSAMER_MAY_LINK_gossamer_peer_process} gossamer_virtual_time)
+set(GOSSAMER_MAY_LINK_gossamer_simulation
+    ${GOSSAMER_MAY_LINK_gossamer_peer_process} gossamer_peer_process gossamer_virtual_time)
 set(GOSSAMER_MAY_LINK_gossamer_pipeline ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_virtual_time)
 set(GOSSAMER_MAY_LINK_gossamer_split ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
 set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)

@@ -13,6 +13,7 @@ set(comms_sources
   collectives/all_reduce.cpp
   collectives/in_process_link.cpp
   collectives/message_exchange.cpp
+  collectives/message_pass.cpp
   collectives/paced_link.cpp
   collectives/segment_header.cpp
   collectives/shared_memory.cpp

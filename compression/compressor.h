@@ -30,6 +30,10 @@ struct MessageContext {
   Round round = 0;         // that it belongs to
   double loss = 0;         // of an update: mean training loss over its examples; any number
   std::size_t method = 0;  // by which of the compressor's choices() it is to travel
+  std::uint64_t turn = 0;  // among a sender's messages of this round
+
+  // Names the message's random bits.
+  std::uint64_t stream() const noexcept { return static_cast<std::uint64_t>(round) + (turn << 32U); }
 };
 
 class DeviceEncoder;

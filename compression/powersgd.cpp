@@ -4,7 +4,7 @@
 // what is decoded is P Q^T. This is the form of one sender: the paper averages P over all workers before it
 // is made orthonormal, and then Q, which takes two all-reduces a step; here each sender has factors of its
 // own, in one message, and the server adds up the products. What was lost is sent later (error feedback), as
-// in the paper.
+// in the paper. peers/means/summed_mean.h has the paper's form.
 // The payload is P, then Q, each column by column. A vector, and a matrix of which the factors would not be
 // fewer floats, travels as it is.
 // The state is Q, each column in multiples of its largest magnitude. A column that is zero (before the first
@@ -17,6 +17,7 @@
 #include "compression/matrix.h"
 #include "compression/methods.h"
 #include "compression/powersgd.h"
+#include "compression/powersgd_steps.h"
 
 #undef HWY_TARGET_INCLUDE
 #define HWY_TARGET_INCLUDE "compression/powersgd.cpp"
@@ -487,13 +488,7 @@ class PowerSgd final : public Method {
 
   std::optional<std::size_t> write(std::span<const float> values, float* residual, std::span<float> q,
                                    EncodeContext context, std::span<std::byte> payload) const {
-    const std::size_t columns = shape_.columns;
-    for (std::size_t k = 0; k < shape_.rank; ++k) {
-      const auto column = q.subspan(k * columns, columns);
-      if (!std::ranges::all_of(column, [](float x) { return x == 0; })) continue;
-      HWY_DYNAMIC_DISPATCH(draw_column)
-      (context.key, k * ((columns + kBlockFloats - 1) / kBlockFloats), column.data(), columns);
-    }
+    powersgd::draw_missing_columns(shape_, context.key, q);
     auto* const p = reinterpret_cast<std::uint8_t*>(payload.data());
     const float* const m = residual == nullptr ? values.data() : residual;
     const auto bits = HWY_DYNAMIC_DISPATCH(project)(values.data(), residual, shape_, q.data(), 1.0F, p);
@@ -504,12 +499,7 @@ class PowerSgd final : public Method {
     if (!HWY_DYNAMIC_DISPATCH(orthonormalize)(p, shape_.rows, shape_.rank)) return std::nullopt;
     HWY_DYNAMIC_DISPATCH(project_back)
     (m, shape_, p, scale, q.data(), p + shape_.rank * shape_.rows * sizeof(float));
-    for (std::size_t k = 0; k < shape_.rank; ++k) {
-      const auto column = q.subspan(k * columns, columns);
-      float size = 0;
-      for (const float x : column) size = std::max(size, std::abs(x));
-      for (float& x : column) x = size < kLeastColumn ? 0 : x / size;
-    }
+    powersgd::normalize_columns(shape_, q);
     return shape_.factor_floats() * sizeof(float);
   }
 
@@ -517,7 +507,50 @@ class PowerSgd final : public Method {
   const std::unique_ptr<Method> dense_ = make_dense();
 };
 
+std::uint8_t* factor_bytes(std::span<float> floats) { return reinterpret_cast<std::uint8_t*>(floats.data()); }
+
 }  // namespace
+
+void powersgd::draw_missing_columns(const PowerSgdShape& shape, std::uint64_t key, std::span<float> q) {
+  for (std::size_t k = 0; k < shape.rank; ++k) {
+    const auto column = q.subspan(k * shape.columns, shape.columns);
+    if (!std::ranges::all_of(column, [](float x) { return x == 0; })) continue;
+    HWY_DYNAMIC_DISPATCH(draw_column)
+    (key, k * ((shape.columns + kBlockFloats - 1) / kBlockFloats), column.data(), shape.columns);
+  }
+}
+
+bool powersgd::multiply(const PowerSgdShape& shape, std::span<const float> values, std::span<float> residual,
+                        std::span<const float> q, std::span<float> p) {
+  const auto largest = HWY_DYNAMIC_DISPATCH(project)(
+      values.data(), residual.empty() ? nullptr : residual.data(), shape, q.data(), 1.0F, factor_bytes(p));
+  return std::isfinite(std::bit_cast<float>(largest));
+}
+
+bool powersgd::make_orthonormal(const PowerSgdShape& shape, std::span<float> factors) {
+  return HWY_DYNAMIC_DISPATCH(orthonormalize)(factor_bytes(factors), shape.rows, shape.rank);
+}
+
+void powersgd::multiply_back(const PowerSgdShape& shape, std::span<const float> m, std::span<float> factors,
+                             std::span<float> q) {
+  HWY_DYNAMIC_DISPATCH(project_back)
+  (m.data(), shape, factor_bytes(factors), 1.0F, q.data(), factor_bytes(factors.subspan(shape.rank * shape.rows)));
+}
+
+void powersgd::add(const PowerSgdShape& shape, std::span<const float> factors, float weight,
+                   std::span<float> sum) {
+  HWY_DYNAMIC_DISPATCH(add_product)
+  (reinterpret_cast<const std::uint8_t*>(factors.data()), shape, weight, sum.data());
+}
+
+void powersgd::normalize_columns(const PowerSgdShape& shape, std::span<float> q) {
+  for (std::size_t k = 0; k < shape.rank; ++k) {
+    const auto column = q.subspan(k * shape.columns, shape.columns);
+    float size = 0;
+    for (const float x : column) size = std::max(size, std::abs(x));
+    for (float& x : column) x = size < kLeastColumn ? 0 : x / size;
+  }
+}
 
 std::unique_ptr<Method> make_powersgd(const Options& options, std::span<const std::int64_t> shape) {
   return std::make_unique<PowerSgd>(static_cast<std::size_t>(options.integer("compression.powersgd.rank")),

@@ -112,7 +112,8 @@ MethodTable<CompressorEntry>& method_table() {
         "Lin, Han, Mao, Wang, Dally: Deep gradient compression, 2018",
         {real_option("compression.dgc.density", 0.001,
                      "fraction of the values that is sent after the warm-up; if not set, 5 / the messages of "
-                     "a client in the run (10 in gossip), between 0.001 and 0.25")
+                     "a client in the run (10 in gossip), between 0.001 and 0.25; with sync_sgd 30 / the "
+                     "steps, at most 0.1")
              .above(0)
              .at_most(1),
          integer_option("compression.dgc.warmup_rounds", 4,
@@ -122,7 +123,7 @@ MethodTable<CompressorEntry>& method_table() {
              .at_most(1e9),
          text_option("compression.dgc.values", "floats",
                      "signs: a sign per chosen value, and one magnitude per tensor; if neither this nor the "
-                     "density is set, a run that needs a density of 0.01 or more uses signs")
+                     "density is set, a run that needs a density of 0.01 or more uses signs, except with sync_sgd")
              .one_of({"floats", "signs"})
              .newer()}},
        any_shape<make_dgc>,
@@ -448,13 +449,16 @@ void add_compression_options(OptionSchema& schema) {
   schema.add(integer_option("compression.min_size", 256, "tensors with fewer floats are sent uncompressed")
                  .at_least(0).in(Mode::averaging | Mode::data_parallel));
   schema.add(text_option("compression.all_reduce", "auto",
-                         "compression in an all-reduce. gather: each peer's update is compressed once and "
-                         "passed to all; reduce_scatter: partial sums are compressed again at every hop of a "
-                         "ring or tree; auto: whichever of these sends fewer bytes, unless the error would "
-                         "grow at every hop; sparse: as auto, but dgc and top_k gather while that sends at most "
-                         "half of the uncompressed bytes, and it is their default; shared_scaler "
-                         "(compression.up = terngrad): exact sums of ternary values with a common scale")
-                 .one_of({"auto", "gather", "reduce_scatter", "shared_scaler", "sparse"})
+                         "compression in an all-reduce; if not set, fitted: the exchange that suits the method "
+                         "and the number of peers, or plain values if none saves bytes. gather: each peer's "
+                         "update is compressed once and passed to all; reduce_scatter: partial sums are "
+                         "compressed again at every hop of a ring or tree; stripes: each peer sums one stripe "
+                         "for all, and compresses it again; shared_scaler (terngrad): exact sums of ternary "
+                         "values with a common scale; shared_factors (powersgd): the factors are all-reduced; "
+                         "auto: gather or reduce_scatter by their bytes, unless the error would grow at every "
+                         "hop, and gather for the program's sync_sgd")
+                 .one_of({"auto", "gather", "reduce_scatter", "shared_scaler", "stripes", "shared_factors",
+                          "fitted"})
                  .in(Mode::loop | Mode::data_parallel));
   schema.add(
       text_option("compression.error_feedback", "auto",
@@ -464,7 +468,8 @@ void add_compression_options(OptionSchema& schema) {
   schema.add(text_option("compression.momentum_correction", "auto",
                          "apply momentum before compression instead of after it; auto: on for dgc with "
                          "floats; the default is off if an update of dgc is more than one local step, if the "
-                         "client or the server has momentum, or if the run is too short for a density of 0.001")
+                         "client or the server has momentum, or if the run is too short for a density of 0.001; "
+                         "with sync_sgd and dgc, auto applies SGD's client.momentum before compression")
                  .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
       real_option("compression.momentum", 0.9, "momentum of the momentum correction").at_least(0).at_most(1)
@@ -473,7 +478,7 @@ void add_compression_options(OptionSchema& schema) {
                  .in(Mode::updates));
   schema.add(text_option("compression.factor_masking", "auto",
                          "reset the velocity of values that were sent (momentum correction); auto: on unless "
-                         "everything was sent")
+                         "everything was sent, and for client.momentum only below a density of 0.01")
                  .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(
       real_option(

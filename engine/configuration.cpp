@@ -190,7 +190,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   }
   check_numbers_of_clients(options, tree.get());
   settle_learning_rate(options);  // by run.rounds, which sync modes have settled
-  check_compression(options, *topology);
+  check_compression(options, *topology, /*has_known_length=*/true, examples_a_client);
   check_shards(options);
   // A site does not know yet which loop it has; the program checks again with its data.
   check_metric_settings(

@@ -3,7 +3,7 @@
 
     gossamer experiment report --out DIR && experiments/publish.py DIR
 
-The text between <!-- experiment NAME: [PICTURE.svg] SWEEP... --> and <!-- end --> is replaced if DIR has that
+The text between <!-- experiment NAME: [PICTURE.svg...] SWEEP... --> and <!-- end --> is replaced if DIR has that
 experiment.
 """
 
@@ -61,10 +61,11 @@ def replaced(block: re.Match[str], report: pathlib.Path) -> str:
     results = (folder / "results.md").read_text(encoding="utf-8")
     command = results.splitlines()[0].removeprefix("Command: ")
     parts = [f"```sh\n{command}\n```"]
-    for word in shown.split():
+    for number, word in enumerate(shown.split()):
         if word.endswith(".svg"):
-            shutil.copyfile(folder / word, RESULTS / f"{name}.svg")
-            parts.append(f"![Results of {name}](../experiments/results/{name}.svg)")
+            picture = f"{name}_{word}" if number else f"{name}.svg"
+            shutil.copyfile(folder / word, RESULTS / picture)
+            parts.append(f"![Results of {name}](../experiments/results/{picture})")
         else:
             parts.append((folder / f"{word}.md").read_text(encoding="utf-8").strip())
     parts.append(verdict_table(results))

@@ -2,6 +2,7 @@ set(sources
   compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
   peer_protocol.cpp peer_recorder.cpp peer_registration.cpp public_copies.cpp shared_scaler_mean.cpp
   edge_references.cpp stale_rounds.cpp peer_search.cpp peer_state.cpp
+  means/gradient_buckets.cpp means/stripes.cpp means/summed_mean.cpp
   elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp
   elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/quorum.cpp
   elastic/repeatable_mean.cpp
@@ -13,7 +14,7 @@ gossamer_library(gossamer_peers SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_server)
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_peer_process
-    SOURCES peer_process.cpp peer_process_members.cpp
+    SOURCES peer_process.cpp peer_process_exchange.cpp peer_process_members.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
           gossamer_client gossamer_server gossamer_peers)
 endif()

@@ -1,7 +1,6 @@
 #include "peers/compressed_mean.h"
 
 #include <algorithm>
-#include <cmath>
 #include <iterator>
 #include <optional>
 #include <stdexcept>
@@ -10,8 +9,12 @@
 #include "comms/topologies/route_checks.h"
 #include "compression/qsgd_schedule.h"
 #include "compression/tensor_ways.h"
+#include "compression/trial.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/gradient_exchange.h"
+#include "peers/means/stripes.h"
+#include "peers/means/summed_mean.h"
 #include "peers/payload_mean.h"
 #include "peers/shared_scaler_mean.h"
 
@@ -25,6 +28,8 @@ bool passes_chunks(const Topology& topology, int world_size) {
 
 bool can_take(MeanForm form, const Options& options, const Topology& topology, const ParameterLayout& layout,
               int world_size) {
+  if (form == MeanForm::plain) return true;
+  if (form == MeanForm::shared_factors) return can_share_factors(options);
   if (is_added(options, "topology.name") && !reduces_then_copies(topology, world_size))
     return form == MeanForm::gather;
   switch (form) {
@@ -36,8 +41,9 @@ bool can_take(MeanForm form, const Options& options, const Topology& topology, c
     }
     case MeanForm::shared_scaler:
       return passes_chunks(topology, world_size) && can_share_scalers(options, layout, world_size);
+    default:
+      return topology.links_all_ranks() && world_size > 1 && can_recompress_chunks(options, layout, 0);
   }
-  return false;
 }
 
 // Without a residual, each hop adds its error to that of the hops before. Coarse methods that favour large
@@ -57,30 +63,54 @@ bool error_grows_by_hop(const Options& options) {
   return is_coarse && options.text("privacy.mechanism") != "none";
 }
 
-// A sum of sparse vectors is dense, so each hop would drop most of what the earlier ones have chosen.
-bool gathers_sparse_messages(const Options& options, const ParameterLayout& layout, int world_size) {
-  constexpr double kMostShareOfBytes = 0.5, kFloatBits = 32;
-  const std::string& method = options.text("compression.up");
-  if (options.text("compression.all_reduce") != "sparse" || (method != "dgc" && method != "top_k"))
-    return false;
-  const double density = options.real("compression." + method + ".density");
-  const bool has_signs = method == "dgc" && options.text("compression.dgc.values") == "signs";
-  const double index_bits = 1.5 - std::log2(density);  // sparse_indices.h
-  const double sparse_bits = density * (index_bits + (has_signs ? 1 : kFloatBits));
-  const TensorWays ways(options);
-  double message = 0, plain = 0;
-  for (const TensorSpec& tensor : layout.tensors()) {
-    const auto floats = static_cast<double>(tensor.travels() ? tensor.size : 0);
-    message += floats * (ways.of(tensor) == TensorWay::compressed ? sparse_bits : kFloatBits);
-    plain += floats * kFloatBits;
-  }
-  // A peer sends p - 1 messages, in place of 2 (p - 1) / p whole vectors.
-  return message * world_size / 2 <= kMostShareOfBytes * plain;
+CompressedMeanCost cost_in(MeanForm form, const Options& options, const ParameterLayout& layout,
+                           const Topology& topology, int world_size) {
+  if (form == MeanForm::shared_scaler) return shared_scaler_cost(options, layout, topology, world_size);
+  if (form == MeanForm::shared_factors || form == MeanForm::plain)
+    return {form, summed_mean_bytes(options, layout, topology, world_size, form), true};
+  return payload_mean_cost(options, layout, topology, world_size, form);
 }
 
-// None: auto or sparse.
+// The rule of auto.
+MeanForm form_by_bytes(const Options& options, const ParameterLayout& layout, const Topology& topology,
+                       int world_size) {
+  if (!can_take(MeanForm::reduce_scatter, options, topology, layout, world_size)) return MeanForm::gather;
+  const auto bytes = [&](MeanForm form) {
+    return cost_in(form, options, layout, topology, world_size).bytes;
+  };
+  if (bytes(MeanForm::gather) <= bytes(MeanForm::reduce_scatter)) return MeanForm::gather;
+  if (!error_grows_by_hop(options)) return MeanForm::reduce_scatter;
+  return can_take(MeanForm::shared_scaler, options, topology, layout, world_size) ? MeanForm::shared_scaler
+                                                                                  : MeanForm::gather;
+}
+
+// A sum of sparse vectors is dense, so compressing it again drops most of what the peers have chosen: once in
+// stripes, and at every hop of a reduce-scatter. Such messages are gathered while that saves enough.
+MeanForm fitted_form(const Options& options, const ParameterLayout& layout, const Topology& topology,
+                     int world_size) {
+  constexpr double kMostShareBesideStripes = 0.125, kMostShareBesideHops = 0.5;
+  const auto bytes = [&](MeanForm form) {
+    return static_cast<double>(expected_bytes_of_mean(options, layout, topology, world_size, form));
+  };
+  const double plain = bytes(MeanForm::plain), gathered = bytes(MeanForm::gather);
+  const bool is_sparse = options.text("compression.up") == "dgc" || options.text("compression.up") == "top_k";
+  MeanForm form = MeanForm::gather;
+  if (can_share_factors(options) && (is_sync_sgd(options) || gathered > kMostShareBesideHops * plain)) {
+    form = MeanForm::shared_factors;
+  } else if (can_take(MeanForm::stripes, options, topology, layout, world_size) &&
+             !error_grows_by_hop(options)) {
+    if (gathered > std::max(bytes(MeanForm::stripes), is_sparse ? kMostShareBesideStripes * plain : 0))
+      form = MeanForm::stripes;
+  } else if (!is_sparse || gathered > kMostShareBesideHops * plain) {
+    form = form_by_bytes(options, layout, topology, world_size);
+  }
+  return world_size == 1 || bytes(form) < plain ? form : MeanForm::plain;
+}
+
+// None: auto or fitted.
 std::optional<MeanForm> form_named(const std::string& name) {
-  for (const MeanForm form : {MeanForm::gather, MeanForm::reduce_scatter, MeanForm::shared_scaler}) {
+  for (const MeanForm form : {MeanForm::gather, MeanForm::reduce_scatter, MeanForm::shared_scaler,
+                              MeanForm::stripes, MeanForm::shared_factors}) {
     if (name == name_of(form)) return form;
   }
   return std::nullopt;
@@ -96,6 +126,12 @@ const char* name_of(MeanForm form) noexcept {
       return "reduce_scatter";
     case MeanForm::shared_scaler:
       return "shared_scaler";
+    case MeanForm::stripes:
+      return "stripes";
+    case MeanForm::shared_factors:
+      return "shared_factors";
+    case MeanForm::plain:
+      return "plain values";
   }
   return "";
 }
@@ -112,8 +148,35 @@ Result<std::monostate> CompressedMean::restore(std::span<const float> left_out) 
 CompressedMeanCost cost_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                            const Topology& topology, int world_size) {
   const MeanForm form = form_of_compressed_mean(options, layout, topology, world_size);
-  return form == MeanForm::shared_scaler ? shared_scaler_cost(options, layout, topology, world_size)
-                                         : payload_mean_cost(options, layout, topology, world_size, form);
+  return cost_in(form, options, layout, topology, world_size);
+}
+
+std::size_t expected_bytes_of_mean(const Options& options, const ParameterLayout& layout,
+                                   const Topology& topology, int world_size, MeanForm form) {
+  constexpr double kHeaderFloats = 4;  // a length, a count, and the one value that always travels
+  const CompressedMeanCost most = cost_in(form, options, layout, topology, world_size);
+  if (most.known) return most.bytes;
+  const double share = try_compressor(options, up_compressors(), kAfterWarmUp).bytes;
+  const TensorWays ways(options);
+  double floats = 0;
+  for (const TensorSpec& tensor : layout.tensors()) {
+    const auto size = static_cast<double>(tensor.size);
+    if (tensor.travels())
+      floats += ways.of(tensor) == TensorWay::compressed ? share * size + kHeaderFloats : size;
+  }
+  return static_cast<std::size_t>(static_cast<double>(most.bytes) * floats /
+                                  static_cast<double>(layout.size()));
+}
+
+RoutedMessages messages_of_mean(const Options& options, const ParameterLayout& layout,
+                                const Topology& topology, int world_size, MeanForm form) {
+  RoutedMessages messages{{}, expected_bytes_of_mean(options, layout, topology, world_size, form)};
+  const auto stripes = form == MeanForm::stripes ? cut_into_stripes(options, layout, world_size).size() : 0;
+  for (Rank rank = 0; rank < world_size; ++rank) {
+    messages.routes.push_back(stripes > 0 ? routes_of_stripes(layout, stripes, rank, world_size)
+                                          : routes_of_compressed_mean(topology, rank, world_size, form));
+  }
+  return messages;
 }
 
 MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
@@ -127,15 +190,7 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
                         " sends cannot be passed on chunk by chunk; use gather");
     return *form;
   }
-  if (gathers_sparse_messages(options, layout, world_size)) return MeanForm::gather;
-  if (!can_take(MeanForm::reduce_scatter, options, topology, layout, world_size)) return MeanForm::gather;
-  const auto bytes = [&](MeanForm form) {
-    return payload_mean_cost(options, layout, topology, world_size, form).bytes;
-  };
-  if (bytes(MeanForm::gather) <= bytes(MeanForm::reduce_scatter)) return MeanForm::gather;
-  if (!error_grows_by_hop(options)) return MeanForm::reduce_scatter;
-  return can_take(MeanForm::shared_scaler, options, topology, layout, world_size) ? MeanForm::shared_scaler
-                                                                                  : MeanForm::gather;
+  return (name == "fitted" ? fitted_form : form_by_bytes)(options, layout, topology, world_size);
 }
 
 MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
@@ -146,6 +201,9 @@ MeanForm possible_form_of_compressed_mean(const Options& options, const Paramete
 }
 
 Routes routes_of_compressed_mean(const Topology& topology, Rank self, int world_size, MeanForm form) {
+  if (form == MeanForm::stripes) return stripe_routes(self, world_size, world_size, 0);
+  if (form == MeanForm::shared_factors || form == MeanForm::plain)
+    return routes_of_summed_mean(topology, self, world_size, form);
   Routes routes = form == MeanForm::reduce_scatter ? topology.all_reduce_routes(self, world_size).back()
                                                    : topology.gather_routes(self, world_size);
   if (form != MeanForm::shared_scaler) return routes;
@@ -168,8 +226,9 @@ std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, con
                                                      MeanForm form) {
   if (form == MeanForm::shared_scaler)
     return std::make_unique<SharedScalerMean>(options, layout, topology, self, world_size);
-  return std::make_unique<PayloadMean>(options, layout, topology, self, world_size,
-                                       form == MeanForm::reduce_scatter);
+  if (form == MeanForm::shared_factors || form == MeanForm::plain)
+    return make_summed_mean(options, layout, topology, self, world_size, form);
+  return std::make_unique<PayloadMean>(options, layout, topology, self, world_size, form);
 }
 
 }  // namespace gossamer

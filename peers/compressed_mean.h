@@ -16,6 +16,9 @@ enum class MeanForm {
   reduce_scatter,  // along a ring: each chunk's mean so far is compressed again at every hop, and once
                    // complete
   shared_scaler,   // TernGrad: sums of whole numbers, in units that all have agreed on
+  stripes,         // each rank owns a stripe: it gets all ranks' messages for it, and compresses their sum
+  shared_factors,  // PowerSGD: two sums of floats, one for each factor
+  plain,           // a sum of floats, after any momentum correction
 };
 const char* name_of(MeanForm form) noexcept;
 
@@ -47,8 +50,7 @@ class CompressedMean : public MessageHandler {
   FloatBuffer leftovers_;
 };
 
-// gather or reduce_scatter, whichever sends fewer bytes, unless compression.all_reduce says which form, or
-// the method's error would grow from hop to hop.
+// The form that compression.all_reduce names, or that its rule chooses (docs/compression.md).
 // Throws ConfigError where that is impossible.
 MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                  const Topology& topology, int world_size);
@@ -75,7 +77,13 @@ struct CompressedMeanCost {
 CompressedMeanCost cost_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                            const Topology& topology, int world_size);
 
-// Along which its messages go.
+// The same in this form, with an estimate for messages whose length depends on their values.
+std::size_t expected_bytes_of_mean(const Options& options, const ParameterLayout& layout,
+                                   const Topology& topology, int world_size, MeanForm form);
+RoutedMessages messages_of_mean(const Options& options, const ParameterLayout& layout,
+                                const Topology& topology, int world_size, MeanForm form);
+
+// Along which its messages go; for stripes, as if each rank owned one.
 Routes routes_of_compressed_mean(const Topology& topology, Rank self, int world_size, MeanForm form);
 
 }  // namespace gossamer

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "compression/state_migration.h"
+#include "peers/means/stripes.h"
 
 namespace gossamer {
 namespace {
@@ -27,6 +28,16 @@ bool can_recompress(const Compressor& compressor) {
   return compressor.state_floats() == 0 || compressor.traits().telescopes || compressor.traits().fades;
 }
 
+std::vector<ParameterLayout> chunks_of(const Options& options, const ParameterLayout& layout,
+                                       const Topology& topology, int world_size, MeanForm form) {
+  if (form == MeanForm::stripes) return cut_into_stripes(options, layout, world_size);
+  const bool scatter = form == MeanForm::reduce_scatter;
+  const ShardPlan plan(layout, scatter ? routes_of_compressed_mean(topology, 0, world_size, form).chunks : 1);
+  std::vector<ParameterLayout> chunks;
+  for (std::size_t s = 0; s < plan.shards(); ++s) chunks.push_back(plan.layout(s));
+  return chunks;
+}
+
 }  // namespace
 
 bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks) {
@@ -36,38 +47,35 @@ bool can_recompress_chunks(const Options& options, const ParameterLayout& layout
 
 CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout,
                                      const Topology& topology, int world_size, MeanForm form) {
-  const bool scatter = form == MeanForm::reduce_scatter;
-  const ShardPlan plan(layout, scatter ? routes_of_compressed_mean(topology, 0, world_size, form).chunks : 1);
   CompressedMeanCost cost{form, 0, true};
-  for (std::size_t s = 0; s < plan.shards(); ++s) {
-    const auto payload = up_compressors().make(options, plan.layout(s))->payload_bytes();
+  for (const ParameterLayout& chunk : chunks_of(options, layout, topology, world_size, form)) {
+    const auto payload = up_compressors().make(options, chunk)->payload_bytes();
     cost.known = cost.known && payload;
-    cost.bytes += kMessagePrefixBytes + kWeightBytes + payload.value_or(plan.range(s).size * sizeof(float));
+    cost.bytes += kMessagePrefixBytes + kWeightBytes + payload.value_or(chunk.size() * sizeof(float));
   }
   const auto peers = static_cast<std::size_t>(world_size);
-  cost.bytes *= (peers - 1) * (scatter ? 2 : peers);
+  cost.bytes *= (peers - 1) * (form == MeanForm::gather ? peers : 2);
   return cost;
 }
 
 PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology,
-                         Rank self, int world_size, bool reduce_scatter)
+                         Rank self, int world_size, MeanForm form)
     : self_(self),
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
-      routes_(routes_of_compressed_mean(topology, self, world_size,
-                                        reduce_scatter ? MeanForm::reduce_scatter : MeanForm::gather)),
-      reducing_stages_(reduce_scatter ? routes_.stages.size() / 2 : 0),
+      summands_(form == MeanForm::stripes ? static_cast<float>(world_size) : 1),
       migration_(std::make_shared<StateMigration>()),
       messages_(static_cast<std::size_t>(world_size)) {
-  const ShardPlan plan(layout, reduce_scatter ? routes_.chunks : 1);
-  std::size_t state_floats = 0;
-  for (std::size_t s = 0; s < plan.shards(); ++s) {
-    const ShardPlan::Range range = plan.range(s);
-    chunks_.push_back(
-        {up_compressors().make(options, plan.layout(s)), range.begin, range.size, state_floats, 0});
-    migration_->add(options, plan.layout(s), *chunks_.back().compressor);
+  std::size_t begin = 0, state_floats = 0;
+  for (const ParameterLayout& chunk : chunks_of(options, layout, topology, world_size, form)) {
+    chunks_.push_back({up_compressors().make(options, chunk), begin, chunk.size(), state_floats, 0});
+    migration_->add(options, chunk, *chunks_.back().compressor);
+    begin += chunk.size();
     state_floats += chunks_.back().compressor->state_floats();
-    most_bytes_ = std::max(most_bytes_, most_message_bytes(range.size));
+    most_bytes_ = std::max(most_bytes_, most_message_bytes(chunk.size()));
   }
+  routes_ = form == MeanForm::stripes ? routes_of_stripes(layout, chunks_.size(), self, world_size)
+                                      : routes_of_compressed_mean(topology, self, world_size, form);
+  if (form != MeanForm::gather) reducing_stages_ = routes_.stages.size() / 2;
   // Uncompressed chunks may have made a stored run gather. One more float tells its residual from ours.
   keep_leftovers(state_floats + (migration_->is_needed() ? 1 : 0));
 }
@@ -99,8 +107,7 @@ void PayloadMean::begin(std::span<float> vector, float weight, MessageContext co
   vector_ = vector;
   own_weight_ = weight;
   context_ = context;
-  rng_.emplace(seed_, Purpose::compression, static_cast<std::uint64_t>(self_),
-               static_cast<std::uint64_t>(context.round));
+  rng_.emplace(seed_, Purpose::compression, static_cast<std::uint64_t>(self_), context.stream());
   for (Chunk& chunk : chunks_) chunk.weight = weight;
   std::ranges::fill(messages_, SharedBytes());
   if (!is_reduce_scatter()) messages_[static_cast<std::size_t>(self_)] = encode(chunks_.front());
@@ -113,9 +120,9 @@ SharedBytes PayloadMean::outgoing(std::size_t stage, const Send& send) {
   if (stage < reducing_stages_) return encode(chunk);
   SharedBytes& complete = messages_[number];
   if (complete.size() == 0) {
+    if (summands_ != 1) std::ranges::for_each(values_of(chunk), [by = summands_](float& x) { x *= by; });
     complete = encode(chunk);
-    const auto decoded =
-        chunk.compressor->decompress(decode(chunk, complete).value().content, values_of(chunk));
+    const auto decoded = decode_complete(chunk, decode(chunk, complete).value().content);
     if (!decoded) throw std::logic_error("PayloadMean: " + decoded.fault().reason);
   }
   return complete;
@@ -133,7 +140,7 @@ Result<std::monostate> PayloadMean::take(std::size_t, const Receive& receive, Sh
   const std::span<float> values = values_of(chunk);
   if (receive.combine == Combine::copy) {
     messages_[number] = std::move(message);
-    return chunk.compressor->decompress(decoded.value().content, values);
+    return decode_complete(chunk, decoded.value().content);
   }
   const float total = chunk.weight + decoded.value().weight;
   const float own = total > 0 ? chunk.weight / total : 0;
@@ -180,6 +187,12 @@ SharedBytes PayloadMean::encode(Chunk& chunk) {
   std::memcpy(message.data(), &chunk.weight, kWeightBytes);
   std::ranges::copy(compressed.payload.bytes, message.begin() + kWeightBytes);
   return SharedBytes::of(std::move(message));
+}
+
+Result<std::monostate> PayloadMean::decode_complete(const Chunk& chunk, const Compressed& content) const {
+  if (summands_ == 1) return chunk.compressor->decompress(content, values_of(chunk));
+  std::ranges::fill(values_of(chunk), 0.0F);
+  return chunk.compressor->decompress_add(content, 1 / summands_, values_of(chunk));
 }
 
 Result<PayloadMean::Content> PayloadMean::decode(const Chunk& chunk, const SharedBytes& message) {

@@ -17,7 +17,12 @@ class StateMigration;
 class PayloadMean final : public CompressedMean {
  public:
   PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
-              int world_size, bool reduce_scatter);
+              int world_size, bool reduce_scatter)
+      : PayloadMean(options, layout, topology, self, world_size,
+                    reduce_scatter ? MeanForm::reduce_scatter : MeanForm::gather) {}
+  // gather, reduce_scatter or stripes.
+  PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
+              int world_size, MeanForm form);
 
   const Routes& routes() const noexcept override { return routes_; }
   void begin(std::span<float> vector, float weight, MessageContext context) override;
@@ -43,6 +48,7 @@ class PayloadMean final : public CompressedMean {
 
   bool is_reduce_scatter() const noexcept { return reducing_stages_ > 0; }
   SharedBytes encode(Chunk& chunk);
+  Result<std::monostate> decode_complete(const Chunk& chunk, const Compressed& content) const;
   static Result<Content> decode(const Chunk& chunk, const SharedBytes& message);
   std::span<float> values_of(const Chunk& chunk) const { return vector_.subspan(chunk.begin, chunk.size); }
 
@@ -51,6 +57,8 @@ class PayloadMean final : public CompressedMean {
   std::vector<Chunk> chunks_;  // gather: one
   Routes routes_;
   std::size_t reducing_stages_ = 0;  // before them a chunk is a mean so far
+  // A complete stripe travels as a sum, so that its owner's residual counts as much as the others'.
+  float summands_ = 1;
   std::size_t most_bytes_ = 0;
   std::shared_ptr<StateMigration> migration_;
 
@@ -63,7 +71,7 @@ class PayloadMean final : public CompressedMean {
 
 // Whether means so far may be compressed again, and the layout cut into as many chunks.
 bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks);
-// Of gather or reduce_scatter.
+// Of gather, reduce_scatter or stripes.
 CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout,
                                      const Topology& topology, int world_size, MeanForm form);
 

@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "client/intervals.h"
-#include "client/trainers/gradient_compression.h"
+#include "client/trainers/training_rules.h"
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_ended.h"
 #include "core/settings/agreed_digest.h"
+#include "peers/peer_process_exchange.h"
 
 namespace gossamer {
 namespace {
@@ -113,7 +114,8 @@ void PeerProcess::perform(const PeerProtocol::Leave& farewell) {
 void PeerProcess::perform(const PeerProtocol::Warn& warning) { log_warning(warning.text); }
 
 void PeerProcess::begin_exchange(AllReduce& all_reduce) {
-  ExchangeSettings settings = exchange_settings(options_, client_.model());
+  ExchangeSettings settings =
+      StepPlan(options_, client_.model(), *topology_, all_reduce.world_size()).settings_of(all_reduce.self());
   settings.stopwatch = &stopwatch_;
   settings.may_overlap = true;
   exchange_.emplace(all_reduce, *topology_, std::move(settings), [this](int turns) { wait_for_step(turns); });

@@ -8,6 +8,7 @@
 #include "core/logging.h"
 #include "peers/peer_coordinator.h"
 #include "peers/peer_process.h"
+#include "peers/peer_process_exchange.h"
 #include "peers/peer_state.h"
 
 namespace gossamer {
@@ -105,7 +106,9 @@ void PeerProcess::begin_anew(const Frame& model) {
   TrainingState& state = protocol_->state_of(self());
   if (!compresses_gradients(options_)) return;
   TrainingState zeros;
-  exchange_settings(options_, client_.model()).compression->end_round(zeros);
+  const auto all = static_cast<int>(options_.integer("data.clients"));
+  const ExchangeSettings fresh = StepPlan(options_, client_.model(), *topology_, all).settings_of(0);
+  fresh.means ? fresh.means->end_round(zeros) : fresh.compression->end_round(zeros);
   if (state.size() >= zeros.size()) std::ranges::move(zeros, state.begin());
 }
 

@@ -18,7 +18,7 @@ namespace {
 
 bool compresses(const Options& options) { return options.text("compression.up") != "none"; }
 
-// A trainer's state is vectors as long as the parameters (GradientCompression::end_round(), then moments),
+// A trainer's state is vectors as long as the parameters (GradientExchange::end_round(), then moments),
 // and the number of steps if there are moments (LocalWork::keep_optimizer()).
 Result<std::monostate> restore_state(std::span<const float> kept, std::size_t parameters,
                                      std::vector<FloatBuffer>& state) {

@@ -19,7 +19,7 @@
 namespace gossamer {
 namespace {
 
-// That of GradientCompression if no layer travels as factors.
+// That of GradientCompression if no layer travels as factors, or that of GradientMeans.
 std::size_t most_gradient_memory(const Options& options, const ParameterLayout& layout) {
   const auto bucket =
       static_cast<std::size_t>(options.integer("algorithm.sync_sgd.bucket_kb")) * 1024 / sizeof(float);
@@ -30,6 +30,7 @@ std::size_t most_gradient_memory(const Options& options, const ParameterLayout& 
       floats += up_compressors().make(options, layout_of_part(tensor, count))->state_floats();
     });
   }
+  floats = std::max(floats, up_compressors().make(options, layout)->state_floats());
   return (floats / layout.parameter_count() + 1) * layout.parameter_count();
 }
 
@@ -58,8 +59,8 @@ FloatBuffer regrouped_residual(const Options& options, const ParameterLayout& la
       StateMigration(from->pieces(), to->pieces(), to->left_out().size()).convert(from->left_out());
   // The residual at the k-th of p hops counts k / p, so a longer ring would send it several times.
   const auto times = [&](int peers) {
-    const bool gathers = form_of_compressed_mean(options, layout, *topology, peers) == MeanForm::gather;
-    return gathers ? 1 : static_cast<float>(peers + 1) / 2;
+    const bool hops = form_of_compressed_mean(options, layout, *topology, peers) == MeanForm::reduce_scatter;
+    return hops ? static_cast<float>(peers + 1) / 2 : 1;
   };
   const float factor = std::min(1.0F, times(before) / times(now));
   for (float& value : moved) value *= factor;
@@ -92,16 +93,17 @@ FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layou
   const auto before = static_cast<int>(states.size()),
              now = static_cast<int>(options.integer("data.clients"));
   // Peers that make their steps together add up shares of one gradient, and have one optimizer: each value of
-  // it is the same on all of them, or 0 on all but one.
+  // it is the same on all of them, or 0 on all but one, or under momentum correction an estimate of each.
   const bool together = rules_of_algorithm(options).traits.exchanges_gradients;
   for (std::size_t i = layout.size(); i < state.size(); ++i) {
     if (state[i] == kMigratedMark) continue;
     double sum = 0;
+    int holders = 0;
     for (const std::span<const float> one : states) {
       sum += one[i];
-      if (one[i] != 0) state[i] = one[i];
+      holders += one[i] != 0 ? 1 : 0;
     }
-    if (!together || i < moments) state[i] = static_cast<float>(sum / (together ? now : before));
+    state[i] = static_cast<float>(sum / (!together ? before : i < moments ? now : std::max(holders, 1)));
   }
   if (together || !keeps_state(options)) return state;
   const auto begin = state.begin() + static_cast<std::ptrdiff_t>(layout.size());

@@ -104,8 +104,7 @@ std::size_t SharedScalerMean::most_bytes() const noexcept {
 
 void SharedScalerMean::begin(std::span<float> vector, float weight, MessageContext context) {
   vector_ = vector;
-  Rng rng(seed_, Purpose::compression, static_cast<std::uint64_t>(self_),
-          static_cast<std::uint64_t>(context.round));
+  Rng rng(seed_, Purpose::compression, static_cast<std::uint64_t>(self_), context.stream());
   key_ = rng.bits64();
   std::ranges::fill(statistics_, std::vector<float>());
   std::vector<float>& own = statistics_[static_cast<std::size_t>(self_)];

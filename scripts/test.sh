@@ -160,7 +160,7 @@ declare -A slow_tests=(
   [kills]='^network\.(kills|mortal_ddp)$'
   [experiments-fedavg]='^experiments\.(fed|digits|pruned)'
   [experiments-privacy]='^experiments\.dp_'
-  [experiments-methods]='^experiments\.(every_method|adaptive_tau|easgd|stragglers|sync_grid|compression|codistillation)'
+  [experiments-methods]='^experiments\.(every_method|adaptive_tau|easgd|stragglers|sync_grid|many_peers|compression|codistillation)'
 )
 
 # Many of these tests wait for processes and sockets, so one more job than cores keeps the cores busy.

@@ -238,6 +238,7 @@ void PeerLoop::time_steps(VirtualPeers::StepExchange floats) {
     for (std::size_t i = 0; i < step.size(); ++i) ready_[i] += step[i];
     wires_.all_reduce(*topology_, floats.summed, common_round(), ready_);
     wires_.gather(*topology_, floats.gathered, common_round(), ready_);
+    for (const RoutedMessages& mean : floats.means) wires_.pass(mean, common_round(), ready_);
   }
 }
 

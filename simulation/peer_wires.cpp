@@ -56,6 +56,21 @@ void PeerWires::gather(const Topology& topology, std::size_t count, Round round,
   follow(routes, count, (count + at.size() - 1) / at.size(), round, at);
 }
 
+void PeerWires::pass(const RoutedMessages& collective, Round round, std::span<Seconds> at) {
+  std::size_t sends = 0;
+  for (const Routes& own : collective.routes) {
+    for (const Stage& stage : own.stages) sends += stage.sends.size();
+  }
+  for (std::size_t stage = 0; sends > 0 && stage < collective.routes[0].stages.size(); ++stage) {
+    std::vector<Message> messages;
+    for (std::size_t rank = 0; rank < at.size(); ++rank) {
+      for (const Send& send : collective.routes[rank].stages[stage].sends)
+        messages.push_back({static_cast<ClientId>(rank), send.to, collective.bytes / sends, at[rank]});
+    }
+    deliver(std::move(messages), round, at);
+  }
+}
+
 void PeerWires::follow(const std::vector<Routes>& routes, std::size_t count, std::size_t chunk, Round round,
                        std::span<Seconds> at) {
   for (std::size_t stage = 0; stage < routes[0].stages.size(); ++stage) {

@@ -32,6 +32,8 @@ class PeerWires {
   void all_reduce(const Topology& topology, std::size_t count, Round round, std::span<Seconds> at);
   // The same for a gather of `count` elements in equal shares.
   void gather(const Topology& topology, std::size_t count, Round round, std::span<Seconds> at);
+  // The same for a collective of messages, as if all were equally long.
+  void pass(const RoutedMessages& collective, Round round, std::span<Seconds> at);
 
  private:
   struct Transfer {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "client/descriptions.h"
-#include "client/trainers/gradient_compression.h"
 #include "comms/collectives/in_process_link.h"
+#include "peers/peer_process_exchange.h"
 
 namespace gossamer {
 namespace {
@@ -34,11 +34,13 @@ PooledPeers::PooledPeers(const Options& options, const FederatedData& data, Trai
     if (broken_) throw WorkCalledOff();
     if (turns > kBusyTurns) std::this_thread::yield();
   };
+  const StepPlan plan(options, pool.clients().front()->model(), *topology_, peers);
+  step_floats_ = plan.floats();
+  step_means_ = plan.means();
   for (auto& link : make_in_process_links(*topology_, peers)) {
     gradient_sums_.push_back(make_all_reduce(*topology_, std::move(link)));
     exchanges_.push_back(std::make_unique<GradientExchange>(
-        *gradient_sums_.back(), *topology_, exchange_settings(options, pool.clients().front()->model()),
-        idle));
+        *gradient_sums_.back(), *topology_, plan.settings_of(gradient_sums_.back()->self()), idle));
   }
 }
 
@@ -81,8 +83,7 @@ Result<PrivateUpdate> PooledPeers::outcome(ClientId client) {
 VirtualPeers::StepExchange PooledPeers::wait_for_all() {
   for (const auto& training : training_) training.update.wait();
   if (first_failure_) std::rethrow_exception(first_failure_);  // the others were only called off
-  const StepFloats floats = floats_of_step(options_, pool_.clients().front()->model());
-  return {floats.summed, floats.gathered, common_steps_per_round(options_, data_)};
+  return {step_floats_.summed, step_floats_.gathered, common_steps_per_round(options_, data_), step_means_};
 }
 
 ExchangeBytes PooledPeers::take_bytes(ClientId client) {

@@ -47,6 +47,8 @@ class PooledPeers final : public VirtualPeers {
   // By client; the first two are empty if peers exchange no gradients.
   std::vector<std::unique_ptr<AllReduce>> gradient_sums_;
   std::vector<std::unique_ptr<GradientExchange>> exchanges_;
+  StepFloats step_floats_;
+  std::vector<RoutedMessages> step_means_;
   std::vector<Training> training_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 #include "peers/peer_protocol.h"
 
@@ -16,6 +17,7 @@ class VirtualPeers {
     std::size_t summed = 0;
     std::size_t gathered = 0;
     std::int64_t steps = 1;  // per round
+    std::span<const RoutedMessages> means{};
   };
   virtual ~VirtualPeers() = default;
 

@@ -86,8 +86,8 @@ void give_whole(Gradients& gradients, Model& model, GradientFlow& flow) {
     const std::span<const float> gradient = gradients.of(i);
     if (!gradient.empty()) {
       flow.copy_in(spec, gradient);
-    } else {  // the loss does not depend on it
-      flow.cut(spec, [](std::size_t, std::span<float> values) { std::ranges::fill(values, 0.0F); });
+    } else {
+      flow.skip(spec);
     }
   }
 }

@@ -137,14 +137,22 @@ std::int64_t DeviceTrainer::steps(const TrainTask& task) const {
 
 // Nothing in it waits for the device but the copies of batches.
 void DeviceTrainer::compute_gradient(const at::Tensor& loss_sum) {
+  double counted = 0;  // the share of the batch's labels that is not ignored
+  bool has_ignored = false;
   for (bool last = false; !last;) {
     const Minibatches::Part& part = batches_.next();
     const at::Tensor loss = loss_in(settings_.precision, *model_, part.features.to(device_), part.labels.to(device_));
-    const double share = static_cast<double>(part.examples) / static_cast<double>(part.batch_examples);
+    const bool is_whole = part.first && part.last;
+    const double share = is_whole ? 1 : part.counted / static_cast<double>(part.batch_examples);
+    counted += share;
+    has_ignored |= !is_whole && part.counted != static_cast<float>(part.examples);
     (share == 1 ? loss : loss * share).backward();
     loss_sum.add_(loss.detach(), static_cast<double>(part.examples));
     samples_ += part.examples;
     last = part.last;
+  }
+  for (const at::Tensor& parameter : model_->parameters()) {
+    if (has_ignored && counted > 0 && parameter.grad().defined()) parameter.grad().div_(counted);
   }
 }
 

@@ -86,7 +86,7 @@ void EarlyGradients::give(std::size_t parameter, GradientFlow& flow) {
   if (gradient.defined()) {
     flow.copy_in(spec, {gradient.contiguous().data_ptr<float>(), spec.size});
   } else {
-    flow.cut(spec, [](std::size_t, std::span<float> values) { std::ranges::fill(values, 0.0F); });
+    flow.skip(spec);
   }
 }
 

@@ -1,5 +1,7 @@
 #include "client/trainers/factor_rule.h"
 
+#include <algorithm>
+
 #include "compression/compressor.h"
 #include "core/model.h"
 
@@ -17,6 +19,7 @@ constexpr std::size_t kRowsTimesShorter = 2;
 
 DenseWay FactorRule::way_of(const TensorSpec& weight) const noexcept {
   if (batch == 0 || weight.shape.size() != 2) return DenseWay::gradient;
+  if (std::ranges::count(compressed, weight.offset) > 0) return DenseWay::gradient;
   if (first_peers > 0) return FactorRule{first_peers, batch, shortest}.way_of(weight);
   const std::size_t factors = table_of(weight);
   if (shortest) return factors < weight.size ? DenseWay::factors : DenseWay::gradient;

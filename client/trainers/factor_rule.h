@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <vector>
 
 #include "core/layout.h"
 #include "core/options.h"
@@ -31,6 +32,7 @@ struct FactorRule {
   bool shortest = false;  // whatever is the fewest floats
   // If not 0, the ways are chosen for so many peers: a resumed run's residuals belong to its first ways.
   std::size_t first_peers = 0;
+  std::vector<std::size_t> compressed{};  // offsets of weights whose compressed gradient is the shorter way
 
   DenseWay way_of(const TensorSpec& weight) const noexcept;
   // Of a layer that has factors: how many there are to an example, and of all peers.

@@ -4,7 +4,6 @@
 #include <cstring>
 #include <utility>
 
-#include "client/trainers/foreign_state.h"
 #include "client/trainers/gradient_exchange.h"
 #include "client/trainers/gradient_parts.h"
 #include "client/trainers/trainer.h"
@@ -37,7 +36,7 @@ GradientCompression::GradientCompression(const Options& options, const Model& mo
   }
   const std::size_t marks = migration_->is_needed() ? 1 : 0;
   for (auto& [offset, part] : parts_) part.memory += marks;
-  memory_.assign((marks + memory + trained_ - 1) / trained_ * trained_, 0.0F);
+  memory_.assign(padded_memory(marks + memory, trained_), 0.0F);
   std::fill_n(memory_.begin(), marks, kMigratedMark);
 }
 
@@ -47,24 +46,14 @@ void GradientCompression::begin_round(ClientId client, Round round, TrainingStat
       Rng(seed_, Purpose::compression, static_cast<std::uint64_t>(client), static_cast<std::uint64_t>(round));
   if (memory_.empty() || state.empty()) return;
   const bool is_old = migration_->is_needed() && (state[0].empty() || state[0][0] != kMigratedMark);
-  const std::size_t pieces = ((is_old ? migration_->old_floats() : memory_.size()) + trained_ - 1) / trained_;
-  if (state.size() < pieces ||
-      std::any_of(state.begin(), state.begin() + static_cast<std::ptrdiff_t>(pieces),
-                  [&](const FloatBuffer& piece) { return piece.size() != trained_; }))
-    throw ForeignState(client);
-  for (std::size_t i = 0; i < pieces; ++i) std::ranges::copy(state[i], memory_.begin() + i * trained_);
-  state.erase(state.begin(), state.begin() + static_cast<std::ptrdiff_t>(pieces));
+  const std::size_t stored = is_old ? padded_memory(migration_->old_floats(), trained_) : memory_.size();
+  take_memory(state, std::span(memory_).first(stored), trained_, client);
   if (!is_old) return;
   std::ranges::copy(migration_->convert(memory_), memory_.begin() + 1);
   memory_[0] = kMigratedMark;
 }
 
-void GradientCompression::end_round(TrainingState& state) {
-  for (std::size_t end = memory_.size(); end > 0; end -= trained_) {
-    const std::span<const float> piece = std::span(memory_).subspan(end - trained_, trained_);
-    state.emplace(state.begin(), piece.begin(), piece.end());
-  }
-}
+void GradientCompression::end_round(TrainingState& state) { put_memory(state, memory_, trained_); }
 
 void GradientCompression::encode(std::size_t offset, std::span<const float> gradient,
                                  std::span<float> message) {

@@ -19,7 +19,8 @@ class StateMigration;
 
 // One peer's gradients as messages of fixed length, one for each part of at most `longest` floats that the
 // backward pass gives away (GradientFlow::cut()). What the method leaves out of a message goes into the
-// part's next one. Not thread-safe.
+// part's next one. Peers gather these with compression.all_reduce = auto; otherwise they use GradientMeans.
+// Not thread-safe.
 class GradientCompression {
  public:
   // Parts of layers that travel as factors have none.

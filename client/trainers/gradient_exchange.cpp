@@ -1,11 +1,14 @@
 #include "client/trainers/gradient_exchange.h"
 
 #include <algorithm>
+#include <cmath>
 #include <future>
 #include <stdexcept>
 #include <utility>
 
 #include "client/trainers/gradient_compression.h"
+#include "client/trainers/gradient_means.h"
+#include "client/trainers/vectors.h"
 #include "core/metrics/stopwatch.h"
 
 namespace gossamer {
@@ -16,6 +19,11 @@ constexpr std::size_t kRowBuckets = 16;
 // A smaller model's step does not pay for a thread.
 constexpr std::size_t kLeastOverlappedBuckets = 16;
 constexpr std::chrono::milliseconds kBetweenPolls{1};
+
+// A sum is -0 only if all its terms are, so the first float of a part tells at no cost whether any peer had a
+// gradient. Adding 0 turns a gradient's own -0 into 0.
+void mark_gradient(std::span<float> part, bool has_gradient) { part[0] = has_gradient ? part[0] + 0.0F : -0.0F; }
+bool has_any_gradient(std::span<const float> sum) { return sum[0] != 0 || !std::signbit(sum[0]); }
 
 }  // namespace
 
@@ -34,14 +42,24 @@ ExchangeSettings exchange_settings(const Options& options, const Model& model) {
 
 GradientExchange::GradientExchange(AllReduce& all_reduce, const Topology& topology, ExchangeSettings settings,
                                    Idle idle)
-    : all_reduce_(all_reduce), topology_(topology), settings_(settings), idle_(std::move(idle)) {
-  if (settings.bucket_floats == 0) throw std::logic_error("GradientExchange: buckets of nothing");
+    : all_reduce_(all_reduce), topology_(topology), settings_(std::move(settings)), idle_(std::move(idle)) {
+  if (settings_.bucket_floats == 0) throw std::logic_error("GradientExchange: buckets of nothing");
 }
 
 void GradientExchange::open(std::span<float> parameters, Step step) {
   if (end_ != 0) throw std::logic_error("GradientExchange: the last step was not completed");
   parameters_ = parameters;
   step_ = std::move(step);
+}
+
+void GradientExchange::begin_round(ClientId client, Round round, TrainingState& state) const {
+  if (settings_.compression) settings_.compression->begin_round(client, round, state);
+  if (settings_.means) settings_.means->begin_round(client, round, state);
+}
+
+void GradientExchange::end_round(TrainingState& state) const {
+  if (settings_.compression) settings_.compression->end_round(state);
+  if (settings_.means) settings_.means->end_round(state);
 }
 
 void GradientExchange::sum(std::span<float> values) {
@@ -85,6 +103,10 @@ void GradientExchange::come_next(std::size_t offset, std::size_t count) {
 std::span<float> GradientExchange::part(std::size_t offset, std::size_t count) {
   if (count > settings_.bucket_floats) throw std::logic_error("GradientExchange: a part that is too long");
   come_next(offset, count);
+  if (const auto room = settings_.means ? settings_.means->room(offset, count) : std::span<float>(); !room.empty()) {
+    open_part_ = {Bucket::Kind::mean, offset, count, 0, nullptr};
+    return room;
+  }
   if (free_slots_.empty()) {
     free_slots_.push_back(slots_.size());
     slots_.emplace_back(settings_.bucket_floats);
@@ -111,16 +133,19 @@ std::span<float> GradientExchange::factors(const TensorSpec& weight) {
   return own;
 }
 
-void GradientExchange::leave() {
+void GradientExchange::give_part(bool has_gradient) {
   const auto lock = overlapping_ == nullptr ? std::unique_lock<std::mutex>() : std::unique_lock(*overlapping_);
   end_ = open_part_.offset;
-  buckets_.push_back(open_part_);
-  if (open_part_.kind == Bucket::Kind::factors) {
+  if (open_part_.kind != Bucket::Kind::mean) buckets_.push_back(open_part_);
+  if (open_part_.kind == Bucket::Kind::mean) {
+    add_to_mean(has_gradient);
+  } else if (open_part_.kind == Bucket::Kind::factors) {
     FloatBuffer& all = factors_.at(open_part_.offset);
     start_gather(all, all.size() / settings_.factors.peers);
   } else if (open_part_.kind == Bucket::Kind::messages) {
     start_messages(open_part_);
   } else {
+    mark_gradient(sum_of(open_part_), has_gradient);
     start(sum_of(open_part_));
   }
   if (overlapping_ != nullptr) return;
@@ -133,6 +158,16 @@ void GradientExchange::leave() {
     wait_for(i + 1);
     make_rows(*weight);
   }
+}
+
+void GradientExchange::add_to_mean(bool has_gradient) {
+  GradientMeans& means = *settings_.means;
+  if (step_.to_step) step_.to_step(open_part_.offset, means.room(open_part_.offset, open_part_.count));
+  const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
+  const auto collective = means.written(open_part_.offset, has_gradient);
+  if (!collective) return;
+  buckets_.push_back({Bucket::Kind::mean, collective->offset, collective->count, 0, nullptr});
+  all_reduce_.start_messages(collective->routes, collective->handler, bytes_);
 }
 
 bool GradientExchange::overlaps() const noexcept {
@@ -232,6 +267,7 @@ bool GradientExchange::progress() {
 }
 
 void GradientExchange::use(const Bucket& bucket) {
+  if (bucket.kind == Bucket::Kind::mean) return use_mean(bucket);
   const Stopwatch::During training(settings_.stopwatch, &TimeSpent::train_s);
   if (bucket.kind == Bucket::Kind::messages) {
     const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
@@ -240,12 +276,22 @@ void GradientExchange::use(const Bucket& bucket) {
     if (!summed) throw ExchangeBroken(summed.fault());
   }
   if (bucket.kind == Bucket::Kind::sum || bucket.kind == Bucket::Kind::messages) {
-    step_.apply(bucket.offset, sum_of(bucket));
+    if (has_any_gradient(sum_of(bucket))) step_.apply(bucket.offset, sum_of(bucket));
     free_slots_.push_back(bucket.slot);
   }
   if (bucket.kind == Bucket::Kind::factors && settings_.factors.way_of(*bucket.weight) == DenseWay::factors)
     step_.multiply(
         {*bucket.weight, 0, static_cast<std::size_t>(bucket.weight->shape[0]), factors_.at(bucket.offset)});
+}
+
+void GradientExchange::use_mean(const Bucket& bucket) {
+  const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
+  const auto apply = [this](std::size_t offset, std::span<const float> sum) {
+    const Stopwatch::During training(settings_.stopwatch, &TimeSpent::train_s);
+    step_.to_step ? add_scaled(parameters_.subspan(offset, sum.size()), 1, sum) : step_.apply(offset, sum);
+  };
+  const auto finished = settings_.means->finish(bucket.offset, apply, step_.velocity);
+  if (!finished) throw ExchangeBroken(finished.fault());
 }
 
 void GradientExchange::wait_for(std::size_t buckets) {

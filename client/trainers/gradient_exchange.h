@@ -11,6 +11,7 @@
 
 #include "client/trainers/factor_rule.h"
 #include "client/trainers/gradient_flow.h"
+#include "client/trainers/training_state.h"
 #include "comms/collectives/all_reduce.h"
 #include "core/buffers.h"
 #include "core/error.h"
@@ -30,6 +31,7 @@ class ExchangeBroken final : public Error {
 };
 
 class GradientCompression;
+class GradientMeans;
 class Stopwatch;
 
 struct ExchangeSettings {
@@ -38,10 +40,11 @@ struct ExchangeSettings {
   std::shared_ptr<GradientCompression> compression{};  // of this peer; null: gradients travel as floats
   Stopwatch* stopwatch = nullptr;                      // the trainer's
   bool may_overlap = false;                            // another thread may call the collective
+  std::shared_ptr<GradientMeans> means{};              // of this peer, in place of `compression`
 };
 // `algorithm.sync_sgd.*`.
 ExchangeSettings exchange_settings(const Options& options);
-// The same for a peer with this model, whose gradients travel as compression.up says.
+// The same for a peer with this model, whose gradients are gathered as compression.up says.
 ExchangeSettings exchange_settings(const Options& options, const Model& model);
 
 // Sums gradients over all peers while they are being computed: each part that the backward pass gives away
@@ -63,12 +66,16 @@ class GradientExchange final : public GradientFlow {
     std::span<const float> factors;
   };
   // What is done with the sums: `begin` before the first bucket of a step, after the last one of the step
-  // before; `apply` for each summed bucket once, in the order of their sums; `multiply` makes the optimizer's
-  // step on these rows by their gradient, delta^T input.
+  // before; `apply` for each summed bucket once, in the order of their sums, unless no peer had a gradient
+  // for it; `multiply` makes the optimizer's step on these rows by their gradient, delta^T input.
   struct Step {
     std::function<void()> begin;
     std::function<void(std::size_t offset, std::span<const float> sum)> apply;
     std::function<void(const Product& product)> multiply;
+    // Momentum correction: turns a part of this peer's gradient into its share of the step, before `means`
+    // compress it. Their sums are then added to the parameters, in place of `apply`.
+    std::function<void(std::size_t offset, std::span<float> gradient)> to_step{};
+    std::span<float> velocity{};  // of to_step, for factor masking
   };
   // Called again and again while peers are waited for, with how often in a row nothing has moved. May throw,
   // which ends the exchange.
@@ -82,6 +89,10 @@ class GradientExchange final : public GradientFlow {
   // Null if gradients travel as floats.
   GradientCompression* compression() const noexcept { return settings_.compression.get(); }
 
+  // Around a round's steps: residuals come from the client's state, and go back there. Throws ForeignState.
+  void begin_round(ClientId client, Round round, TrainingState& state) const;
+  void end_round(TrainingState& state) const;
+
   // Sums values over the peers, all at once. Requires that no step is under way. Throws ExchangeBroken.
   void sum(std::span<float> values);
 
@@ -92,7 +103,8 @@ class GradientExchange final : public GradientFlow {
   std::size_t longest_part() const noexcept override { return settings_.bucket_floats; }
   std::span<float> part(std::size_t offset, std::size_t count) override;
   std::span<float> factors(const TensorSpec& weight) override;
-  void leave() override;
+  void leave() override { give_part(true); }
+  void leave_without_gradient() override { give_part(false); }
   bool overlaps() const noexcept override;
   void overlap(const std::function<void()>& pass) override;
   // Waits for all sums of the last step. Throws ExchangeBroken.
@@ -106,7 +118,7 @@ class GradientExchange final : public GradientFlow {
 
  private:
   struct Bucket {
-    enum class Kind { sum, messages, factors, rows };
+    enum class Kind { sum, messages, mean, factors, rows };
     Kind kind = Kind::sum;
     std::size_t offset = 0, count = 0;   // of the parameters
     std::size_t slot = 0;                // of a sum, also of messages
@@ -114,7 +126,10 @@ class GradientExchange final : public GradientFlow {
   };
   void begin_step();
   void come_next(std::size_t offset, std::size_t count);
+  void give_part(bool has_gradient);
+  void add_to_mean(bool has_gradient);
   void use(const Bucket& bucket);
+  void use_mean(const Bucket& bucket);
   std::span<float> sum_of(const Bucket& bucket) { return std::span(slots_[bucket.slot]).first(bucket.count); }
   void make_rows(const TensorSpec& weight);
   void start(std::span<float> values);

@@ -50,6 +50,8 @@ class GradientFlow {
   // The last part(), or the last factors(), have been written, and this pass does not read their parameters
   // any more: they may change.
   virtual void leave() = 0;
+  // In place of leave(), for a part of zeros that stand for no gradient at all.
+  virtual void leave_without_gradient() { leave(); }
   // Whether overlap() is worth its cost.
   virtual bool overlaps() const noexcept { return false; }
   // Requires overlaps(). Runs a backward pass that gives parts early, and may read any parameter until its
@@ -63,6 +65,13 @@ class GradientFlow {
     for_parts(tensor, longest_part(), [&](std::size_t begin, std::size_t count) {
       write(begin, part(tensor.offset + begin, count));
       leave();
+    });
+  }
+  // All parts of a tensor on which this peer's loss does not depend.
+  void skip(const TensorSpec& tensor) {
+    for_parts(tensor, longest_part(), [&](std::size_t begin, std::size_t count) {
+      std::ranges::fill(part(tensor.offset + begin, count), 0.0F);
+      leave_without_gradient();
     });
   }
   void copy_in(const TensorSpec& tensor, std::span<const float> gradient) {

@@ -1,12 +1,16 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <utility>
 
+#include "client/trainers/foreign_state.h"
+#include "client/trainers/training_state.h"
 #include "core/layout.h"
 
-// The stored form of GradientCompression, for code without libtorch.
+// The stored form of compressed gradients' residuals, for code without libtorch.
 namespace gossamer {
 
 // Begins a memory whose stored form has changed, since its padded length may not tell.
@@ -26,6 +30,26 @@ inline ParameterLayout layout_of_part(const TensorSpec& tensor, std::size_t coun
     }
   }
   return ParameterLayout({std::move(part)});
+}
+
+// Checkpoints of peers want vectors as long as the parameters, so a memory is a multiple of that length.
+inline std::size_t padded_memory(std::size_t floats, std::size_t parameters) {
+  return (floats + parameters - 1) / parameters * parameters;
+}
+
+// Moves the first vectors of a state into the memory. Throws ForeignState.
+inline void take_memory(TrainingState& state, std::span<float> memory, std::size_t parameters,
+                        ClientId client) {
+  for (; !memory.empty(); memory = memory.subspan(parameters)) {
+    if (state.empty() || state.front().size() != parameters) throw ForeignState(client);
+    std::ranges::copy(state.front(), memory.begin());
+    state.erase(state.begin());
+  }
+}
+
+inline void put_memory(TrainingState& state, std::span<const float> memory, std::size_t parameters) {
+  for (; !memory.empty(); memory = memory.first(memory.size() - parameters))
+    state.emplace(state.begin(), memory.last(parameters).begin(), memory.last(parameters).end());
 }
 
 }  // namespace gossamer

@@ -18,6 +18,7 @@
 #include "core/error.h"
 #include "core/kept_momentum.h"
 #include "core/logging.h"
+#include "core/settings/gradient_exchange.h"
 #include "core/straggler.h"
 #include "core/tensors/mask.h"
 
@@ -39,7 +40,8 @@ LocalWork::LocalWork(const Options& options, std::unique_ptr<Model> model)
                 static_cast<float>(options.real("client.weight_decay")),
                 options.flag("client.decay_all"),
                 options.real("client.clip_gradients"),
-                keeps_momentum(options)},
+                keeps_momentum(options),
+                corrects_client_momentum(options)},
       rates_(options),
       rate_(static_cast<float>(options.real("client.lr"))),
       model_(std::move(model)),
@@ -202,16 +204,23 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
   const std::span<float> parameters = weights().first(model_->layout()->parameter_count());
   const bool clips = settings_.clip_norm > 0;
   if (clips) scratch_.resize(parameters.size());
-  const GradientExchange::Step step{
+  std::set<std::size_t> summed;  // the offsets in scratch_ that have a gradient
+  GradientExchange::Step step{
       [this] { optimizer_->begin_step(); },
-      [this, clips](std::size_t offset, std::span<const float> gradient) {
+      [this, clips, &summed](std::size_t offset, std::span<const float> gradient) {
         if (clips) {
           std::ranges::copy(gradient, scratch_.data() + offset);
+          summed.insert(offset);
         } else {
           optimizer_->step(weights().subspan(offset, gradient.size()), gradient, offset);
         }
       },
       [this](const GradientExchange::Product& product) { apply_product(product); }};
+  if (settings_.corrects_momentum) {
+    step.to_step = [this, peers = static_cast<float>(exchange.world_size())](
+                       std::size_t offset, std::span<float> gradient) { to_own_step(offset, gradient, peers); };
+    step.velocity = optimizer_->moments().front();
+  }
   if (settings_.batches.prefetches) batches_.prefetch(std::ssize(examples) - std::ranges::count(own, 0.0F));
   exchange.open(parameters, step);
   for (std::size_t i = 0; i < examples.size(); ++i) {
@@ -219,7 +228,7 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
     give_gradient(examples[i], own.empty() ? epoch_steps_ > 0 : own[i] > 0, exchange);
     if (!clips) continue;
     exchange.before_use(0, parameters.size());
-    step_by_clipped(scratch_);
+    step_by_clipped(scratch_, std::exchange(summed, {}));
   }
   exchange.close();
   // So a run that resumes with other peers can tell who has the moments of a row.
@@ -229,8 +238,22 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
   }
 }
 
+// SGD is linear, so these shares add up to the step by the mean gradient.
+void LocalWork::to_own_step(std::size_t offset, std::span<float> gradient, float peers) {
+  const std::span<const float> w = weights().subspan(offset, gradient.size());
+  scratch_.assign(w.begin(), w.end());
+  scale(gradient, peers);
+  optimizer_->step(scratch_, gradient, offset);
+  subtract(scratch_, w, gradient);
+  scale(gradient, 1 / peers);
+}
+
 // The squares are added in a fixed order, so that peers on different processors get the same bits.
-void LocalWork::step_by_clipped(std::span<float> gradient) {
+void LocalWork::step_by_clipped(std::span<float> gradient, const std::set<std::size_t>& summed) {
+  const auto tensors = std::span(model_->layout()->tensors()).first(model_->parameters().size());
+  for (const TensorSpec& tensor : tensors) {
+    if (!summed.contains(tensor.offset)) std::ranges::fill(gradient.subspan(tensor.offset, tensor.size), 0.0F);
+  }
   std::array<double, 8> squares{};
   std::size_t at = 0;
   for (; at + squares.size() <= gradient.size(); at += squares.size()) {
@@ -239,9 +262,9 @@ void LocalWork::step_by_clipped(std::span<float> gradient) {
   for (const float value : gradient.subspan(at)) squares[0] += double{value} * value;
   const double norm = std::sqrt(std::accumulate(squares.begin(), squares.end(), 0.0));
   if (norm > settings_.clip_norm) scale(gradient, static_cast<float>(settings_.clip_norm / norm));
-  for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
-    const TensorSpec& tensor = model_->layout()->tensors()[i];
-    optimizer_->step(part_of(i), gradient.subspan(tensor.offset, tensor.size), tensor.offset);
+  for (std::size_t i = 0; i < tensors.size(); ++i) {
+    if (summed.contains(tensors[i].offset))
+      optimizer_->step(part_of(i), gradient.subspan(tensors[i].offset, tensors[i].size), tensors[i].offset);
   }
 }
 
@@ -274,35 +297,63 @@ void LocalWork::apply_product(const GradientExchange::Product& product) {
   }
 }
 
-// This peer's part of the gradient of the mean loss over so many examples.
-void LocalWork::give_gradient(float examples, bool has_batch, GradientFlow& flow) {
-  const std::size_t parameters = model_->layout()->parameter_count();
+// This peer's part of the gradient of the mean loss over so many examples. If labels may be ignored, the
+// peers first add up how many count.
+void LocalWork::give_gradient(float examples, bool has_batch, GradientExchange& exchange) {
+  const auto counted_by_all = [&](float own) {
+    if (!task_.examples->shape().may_ignore_labels()) return examples;
+    exchange.sum({&own, 1});
+    return own;
+  };
   if (!has_batch) {
-    flow.before_use(0, parameters);
-    for (std::size_t i = model_->parameters().size(); i-- > 0;) {
-      const TensorSpec& tensor = model_->layout()->tensors()[i];
-      if (is_stack_ && !flow.factors(tensor).empty()) {
-        flow.leave();
-      } else {
-        flow.cut(tensor, [](std::size_t, std::span<float> values) { std::ranges::fill(values, 0.0F); });
-      }
+    counted_by_all(0);
+    return give_no_gradient(exchange);
+  }
+  if (!batches_.next_is_whole()) {
+    exchange.before_use(0, model_->layout()->parameter_count());
+    const float own = add_parts(batches_.next(), examples), all = counted_by_all(own);
+    rescale_gradient(examples, all);
+    return own == 0 && all > 0 ? give_no_gradient(exchange) : give_whole(*gradients_, *model_, exchange);
+  }
+  const Minibatches::Part& part = batches_.next();
+  const float all = counted_by_all(part.counted);
+  if (part.counted == 0 && all > 0) {  // a module's own mean over no label is NaN
+    count(part, 0);
+    return give_no_gradient(exchange);
+  }
+  const float share = all > 0 ? part.counted / all : static_cast<float>(part.examples) / examples;
+  count(part, gradients_->compute_through(part.features, part.labels, share, exchange));
+}
+
+void LocalWork::give_no_gradient(GradientFlow& flow) {
+  flow.before_use(0, model_->layout()->parameter_count());
+  for (std::size_t i = model_->parameters().size(); i-- > 0;) {
+    const TensorSpec& tensor = model_->layout()->tensors()[i];
+    if (is_stack_ && !flow.factors(tensor).empty()) {
+      flow.leave();
+    } else {
+      flow.skip(tensor);
     }
-    return;
   }
-  if (batches_.next_is_whole()) {
-    const Minibatches::Part& part = batches_.next();
-    const float share = static_cast<float>(part.examples) / examples;
-    count(part, gradients_->compute_through(part.features, part.labels, share, flow));
-    return;
+}
+
+// The gradient of a batch's parts, as a share of a mean over so many examples. Returns how many have counted.
+float LocalWork::add_parts(const Minibatches::Part& first, float examples) {
+  float counted = 0;
+  for (const Minibatches::Part* part = &first;; part = &next_part()) {
+    // Parts without labels are left out, and the first one with labels replaces the last batch's gradient.
+    const bool computes = part->counted > 0 || (part->last && counted == 0);
+    count(*part,
+          computes ? gradients_->compute(part->features, part->labels, part->counted / examples, counted > 0) : 0);
+    counted += part->counted;
+    if (part->last) return counted;
   }
-  flow.before_use(0, parameters);
-  for (bool last = false; !last;) {
-    const Minibatches::Part& part = batches_.next();
-    const float share = static_cast<float>(part.examples) / examples;
-    count(part, gradients_->compute(part.features, part.labels, share, !part.first));
-    last = part.last;
-  }
-  give_whole(*gradients_, *model_, flow);
+}
+
+// From a mean over `assumed` examples to one over those that have counted.
+void LocalWork::rescale_gradient(float assumed, float counted) {
+  for (std::size_t i = 0; counted > 0 && counted != assumed && i < model_->parameters().size(); ++i)
+    scale(gradients_->of(i), assumed / counted);
 }
 
 float LocalWork::look(std::span<float> gradient) {
@@ -335,12 +386,11 @@ void LocalWork::compute_batch() {
     noisy_ = &private_->next();
     return mask_gradient();
   }
-  bool last = false;
-  while (!last) {
-    const Minibatches::Part& part = next_part();
-    const float share = static_cast<float>(part.examples) / static_cast<float>(part.batch_examples);
-    count(part, gradients_->compute(part.features, part.labels, share, !part.first));
-    last = part.last;
+  if (const Minibatches::Part& first = next_part(); first.last) {
+    count(first, gradients_->compute(first.features, first.labels, 1, false));
+  } else {
+    const auto examples = static_cast<float>(first.batch_examples);
+    rescale_gradient(examples, add_parts(first, examples));
   }
   mask_gradient();
   if (settings_.clip_norm > 0) clip_gradient();

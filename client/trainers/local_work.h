@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -60,7 +61,8 @@ class LocalWork {
   void gradient_step(const Use& use);
 
   // Steps that all peers make together: each by the gradient of the mean loss over the batches of all, as one
-  // process would with the union of them. `examples[i]` is how many these hold in step i. The weights are
+  // process would with the union of them. `examples[i]` is how many these hold in step i; ignored labels
+  // do not count. A parameter for which no peer has a gradient makes no step. The weights are
   // equal on all peers before and after. Throws ExchangeBroken. Not for private work (std::logic_error).
   // This peer has no batch in step i if `own[i]` is 0; without `own` it has one in each.
   void common_steps(GradientExchange& exchange, std::span<const float> examples, std::span<const float> own = {});
@@ -84,7 +86,7 @@ class LocalWork {
     float weight_decay;
     bool decay_all;
     double clip_norm;  // 0: no clipping
-    bool keeps_momentum;
+    bool keeps_momentum, corrects_momentum;
   };
   Gradients& plain_gradients();
   const Minibatches::Part& next_part();
@@ -96,8 +98,12 @@ class LocalWork {
   float decay_of(const TensorSpec& tensor) const;
   std::span<float> gradient_of(std::size_t tensor);
   void apply_product(const GradientExchange::Product& product);
-  void give_gradient(float examples, bool has_batch, GradientFlow& flow);
-  void step_by_clipped(std::span<float> gradient);
+  void give_gradient(float examples, bool has_batch, GradientExchange& exchange);
+  void give_no_gradient(GradientFlow& flow);
+  float add_parts(const Minibatches::Part& first, float examples);
+  void rescale_gradient(float assumed, float counted);
+  void to_own_step(std::size_t offset, std::span<float> gradient, float peers);
+  void step_by_clipped(std::span<float> gradient, const std::set<std::size_t>& summed);
   void count(const Minibatches::Part& part, float loss);
   std::span<float> part_of(std::size_t tensor);
 
@@ -111,7 +117,7 @@ class LocalWork {
   NoisyGradient* noisy_ = nullptr;         // of the last lot
   const bool is_stack_;                    // whose dense layers give factors where these are wanted
   Minibatches batches_;
-  FloatBuffer scratch_;  // of apply_product(), or the mean gradient that is clipped
+  FloatBuffer scratch_;  // of apply_product() or to_own_step(), or the mean gradient that is clipped
 
   Predict others_;  // empty: nobody to learn from
   float others_weight_ = 0;

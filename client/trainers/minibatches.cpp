@@ -81,6 +81,12 @@ const Minibatches::Part& Minibatches::next() {
   }
   part_.features = room_.features();
   part_.labels = room_.labels();
+  part_.counted = static_cast<float>(part_.examples);
+  if (const ExampleShape& shape = examples_->shape(); shape.may_ignore_labels()) {
+    const std::span labels(part_.labels.data_ptr<std::int64_t>(), static_cast<std::size_t>(part_.labels.numel()));
+    const auto counted = std::ssize(labels) - std::ranges::count(labels, kIgnoredLabel);
+    part_.counted = static_cast<float>(static_cast<double>(counted) / static_cast<double>(shape.labels));
+  }
   position_ += part_.examples;
   part_.last = position_ == batch_end_;
   if (part_.last) --expected_;

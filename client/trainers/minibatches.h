@@ -28,6 +28,8 @@ class Minibatches {
     std::int64_t examples = 0;
     std::int64_t batch_examples = 0;   // of the whole batch
     bool first = false, last = false;  // of the batch
+    // The examples, less the share of their labels that is ignored: the part's weight in a mean over labels.
+    float counted = 0;
   };
 
   // `batch_size` 0 takes all examples. `smallest_part`: 1, or 2 for a model that cannot train on one example.

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "client/trainers/gradient_compression.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "core/checksum.h"
@@ -26,8 +25,7 @@ class SyncSgdTrainer final : public LocalTrainer {
     work_.begin_at(global, task);
     TrainingState none;
     TrainingState& state = task.state == nullptr ? none : *task.state;
-    GradientCompression* const compression = task.exchange->compression();
-    if (compression != nullptr) compression->begin_round(task.client, task.round, state);
+    task.exchange->begin_round(task.client, task.round, state);
     work_.resume_optimizer();
     // How many examples stand behind each step, here and elsewhere: batches at the end of an epoch are
     // smaller.
@@ -36,7 +34,7 @@ class SyncSgdTrainer final : public LocalTrainer {
     check_equal_weights(*task.exchange, examples);
     work_.common_steps(*task.exchange, examples, own);
     work_.keep_optimizer();
-    if (compression != nullptr) compression->end_round(state);
+    task.exchange->end_round(state);
     average_statistics(*task.exchange);
     return difference_update(work_, global);
   }

@@ -36,19 +36,18 @@ void check_momentum(const Options& options) {
                " checkpoints would have it from the peers without noise" + instead);
 }
 
-// All peers have to know how long each other's messages are.
+// With auto, which is also in the config.ini of a run without compression, peers gather messages whose length
+// they all have to know.
 void check_step_compression(const Options& options) {
-  if (!compresses_gradients(options)) return;
-  const std::string name = "algorithm.name = " + options.text("algorithm.name");
-  if (options.text("compression.all_reduce") != "auto")
-    refuse(options, "compression.all_reduce", name + " gathers each step's messages; leave it out");
+  const char* const key = "compression.all_reduce";
+  if (!compresses_gradients(options) || !options.given(key) || options.text(key) != "auto") return;
   constexpr std::int64_t kSide = 512;  // large enough for every method
   const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
   if (!up_compressors().make(options, layout)->payload_bytes())
-    refuse(options, "compression.up",
-           "with " + name +
-               " messages have a fixed length; use one_bit, int8, fp16, qsgd, terngrad or powersgd, "
-               "or fedavg with one local step");
+    refuse(options, key,
+           "with algorithm.name = " + options.text("algorithm.name") +
+               " it needs messages of a fixed length, unlike those of compression.up = " +
+               options.text("compression.up") + "; use compression.all_reduce = fitted");
 }
 
 void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {

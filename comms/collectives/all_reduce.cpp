@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "comms/collectives/message_pass.h"
 #include "core/buffers.h"
 
 namespace gossamer {
@@ -214,6 +215,10 @@ class RoutedAllReduce final : public AllReduce {
       throw std::logic_error("AllReduce: shares that do not hold the vector");
     begin(values, gather_routes_, share);
   }
+  void start_messages(const Routes& routes, MessageHandler& handler, ExchangeBytes& bytes) override {
+    sums_.push_back({MessagePass(routes, handler, bytes, nullptr)});
+    if (!fault_) advance();
+  }
 
   Result<std::size_t> progress() override {
     if (!fault_ && !advance() && complete_ < sums_.size()) {
@@ -276,16 +281,20 @@ class RoutedAllReduce final : public AllReduce {
   }
 
   bool send_next() {
-    while (sent_ < sums_.size() && sums_[sent_].sum.sent()) sums_[sent_++].staying_sends = staying_sends_;
-    if (sent_ == sums_.size() || !sums_[sent_].sum.send_one(*link_)) return false;
-    if (sums_[sent_].sum.sends_stay()) ++staying_sends_;
+    while (sent_ < sums_.size() && sums_[sent_].sent()) sums_[sent_++].staying_sends = staying_sends_;
+    if (sent_ == sums_.size()) return false;
+    if (auto* const pass = std::get_if<MessagePass>(&sums_[sent_].work)) return pass->send_some(*link_);
+    Sum& sum = std::get<Sum>(sums_[sent_].work);
+    if (!sum.send_one(*link_)) return false;
+    if (sum.sends_stay()) ++staying_sends_;
     return true;
   }
 
   Result<bool> receive_next() {
-    while (received_ < sums_.size() && sums_[received_].sum.received()) ++received_;
+    while (received_ < sums_.size() && sums_[received_].received()) ++received_;
     if (received_ == sums_.size()) return false;
-    return sums_[received_].sum.receive_one(*link_, held_);
+    if (auto* const pass = std::get_if<MessagePass>(&sums_[received_].work)) return pass->receive_some(*link_);
+    return std::get<Sum>(sums_[received_].work).receive_one(*link_, held_);
   }
 
   // A sum whose values the link may still read is not complete, nor is the last one, after which nobody may
@@ -298,11 +307,21 @@ class RoutedAllReduce final : public AllReduce {
     return complete_ > before;
   }
 
-  Rank awaited() const noexcept { return received_ < sums_.size() ? sums_[received_].sum.awaited() : -1; }
+  Rank awaited() const { return received_ < sums_.size() ? sums_[received_].awaited() : -1; }
 
   struct UnderWay {
-    Sum sum;
+    std::variant<Sum, MessagePass> work;
     std::uint64_t staying_sends = 0;  // how many the link had been given when this sum's last one was
+
+    bool sent() const {
+      return std::visit([](const auto& any) { return any.sent(); }, work);
+    }
+    bool received() const {
+      return std::visit([](const auto& any) { return any.received(); }, work);
+    }
+    Rank awaited() const {
+      return std::visit([](const auto& any) { return any.awaited(); }, work);
+    }
   };
 
   std::unique_ptr<Link> link_;
@@ -324,6 +343,10 @@ Result<std::monostate> AllReduce::all_reduce(std::span<float> values, Clock::tim
   return finish(deadline);
 }
 
+void AllReduce::start_messages(const Routes&, MessageHandler&, ExchangeBytes&) {
+  throw std::logic_error("this all-reduce passes no messages");
+}
+
 std::unique_ptr<AllReduce> make_all_reduce(const Topology& topology, std::unique_ptr<Link> link) {
   return std::make_unique<RoutedAllReduce>(topology, std::move(link));
 }
@@ -333,6 +356,7 @@ std::vector<std::size_t> largest_segments(const Topology& topology, Rank from, i
   std::vector<Routes> all = topology.all_reduce_routes(from, world_size);
   if (all.empty()) throw std::logic_error("largest_segments: this topology is not an all-reduce");
   all.push_back(topology.gather_routes(from, world_size));
+  if (topology.links_all_ranks()) all.push_back(stripe_routes(from, world_size, world_size, 0));
   std::vector<std::size_t> bytes(static_cast<std::size_t>(world_size));
   for (const Routes& routes : all) {
     const std::size_t limit = settings.segment_bytes / sizeof(float);

@@ -11,6 +11,8 @@
 
 namespace gossamer {
 
+class MessageHandler;
+
 // Sums vectors over all ranks, in place. All ranks call start(), start_gather() or all_reduce() in the same
 // order with the same counts; all end with the same bits. One thread: the one that made it. A peer's fault is
 // final: every later call returns it, the vectors under way hold anything, and they are the caller's again
@@ -33,6 +35,10 @@ class AllReduce {
   // The same for a vector of which every rank has a share, `share` elements each, in the order of the ranks;
   // the last shares may be shorter. It counts as a sum, and ends with all shares.
   virtual void start_gather(std::span<float> values, std::size_t share) = 0;
+  // The same for a collective of messages (message_exchange.h), whose bytes are added to `bytes` as they move.
+  // The handler is called, and may throw, in this call and in later ones. Only along a topology's routes
+  // (std::logic_error).
+  virtual void start_messages(const Routes& routes, MessageHandler& handler, ExchangeBytes& bytes);
   // How many of the sums that were started since the last finish() are complete.
   virtual Result<std::size_t> progress() = 0;
   // Waits until the first `sums` of those are complete; `timeout`, with the rank that is waited for, at the

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <variant>
 
@@ -26,6 +27,8 @@ class MessageHandler {
   virtual ~MessageHandler() = default;
   // The longest message that take() may be given.
   virtual std::size_t most_bytes() const noexcept = 0;
+  // The length of a message if its receiver knows it. Such a message has no prefix.
+  virtual std::optional<std::size_t> known_bytes(std::size_t /*stage*/, int /*chunk*/) const { return {}; }
   // Asked for once, when the stage begins, for each send in the order of the routes.
   virtual SharedBytes outgoing(std::size_t stage, const Send& send) = 0;
   // In the order of the routes. A fault ends the collective.

@@ -1,8 +1,19 @@
 #include "comms/topologies/methods.h"
 
 #include "core/settings/added_methods.h"
+#include "core/settings/gradient_exchange.h"
 
 namespace gossamer {
+namespace {
+
+template <std::unique_ptr<Topology> (*make)(const Options&)>
+std::unique_ptr<Topology> with_stripes(const Options& options) {
+  auto topology = make(options);
+  if (may_use_stripes(options)) topology->link_all_ranks();
+  return topology;
+}
+
+}  // namespace
 
 const Registry<Topology>& topologies() {
   static const Registry<Topology> table{
@@ -21,24 +32,24 @@ const Registry<Topology>& topologies() {
          "ring all-reduce among peers: a reduce-scatter, then an all-gather",
          "Patarasuk, Yuan: Bandwidth optimal all-reduce algorithms for clusters of workstations, 2009",
          {}},
-        make_ring},
+        with_stripes<make_ring>},
        {{"grouped_ring",
          "hierarchical all-reduce: a ring in each group, and rings across the groups; for groups whose "
          "members are near each other",
          "Li, Park, Alian, Yuan, Qu, Pan, Wang, Schwing, Esmaeilzadeh, Kim: A network-centric "
          "hardware/algorithm co-design to accelerate distributed training of deep neural networks, 2018",
          grouped_ring_options()},
-        make_grouped_ring},
+        with_stripes<make_grouped_ring>},
        {{"reduction_tree", "tree all-reduce among peers: a reduce to the root, then a broadcast",
          "Iandola, Ashraf, Moskewicz, Keutzer: FireCaffe: near-linear acceleration of deep neural network "
          "training on compute clusters, 2016",
          reduction_tree_options()},
-        make_reduction_tree},
+        with_stripes<make_reduction_tree>},
        {{"all_to_all",
          "all-reduce in which each peer sends its vector to every other and adds in rank order",
          "",
          {}},
-        make_all_to_all},
+        with_stripes<make_all_to_all>},
        {{"mpi_allreduce", "all-reduce by MPI_Allreduce (under mpirun only)", "", {}}, make_mpi_allreduce},
        {{"gossip", "peers with a model each, which mix it with their neighbours'",
          "Lian, Zhang, Zhang, Hsieh, Zhang, Liu: Can decentralized algorithms outperform centralized "

@@ -28,6 +28,22 @@ void add_with_held(float* __restrict values, const float* __restrict held, const
 
 }  // namespace
 
+Routes stripe_routes(Rank self, int world_size, int chunks, Rank first_owner) {
+  constexpr int kFloatsOfAllSegments = 1 << 16, kLeastSegment = 256;
+  Routes routes{static_cast<std::size_t>(std::max(kLeastSegment, kFloatsOfAllSegments / world_size)), chunks,
+                false, std::vector<Stage>(2)};
+  const auto chunk_of = [&](Rank owner) { return (owner - first_owner + world_size) % world_size; };
+  for (int i = 1; i < world_size; ++i) {
+    const Rank right = (self + i) % world_size, left = (self - i + world_size) % world_size;
+    if (chunk_of(right) < chunks) routes.stages[0].sends.push_back({right, chunk_of(right)});
+    if (chunk_of(left) < chunks) routes.stages[1].receives.push_back({left, chunk_of(left), Combine::copy});
+    if (chunk_of(self) >= chunks) continue;
+    routes.stages[0].receives.push_back({left, chunk_of(self), Combine::add});
+    routes.stages[1].sends.push_back({right, chunk_of(self)});
+  }
+  return routes;
+}
+
 std::size_t chunk_size(std::size_t count, int chunks) noexcept {
   constexpr std::size_t kAlignment = 16;  // a cache line of floats
   const auto parts = static_cast<std::size_t>(chunks);

@@ -50,6 +50,17 @@ struct Routes {
   std::vector<Stage> stages;
 };
 
+// Two stages between all pairs of ranks: each sends chunk c to its owner, rank (first_owner + c) % world_size,
+// and the owner answers all. Its max_count limits segments only, so that a rank's queues do not grow with the
+// number of ranks. Requires chunks <= world_size.
+Routes stripe_routes(Rank self, int world_size, int chunks, Rank first_owner);
+
+// A collective of messages, for plans and clocks: the routes of each rank, and the bytes that all send.
+struct RoutedMessages {
+  std::vector<Routes> routes;
+  std::size_t bytes = 0;
+};
+
 struct ChunkRange {
   std::size_t begin = 0;
   std::size_t size = 0;

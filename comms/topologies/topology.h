@@ -36,6 +36,13 @@ class Topology {
   virtual std::unique_ptr<GossipPlan> gossip_plan(int peers) const;
   // Throws ConfigError where so many clients cannot form the tree; null where the topology is no tree.
   virtual std::unique_ptr<TreePlan> tree_plan(std::int64_t clients) const;
+
+  // Whether links also have room for stripe_routes(), between all pairs of ranks.
+  bool links_all_ranks() const noexcept { return links_all_ranks_; }
+  void link_all_ranks() noexcept { links_all_ranks_ = true; }
+
+ private:
+  bool links_all_ranks_ = false;
 };
 
 // `topology.name`.

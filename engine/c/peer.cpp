@@ -94,7 +94,7 @@ class LoopPeer {
                 settings_of_peer(options_,
                                  checked_terms(terms_of_keys(options_) + buckets_.terms() + lines_of(terms)),
                                  bucketing)) {
-    announce_uncompressed(options_, ParameterLayout(tensors_by_name(tensors)));
+    announce_uncompressed(options_, ParameterLayout(tensors_by_name(tensors)), /*has_own_loop=*/true);
   }
 
   const gossamer_news& wait(std::int32_t timeout_ms) {

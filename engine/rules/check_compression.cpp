@@ -11,6 +11,7 @@
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
+#include "peers/means/summed_mean.h"
 #include "server/edge_aggregator.h"
 #include "server/phases/registry.h"
 #include "server/pruning/mask_choice.h"
@@ -46,6 +47,8 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
           (form == "shared_scaler" && routes.chunks == 1),
       options, key,
       with_value(options, "topology.name") + " passes no chunks around; use gather, or topology.name = ring");
+  refuse_if(form == "shared_factors" && !can_share_factors(options), options, key,
+            "needs compression.up = powersgd, without compression.momentum_correction; leave it out");
   if (form != "shared_scaler") return;
   refuse_if(options.text("compression.up") != "terngrad", options, key,
             "only compression.up = terngrad has a scaler to share");
@@ -82,10 +85,11 @@ void compress_models_for_updates(Options& options) {
 }
 
 // A method for each way, and what each needs.
-void check_compression(Options& options, const Topology& topology, bool has_known_length) {
+void check_compression(Options& options, const Topology& topology, bool has_known_length,
+                       double examples_a_client) {
   static_cast<void>(fewest_qsgd_bits(options));  // refuses an invalid schedule
   check_down_form(options);
-  fit_compression(options, topology, has_known_length);
+  fit_compression(options, topology, has_known_length, examples_a_client);
   check_resumed_shards(options);
   if (topology.kind() == TopologyKind::all_reduce) check_all_reduce_form(options, topology);
   const auto tree =

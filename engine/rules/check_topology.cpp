@@ -111,7 +111,7 @@ void settle_data_parallel(Options& options) {
               "expected at most " + std::to_string(between) + ", the steps between two fragments");
   }
   options.check_methods();
-  check_compression(options, *topologies().make(options), /*has_known_length=*/false);
+  check_compression(options, *topologies().make(options), /*has_known_length=*/false, 0);
 }
 
 }  // namespace gossamer

@@ -5,14 +5,16 @@
 
 #include "client/trainers/training_rules.h"
 #include "compression/model_codec.h"
+#include "compression/trial.h"
 #include "core/cohort_size.h"
 #include "core/kept_momentum.h"
 #include "core/resumed_folder.h"
+#include "core/settings/gradient_exchange.h"
 #include "core/settings/sync_kind.h"
 #include "core/text.h"
-#include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
+#include "pipeline/plan.h"
 
 namespace gossamer {
 namespace {
@@ -47,20 +49,36 @@ double messages_per_sender(const Options& options, const Topology& topology) {
          (options.text("sync.mode") == "buffered" ? static_cast<double>(options.integer("sync.buffer")) : 1);
 }
 
-// A value waits 1 / density messages for its turn, so the paper's density needs thousands. Returns whether
-// the run is too short for it.
-bool fit_dgc(Options& options, const Topology& topology, bool has_known_length) {
-  constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
-  const double turns = topology.kind() == TopologyKind::gossip ? 10 : 5;  // its messages carry the mixing too
+double steps_of_run(const Options& options, double examples_a_client) {
+  constexpr double kStepsOfUnknownEpoch = 100;
+  const auto number = [&](const char* key) { return static_cast<double>(options.integer(key)); };
+  if (number("client.local_steps") > 0) return number("run.rounds") * number("client.local_steps");
+  const double batch = number("client.batch_size");
+  const double epoch = batch == 0               ? 1
+                       : examples_a_client == 0 ? kStepsOfUnknownEpoch
+                                                : std::ceil(examples_a_client / batch);
+  return number("run.rounds") * number("client.local_epochs") * epoch;
+}
+
+// A value waits 1 / density messages for its turn, so the paper's density needs thousands. Gradients bear
+// less delay than updates, and less rounding, so they stay floats: a tenth of them is an eighth of the bytes.
+// Returns whether the run is too short for the paper's density.
+bool fit_dgc(Options& options, const Topology& topology, bool has_known_length, double examples_a_client) {
+  constexpr double kLeastDensityOfSigns = 0.01;
   const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
   if (options.text("compression.up") != "dgc" && options.text("compression.down") != "dgc") return false;
-  const double messages = std::max(1.0, messages_per_sender(options, topology));
-  const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, kMostDensity);
+  const bool has_gradients = compresses_gradients(options);
+  // The messages of gossip carry the mixing too.
+  const double turns = has_gradients ? 30 : topology.kind() == TopologyKind::gossip ? 10 : 5;
+  const double messages = std::max(
+      1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
+  const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, has_gradients ? 0.1 : 0.25);
   const bool is_short = is_open(options, density) && has_known_length && fitted > options.real(density);
   if (is_short) options.set_default(density, shortest(fitted));
   if (is_open(options, warmup) && is_short) options.set_default(warmup, "0");
-  choose_rule(options, "compression.dgc.values", "signs",
-              is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
+  choose_rule(
+      options, "compression.dgc.values", "signs",
+      is_short && !has_gradients && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
   return is_short;
 }
 
@@ -72,12 +90,13 @@ bool server_has_momentum(const Options& options) {
 
 // dgc's momentum is for rare messages of plain gradients. It overshoots on updates of many steps, on top of
 // another momentum, and if values hardly wait.
-void fit_momentum_correction(Options& options, bool is_short) {
+void fit_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
   const char* const key = "compression.momentum_correction";
   if (options.text("compression.up") != "dgc") return;
   if (is_one_step(options)) keep_stored_value(options, key);
-  const bool overshoots =
-      !is_one_step(options) || has_momentum(options) || server_has_momentum(options) || is_short;
+  if (corrects_client_momentum(options)) return;
+  const bool overshoots = !is_one_step(options) || has_momentum(options) || server_has_momentum(options) ||
+                          is_short || (compresses_gradients(options) && !has_own_loop);
   if (overshoots && !asks_for_momentum_correction(options)) options.set_default(key, "off");
 }
 
@@ -92,8 +111,8 @@ void fit_one_bit(Options& options) {
 
 void fit_all_reduce(Options& options) {
   const char* const key = "compression.all_reduce";
-  const std::string& method = options.text("compression.up");
-  if ((method == "dgc" || method == "top_k") && is_open(options, key)) options.set_default(key, "sparse");
+  if (options.text("compression.up") != "none" && !is_pipelined(options) && is_open(options, key))
+    options.set_default(key, "fitted");
 }
 
 // CHOCO-SGD diverges if its step is well above the share of a difference that a message carries, and models
@@ -106,7 +125,6 @@ void fit_gossip(Options& options) {
   // The share that these two carry depends on the size of the model's values.
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
-  constexpr Round kAfterWarmUp = 1'000'000'000;
   // Most values of a sparsifier wait for many rounds, in which their steps add up.
   const double margin = method == "dgc" || method == "top_k" ? 0.85 : 1.12;
   const double most = margin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
@@ -117,8 +135,10 @@ void fit_gossip(Options& options) {
 
 }  // namespace
 
-void fit_compression(Options& options, const Topology& topology, bool has_known_length) {
-  fit_momentum_correction(options, fit_dgc(options, topology, has_known_length));
+void fit_compression(Options& options, const Topology& topology, bool has_known_length,
+                     double examples_a_client) {
+  const bool is_short = fit_dgc(options, topology, has_known_length, examples_a_client);
+  fit_momentum_correction(options, is_short, /*has_own_loop=*/!has_known_length);
   fit_one_bit(options);
   if (topology.kind() == TopologyKind::all_reduce) fit_all_reduce(options);
   if (topology.kind() == TopologyKind::gossip) fit_gossip(options);

@@ -10,9 +10,10 @@
 #include "core/kept_momentum.h"
 #include "core/logging.h"
 #include "core/pruning_plan.h"
+#include "core/settings/gradient_exchange.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
-#include "peers/payload_mean.h"
+#include "peers/means/gradient_buckets.h"
 #include "pipeline/plan.h"
 
 namespace gossamer {
@@ -35,10 +36,19 @@ void announce_unused_memories(const Options& options) {
                                    : with_value(options, "compression.up");
     for (const char* key : kMomentumKeys) announce(key, reason);
     if (!sends_differences(options)) announce("compression.error_feedback", reason);
+  } else if (corrects_client_momentum(options)) {
+    for (const char* key : {"compression.momentum", "compression.nesterov", "compression.local_clip"})
+      announce(key, "dgc corrects " + with_value(options, "client.momentum"));
   } else if (options.text(kMomentumKeys[0]) != "on" &&
              (method == "auto" || !memories_of(method, options).momentum)) {
     for (const char* key : kMomentumKeys) announce(key, "compression.momentum_correction is not on");
   }
+}
+
+// As if the whole model took one mean.
+MeanForm form_of_run(const Options& options, const ParameterLayout& layout, const Topology& topology) {
+  const auto peers = static_cast<int>(options.integer("data.clients"));
+  return possible_form_of_compressed_mean(gradient_compressor_options(options), layout, topology, peers);
 }
 
 void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) {
@@ -49,24 +59,25 @@ void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) 
   std::string line = std::string(is_fitted ? "dgc fits the length of the run: " : "dgc as in its paper: ") +
                      with_value(options, key) + ", as " + options.text("compression.dgc.values");
   if (is_for_updates && memories_of("dgc", options).momentum) line += ", with momentum correction";
-  if (const auto topology = topologies().make(options); topology->kind() == TopologyKind::all_reduce) {
-    const auto peers = static_cast<int>(options.integer("data.clients"));
-    line +=
-        std::string(", by ") + name_of(possible_form_of_compressed_mean(options, layout, *topology, peers));
-  }
+  if (const auto topology = topologies().make(options); topology->kind() == TopologyKind::all_reduce)
+    line += std::string(", by ") + name_of(form_of_run(options, layout, *topology));
   log_info(line);
 }
 
-// In fewer rounds, not every value can have its turn.
+// In fewer messages, not every value can have its turn.
 void announce_short_dgc(const Options& options) {
   const char* const key = "compression.dgc.density";
+  const std::int64_t messages = options.integer("run.rounds") *
+                                (compresses_gradients(options) ? options.integer("client.local_steps") : 1);
+  if (messages == 0) return;  // the steps of epochs depend on the data
   if (options.text("compression.up") == "dgc" && options.chosen(key) && !options.flag("run.resume") &&
-      options.real(key) * static_cast<double>(options.integer("run.rounds")) < 1 && options.real(key) < 0.25)
+      options.real(key) * static_cast<double>(messages) < 1 && options.real(key) < 0.25)
     log_warning(with_value(options, key) + ": too low for " + with_value(options, "run.rounds") +
                 ", so a deep network loses much accuracy; leave it out, and it fits the run");
 }
 
 void announce_dgc_momentum(const Options& options) {
+  if (corrects_client_momentum(options)) return;
   if (options.text("compression.up") == "dgc" && !memories_of("dgc", options).momentum) return;
   const char* const key = "compression.momentum_correction";
   const bool is_stored_default = options.flag("run.resume") && options.text(key) == "auto";
@@ -75,7 +86,7 @@ void announce_dgc_momentum(const Options& options) {
     log_warning(with_value(options, key) + ": comes on top of the kept " +
                 with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
   if (options.text("compression.up") != "dgc" || options.text("compression.momentum_correction") != "auto" ||
-      is_one_step(options))
+      is_one_step(options) || compresses_gradients(options))
     return;
   log_warning(
       "compression.momentum_correction = auto: dgc puts momentum on updates of many local steps, which "
@@ -109,23 +120,26 @@ void announce_companions(const Options& options) {
 }
 
 // A method that must be gathered, or that needs whole matrices, loses its gain among many peers.
-void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout) {
+void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
   const auto topology = topologies().make(options);
-  if (topology->kind() != TopologyKind::all_reduce || compresses_gradients(options) || is_pipelined(options))
-    return;
   const auto peers = static_cast<int>(options.integer("data.clients"));
-  const MeanForm form = possible_form_of_compressed_mean(options, layout, *topology, peers);
-  if (form == MeanForm::shared_scaler || peers < 2) return;
-  Options plain = options;
-  plain.set("compression.up", "none");
-  plain.set("compression.all_reduce", "auto");
-  const CompressedMeanCost cost = payload_mean_cost(options, layout, *topology, peers, form);
-  const std::size_t percent =
-      100 * cost.bytes / cost_of_compressed_mean(plain, layout, *topology, peers).bytes;
-  if (cost.known && percent >= 90)
-    log_warning(with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send " +
-                std::to_string(percent) + "% of the uncompressed bytes by " + name_of(form) +
-                "; one_bit and int8 suit many peers, with compression.all_reduce = auto");
+  if (topology->kind() != TopologyKind::all_reduce || peers < 2 || is_pipelined(options)) return;
+  const std::string& rule = options.text("compression.all_reduce");
+  const bool always_gathers = rule == "auto" && compresses_gradients(options) && !has_own_loop;
+  const MeanForm form = always_gathers ? MeanForm::gather : form_of_run(options, layout, *topology);
+  const auto bytes = [&](MeanForm any) {
+    return expected_bytes_of_mean(options, layout, *topology, peers, any);
+  };
+  const std::size_t percent = 100 * bytes(form) / bytes(MeanForm::plain);
+  const std::string start =
+      with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send ";
+  const std::string remedy =
+      rule == "fitted" ? "; one_bit and int8 suit many peers" : "; use compression.all_reduce = fitted";
+  if (form == MeanForm::plain) {
+    log_warning(start + "plain values, since no exchange of its messages saves bytes" + remedy);
+  } else if (percent >= 90) {
+    log_warning(start + std::to_string(percent) + "% of the uncompressed bytes by " + name_of(form) + remedy);
+  }
 }
 
 }  // namespace
@@ -157,13 +171,13 @@ void announce_compression(const Options& options) {
   announce_compressed_gossip(options);
 }
 
-void announce_uncompressed(const Options& options, const ParameterLayout& layout) {
+void announce_uncompressed(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
   announce_fitted_dgc(options, layout);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
   if (options.text("compression.up") == "none") return;
   if (std::ranges::any_of(layout.tensors(), is_compressed))
-    return announce_costly_all_reduce(options, layout);
+    return announce_costly_all_reduce(options, layout, has_own_loop);
   log_warning("compression.up = " + options.text("compression.up") +
               ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
               "compression.min_size = " +

@@ -64,10 +64,12 @@ void check_aggregator(Options& options, const TreePlan* tree);
 
 // Gossip sends models, so its compression.up becomes compression.down.
 void compress_models_for_updates(Options& options);
-// `has_known_length`: false if a loop ends the run, and not run.rounds.
-void check_compression(Options& options, const Topology& topology, bool has_known_length = true);
+// `has_known_length`: false if a loop ends the run, and not run.rounds. `examples_a_client` is resolve()'s.
+void check_compression(Options& options, const Topology& topology, bool has_known_length,
+                       double examples_a_client);
 // Its defaults, which depend on the run's length, its optimizers and its number of peers.
-void fit_compression(Options& options, const Topology& topology, bool has_known_length);
+void fit_compression(Options& options, const Topology& topology, bool has_known_length,
+                     double examples_a_client);
 // Settles the schedule of pruning.method. To be called after check_sync() and check_compression().
 void check_pruning(Options& options);
 // May set quantization.warmup_rounds.

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cmath>
 
+#include "compression/trial.h"
 #include "core/cohort_size.h"
 #include "core/settings/added_methods.h"
-#include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/noise_shares.h"
 #include "server/run_privacy.h"

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "compression/compressor.h"
+#include "compression/trial.h"
 #include "core/cohort_size.h"
 #include "core/kept_momentum.h"
 #include "core/line_search.h"
@@ -14,7 +15,6 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/sync_kind.h"
 #include "core/text.h"
-#include "engine/rules/compression_trial.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/rules/notices.h"

@@ -9,8 +9,9 @@
 namespace gossamer {
 
 // One peer's compressed means in groups that change. Each attempt begins with the residual of the last mean
-// that counted. If means are gathered, the residual is of the peer's own inputs and outlives any change of
-// the group. In a reduce-scatter it belongs to a place in the ring, and is dropped if that changes.
+// that counted. If means are gathered or are sums of floats, the residual is of the peer's own inputs and
+// outlives any change of the group. In a reduce-scatter or in stripes it belongs to a place in the group, and
+// is dropped if that changes.
 class RepeatableMean {
  public:
   // The references outlive it. `self` of `population` is the peer's place if nobody is missing. Throws like
@@ -35,7 +36,8 @@ class RepeatableMean {
 
     bool operator==(const Place&) const = default;
     bool has_residual_of(const Place& other) const noexcept {
-      return *this == other || (form == MeanForm::gather && other.form == MeanForm::gather);
+      return *this == other ||
+             (form == other.form && form != MeanForm::reduce_scatter && form != MeanForm::stripes);
     }
   };
 

@@ -3,6 +3,9 @@
 
 #include <gmock/gmock.h>
 
+#include <thread>
+
+#include "comms/collectives/all_reduce.h"
 #include "comms/collectives/in_process_link.h"
 #include "core/rng.h"
 #include "tests/comms/all_reduce_conformance.h"
@@ -101,6 +104,46 @@ TEST(MessageExchange, EveryRankEndsWithAllMessagesOverTheNarrowestLink) {
       }
     }
   }
+}
+
+TEST(MessageExchange, MessagesOfStripesTakeTurnsWithSumsOnOneLink) {
+  constexpr int kRanks = 18, kTurns = 3;
+  const auto topology = make_topology("ring");
+  topology->link_all_ranks();
+  const auto run = [&](std::unique_ptr<Link> link) {
+    const Rank self = link->self();
+    const auto all_reduce = make_all_reduce(*topology, std::move(link));
+    // Each rank owns its own message, and sends it back in the second stage.
+    Routes routes = stripe_routes(self, kRanks, kRanks, 0);
+    routes.stages.erase(routes.stages.begin());
+    const auto length = [](Rank rank) { return static_cast<std::size_t>(rank) * 2000; };
+    std::vector<std::unique_ptr<Passing>> handlers;
+    std::vector<FloatBuffer> sums(kTurns, FloatBuffer(5000, static_cast<float>(self)));
+    ExchangeBytes bytes;
+    for (FloatBuffer& sum : sums) {
+      handlers.push_back(std::make_unique<Passing>(self, kRanks, length(self)));
+      handlers.back()->most = length(kRanks);
+      all_reduce->start_messages(routes, *handlers.back(), bytes);
+      all_reduce->start(sum);
+    }
+    ASSERT_TRUE(all_reduce->finish(Link::Clock::time_point::max()).ok());
+    EXPECT_EQ(bytes.sent, (kMessagePrefixBytes + length(self)) * kTurns * (kRanks - 1));
+    for (const FloatBuffer& sum : sums) EXPECT_THAT(sum, testing::Each(kRanks * (kRanks - 1) / 2));
+    for (Rank rank = 0; rank < kRanks; ++rank) {
+      const auto i = static_cast<std::size_t>(rank);
+      EXPECT_EQ(handlers.back()->message(i), Passing(rank, kRanks, length(rank)).message(i));
+    }
+  };
+  std::vector<std::jthread> threads;
+  for (auto& link : make_in_process_links(*topology, kRanks)) threads.emplace_back(run, std::move(link));
+}
+
+TEST(MessageExchange, TheQueuesOfStripesDoNotGrowWithTheRanks) {
+  const auto topology = make_topology("ring");
+  topology->link_all_ranks();
+  const auto segments = largest_segments(*topology, 0, 64, {});
+  EXPECT_EQ(segments[1], LinkSettings{}.segment_bytes);
+  EXPECT_EQ(std::ranges::count(segments, 4096), 62);
 }
 
 TEST(MessageExchange, InOneProcessItIsTheSame) {

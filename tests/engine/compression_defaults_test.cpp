@@ -86,7 +86,7 @@ TEST(CompressionDefaults, DgcAddsNoSecondMomentum) {
     EXPECT_EQ(correction(keys), "off") << keys[0].first;
 }
 
-TEST(CompressionDefaults, ARingGathersSparseMessagesWhileThatSavesEnough) {
+TEST(CompressionDefaults, AnAllReduceFitsTheMethodAndTheNumberOfPeers) {
   const auto form = [](const char* method, GivenKeys keys) {
     keys.insert(keys.begin(), {{"topology.name", "ring"},
                                {"data.clients", "16"},
@@ -98,14 +98,43 @@ TEST(CompressionDefaults, ARingGathersSparseMessagesWhileThatSavesEnough) {
     const auto peers = static_cast<int>(options.integer("data.clients"));
     return form_of_compressed_mean(options, layout, *topologies().make(options), peers);
   };
-  EXPECT_EQ(fitted("dgc", {{"topology.name", "ring"}}, {"compression.all_reduce"}), "sparse");
+  EXPECT_EQ(fitted("dgc", {{"topology.name", "ring"}}, {"compression.all_reduce"}), "fitted");
   EXPECT_EQ(form("dgc", {}), MeanForm::gather);
   EXPECT_EQ(form("top_k", {}), MeanForm::gather);
   EXPECT_EQ(form("dgc", {{"data.clients", "128"}}), MeanForm::reduce_scatter);
   EXPECT_EQ(form("dgc", {{"data.clients", "128"}, {"run.rounds", "5000"}}), MeanForm::gather);
   EXPECT_EQ(form("dgc", {{"compression.skip", "head"}}), MeanForm::reduce_scatter);
   EXPECT_EQ(form("dgc", {{"compression.all_reduce", "auto"}}), MeanForm::reduce_scatter);
-  EXPECT_EQ(form("one_bit", {{"compression.all_reduce", "sparse"}}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("one_bit", {}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("random_k", {}), MeanForm::gather);
+  EXPECT_EQ(form("random_k", {{"data.clients", "32"}}), MeanForm::plain);
+  EXPECT_EQ(form("powersgd", {{"data.clients", "4"}}), MeanForm::gather);
+  EXPECT_EQ(form("powersgd", {{"data.clients", "64"}}), MeanForm::shared_factors);
+
+  const auto of_gradients = [&](const char* method, GivenKeys keys) {
+    keys.emplace_back("algorithm.name", "sync_sgd");
+    return form(method, keys);
+  };
+  for (const char* method : {"one_bit", "terngrad", "dgc"}) {
+    EXPECT_EQ(of_gradients(method, {{"data.clients", "64"}}), MeanForm::stripes) << method;
+    EXPECT_EQ(of_gradients(method, {{"data.clients", "2"}}), MeanForm::gather) << method;
+  }
+  EXPECT_EQ(of_gradients("dgc", {{"run.rounds", "3000"}}), MeanForm::gather);
+  EXPECT_EQ(of_gradients("int8", {}), MeanForm::reduce_scatter);
+  EXPECT_EQ(of_gradients("one_bit", {{"topology.name", "reduction_tree"}}), MeanForm::reduce_scatter);
+  EXPECT_EQ(of_gradients("powersgd", {{"data.clients", "2"}}), MeanForm::shared_factors);
+}
+
+TEST(CompressionDefaults, DgcCountsTheStepsOfSyncSgdAndCorrectsItsMomentum) {
+  const auto of_steps = [](GivenKeys keys) {
+    keys.insert(keys.begin(), {{"algorithm.name", "sync_sgd"}, {"topology.name", "ring"}});
+    return fitted("dgc", keys,
+                  {"compression.dgc.density", "compression.dgc.values", "compression.momentum_correction"});
+  };
+  EXPECT_EQ(of_steps({{"client.momentum", "0.9"}}), "0.03 floats auto");
+  EXPECT_EQ(of_steps({{"client.momentum", "0.9"}, {"client.clip_gradients", "1"}}), "0.03 floats off");
+  EXPECT_EQ(of_steps({{"client.optimizer", "adam"}, {"client.local_steps", "1"}}), "0.1 floats off");
+  EXPECT_EQ(of_steps({{"run.rounds", "100000"}, {"client.local_steps", "1"}}), "0.001 floats off");
 }
 
 TEST(CompressionDefaults, GossipRoundsTernaryDifferencesToTheNearest) {

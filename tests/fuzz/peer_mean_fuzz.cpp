@@ -31,6 +31,9 @@ std::vector<Options> make_settings() {
   for (const char* method : {"fp16", "bf16", "int8", "one_bit", "qsgd", "terngrad", "top_k"}) {
     for (const char* form : {"gather", "reduce_scatter"}) add(method, form);
   }
+  add("one_bit", "stripes");
+  add("powersgd", "shared_factors");
+  settings.back().set("compression.powersgd.rank", "2");
   return settings;
 }
 

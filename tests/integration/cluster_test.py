@@ -99,10 +99,11 @@ class Quick(Jobs):
         self.check_all_count("train", "--cohort.size 4 --sync.backup_workers 2", mpirun(1))
 
     def test_a_ring_that_saves_no_bytes_says_so(self):
-        for method, warns in ("powersgd", True), ("one_bit", False):
+        for flags, warning in (("powersgd --compression.all_reduce auto", "% of the uncompressed bytes"),
+                               ("random_k", "send plain values"), ("powersgd", None), ("one_bit", None)):
             said = self.finish(self.launch(f"simulate --dry-run --model.name logistic --topology.name ring "
-                                           f"--compression.up {method}"))
-            self.assertEqual("% of the uncompressed bytes" in said, warns, said)
+                                           f"--compression.up {flags}"))
+            self.assertIn(warning, said) if warning else self.assertNotIn("warning: compression", said)
 
 
 class Slow(Jobs):

@@ -38,10 +38,13 @@ inline Options options_of(const Keys& keys) {
 // As many ranks as there are weights, in one process.
 class Ring {
  public:
-  Ring(const Keys& keys, std::vector<float> weights)
-      : options_(options_of(keys)), topology_(topologies().make(options_)), weights_(std::move(weights)) {
+  Ring(const Keys& keys, std::vector<float> weights, ParameterLayout tensors = layout())
+      : options_(options_of(keys)),
+        layout_(std::move(tensors)),
+        topology_(topologies().make(options_)),
+        weights_(std::move(weights)) {
     for (std::size_t rank = 0; rank < weights_.size(); ++rank)
-      means_.push_back(make_compressed_mean(options_, layout(), *topology_, static_cast<Rank>(rank),
+      means_.push_back(make_compressed_mean(options_, layout_, *topology_, static_cast<Rank>(rank),
                                             std::ssize(weights_)));
   }
 
@@ -73,22 +76,24 @@ class Ring {
     return {left_out.begin(), left_out.end()};
   }
   CompressedMeanCost cost() const {
-    return cost_of_compressed_mean(options_, layout(), *topology_, static_cast<int>(weights_.size()));
+    return cost_of_compressed_mean(options_, layout_, *topology_, static_cast<int>(weights_.size()));
   }
 
  private:
   Options options_;
+  ParameterLayout layout_;
   std::unique_ptr<Topology> topology_;
   std::vector<float> weights_;
   std::vector<std::unique_ptr<CompressedMean>> means_;
   std::size_t bytes_ = 0;
 };
 
-inline std::vector<FloatBuffer> random_updates(std::size_t ranks, std::uint64_t seed) {
+inline std::vector<FloatBuffer> random_updates(std::size_t ranks, std::uint64_t seed,
+                                               std::size_t floats = kUpdateFloats) {
   std::vector<FloatBuffer> vectors;
   for (std::size_t rank = 0; rank < ranks; ++rank) {
     Rng rng(seed, Purpose::test, rank);
-    FloatBuffer& vector = vectors.emplace_back(kUpdateFloats);
+    FloatBuffer& vector = vectors.emplace_back(floats);
     for (float& x : vector) x = static_cast<float>(rng.normal());
   }
   return vectors;
@@ -102,8 +107,8 @@ inline std::vector<float> weights_of(std::size_t ranks) {
 }
 
 inline FloatBuffer exact_mean(const std::vector<FloatBuffer>& vectors, const std::vector<float>& weights) {
-  FloatBuffer mean(kUpdateFloats);
-  for (std::size_t i = 0; i < kUpdateFloats; ++i) {
+  FloatBuffer mean(vectors[0].size());
+  for (std::size_t i = 0; i < mean.size(); ++i) {
     double sum = 0, total = 0;
     for (std::size_t rank = 0; rank < vectors.size(); ++rank) {
       sum += static_cast<double>(weights[rank]) * vectors[rank][i];

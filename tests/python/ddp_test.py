@@ -336,6 +336,25 @@ class Restarts(ForkedPeers):
         self.assertEqual((steps, all_steps), ([3, 4], [0, 1, 2, 3, 4]))
         self.assert_same_bits(model, other)
 
+    def test_powersgd_goes_on_with_a_newcomer_that_has_no_factor(self):
+        def train(rank, dies_at):
+            net = small_net(rank)
+            optimizer = adam(net)
+            with self.ddp(net, rank, optimizer, config={"compression.up": "powersgd"}) as ddp:
+                while (step := ddp.steps) < 40:
+                    if step == dies_at:
+                        die()
+                    optimizer.zero_grad()
+                    loss_of(net, step, rank).backward()
+                    self.assertEqual(torch.linalg.matrix_rank(net[0].weight.grad, rtol=1e-4), 4)
+                    optimizer.step()
+            self.assertLess(loss_of(net, 99, 0), loss_of(small_net(), 99, 0) / 2)
+            return state_of(net)
+
+        first, survivor = self.fork(train, 0, 3), self.fork(train, 1, None)
+        self.assertEqual(first.outcome()[0], "killed")
+        self.assert_same_bits(self.fork(train, 0, None).result(), survivor.result())
+
     def test_a_script_with_a_checkpoint_of_its_own_gives_its_step(self):
         def train(rank):
             net = small_net(rank)

@@ -99,6 +99,11 @@ class CommitE41dd70c(Release, unittest.TestCase):
     @unittest.skipUnless(importlib.util.find_spec("torch"), "torch is not installed")
     def test_data_parallel_training_goes_on_from_its_checkpoint(self):
         self.assertEqual(self.run_script("ddp.py"), lines_of(self.stored / "ddp.txt"))
+        script = self.stored / "ddp.py"
+        text = script.read_text().replace("rank=0,", 'config={"compression.up": "powersgd"}, rank=0,')
+        self.assertIn("powersgd", text)
+        script.write_text(text)
+        self.assertEqual(self.run_script("ddp.py"), lines_of(self.stored / "ddp.txt"))
 
 
 class CommitBa1adabc(Release, unittest.TestCase):

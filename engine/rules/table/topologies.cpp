@@ -37,8 +37,8 @@ void add_topology_features(FeatureList& t) {
   t.require("compression.down", "none", "{} sends updates only", "compression.up");
 
   t.feature("no_all_reduce", !is_topology(TopologyKind::all_reduce));
-  t.require_default("compression.all_reduce", "{} has no all-reduce among peers",
-                    "topology.name = ring or all_to_all");
+  t.require("compression.all_reduce", "auto fitted", "{} has no all-reduce among peers",
+            "topology.name = ring or all_to_all");
 
   t.feature("mpi_all_reduce", is_topology(TopologyKind::library_all_reduce));
   t.require_default("compression.up compression.down", "{} uses MPI's all-reduce of 32-bit floats",

@@ -19,10 +19,6 @@ void add_compression_features(FeatureList& t) {
   t.exclude("compression.error_feedback", "off", "{} goes from method to method by their residual");
   t.exclude("compression.momentum_correction", "on", "{} keeps a residual and nothing else");
 
-  t.feature("compressed_steps", is("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients)));
-  t.require_default("compression.qsgd.schedule", "with {} messages have a fixed length");
-  t.features.back().when = Checked::before_presets;  // or compression.up would be blamed
-
   t.feature("whole_models", !differences);
   t.require_default("topology.gossip.consensus_step topology.gossip.trains_from",
                     "is for models whose differences are sent", "compression.down_form = difference");

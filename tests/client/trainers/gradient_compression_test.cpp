@@ -88,7 +88,9 @@ TEST(GradientCompression, RefusesAnotherModelsState) {
 }
 
 TEST(GradientCompression, NeedsMessagesOfFixedLength) {
-  const Options varying = options_for("top_k");
+  Options varying = options_for("top_k");
+  check_training(varying, *algorithms().make(varying));
+  varying.set("compression.all_reduce", "auto");
   EXPECT_THROW(check_training(varying, *algorithms().make(varying)), ConfigError);
   EXPECT_FALSE(compresses_gradients(options_for("none")));
   EXPECT_TRUE(compresses_gradients(options_for("int8")));

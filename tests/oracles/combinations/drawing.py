@@ -33,6 +33,7 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "run.metric": ["loss", "auc", "average_precision", "balanced_accuracy", "f1", "r2", "rmse", "mae", "iou",
                         "top5_accuracy"],
          "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
+MANY_PEERS_SHARE = 0.2  # of the runs with peers
 ANY_TEXT = ["1", "2", "0.5", "a"]
 ROW_SETS = ("csv", "npy", "leaf")
 EXPORTED = Path(__file__).resolve().parents[2] / "integration" / "exported" / "2.9"
@@ -116,6 +117,10 @@ class Draw:
             del self.small["model.name"]
         if self.rng("recipe").random() < 0.5:
             self.begin_with_recipe()
+        topology = {**self.small, **self.recipe, **self.keys}.get("topology.name", "parameter_server")
+        if (topology not in ("parameter_server", "tree") and "pipelined" not in features
+                and self.small["data.clients"] == SMALL["data.clients"] and self.rng("many").random() < MANY_PEERS_SHARE):
+            self.small["data.clients"] = self.pick("many", [16, 17, 20])
 
     def begin_with_recipe(self):
         """How people train deep networks. Features may overwrite these keys."""
@@ -127,7 +132,7 @@ class Draw:
         recipe = {**self.pick("recipe", optimizers), **self.pick("job", jobs), "client.clip_gradients": 1,
                   "client.lr_schedule": "cosine", "client.warmup_rounds": 1,
                   **self.pick("round", [{"client.local_steps": 1}, {"client.local_epochs": 1}]),
-                  "compression.up": self.pick("recipe", ["none", "one_bit", "terngrad", "dgc", "powersgd"])}
+                  "compression.up": self.pick("recipe", ["none", "int8", "one_bit", "terngrad", "dgc", "powersgd"])}
         if self.rng("kept").random() < 0.7:
             recipe["client.optimizer_state"] = "keep"
         rivals = [name for key, name in self.feature_of.items()

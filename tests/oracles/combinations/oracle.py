@@ -2,7 +2,7 @@
 """The oracle of combinations: a random configuration of three to six features is refused in one line, or it runs.
 
 If it runs, it has no internal error. In lockstep it gives one model: from its own config.ini, if it is stopped or
-killed and resumed, under mpirun and over ZeroMQ.
+killed and resumed, under mpirun and over ZeroMQ. An all-reduce sends no more bytes because it compresses.
 """
 import argparse
 import collections
@@ -276,6 +276,19 @@ class Trial:
             compare(end, expected, (), excused=True)
         self.note("refused fewer peers" if end.code == 2 else "resumed with fewer peers", end.error)
 
+    def without_compression(self, expected):
+        """Only a given exchange, or the warm-up of dgc, may cost more bytes than compression saves."""
+        if "compression.all_reduce" in self.verdict.keys or self.plan.number("compression.dgc.warmup_rounds"):
+            return
+        with self.open(Simulation, "uncompressed") as run:
+            run.start(as_words({key: value for key, value in self.verdict.keys.items()
+                                if not key.startswith("compression.")}))
+            plain = run.finish()
+        if plain.code == 0 and plain.summary["rounds"] == expected["rounds"]:
+            if expected["bytes_up"] > plain.summary["bytes_up"]:
+                raise Finding(f"bytes_up is {expected['bytes_up']}, but only {plain.summary['bytes_up']} without it")
+            self.note("compression sent no more bytes")
+
     def run(self, ways):
         self.plan = self.check("--dry-run", self.make_plan)
         if not self.plan:
@@ -302,6 +315,10 @@ class Trial:
             return self.note("ran as pipelines")
         if self.plan.keys["topology.name"] in SUMS and self.plan.keys["privacy.mechanism"] == "none":
             self.check("resumed with fewer peers", self.with_fewer_peers, expected)
+        if self.plan.keys["topology.name"] in SUMS and self.plan.keys["compression.up"] != "none":
+            self.check("compression", self.without_compression, expected)
+        if self.plan.peers and self.plan.number("data.clients") >= 16:
+            self.note("ran with 16 or more peers")
         if ways and self.plan.keys["data.dataset"] == "csv" and self.draw.rng("data.own").random() < OWN_DATA_SHARE:
             self.variant(Fleet, "data.own", "true")
         if ways and self.plan.keys["topology.name"] in SUMS:

@@ -14,7 +14,10 @@ struct CompressionTrial {
   double energy = 1;  // 1 less the squared error's share of the squared norm
   double gain = 1;    // the factor along the matrix itself
   double norm = 1;    // the factor of its norm
+  double bytes = 1;   // the payload's share of the floats' bytes
 };
+
+inline constexpr Round kAfterWarmUp = 1'000'000'000;
 
 inline CompressionTrial try_compressor(Options options, const CompressorRegistry& registry, Round round) {
   constexpr std::int64_t kSide = 128;
@@ -39,7 +42,8 @@ inline CompressionTrial try_compressor(Options options, const CompressorRegistry
   }
   const auto floats = static_cast<double>(values.size());
   return {1 - static_cast<double>(std::ranges::count(decoded, 0.0F)) / floats, 1 - error / squares,
-          product / squares, std::sqrt(decoded_squares / squares)};
+          product / squares, std::sqrt(decoded_squares / squares),
+          static_cast<double>(sent.payload.size()) / (floats * sizeof(float))};
 }
 
 }  // namespace gossamer

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <variant>
+#include <vector>
+
+#include "comms/collectives/message_exchange.h"
+
+namespace gossamer {
+
+// One collective of messages under way, stage by stage and in segments. Sends and receives move separately,
+// so that a link can begin the next collective in one direction while it ends this one in the other.
+class MessagePass {
+ public:
+  // Begins the first stage. The references outlive it. `bytes` grows by what moves, and the handler's work
+  // counts as compressing on the stopwatch, if there is one.
+  MessagePass(const Routes& routes, MessageHandler& handler, ExchangeBytes& bytes, Stopwatch* stopwatch);
+
+  bool sent() const noexcept { return is_over() || (is_last_stage() && has_sent_stage()); }
+  bool received() const noexcept { return is_over() || (is_last_stage() && has_received_stage()); }
+  // A segment to each receiver that has room. Both return whether anything has moved.
+  bool send_some(Link& link);
+  Result<bool> receive_some(Link& link);
+  // The rank whose message comes next, or -1.
+  Rank awaited() const noexcept {
+    return is_over() || has_received_stage() ? -1 : stage().receives[receive_].from;
+  }
+
+ private:
+  struct Leaving {
+    Rank to = 0;
+    SharedBytes message;
+    std::size_t prefix = 0;
+    std::size_t sent = 0;  // of prefix and message
+
+    bool has_left() const noexcept { return sent == prefix + message.size(); }
+  };
+
+  bool is_over() const noexcept { return stage_ == stages_; }
+  bool is_last_stage() const noexcept { return stage_ + 1 == stages_; }
+  const Stage& stage() const noexcept { return routes_->stages[stage_]; }
+  bool has_sent_stage() const noexcept;
+  bool has_received_stage() const noexcept { return receive_ == stage().receives.size(); }
+  void begin_stage();
+  void end_complete_stages();
+  std::span<const std::byte> next_segment(const Leaving& one, std::size_t most);
+  Result<std::monostate> append(std::span<const std::byte> segment);
+
+  const Routes* routes_;
+  MessageHandler* handler_;
+  ExchangeBytes* bytes_;
+  Stopwatch* stopwatch_;
+  std::size_t stages_, stage_ = 0;
+  std::vector<Leaving> leaving_;       // in this stage
+  ByteBuffer first_segment_;           // a prefix, and the beginning of its message
+  std::size_t receive_ = 0;            // the awaited one of this stage
+  std::optional<ByteBuffer> message_;  // the awaited one, once its length is known
+  std::size_t arrived_ = 0;            // of message_
+};
+
+}  // namespace gossamer

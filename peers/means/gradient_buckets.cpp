@@ -1,0 +1,180 @@
+#include "peers/means/gradient_buckets.h"
+
+#include <algorithm>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "client/trainers/gradient_parts.h"
+#include "compression/methods.h"
+#include "compression/state_migration.h"
+#include "core/settings/gradient_exchange.h"
+
+namespace gossamer {
+namespace {
+
+// At a high density, masking would reset each velocity within a few steps, and so remove the momentum.
+bool masks_velocity(const Options& options) {
+  constexpr double kLeastUnmaskedDensity = 0.01;
+  const std::string& choice = options.text("compression.factor_masking");
+  return choice == "on" ||
+         (choice == "auto" && options.real("compression.dgc.density") < kLeastUnmaskedDensity);
+}
+
+// Residuals are stored as one compressor for the whole model would keep them.
+class BucketMeans final : public GradientMeans {
+ public:
+  BucketMeans(const Options& options, const ParameterLayout& layout, std::vector<GradientBucket> buckets,
+              const Topology& topology, Rank self, int world_size)
+      : parameters_(layout.parameter_count()),
+        peers_(static_cast<float>(world_size)),
+        masks_(masks_velocity(options)) {
+    std::vector<StatePiece> pieces;
+    std::size_t kept = 0;
+    for (GradientBucket& plan : buckets) {
+      auto mean = make_compressed_mean(options, plan.layout, topology, self, world_size, plan.form);
+      for (const StatePiece& piece : mean->pieces())
+        pieces.push_back({plan.offset + piece.begin, piece.size, kept + piece.state_begin, piece.state_size});
+      kept += mean->left_out().size();
+      FloatBuffer values(plan.layout.size());
+      buckets_.push_back({std::move(plan), std::move(mean), std::move(values)});
+    }
+    const auto whole = up_compressors().make(options, layout);
+    stored_floats_ = padded_memory(whole->state_floats(), parameters_);
+    loading_ = StateMigration(whole->state_pieces(), pieces, kept);
+    storing_ = StateMigration(pieces, whole->state_pieces(), stored_floats_);
+  }
+
+  void begin_round(ClientId client, Round round, TrainingState& state) override {
+    context_ = {.round = round};
+    FloatBuffer stored(stored_floats_, 0.0F);
+    if (!state.empty()) take_memory(state, stored, parameters_, client);
+    const FloatBuffer kept = loading_.convert(stored);
+    std::size_t at = 0;
+    for (const Bucket& bucket : buckets_) {
+      const std::size_t floats = bucket.mean->left_out().size();
+      if (!bucket.mean->restore(std::span(kept).subspan(at, floats)))
+        throw std::logic_error("GradientMeans: a residual of another length");
+      at += floats;
+    }
+  }
+
+  void end_round(TrainingState& state) override {
+    FloatBuffer kept;
+    for (const Bucket& bucket : buckets_)
+      kept.insert(kept.end(), bucket.mean->left_out().begin(), bucket.mean->left_out().end());
+    put_memory(state, storing_.convert(kept), parameters_);
+  }
+
+  std::span<float> room(std::size_t offset, std::size_t count) override {
+    Bucket* const bucket = bucket_at(offset);
+    if (bucket == nullptr) return {};
+    return std::span(bucket->values).subspan(offset - bucket->plan.offset, count);
+  }
+
+  std::optional<Collective> written(std::size_t offset, bool has_gradient) override {
+    Bucket& bucket = *bucket_at(offset);
+    const std::size_t within = offset - bucket.plan.offset;
+    const auto& tensors = bucket.plan.layout.tensors();
+    const auto tensor =
+        std::ranges::upper_bound(tensors, within, {}, &TensorSpec::offset) - tensors.begin() - 1;
+    bucket.flags()[static_cast<std::size_t>(tensor)] = has_gradient ? 1 : 0;
+    if (within > 0) return std::nullopt;
+    ++context_.turn;
+    bucket.mean->begin(bucket.values, 1, context_);
+    return Collective{offset, bucket.floats(), bucket.mean->routes(), *bucket.mean};
+  }
+
+  Result<std::monostate> finish(std::size_t offset, const Use& use, std::span<float> velocity) override {
+    Bucket& bucket = *bucket_at(offset);
+    if (auto finished = bucket.mean->finish(); !finished) return finished;
+    for (std::size_t i = 0; i < bucket.flags().size(); ++i) {
+      const TensorSpec& tensor = bucket.plan.layout.tensors()[i];
+      const std::span<float> sum = std::span(bucket.values).subspan(tensor.offset, tensor.size);
+      for (float& value : sum) value *= peers_;
+      if (bucket.flags()[i] > 0) use(offset + tensor.offset, sum);
+    }
+    if (masks_ && !velocity.empty()) mask(*bucket.mean, velocity.subspan(offset));
+    return std::monostate{};
+  }
+
+ private:
+  struct Bucket {
+    GradientBucket plan;
+    std::unique_ptr<CompressedMean> mean;
+    FloatBuffer values;
+
+    std::size_t floats() const noexcept { return plan.layout.parameter_count(); }
+    std::span<float> flags() { return std::span(values).subspan(floats()); }
+  };
+
+  Bucket* bucket_at(std::size_t offset) {
+    const auto found = std::ranges::upper_bound(buckets_, offset, {},
+                                                [](const Bucket& b) { return b.plan.offset + b.floats(); });
+    return found != buckets_.end() && found->plan.offset <= offset ? &*found : nullptr;
+  }
+
+  // A value that was sent has no residual.
+  static void mask(const CompressedMean& mean, std::span<float> velocity) {
+    for (const StatePiece& piece : mean.pieces()) {
+      const std::span<const float> residual = mean.left_out().subspan(piece.state_begin, piece.state_size);
+      for (std::size_t i = 0; i < residual.size(); ++i) {
+        if (residual[i] == 0) velocity[piece.begin + i] = 0;
+      }
+    }
+  }
+
+  const std::size_t parameters_;
+  const float peers_;
+  const bool masks_;
+  std::vector<Bucket> buckets_;
+  std::size_t stored_floats_ = 0;
+  StateMigration loading_, storing_;
+  MessageContext context_;
+};
+
+}  // namespace
+
+Options gradient_compressor_options(Options options) {
+  if (corrects_client_momentum(options)) options.set("compression.momentum_correction", "off");
+  return options;
+}
+
+std::vector<GradientBucket> gradient_buckets(const Options& options, const ParameterLayout& layout,
+                                             const Topology& topology, int world_size,
+                                             std::size_t floats_per_rank,
+                                             const std::function<bool(const TensorSpec&)>& has_factors) {
+  std::vector<GradientBucket> buckets;
+  std::vector<TensorSpec> open;  // the last tensor first
+  std::size_t floats = 0;
+  const auto close = [&] {
+    if (std::exchange(floats, 0) == 0) return;
+    const std::size_t offset = open.back().offset;
+    std::ranges::reverse(open);
+    open.push_back({"has gradient", {std::ssize(open)}, 0, 0, TensorRole::buffer});
+    ParameterLayout part(std::exchange(open, {}));
+    const MeanForm form = possible_form_of_compressed_mean(options, part, topology, world_size);
+    const bool has_momentum = memories_of(options.text("compression.up"), options).momentum.has_value();
+    if (form != MeanForm::plain || has_momentum) buckets.push_back({offset, std::move(part), form});
+  };
+  for (std::size_t i = layout.tensors().size(); i-- > 0;) {
+    const TensorSpec& tensor = layout.tensors()[i];
+    if (tensor.role != TensorRole::parameter || tensor.size == 0) continue;
+    if (!has_factors(tensor)) {
+      open.push_back(tensor);
+      floats += tensor.size;
+    }
+    if (has_factors(tensor) || floats >= floats_per_rank * static_cast<std::size_t>(world_size)) close();
+  }
+  close();
+  std::ranges::reverse(buckets);
+  return buckets;
+}
+
+std::unique_ptr<GradientMeans> make_gradient_means(const Options& options, const ParameterLayout& layout,
+                                                   std::vector<GradientBucket> buckets,
+                                                   const Topology& topology, Rank self, int world_size) {
+  return std::make_unique<BucketMeans>(options, layout, std::move(buckets), topology, self, world_size);
+}
+
+}  // namespace gossamer

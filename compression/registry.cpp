@@ -112,8 +112,7 @@ MethodTable<CompressorEntry>& method_table() {
         "Lin, Han, Mao, Wang, Dally: Deep gradient compression, 2018",
         {real_option("compression.dgc.density", 0.001,
                      "fraction of the values that is sent after the warm-up; if not set, 5 / the messages of "
-                     "a client in the run (10 in gossip), between 0.001 and 0.25; with sync_sgd 30 / the "
-                     "steps, at most 0.1")
+                     "a client in the run (10 in gossip, 30 with sync_sgd), between 0.001 and 0.25")
              .above(0)
              .at_most(1),
          integer_option("compression.dgc.warmup_rounds", 4,
@@ -123,7 +122,7 @@ MethodTable<CompressorEntry>& method_table() {
              .at_most(1e9),
          text_option("compression.dgc.values", "floats",
                      "signs: a sign per chosen value, and one magnitude per tensor; if neither this nor the "
-                     "density is set, a run that needs a density of 0.01 or more uses signs, except with sync_sgd")
+                     "density is set, a run that needs a density of 0.01 or more uses signs")
              .one_of({"floats", "signs"})
              .newer()}},
        any_shape<make_dgc>,
@@ -446,7 +445,9 @@ void add_compression_options(OptionSchema& schema) {
       "compression.skip", "",
       "tensors that are sent uncompressed: names, or their beginnings up to a dot, separated by commas")
                  .shared().in(Mode::updates));
-  schema.add(integer_option("compression.min_size", 256, "tensors with fewer floats are sent uncompressed")
+  schema.add(integer_option("compression.min_size", 256,
+                            "tensors with fewer floats are sent uncompressed; if not set, 1024 with the "
+                            "program's sync_sgd")
                  .at_least(0).in(Mode::averaging | Mode::data_parallel));
   schema.add(text_option("compression.all_reduce", "auto",
                          "compression in an all-reduce; if not set, fitted: the exchange that suits the method "

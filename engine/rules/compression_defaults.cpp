@@ -60,25 +60,23 @@ double steps_of_run(const Options& options, double examples_a_client) {
   return number("run.rounds") * number("client.local_epochs") * epoch;
 }
 
-// A value waits 1 / density messages for its turn, so the paper's density needs thousands. Gradients bear
-// less delay than updates, and less rounding, so they stay floats: a tenth of them is an eighth of the bytes.
-// Returns whether the run is too short for the paper's density.
+// A value waits 1 / density messages for its turn, so the paper's density needs thousands. Returns whether
+// the run is too short for it.
 bool fit_dgc(Options& options, const Topology& topology, bool has_known_length, double examples_a_client) {
-  constexpr double kLeastDensityOfSigns = 0.01;
+  constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
   const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
   if (options.text("compression.up") != "dgc" && options.text("compression.down") != "dgc") return false;
   const bool has_gradients = compresses_gradients(options);
-  // The messages of gossip carry the mixing too.
+  // Gradients bear less delay than updates, and the messages of gossip carry the mixing too.
   const double turns = has_gradients ? 30 : topology.kind() == TopologyKind::gossip ? 10 : 5;
   const double messages = std::max(
       1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
-  const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, has_gradients ? 0.1 : 0.25);
+  const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, kMostDensity);
   const bool is_short = is_open(options, density) && has_known_length && fitted > options.real(density);
   if (is_short) options.set_default(density, shortest(fitted));
   if (is_open(options, warmup) && is_short) options.set_default(warmup, "0");
-  choose_rule(
-      options, "compression.dgc.values", "signs",
-      is_short && !has_gradients && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
+  choose_rule(options, "compression.dgc.values", "signs",
+              is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
   return is_short;
 }
 
@@ -107,6 +105,13 @@ void fit_one_bit(Options& options) {
   const bool has_no_block = is_open(options, block);
   choose_rule(options, scales, "matrix", has_gradients && has_no_block);
   if (options.text(scales) == "matrix") options.set_default(block, "256");
+}
+
+// A small layer, such as a classifier's last one, costs few bytes, and suffers most from a late gradient.
+void fit_min_size(Options& options) {
+  const char* const key = "compression.min_size";
+  if (compresses_gradients(options) && !is_pipelined(options) && is_open(options, key))
+    options.set_default(key, "1024");
 }
 
 void fit_all_reduce(Options& options) {
@@ -140,6 +145,7 @@ void fit_compression(Options& options, const Topology& topology, bool has_known_
   const bool is_short = fit_dgc(options, topology, has_known_length, examples_a_client);
   fit_momentum_correction(options, is_short, /*has_own_loop=*/!has_known_length);
   fit_one_bit(options);
+  if (has_known_length) fit_min_size(options);
   if (topology.kind() == TopologyKind::all_reduce) fit_all_reduce(options);
   if (topology.kind() == TopologyKind::gossip) fit_gossip(options);
 }

@@ -131,9 +131,9 @@ TEST(CompressionDefaults, DgcCountsTheStepsOfSyncSgdAndCorrectsItsMomentum) {
     return fitted("dgc", keys,
                   {"compression.dgc.density", "compression.dgc.values", "compression.momentum_correction"});
   };
-  EXPECT_EQ(of_steps({{"client.momentum", "0.9"}}), "0.03 floats auto");
-  EXPECT_EQ(of_steps({{"client.momentum", "0.9"}, {"client.clip_gradients", "1"}}), "0.03 floats off");
-  EXPECT_EQ(of_steps({{"client.optimizer", "adam"}, {"client.local_steps", "1"}}), "0.1 floats off");
+  EXPECT_EQ(of_steps({{"client.momentum", "0.9"}}), "0.03 signs auto");
+  EXPECT_EQ(of_steps({{"client.momentum", "0.9"}, {"client.clip_gradients", "1"}}), "0.03 signs off");
+  EXPECT_EQ(of_steps({{"client.optimizer", "adam"}, {"client.local_steps", "1"}}), "0.25 signs off");
   EXPECT_EQ(of_steps({{"run.rounds", "100000"}, {"client.local_steps", "1"}}), "0.001 floats off");
 }
 

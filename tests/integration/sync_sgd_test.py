@@ -57,6 +57,7 @@ class OneProcess(SyncSgd):
 
     def test_with_padding_and_parameters_without_a_gradient(self):
         lossless = "--compression.up dgc --compression.dgc.density 1 --compression.all_reduce stripes"
+        lossless += " --compression.min_size 0 --compression.dgc.warmup_rounds 0"
         for lengths, optimizer, others in (
                 ([1, 1, 2, 2, 3, 3, 4, 15], MOMENTUM, ["", "--client.micro_batch_size 1", lossless]),
                 ([0, 0, 0, 0, 0, 0, 3, 15], f"{MOMENTUM} --client.clip_gradients 0.1", ["", lossless]),
@@ -77,7 +78,7 @@ class Compressed(SyncSgd):
             return bytes_in(folder) / peers
 
         plain = per_peer(4, "none")
-        for method, ratio in ("int8", 3.5), ("one_bit", 16), ("terngrad", 16), ("dgc", 8), ("powersgd", 10):
+        for method, ratio in ("int8", 3.5), ("one_bit", 12), ("terngrad", 12), ("dgc", 8), ("powersgd", 10):
             with self.subTest(method):
                 few = per_peer(4, method)
                 self.assertLess(few, plain / ratio)

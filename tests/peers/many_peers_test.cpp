@@ -55,7 +55,8 @@ TEST(Stripes, WhatLosesNothingGivesTheMean) {
   for (const std::size_t ranks : {2U, 3U, 7U, 20U}) {
     auto weights = weights_of(ranks);
     weights[1] = 0;
-    Ring ring(kStripes + Keys{{"compression.up", "top_k"}, {"compression.top_k.density", "1"}}, weights, layers());
+    Ring ring(kStripes + Keys{{"compression.up", "top_k"}, {"compression.top_k.density", "1"}}, weights,
+              layers());
     const auto vectors = gradients_of(ranks, ranks);
     EXPECT_THAT(ring.mean_of(vectors, 1), Pointwise(FloatNear(3e-6F), exact_mean(vectors, weights))) << ranks;
   }
@@ -66,7 +67,8 @@ TEST(Stripes, AnOwnersResidualCountsLikeTheOthers) {
 }
 
 TEST(Stripes, KeepWholeRowsAndEnoughOfThem) {
-  const Options options = options_of({{"compression.up", "one_bit"}, {"compression.one_bit.scales", "matrix"}});
+  const Options options =
+      options_of({{"compression.up", "one_bit"}, {"compression.one_bit.scales", "matrix"}});
   EXPECT_EQ(cut_into_stripes(options, layers(), 3).size(), 3U);
   const auto stripes = cut_into_stripes(options, layers(), 64);
   EXPECT_EQ(stripes.size(), 6U);
@@ -80,8 +82,9 @@ TEST(Stripes, KeepWholeRowsAndEnoughOfThem) {
 }
 
 TEST(ManyPeers, APeersBytesAndTheErrorHardlyGrow) {
-  for (const Keys& keys : {kStripes + Keys{{"compression.up", "int8"}}, kStripes + Keys{{"compression.up", "terngrad"}},
-                           kStripes + Keys{{"compression.up", "one_bit"}}, kSharedFactors}) {
+  for (const Keys& keys :
+       {kStripes + Keys{{"compression.up", "int8"}}, kStripes + Keys{{"compression.up", "terngrad"}},
+        kStripes + Keys{{"compression.up", "one_bit"}}, kSharedFactors}) {
     std::vector<double> bytes, error;
     for (const std::size_t ranks : {4U, 64U}) {
       Ring ring(keys, weights_of(ranks), layers());
@@ -115,7 +118,8 @@ TEST(SharedFactors, GiveTheMeanOfLowRankOnEveryTopology) {
       }
       Ring ring(kSharedFactors + Keys{{"topology.name", topology}, {"compression.skip", "filters"}},
                 weights_of(ranks), layers());
-      EXPECT_THAT(ring.mean_of(vectors, 1), Pointwise(FloatNear(1e-4F), exact_mean(vectors, weights_of(ranks))))
+      EXPECT_THAT(ring.mean_of(vectors, 1),
+                  Pointwise(FloatNear(1e-4F), exact_mean(vectors, weights_of(ranks))))
           << topology << ' ' << ranks;
     }
   }
@@ -140,7 +144,9 @@ TEST(SharedFactors, AreEqualAfterALossAJoinAndARepeatedAttempt) {
       routes.push_back(means.back()->routes());
     }
     const std::vector<MessageHandler*> handlers(means.begin(), means.end());
-    ASSERT_TRUE(exchange_in_process(routes, handlers, [](Rank, Rank, std::size_t) {}, [] {}).ok());
+    ASSERT_TRUE(exchange_in_process(
+                    routes, handlers, [](Rank, Rank, std::size_t) {}, [] {})
+                    .ok());
     for (CompressedMean* mean : means) ASSERT_TRUE(mean->finish().ok());
   };
   const auto factor_of = [&](std::size_t rank) {
@@ -166,7 +172,9 @@ TEST(SharedFactors, AreEqualAfterALossAJoinAndARepeatedAttempt) {
 
 TEST(PlainValues, ReplaceAnExchangeThatSavesNothingAndKeepItsMomentum) {
   constexpr std::size_t kRanks = 12;
-  Ring ring({{"compression.up", "int8"}, {"compression.momentum_correction", "on"}, {"compression.all_reduce", "fitted"}},
+  Ring ring({{"compression.up", "int8"},
+             {"compression.momentum_correction", "on"},
+             {"compression.all_reduce", "fitted"}},
             weights_of(kRanks), layers());
   ASSERT_EQ(ring.cost().form, MeanForm::plain);
   FloatBuffer velocity(layers().size(), 0.0F);

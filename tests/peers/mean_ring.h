@@ -44,8 +44,8 @@ class Ring {
         topology_(topologies().make(options_)),
         weights_(std::move(weights)) {
     for (std::size_t rank = 0; rank < weights_.size(); ++rank)
-      means_.push_back(make_compressed_mean(options_, layout_, *topology_, static_cast<Rank>(rank),
-                                            std::ssize(weights_)));
+      means_.push_back(
+          make_compressed_mean(options_, layout_, *topology_, static_cast<Rank>(rank), std::ssize(weights_)));
   }
 
   // The mean that every rank has of these vectors.

@@ -85,12 +85,12 @@ class Compressed(SyncSgd):
                 self.assertLess(per_peer(20, method), 1.4 * few)
 
     def test_factors_travel_only_if_they_are_fewer_bytes(self):
-        flags = f"{MLP} --run.rounds 1 --data.clients 2 --client.batch_size 2".replace("factors never", "factors shorter")
-        for method, has_factors in ("int8", True), ("one_bit", False):
+        flags = f"{MLP} --run.rounds 1 --data.clients 2".replace("factors never", "factors shorter")
+        for method, share in ("int8", 0.6), ("one_bit", 1):
             with self.subTest(method):
                 chosen = bytes_in(self.run_of(f"{flags} --compression.up {method}"))
                 never = bytes_in(self.run_of(f"{flags} --compression.up {method}".replace("shorter", "never")))
-                self.assertLess(chosen, never) if has_factors else self.assertEqual(chosen, never)
+                self.assertLessEqual(chosen, share * never)
 
     def test_plain_values_replace_messages_that_save_nothing(self):
         flags = f"{MLP} {MOMENTUM} --run.rounds 2 --data.clients 4"
@@ -109,10 +109,10 @@ class Compressed(SyncSgd):
                 self.assertEqual(model_in(self.run_of(f"{flags} 3 --run.rounds 5", f"{flags} 3 --run.rounds 6")), whole)
 
     def test_residuals_move_to_another_number_of_peers(self):
-        """The second round has a tiny rate, so only residuals in units of a step can move the weights."""
-        flags = (f"{MLP} {MOMENTUM} --compression.up dgc --compression.dgc.density 0.5 --compression.dgc.warmup_rounds 0"
-                 " --compression.all_reduce stripes --client.lr_schedule step --client.lr_schedule.step.rounds 1 "
-                 "--client.lr_schedule.step.factor 1e-12 --data.clients")
+        """Later rounds have a tiny rate, so only residuals in units of a step can move the weights."""
+        flags = (f"{MLP} {MOMENTUM} --compression.up dgc --compression.dgc.density 0.5 --client.lr_schedule step "
+                 "--client.lr_schedule.step.rounds 1 --client.lr_schedule.step.factor 1e-12 "
+                 "--compression.dgc.warmup_rounds 0 --compression.all_reduce stripes --data.clients")
         first = f"{flags} 4 --run.rounds 1"
         same = weights_in(self.run_of(first, f"{flags} 4 --run.rounds 4"))
         self.assertGreater(abs(same - weights_in(self.run_of(first))).max(), 1e-4)

@@ -17,10 +17,10 @@ using ::testing::Pointwise;
 
 const Keys kStripes{{"compression.all_reduce", "stripes"}};
 const Keys kSharedFactors{{"compression.up", "powersgd"}, {"compression.all_reduce", "shared_factors"}};
-constexpr std::size_t kRows = 130, kColumns = 100;
+constexpr std::size_t kWeightRows = 130, kWeightColumns = 100;
 
 ParameterLayout layers() {
-  return ParameterLayout({{"weight", {kRows, kColumns}, 0, 0, TensorRole::parameter},
+  return ParameterLayout({{"weight", {kWeightRows, kWeightColumns}, 0, 0, TensorRole::parameter},
                           {"bias", {5}, 0, 0, TensorRole::parameter},
                           {"filters", {70, 8, 3, 3}, 0, 0, TensorRole::parameter},
                           {"running", {3}, 0, 0, TensorRole::buffer}});
@@ -31,7 +31,7 @@ std::vector<FloatBuffer> gradients_of(std::size_t ranks, std::uint64_t seed) {
 }
 
 // All means so far and the peers' mean residual add up to all exact means.
-void expect_nothing_is_lost(const Keys& keys, std::size_t ranks) {
+void expect_residuals_hold_the_rest(const Keys& keys, std::size_t ranks) {
   const std::vector<float> weights(ranks, 1);
   Ring ring(keys, weights, layers());
   FloatBuffer missing(layers().size(), 0.0F);
@@ -63,12 +63,12 @@ TEST(Stripes, WhatLosesNothingGivesTheMean) {
 }
 
 TEST(Stripes, AnOwnersResidualCountsLikeTheOthers) {
-  expect_nothing_is_lost(kStripes + Keys{{"compression.up", "top_k"}}, 5);
+  expect_residuals_hold_the_rest(kStripes + Keys{{"compression.up", "top_k"}}, 5);
 }
 
 TEST(Stripes, KeepWholeRowsAndEnoughOfThem) {
   const Options options =
-      options_of({{"compression.up", "one_bit"}, {"compression.one_bit.scales", "matrix"}});
+      mean_ring::options_of({{"compression.up", "one_bit"}, {"compression.one_bit.scales", "matrix"}});
   EXPECT_EQ(cut_into_stripes(options, layers(), 3).size(), 3U);
   const auto stripes = cut_into_stripes(options, layers(), 64);
   EXPECT_EQ(stripes.size(), 6U);
@@ -111,9 +111,9 @@ TEST(SharedFactors, GiveTheMeanOfLowRankOnEveryTopology) {
       auto vectors = gradients_of(ranks, 3);
       for (FloatBuffer& vector : vectors) {
         const FloatBuffer drawn = vector;
-        for (std::size_t i = 0; i < kRows * kColumns; ++i) {
-          const std::size_t row = i / kColumns, column = i % kColumns;
-          vector[i] = drawn[column] + std::sin(static_cast<float>(row)) * drawn[kColumns + column];
+        for (std::size_t i = 0; i < kWeightRows * kWeightColumns; ++i) {
+          const std::size_t row = i / kWeightColumns, column = i % kWeightColumns;
+          vector[i] = drawn[column] + std::sin(static_cast<float>(row)) * drawn[kWeightColumns + column];
         }
       }
       Ring ring(kSharedFactors + Keys{{"topology.name", topology}, {"compression.skip", "filters"}},
@@ -125,10 +125,10 @@ TEST(SharedFactors, GiveTheMeanOfLowRankOnEveryTopology) {
   }
 }
 
-TEST(SharedFactors, LoseNothing) { expect_nothing_is_lost(kSharedFactors, 5); }
+TEST(SharedFactors, LoseNothing) { expect_residuals_hold_the_rest(kSharedFactors, 5); }
 
 TEST(SharedFactors, AreEqualAfterALossAJoinAndARepeatedAttempt) {
-  const Options options = options_of(kSharedFactors);
+  const Options options = mean_ring::options_of(kSharedFactors);
   const ParameterLayout layout = layers();
   const auto ring = topologies().make(options);
   std::vector<std::unique_ptr<RepeatableMean>> peers;
@@ -150,7 +150,7 @@ TEST(SharedFactors, AreEqualAfterALossAJoinAndARepeatedAttempt) {
     for (CompressedMean* mean : means) ASSERT_TRUE(mean->finish().ok());
   };
   const auto factor_of = [&](std::size_t rank) {
-    const auto q = peers[rank]->residual().subspan(kRows * kColumns, 4 * kColumns);
+    const auto q = peers[rank]->residual().subspan(kWeightRows * kWeightColumns, 4 * kWeightColumns);
     return FloatBuffer(q.begin(), q.end());
   };
   const auto step = [&] {

@@ -244,8 +244,12 @@ TEST(SimulatedCompression, WhatCannotWorkIsRefused) {
   EXPECT_THAT(said({{"compression.down", "fp16"}, {"topology.name", "ring"}}),
               HasSubstr("topology.name = ring sends updates only"));
   EXPECT_THAT(said({{"compression.up", "auto"}, {"topology.name", "gossip"}}), HasSubstr("sends models"));
-  EXPECT_THAT(said({{"compression.up", "top_k"}, {"topology.name", "ring"}, {"algorithm.name", "sync_sgd"}}),
-              HasSubstr("messages have a fixed length"));
+  EXPECT_THAT(said({{"compression.up", "top_k"}, {"topology.name", "ring"}, {"algorithm.name", "sync_sgd"},
+                    {"compression.all_reduce", "auto"}}),
+              HasSubstr("messages of a fixed length"));
+  EXPECT_THAT(said({{"compression.up", "int8"}, {"topology.name", "ring"},
+                    {"compression.all_reduce", "shared_factors"}}),
+              HasSubstr("needs compression.up = powersgd"));
   EXPECT_THAT(said({{"compression.all_reduce", "gather"}}), HasSubstr("has no all-reduce among peers"));
   EXPECT_THAT(said({{"compression.up", "fp16"},
                     {"topology.name", "all_to_all"},

@@ -118,8 +118,9 @@ class Draw:
         if self.rng("recipe").random() < 0.5:
             self.begin_with_recipe()
         topology = {**self.small, **self.recipe, **self.keys}.get("topology.name", "parameter_server")
-        if (topology not in ("parameter_server", "tree") and "pipelined" not in features
-                and self.small["data.clients"] == SMALL["data.clients"] and self.rng("many").random() < MANY_PEERS_SHARE):
+        is_pipelined = self.small["data.clients"] != SMALL["data.clients"]
+        has_peers = topology not in ("parameter_server", "tree") and not is_pipelined
+        if has_peers and self.rng("many").random() < MANY_PEERS_SHARE:
             self.small["data.clients"] = self.pick("many", [16, 17, 20])
 
     def begin_with_recipe(self):

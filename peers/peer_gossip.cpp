@@ -75,6 +75,8 @@ void PeerProtocol::mix(ClientId client, const std::map<ClientId, Compressed>& ar
   const auto self = static_cast<Rank>(client);
   const std::size_t malformed = copies_ ? approach_copies(peer, self, arrived)
                                         : peer.model.mix(peer.row, self, peer.own.values, arrived, *down_);
+  // A weighted sum of equal values differs from them by rounding.
+  peer.model.set(trained_floats_, peer.own.values.subspan(trained_floats_, frozen_floats_));
   if (malformed > 0)
     actions_.emplace_back(Warn{"client " + std::to_string(client) + ": left out " +
                                std::to_string(malformed) + " malformed models of its neighbours"});

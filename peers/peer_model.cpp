@@ -22,7 +22,11 @@ void PeerModel::add(std::span<const float> update) {
 }
 
 void PeerModel::set_last(std::span<const float> last) {
-  if (!last.empty()) std::ranges::copy(last, std::span(change()).last(last.size()).begin());
+  if (!last.empty()) set(values_->size() - last.size(), last);
+}
+
+void PeerModel::set(std::size_t offset, std::span<const float> part) {
+  if (!part.empty()) std::ranges::copy(part, std::span(change()).subspan(offset).begin());
 }
 
 void PeerModel::fill(std::span<const float> update, double weight, std::span<float> vector) {

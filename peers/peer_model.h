@@ -32,6 +32,7 @@ class PeerModel {
   void add(std::span<const float> update);
   // Replaces the last floats.
   void set_last(std::span<const float> last);
+  void set(std::size_t offset, std::span<const float> part);
 
   // A common sum. fill() writes weight * u and then the weight itself into a vector, which is one float
   // longer; once these have been summed over the peers, add_mean() adds the quotient.

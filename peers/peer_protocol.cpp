@@ -40,6 +40,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       floats_(layout.size()),
       trained_floats_(layout.parameter_count()),
+      frozen_floats_(layout.frozen().size()),
       optimizer_floats_(optimizer_floats(options, layout)),
       population_(options.integer("data.clients")),
       rounds_(options.integer("run.rounds")),

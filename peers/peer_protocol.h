@@ -185,7 +185,7 @@ class PeerProtocol {
   void drop(const PeerShare& share, const std::string& reason);
 
   const std::uint64_t run_id_, seed_;
-  const std::size_t floats_, trained_floats_, optimizer_floats_;
+  const std::size_t floats_, trained_floats_, frozen_floats_, optimizer_floats_;
   const std::int64_t population_;
   const Round rounds_;
   const PeerPace pace_;

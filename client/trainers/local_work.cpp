@@ -311,18 +311,20 @@ void LocalWork::give_gradient(float examples, bool has_batch, GradientExchange& 
   }
   if (!batches_.next_is_whole()) {
     exchange.before_use(0, model_->layout()->parameter_count());
-    const float own = add_parts(batches_.next(), examples), all = counted_by_all(own);
+    const BatchSum own = add_parts(batches_.next(), examples);
+    const float all = counted_by_all(own.counted);
     rescale_gradient(examples, all);
-    return own == 0 && all > 0 ? give_no_gradient(exchange) : give_whole(*gradients_, *model_, exchange);
+    count_loss(own.loss, examples, all);
+    return own.counted == 0 && all > 0 ? give_no_gradient(exchange) : give_whole(*gradients_, *model_, exchange);
   }
   const Minibatches::Part& part = batches_.next();
   const float all = counted_by_all(part.counted);
-  if (part.counted == 0 && all > 0) {  // a module's own mean over no label is NaN
-    count(part, 0);
-    return give_no_gradient(exchange);
-  }
+  samples_ += part.examples;
+  // A module's own mean over no label is NaN.
+  if (part.counted == 0 && all > 0) return give_no_gradient(exchange);
   const float share = all > 0 ? part.counted / all : static_cast<float>(part.examples) / examples;
-  count(part, gradients_->compute_through(part.features, part.labels, share, exchange));
+  const double loss = gradients_->compute_through(part.features, part.labels, share, exchange);
+  count_loss(loss * part.counted, examples, all);
 }
 
 void LocalWork::give_no_gradient(GradientFlow& flow) {
@@ -337,16 +339,18 @@ void LocalWork::give_no_gradient(GradientFlow& flow) {
   }
 }
 
-// The gradient of a batch's parts, as a share of a mean over so many examples. Returns how many have counted.
-float LocalWork::add_parts(const Minibatches::Part& first, float examples) {
-  float counted = 0;
+// The gradient of a batch's parts, as a share of a mean over so many examples.
+LocalWork::BatchSum LocalWork::add_parts(const Minibatches::Part& first, float examples) {
+  BatchSum sum;
   for (const Minibatches::Part* part = &first;; part = &next_part()) {
     // Parts without labels are left out, and the first one with labels replaces the last batch's gradient.
-    const bool computes = part->counted > 0 || (part->last && counted == 0);
-    count(*part,
-          computes ? gradients_->compute(part->features, part->labels, part->counted / examples, counted > 0) : 0);
-    counted += part->counted;
-    if (part->last) return counted;
+    if (part->counted > 0 || (part->last && sum.counted == 0)) {
+      const double loss = gradients_->compute(part->features, part->labels, part->counted / examples, sum.counted > 0);
+      sum.loss += loss * part->counted;
+    }
+    samples_ += part->examples;
+    sum.counted += part->counted;
+    if (part->last) return sum;
   }
 }
 
@@ -390,7 +394,9 @@ void LocalWork::compute_batch() {
     count(first, gradients_->compute(first.features, first.labels, 1, false));
   } else {
     const auto examples = static_cast<float>(first.batch_examples);
-    rescale_gradient(examples, add_parts(first, examples));
+    const BatchSum sum = add_parts(first, examples);
+    rescale_gradient(examples, sum.counted);
+    count_loss(sum.loss, examples, sum.counted);
   }
   mask_gradient();
   if (settings_.clip_norm > 0) clip_gradient();
@@ -429,6 +435,11 @@ Gradients& LocalWork::plain_gradients() {
 void LocalWork::count(const Minibatches::Part& part, float loss) {
   samples_ += part.examples;
   loss_sum_ += static_cast<double>(loss) * static_cast<double>(part.examples);
+}
+
+// A step's mean loss over what has counted stands for all its examples, also those of other peers.
+void LocalWork::count_loss(double sum, float examples, float counted) {
+  loss_sum_ += counted > 0 ? sum * (double{examples} / counted) : sum;
 }
 
 UpdateInfo LocalWork::info() const {

@@ -80,6 +80,12 @@ class LocalWork {
   UpdateInfo info() const;
 
  private:
+  // Over the examples whose labels count.
+  struct BatchSum {
+    float counted = 0;
+    double loss = 0;
+  };
+
   struct Settings {
     BatchSettings batches;
     std::int64_t epochs, steps;
@@ -100,8 +106,9 @@ class LocalWork {
   void apply_product(const GradientExchange::Product& product);
   void give_gradient(float examples, bool has_batch, GradientExchange& exchange);
   void give_no_gradient(GradientFlow& flow);
-  float add_parts(const Minibatches::Part& first, float examples);
+  BatchSum add_parts(const Minibatches::Part& first, float examples);
   void rescale_gradient(float assumed, float counted);
+  void count_loss(double sum, float examples, float counted);
   void to_own_step(std::size_t offset, std::span<float> gradient, float peers);
   void step_by_clipped(std::span<float> gradient, const std::set<std::size_t>& summed);
   void count(const Minibatches::Part& part, float loss);

@@ -70,9 +70,12 @@ class SyncSgdTrainer final : public LocalTrainer {
           "set algorithm.sync_sgd.factors = never");
   }
 
+  // Frozen tensors stay out: their mean would differ from them by rounding.
   void average_statistics(GradientExchange& exchange) {
-    const std::span<float> statistics = work_.weights().subspan(work_.model().layout()->parameter_count());
-    if (statistics.empty()) return;
+    const std::vector<TensorSpec>& tensors = work_.model().layout()->tensors();
+    const auto first = std::ranges::find(tensors, TensorRole::buffer, &TensorSpec::role);
+    if (first == tensors.end()) return;
+    const std::span<float> statistics = work_.weights().subspan(first->offset);
     exchange.sum(statistics);
     const auto peers = static_cast<float>(exchange.world_size());
     for (float& value : statistics) value /= peers;

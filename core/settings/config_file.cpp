@@ -18,6 +18,24 @@ bool is_written_by_run(const std::vector<IniEntry>& entries, const OptionSchema&
          }) > kMostTypedDefaults;
 }
 
+// A run without compression stores defaults that it never used. They stay open for a compressor that a flag
+// adds.
+void drop_unused_defaults(std::vector<IniEntry>& stored, const OptionSchema& schema) {
+  const auto is_method = [](const IniEntry& entry) {
+    return entry.key == "compression.up" || entry.key == "compression.down";
+  };
+  if (std::ranges::any_of(stored,
+                          [&](const IniEntry& entry) { return is_method(entry) && entry.value != "none"; }))
+    return;
+  std::erase_if(stored, [&](const IniEntry& entry) {
+    const OptionSpec* const spec = schema.find(entry.key);
+    const bool is_fitted = entry.key.starts_with("compression.") ||
+                           entry.key == "topology.gossip.consensus_step" ||
+                           entry.key == "topology.gossip.trains_from";
+    return is_fitted && !is_method(entry) && spec != nullptr && spec->default_value == entry.value;
+  });
+}
+
 }  // namespace
 
 std::string measured_fill_in(const std::vector<IniEntry>& stored) {
@@ -37,6 +55,7 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
     throw ConfigError(std::string("configuration file: ") + e.what());
   }
   const bool is_stored = is_written_by_run(entries, options.schema());
+  if (is_stored) drop_unused_defaults(entries, options.schema());
   std::vector<std::string> warnings;
   for (const IniEntry& entry : entries) {
     const std::string place = path + ":" + std::to_string(entry.line) + ": ";

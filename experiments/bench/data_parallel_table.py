@@ -8,8 +8,8 @@ Ratios are taken within each turn, and their medians must meet the bars.
 loopback  No compression. Bar: 0.98 of the speed of DDP with its best size of buckets.
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
           than DDP with its PowerSGD hook. DDP with its fp16 hook is timed too, without a bar.
-slow      100 Mbit/s. PowerSGD reaches the goal in a fifth of DDP's time, no later than DDP with its PowerSGD hook, and
-          1.5 times as fast as DDP with its fp16 hook.
+slow      100 Mbit/s. The best compressor reaches the goal in a fifth of DDP's time, and 1.5 times as fast as DDP with
+          its PowerSGD hook or its fp16 hook. PowerSGD reaches it no later than that hook.
 diloco    100 Mbit/s, 20 local steps. Streaming keeps 0.9 of the steps per second of a process without all-reduces, and
           reaches the goal sooner than plain DiLoCo. Their losses are those of copies of the peers' mean model.
 kill      Three processes on one host, one of which is killed in a step. The time lost is the longest wait of a survivor
@@ -40,10 +40,10 @@ DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # the size of a bucket
 FP16 = {f"{name}, fp16 hook": size for name, size in DDP.items()}
 CONFIGS: dict[str, dict[str, Any]] = {
     "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
-    "DiLoCo": DILOCO,
+    "one_bit": {"compression.up": "one_bit"}, "DiLoCo": DILOCO,
     "streaming": DILOCO | {"algorithm.diloco.fragments": 2, "algorithm.diloco.overlap_steps": OVERLAP}}
 SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, HOOK, "uncompressed", "powersgd", "int8"],
-            "slow": ["DDP, 4 MB", "DDP, 1 MB, fp16 hook", HOOK, "powersgd"],
+            "slow": ["DDP, 4 MB", "DDP, 1 MB, fp16 hook", HOOK, "powersgd", "one_bit"],
             "diloco": ["DiLoCo", "streaming", "alone"]}
 
 
@@ -250,10 +250,12 @@ def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     if "uncompressed" in step:
         bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.98))
     if HOOK in step:
-        best = min(times.get(name, float("inf")) for name in ("powersgd", "int8"))
+        best = min(times.get(name, float("inf")) for name in ("powersgd", "int8", "one_bit"))
         plain = min(times.get(name, float("inf")) for name in DDP)
         bars += [("speed to the goal, of the best DDP's", plain / best, 1.25 if part == "gigabit" else 5),
-                 ("speed to the goal, of the hook's", times[HOOK] / best, 1)]
+                 ("speed to the goal, of the hook's", times[HOOK] / best, 1 if part == "gigabit" else 1.5),
+                 ("PowerSGD's speed to the goal, of the hook's", times[HOOK] / times["powersgd"],
+                  0 if part == "gigabit" else 1)]
         halved = min(times.get(name, float("inf")) for name in FP16)
         bars.append(("speed to the goal, of the fp16 hook's", halved / best, 0 if part == "gigabit" else 1.5))
     if part == "diloco":

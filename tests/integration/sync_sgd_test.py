@@ -20,9 +20,10 @@ class Tagger(nn.Module):
     def __init__(self):
         super().__init__()
         self.table, self.rare, self.unused = (nn.Parameter(torch.randn(100, 3)) for _ in range(3))
+        self.frozen = nn.Parameter(torch.randn(100, 3), requires_grad=False)
 
     def forward(self, tokens):
-        logits = self.table[tokens]
+        logits = self.table[tokens] + self.frozen[tokens]
         if bool((tokens[:, 0] == 0).any()):
             logits = logits + self.rare[tokens] * (tokens[:, :1] == 0).unsqueeze(2)
         return logits
@@ -30,6 +31,10 @@ class Tagger(nn.Module):
 
 def bytes_in(folder):
     return json.loads((folder / "summary.json").read_text())["bytes_up"]
+
+
+def losses_in(folder):
+    return [json.loads(line)["train_loss"] for line in (folder / "metrics.jsonl").read_text().splitlines()[-2:]]
 
 
 class SyncSgd(Jobs):
@@ -41,7 +46,7 @@ class SyncSgd(Jobs):
 
 class OneProcess(SyncSgd):
     def tagged(self, lengths, flags):
-        """Returns the weights after four steps on eight padded rows."""
+        """Returns the folder of four steps on eight padded rows."""
         rng = np.random.default_rng(1)
         x, y = rng.integers(1, 100, (8, 16)), rng.integers(0, 3, (8, 16))
         x[-1, 0] = 0
@@ -53,7 +58,7 @@ class OneProcess(SyncSgd):
         self.finish(self.launch(f"simulate --model.file {self.top}/tagger.pt --data.path {self.top}/rows.npz "
                                 "--data.target classes --data.classes 3 --cohort.fraction 1 --run.rounds 2 "
                                 f"--client.local_steps 2 --client.batch_size 0 {flags} --run.out {folder}"))
-        return weights_in(folder)
+        return folder
 
     def test_with_padding_and_parameters_without_a_gradient(self):
         lossless = "--compression.up dgc --compression.dgc.density 1 --compression.all_reduce stripes"
@@ -67,7 +72,15 @@ class OneProcess(SyncSgd):
             for flags in "--data.clients 1 --client.micro_batch_size 3", *(
                     f"--data.clients 4 {SYNC_SGD} {other}" for other in others):
                 with self.subTest(lengths=lengths, flags=flags):
-                    np.testing.assert_allclose(self.tagged(lengths, f"{optimizer} {flags}"), alone, 0, 2e-6)
+                    folder = self.tagged(lengths, f"{optimizer} {flags}")
+                    np.testing.assert_allclose(weights_in(folder), weights_in(alone), 0, 2e-6)
+                    np.testing.assert_allclose(losses_in(folder), losses_in(alone), 1e-5)
+
+    def test_frozen_tensors_keep_their_bits(self):
+        for flags in SYNC_SGD, "--topology.name gossip":
+            with self.subTest(flags):
+                model = self.tagged([16] * 8, f"--data.clients 7 {flags}") / "model.safetensors"
+                self.tagged([16] * 8, f"--data.clients 1 --model.initial {model}")  # refuses other frozen values
 
 
 class Compressed(SyncSgd):
@@ -83,6 +96,15 @@ class Compressed(SyncSgd):
                 few = per_peer(4, method)
                 self.assertLess(few, plain / ratio)
                 self.assertLess(per_peer(20, method), 1.4 * few)
+
+    def test_a_compressor_gets_its_defaults_beside_the_settings_of_an_uncompressed_run(self):
+        flags = f"{MLP} {MOMENTUM} --run.rounds 1 --data.clients 4"
+        stored = self.run_of(flags) / "config.ini"
+        for method in "one_bit", "dgc":
+            with self.subTest(method):
+                again = self.new_path()
+                self.finish(self.launch(f"simulate {stored} --compression.up {method} --run.out {again}"))
+                self.assertEqual(model_in(again), model_in(self.run_of(f"{flags} --compression.up {method}")))
 
     def test_factors_travel_only_if_they_are_fewer_bytes(self):
         flags = f"{MLP} --run.rounds 1 --data.clients 2".replace("factors never", "factors shorter")

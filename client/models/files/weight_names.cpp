@@ -77,7 +77,7 @@ WeightPlaces match_weight_names(const WeightNames& of_model, const WeightNames& 
 std::string differs_from_module_clause(const std::string& tensor) {
   return "tensor " + tensor +
          " differs from the module's own, and frozen or constant tensors are not sent; load it into the "
-         "module before you save or add that";
+         "module before you save or add the module";
 }
 
 }  // namespace gossamer

@@ -131,6 +131,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/layer_tracer.cpp
       trainers/layer_trial.cpp
       trainers/local_work.cpp
+      trainers/local_work_common_steps.cpp
       trainers/minibatches.cpp
       trainers/one_by_one_gradients.cpp
       trainers/personal_layers.cpp

@@ -40,7 +40,7 @@ struct ExchangeSettings {
   std::shared_ptr<GradientCompression> compression{};  // of this peer; null: gradients travel as floats
   Stopwatch* stopwatch = nullptr;                      // the trainer's
   bool may_overlap = false;                            // another thread may call the collective
-  std::shared_ptr<GradientMeans> means{};              // of this peer, in place of `compression`
+  std::shared_ptr<GradientMeans> means{};              // if set, they replace `compression`
 };
 // `algorithm.sync_sgd.*`.
 ExchangeSettings exchange_settings(const Options& options);
@@ -75,7 +75,7 @@ class GradientExchange final : public GradientFlow {
     // Momentum correction: turns a part of this peer's gradient into its share of the step, before `means`
     // compress it. Their sums are then added to the parameters, in place of `apply`.
     std::function<void(std::size_t offset, std::span<float> gradient)> to_step{};
-    std::span<float> velocity{};  // of to_step, for factor masking
+    std::span<float> velocity{};  // what to_step keeps, for factor masking
   };
   // Called again and again while peers are waited for, with how often in a row nothing has moved. May throw,
   // which ends the exchange.

@@ -17,7 +17,7 @@ namespace gossamer {
 class GradientMeans {
  public:
   struct Collective {
-    std::size_t offset, count;  // of the bucket
+    std::size_t offset, count;  // the bucket's floats
     const Routes& routes;
     MessageHandler& handler;
   };

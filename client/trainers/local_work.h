@@ -124,7 +124,7 @@ class LocalWork {
   NoisyGradient* noisy_ = nullptr;         // of the last lot
   const bool is_stack_;                    // whose dense layers give factors where these are wanted
   Minibatches batches_;
-  FloatBuffer scratch_;  // of apply_product() or to_own_step(), or the mean gradient that is clipped
+  FloatBuffer scratch_;  // for apply_product() and to_own_step(), or the mean gradient that is clipped
 
   Predict others_;  // empty: nobody to learn from
   float others_weight_ = 0;

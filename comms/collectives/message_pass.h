@@ -33,7 +33,7 @@ class MessagePass {
     Rank to = 0;
     SharedBytes message;
     std::size_t prefix = 0;
-    std::size_t sent = 0;  // of prefix and message
+    std::size_t sent = 0;  // bytes, with the prefix
 
     bool has_left() const noexcept { return sent == prefix + message.size(); }
   };
@@ -57,7 +57,7 @@ class MessagePass {
   ByteBuffer first_segment_;           // a prefix, and the beginning of its message
   std::size_t receive_ = 0;            // the awaited one of this stage
   std::optional<ByteBuffer> message_;  // the awaited one, once its length is known
-  std::size_t arrived_ = 0;            // of message_
+  std::size_t arrived_ = 0;            // bytes in message_
 };
 
 }  // namespace gossamer

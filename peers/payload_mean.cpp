@@ -34,6 +34,7 @@ std::vector<ParameterLayout> chunks_of(const Options& options, const ParameterLa
   const bool scatter = form == MeanForm::reduce_scatter;
   const ShardPlan plan(layout, scatter ? routes_of_compressed_mean(topology, 0, world_size, form).chunks : 1);
   std::vector<ParameterLayout> chunks;
+  chunks.reserve(plan.shards());
   for (std::size_t s = 0; s < plan.shards(); ++s) chunks.push_back(plan.layout(s));
   return chunks;
 }

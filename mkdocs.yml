@@ -124,6 +124,7 @@ nav:
       - Running:
           - cluster.md
           - fleet.md
+          - devices.md
           - experiments.md
           - monitoring.md
           - troubleshooting.md

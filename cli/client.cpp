@@ -92,7 +92,13 @@ std::filesystem::path set_default_state_dir(Options& options) {
 
 std::unique_ptr<Federation> admitted_site(const CommandLine& line, Site& rules, const RunDescription& run) {
   rules.check_description(run);
-  std::unique_ptr<Federation> site = set_up_site(line, run);
+  std::unique_ptr<Federation> site;
+  try {
+    site = set_up_site(line, run);
+  } catch (const Error& error) {
+    rules.report_failed_setup(run, error);
+    throw;
+  }
   rules.admit(site->options, run, data_of_site(*site, line.options, run));
   return site;
 }
@@ -141,6 +147,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     Participant participant(options, *federation.data, std::move(federation.model));
     participant.ignore_servers_folders();
     participant.watch_work([&](const Assignment& work) { rules.note_work(work); });
+    participant.wait_like(waits_of_devices(options, federation.examples_of_clients()));
     ModelInbox inbox(transport);
     if (wakeup) {
       for (const Message& message : wakeup->messages) inbox.note(message);

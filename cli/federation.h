@@ -23,6 +23,10 @@ struct Federation : ProgramRun {
   void make_whole_model();
   // Sets `evaluate` from a function of the test examples, whose errors are in the model's units.
   void evaluate_by(std::function<Evaluation(const Parameters&)> evaluator);
+  // Valid as long as `data`.
+  std::function<std::int64_t(ClientId)> examples_of_clients() const {
+    return std::bind_front(&FederatedData::examples, data.get());
+  }
   // Prints the outcome, with warnings about the model and its file.
   void report(const RunResult& result) const;
 

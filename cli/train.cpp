@@ -154,6 +154,10 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
       seats.clients_on(0), [&](const Parcel& models) { return participant.answer(models); }, {}};
   if (options.text("sync.pull") == "on_request")
     local.go_on = [&](const FrameHeader& model) { participant.go_on(model); };
+  if ((local.waits = waits_of_devices(options, federation.examples_of_clients()))) {
+    participant.keep_earlier_states();
+    local.take_back = std::bind_front(&Participant::take_back, &participant);
+  }
   const auto shards = make_remote_shards(options, federation.initial, transport, std::nullopt);
   const std::string checkpoints =
       checkpoints_hold_states(options) ? std::filesystem::absolute(folder.checkpoint_dir()).string() : "";
@@ -221,6 +225,7 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
     federation.initial.reset();
     federation.model.reset();
     Participant participant(options, *federation.data);
+    participant.wait_like(waits_of_devices(options, federation.examples_of_clients()));
     participant.serve(above, clients, kRankPatience, stop_requested);
     keep_layers(participant, clients, kept);
   } else {
@@ -229,7 +234,8 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
   }
 }
 
-// Each rank of an all-reduce is one peer, and in gossip without backup workers it has at least one.
+// Each rank of an all-reduce is one peer, and in gossip without backup workers or emulated devices it has at
+// least one.
 void fit_peers_to_ranks(Options& options, const MpiSession& session) {
   const int ranks = session.world_size();
   if (is_pipelined(options)) return;
@@ -238,7 +244,8 @@ void fit_peers_to_ranks(Options& options, const MpiSession& session) {
   if (kind != TopologyKind::server && kind != TopologyKind::gossip && options.text("privacy.mechanism") == "none" &&
       stored_setting(options, "data.clients", ""))
     options.set("data.clients", std::to_string(ranks));
-  const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0;
+  const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0 &&
+                            !options.flag("devices.emulated");
   if (ranks == 1 || (shares_ranks ? ranks <= options.integer("data.clients") : kind == TopologyKind::server)) return;
   if (options.given("data.clients")) {
     // A file for sites has to give their number, even if its data has none.

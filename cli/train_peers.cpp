@@ -21,11 +21,13 @@ constexpr std::uint64_t kMostScoreBytes = 1U << 30U;  // of one batch of test ex
 void check_ranks(const Options& options, const Topology& topology, int ranks) {
   const std::int64_t clients = options.integer("data.clients");
   // Peers that share a rank train one after the other, so the last would always be late.
-  const std::string chosen = "topology.name = " + options.text("topology.name") +
-                             (options.integer("sync.backup_workers") > 0 ? " and backup workers" : "");
+  const std::string own_ranks = options.integer("sync.backup_workers") > 0 ? " and backup workers"
+                                : options.flag("devices.emulated")         ? " and devices.emulated"
+                                                                           : "";
+  const std::string chosen = "topology.name = " + options.text("topology.name") + own_ranks;
   if (!options.flag("train.coordinator_trains"))
     throw ConfigError("train.coordinator_trains = false: with " + chosen + " every rank is a peer");
-  if (topology.kind() == TopologyKind::gossip && options.integer("sync.backup_workers") == 0) {
+  if (topology.kind() == TopologyKind::gossip && own_ranks.empty()) {
     if (ranks > clients)
       throw ConfigError("data.clients = " + std::to_string(clients) + ": fewer peers than the job's " +
                         std::to_string(ranks) + " ranks; start it with mpirun -n " + std::to_string(clients));
@@ -50,6 +52,7 @@ void train_peers(Federation& federation, MpiSession& session) {
   PeerPlace peers;
   peers.network = network.get();
   peers.patience = kPatience;
+  peers.device_seconds = training_of_devices(options, federation.examples_of_clients());
   for (ClientId client = session.rank(); client < options.integer("data.clients");
        client += session.world_size())
     peers.clients.push_back(client);

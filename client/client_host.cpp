@@ -43,6 +43,7 @@ Result<Opened> ClientHost::open(const Parcel& models) {
                      " is asked for more than privacy.target_epsilon allows");
   if (lockstep_) journey_.rewind(client, round);
   ClientState* const state = states_.before_training(client, round, went_back);
+  if (earlier_states_ && state != nullptr) (*earlier_states_)[client] = *state;
   stopwatch_.switch_to(&TimeSpent::compress_s);
   auto opened = journey_.open(models, state);
   stopwatch_.switch_to(opened ? &TimeSpent::train_s : &TimeSpent::exchange_s);
@@ -90,6 +91,12 @@ void ClientHost::record(Parcel& answer) {
   if (!reason) return answers_.record(answer);
   log_warning("round " + std::to_string(answer.header().round) + ": client " +
               std::to_string(answer.header().client) + " stays out of a secure aggregation: " + *reason);
+}
+
+void ClientHost::take_back(ClientId client, Round round) {
+  if (!earlier_states_ || !earlier_states_->contains(client)) return;
+  *states_.current(client) = std::move(earlier_states_->extract(client).mapped());
+  states_.after_training(client, round, true);
 }
 
 bool ClientHost::stays() const {

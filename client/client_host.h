@@ -2,7 +2,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 
 #include "client/answer_book.h"
@@ -45,6 +47,11 @@ class ClientHost {
   // For updates that are void without the server's own half of the round: a repeated request trains again.
   void forget_updates() noexcept { answers_.forget_updates(); }
 
+  // For updates that are held back. From now on, take_back() gives a client the state that it had before its
+  // last training, which was that of `round`.
+  void keep_earlier_states() { earlier_states_.emplace(); }
+  void take_back(ClientId client, Round round);
+
   Hello hello_of(ClientId client) const;
 
   const Journey& journey() const noexcept { return journey_; }
@@ -75,6 +82,7 @@ class ClientHost {
   std::shared_ptr<TurnGuard> turns_;
   std::set<ClientId> checked_;
   Stopwatch stopwatch_;
+  std::optional<std::map<ClientId, ClientState>> earlier_states_;
 };
 
 }  // namespace gossamer

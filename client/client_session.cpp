@@ -7,6 +7,7 @@
 #include "client/model_decoder.h"
 #include "client/site_sums.h"
 #include "client/turn_guard.h"
+#include "comms/device_waits.h"
 #include "comms/final_model.h"
 #include "comms/peer_codec.h"
 #include "core/logging.h"
@@ -41,7 +42,9 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       handshake_(std::move(settings.clients), settings.patience, Clock::now(), settings.attempt),
       mailbox_(transport, std::move(settings.heard)),
       models_(host.journey().shards().shards()),
-      patience_(settings.patience) {
+      patience_(settings.patience),
+      waits_(std::move(settings.waits)) {
+  if (waits_) host_.keep_earlier_states();
   // Under mpirun no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.expect_returns();
   // A job of mpirun goes back to its checkpoint as a whole, and repeats the sums and turns since then.
@@ -54,7 +57,9 @@ std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
   if (std::exchange(work_, Work::none) != Work::none) handshake_.renew_patience(Clock::now());
   while (!end_) {
     host_.stopwatch().switch_to(&TimeSpent::exchange_s);
-    if (auto work = step(std::min(deadline, Clock::now() + kPollInterval))) {
+    send_due();
+    const Clock::time_point wake = std::min(deadline, Clock::now() + kPollInterval);
+    if (auto work = step(waits_ ? waits_->next_due(wake) : wake)) {
       work_ = Work::open;
       return work;
     }
@@ -66,6 +71,7 @@ std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
 bool ClientSession::called_off(const Assignment& work) {
   if (work_ != Work::called_off && (end_ || mailbox_.calls_off(work.client, work.round)))
     work_ = Work::called_off;
+  if (!end_) send_due();
   return work_ == Work::called_off;
 }
 
@@ -76,7 +82,7 @@ bool ClientSession::submit(const Assignment& work, Result<Update> update) {
   work_ = Work::closed;
   if (host_.on_request()) host_.stopwatch().switch_to(&TimeSpent::train_s);
   if (answer || !is_skip(answer.fault())) return deliver(work.client, answer);
-  send(encode_signal(FrameType::cancel, 0, work.client, work.round));
+  skip(work.client, work.round);
   return false;
 }
 
@@ -87,7 +93,10 @@ bool ClientSession::reply(const Assignment& question, Result<CompressedUpdate> a
   return deliver(question.client, encoded);
 }
 
-void ClientSession::request_model(ClientId client) { send(encode_signal(FrameType::ready, 0, client)); }
+void ClientSession::request_model(ClientId client) {
+  if (waits_) return waits_->hold_request(client);
+  send(encode_signal(FrameType::ready, 0, client));
+}
 
 void ClientSession::leave(const std::string& reason) {
   if (end_) return;
@@ -137,7 +146,7 @@ std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   } else if (handshake_.is_welcome(header.client, message.from)) {
     const auto models =
         copies_ ? copies_->add(message.from, message.frame) : models_.add(shard, message.frame);
-    if (models) return take_model(*models);
+    if (models) return take_model(*models, message.arrived);
   }
   return std::nullopt;
 }
@@ -174,12 +183,13 @@ void ClientSession::take_roster(const Frame& frame) {
   for (const Rank shard : copies_->follow(addresses.value())) handshake_.greet_again(shard);
 }
 
-std::optional<Assignment> ClientSession::take_model(const Parcel& models) {
+std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock::time_point arrived) {
   const ClientId client = models.header().client;
+  if (waits_ && !waits_->begin(models, arrived)) return std::nullopt;
   auto opened = host_.open(models);
   handshake_.renew_patience(Clock::now());  // a phase's handler may have taken its time
   if (!opened && is_skip(opened.fault())) {
-    send(encode_signal(FrameType::cancel, 0, client, models.header().round));
+    skip(client, models.header().round);
   } else if (!opened) {
     // After a delta that makes no model here the client comes back, and is given a whole one.
     const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
@@ -210,7 +220,7 @@ void ClientSession::take_notice(const Message& message) {
         host_.states().begin_with(first_layers_in(frame, host_.journey()));
       return;
     case FrameType::repeat:
-      if (!handshake_.is_welcome(client, message.from)) return;
+      if (!handshake_.is_welcome(client, message.from) || (waits_ && waits_->holds(client, round))) return;
       if (const auto update = host_.answers().update_of(client, round)) return send(update->first);
       return handshake_.start_anew(client);
     case FrameType::show:
@@ -223,7 +233,11 @@ void ClientSession::take_notice(const Message& message) {
       return;
     case FrameType::cancel:
       if (copies_) copies_->drop(client, round);
+      if (waits_ && waits_->call_off(client, round)) host_.take_back(client, round);
       return models_.drop(client, round);
+    case FrameType::clock:
+      if (waits_) waits_->set_run_time(static_cast<double>(frame.header.sequence) * 1e-6, message.arrived);
+      return;
     case FrameType::refuse:
       throw Coded(RefusedByServer(reason(), {}), {code_in(frame)});
     case FrameType::finish:
@@ -240,14 +254,39 @@ bool ClientSession::deliver(ClientId client, const Result<Parcel>& answer) {
     give_up(client, answer.fault(), false);
     return false;
   }
-  for (std::size_t s = 0; s < answer.value().frames(); ++s) {
+  if (waits_) {
+    waits_->hold(answer.value());
+  } else {
+    send_answer(client, answer.value());
+  }
+  return true;
+}
+
+void ClientSession::skip(ClientId client, Round round) {
+  if (waits_) return waits_->hold_skip();
+  send(encode_signal(FrameType::cancel, 0, client, round));
+}
+
+void ClientSession::send_answer(ClientId client, const Parcel& answer) {
+  for (std::size_t s = 0; s < answer.frames(); ++s) {
     if (copies_ && s > 0) {
       send_parts(client, static_cast<Rank>(s));
     } else {
-      send(answer.value()[s], static_cast<Rank>(s));
+      send(answer[s], static_cast<Rank>(s));
     }
   }
-  return true;
+}
+
+void ClientSession::send_due() {
+  using Kind = DeviceWaits::Message::Kind;
+  while (const auto due = waits_ ? waits_->take_due(Clock::now()) : std::nullopt) {
+    if (due->kind == Kind::answer) {
+      send_answer(due->client, due->answer);
+    } else {
+      send(encode_signal(due->kind == Kind::gives_up ? FrameType::cancel : FrameType::ready, 0, due->client,
+                         due->kind == Kind::gives_up ? due->round : 0));
+    }
+  }
 }
 
 // With copies: those of the answer to the last model. A shard that has not said welcome gets them when it

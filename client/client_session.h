@@ -18,6 +18,7 @@
 namespace gossamer {
 
 class CopyRoutes;
+class DeviceWaits;
 
 // The server does not let a client in. A session gives no `settings`: they are in the run's description.
 class RefusedByServer : public ConfigError {
@@ -43,6 +44,8 @@ struct SessionSettings {
   std::vector<Message> heard{};
   // Sees each assignment before the caller does. May be empty.
   std::function<void(const Assignment&)> opened{};
+  // With devices.emulated. Answers then leave during later calls of next() and called_off().
+  std::shared_ptr<DeviceWaits> waits{};
 };
 
 // The conversation of a host's clients with a server, stepped by the caller:
@@ -92,9 +95,12 @@ class ClientSession {
   std::optional<Assignment> step(Clock::time_point deadline);
   void take_welcome(const Message& message, bool is_first);
   void take_roster(const Frame& frame);
-  std::optional<Assignment> take_model(const Parcel& models);
+  std::optional<Assignment> take_model(const Parcel& models, Clock::time_point arrived);
   void take_notice(const Message& message);
   bool deliver(ClientId client, const Result<Parcel>& answer);
+  void skip(ClientId client, Round round);
+  void send_answer(ClientId client, const Parcel& answer);
+  void send_due();
   void send_parts(ClientId client, Rank shard);
   void give_up(ClientId client, const Fault& fault, bool comes_back);
   void send(const Frame& frame, Rank to = 0);
@@ -115,6 +121,7 @@ class ClientSession {
   std::shared_ptr<CopyRoutes> copies_;  // in place of models_, if the server's ranges have copies
   std::set<ClientId> served_;           // on_request: clients that have been sent a model since their welcome
   std::optional<std::string> end_;
+  std::shared_ptr<DeviceWaits> waits_;
 };
 
 }  // namespace gossamer

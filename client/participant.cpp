@@ -40,7 +40,7 @@ std::string Participant::serve(Transport& transport, std::vector<ClientId> clien
   const bool asks_for_id = clients == std::vector{kUnassignedClient};
   ClientSession session(host_, transport,
                         {std::move(clients), patience, reach, settings_.takes_folders, settings_.attempt,
-                         std::exchange(settings_.heard, {}), settings_.opened});
+                         std::exchange(settings_.heard, {}), settings_.opened, settings_.waits});
   while (!session.end()) {
     if (stop_requested()) {
       session.stop("stopped by a signal");

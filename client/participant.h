@@ -49,6 +49,12 @@ class Participant {
   // Before serve(): SessionSettings::opened.
   void watch_work(std::function<void(const Assignment&)> opened) { settings_.opened = std::move(opened); }
 
+  // Before serve(): SessionSettings::waits.
+  void wait_like(std::shared_ptr<DeviceWaits> waits) { settings_.waits = std::move(waits); }
+  // As ClientHost's, for a caller of answer() that holds the answers back itself.
+  void keep_earlier_states() { host_.keep_earlier_states(); }
+  void take_back(ClientId client, Round round) { host_.take_back(client, round); }
+
   // The hello that serve() says for this client.
   Hello hello_of(ClientId client) { return host_.hello_of(client); }
   // Before serve(): that hello has been said with this attempt, and the server has answered with `messages`.

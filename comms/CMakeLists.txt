@@ -1,5 +1,6 @@
 set(comms_sources
   codec.cpp
+  device_waits.cpp
   frame.cpp
   latency_transport.cpp
   long_payloads.cpp

@@ -33,7 +33,7 @@ bool carries_text(FrameType type) {
 bool is_signal(FrameType type) {
   return type == FrameType::heartbeat || type == FrameType::cancel || type == FrameType::ready ||
          type == FrameType::grant || type == FrameType::show || type == FrameType::lost ||
-         type == FrameType::linked || type == FrameType::repeat;
+         type == FrameType::linked || type == FrameType::repeat || type == FrameType::clock;
 }
 
 // How many bytes the character at the start of `text` has, if it is UTF-8 and safe to show; else 0. Not safe

@@ -95,7 +95,7 @@ Fault unexpected(FrameType type);
 // checks of its header and payload, but without the header's bytes. The payload's storage is shared.
 Result<Frame> pass_through(Frame frame);
 
-// heartbeat, cancel, ready, grant, show, lost, linked, repeat: a header says it all.
+// heartbeat, cancel, ready, grant, show, lost, linked, repeat, clock: a header says it all.
 Frame encode_signal(FrameType type, std::uint64_t run_id, ClientId client, Round round = 0,
                     std::uint64_t sequence = 0);
 

@@ -107,6 +107,7 @@ bool is_from_member(FrameType type) noexcept {
     case FrameType::copies:
     case FrameType::pipeline:
     case FrameType::site:
+    case FrameType::clock:
       return false;
   }
   return false;

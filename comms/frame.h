@@ -66,8 +66,10 @@ enum class FrameType : std::uint8_t {  // numbered without gaps, up to kLastFram
   pipeline = 34,    // between a pipeline's stages and its leader
 
   site = 35,  // client -> server: the end of its record, or a refusal by its policy (engine/site/notices.h)
+
+  clock = 36,  // server -> client, with devices.emulated: the run has lasted `sequence` microseconds
 };
-inline constexpr FrameType kLastFrameType = FrameType::site;
+inline constexpr FrameType kLastFrameType = FrameType::clock;
 
 // What a client that has been admitted says to its server. A driver asks this of every frame, so that a new
 // type is let through or dropped in one place.

@@ -14,14 +14,18 @@ enum Side : std::size_t { kAbove, kBelow };
 struct Shared {
   std::unique_ptr<Transport> transport;
   std::array<std::deque<Result<Message>>, 2> waiting;
-};
+  std::function<Rank(ClientId)> server_of;
 
-bool comes_from_a_client(FrameType type) { return type == FrameType::hello || is_from_member(type); }
+  bool comes_from_a_client(const Message& message) const {
+    const FrameHeader& header = message.frame.header;
+    if (header.type == FrameType::cancel) return message.from != server_of(header.client);  // both send it
+    return header.type == FrameType::hello || is_from_member(header.type);
+  }
+};
 
 class Half final : public Transport {
  public:
-  Half(std::shared_ptr<Shared> shared, Side side, std::function<Rank(ClientId)> server_of)
-      : shared_(std::move(shared)), side_(side), server_of_(std::move(server_of)) {}
+  Half(std::shared_ptr<Shared> shared, Side side) : shared_(std::move(shared)), side_(side) {}
 
   Rank self() const noexcept override { return shared_->transport->self(); }
   std::string endpoint() const override { return shared_->transport->endpoint(); }
@@ -35,7 +39,7 @@ class Half final : public Transport {
       if (!item) {
         others.push_back(item.fault());
         mine.emplace_back(item.fault());
-      } else if (comes_from_a_client(item.value().frame.header.type) == (side_ == kBelow)) {
+      } else if (shared_->comes_from_a_client(item.value()) == (side_ == kBelow)) {
         mine.push_back(std::move(item));
       } else {
         others.push_back(std::move(item));
@@ -57,12 +61,11 @@ class Half final : public Transport {
 
  private:
   Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
-    return shared_->transport->send(side_ == kAbove ? server_of_(frame.header.client) : to, frame);
+    return shared_->transport->send(side_ == kAbove ? shared_->server_of(frame.header.client) : to, frame);
   }
 
   std::shared_ptr<Shared> shared_;
   Side side_;
-  std::function<Rank(ClientId)> server_of_;
 };
 
 }  // namespace
@@ -71,8 +74,8 @@ SplitTransport split_transport(std::unique_ptr<Transport> transport,
                                std::function<Rank(ClientId)> server_of) {
   auto shared = std::make_shared<Shared>();
   shared->transport = std::move(transport);
-  return {std::make_unique<Half>(shared, kAbove, std::move(server_of)),
-          std::make_unique<Half>(shared, kBelow, nullptr)};
+  shared->server_of = std::move(server_of);
+  return {std::make_unique<Half>(shared, kAbove), std::make_unique<Half>(shared, kBelow)};
 }
 
 }  // namespace gossamer

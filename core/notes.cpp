@@ -6,6 +6,7 @@
 
 #include "core/accuracy_report.h"
 #include "core/clip_report.h"
+#include "core/metrics/emulation_note.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/time_spent.h"
 #include "core/partial_note.h"
@@ -67,7 +68,7 @@ Result<Notes> Notes::read(std::span<const std::byte> bytes) {
     if (notes.find(kind).data() != rest.data() + kHeadBytes)
       return malformed("two notes of kind " + std::to_string(head.kind));
     if (!is_sane<WorkTerms, TauReport, SubtreeReport, ClipReport, AccuracyReport, AnswerNote, StepReport,
-                 PartialNote, TimeNote, PeerNote>(kind, notes))
+                 PartialNote, TimeNote, PeerNote, EmulationNote>(kind, notes))
       return malformed("a note of kind " + std::to_string(head.kind) + " that is invalid");
     rest = rest.subspan(kHeadBytes + head.length);
   }

@@ -26,6 +26,7 @@ enum class NoteKind : std::uint16_t {
   partial = 9,
   time = 10,
   peer = 11,
+  emulation = 12,
 };
 
 // A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.

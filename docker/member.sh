@@ -4,7 +4,7 @@
 #   CLIENTS       their number
 #   AGGREGATORS   of a tree, their number
 #   SECOND        the address of a second server
-#   INPUTS        lines of SETTING=PATH for the files of the configuration; without it, they are looked for in /data
+#   INPUTS        lines of SETTING=VALUE; without it, the files of the configuration are looked for in /data
 #
 # The volume /keys has the keys of all. No program can read the secret ones there; each gets a copy of its own.
 # shellcheck shell=sh disable=SC2034,SC2154  # variables of entrypoint.sh

@@ -5,6 +5,7 @@
 # - the same below two aggregators, and with secure aggregation
 # - a client and a server that are killed in the middle of a run, a server that is restarted, and a fleet that is stopped
 # - a table of gossamer init, with plain compose and with scripts/fleet.sh; the status page
+# - emulated devices, with settings on the command line of scripts/fleet.sh
 # - the executable of examples/own_module
 #
 # Ends with 77 (skipped) where there is no Docker engine.
@@ -196,6 +197,14 @@ in_study simulate study.ini --run.out runs/study --run.overwrite
 DATA=$RESULTS/no_data timeout 900 ../scripts/fleet.sh 4
 expect_studys_model study-2
 echo "docker/test.sh: a table of gossamer init, the simulation's model, after a container was killed and on a ring"
+
+printf '[run]\nrounds = 8\n[data]\nclients = 4\n[cohort]\nfraction = 1\n[devices]\ndropout = 0.2\n' >"$study/unlike.ini"
+printf '3000\n9000,2,20\n' >"$study/devices.csv"
+unlike=(--model.name=logistic --devices.emulated=true --devices.trace=devices.csv --run.overwrite=true)
+in_study simulate unlike.ini "${unlike[@]}" --run.out runs/study
+CONFIG=$study/unlike.ini DATA=$RESULTS/no_data timeout 900 ../scripts/fleet.sh 4 "${unlike[@]}" --run.out=runs/unlike
+expect_studys_model unlike
+echo "docker/test.sh: emulated devices that drop out, the simulation's model"
 
 example=$(realpath ../examples/own_module)
 GOSSAMER_PROJECT=$example CONFIG=$example/stripes.ini DATA=$RESULTS/no_data timeout 1800 ../scripts/fleet.sh 4

@@ -21,6 +21,7 @@ namespace gossamer {
 namespace {
 
 constexpr const char* kModuleChecksumKey = "model.file_checksum";
+constexpr const char* kTraceKey = "devices.trace";
 
 bool is_of_chosen_method(const Options& options, const OptionSpec& spec) {
   return spec.choosers.empty() || std::ranges::any_of(spec.choosers, [&](const std::string& chooser) {
@@ -128,6 +129,7 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
       run.keys[spec.key] = compared_value(options, spec.key);
   }
   if (options.text("data.fill") == options.text("data.measured_fill")) run.keys.erase("data.fill");
+  if (!options.text(kTraceKey).empty()) run.keys[kTraceKey] = "a file";
   run.keys.insert(options.app().begin(), options.app().end());
   run.tensors = layout.tensors();
   run.digest = agreed_digest(options);
@@ -177,6 +179,9 @@ Options adopt(const Options& of_site, const RunDescription& run) {
     }
   }
   contradictions.refuse_any();
+  if (given.flag("devices.emulated") && run.keys.contains(kTraceKey) && given.text(kTraceKey).empty())
+    throw ConfigError(
+        "devices.trace is missing: with devices.emulated = true, give a copy of the server's file");
   adopt_app_settings(run, adopted);
   check_site_privacy(given, adopted);
   return adopted;
@@ -190,7 +195,7 @@ void check_agreement(const Options& options, const ParameterLayout& layout, cons
     if (theirs != run.keys.end() && scope_of(spec) == Scope::shared)
       contradictions.compare(options, spec.key, theirs->second);
     if (theirs == run.keys.end() && is_in_digest(spec) && is_of_chosen_method(options, spec) &&
-        spec.key != "model.file" && spec.key != "devices.trace")
+        spec.key != "model.file" && spec.key != kTraceKey)
       not_sent.push_back(spec.key);
   }
   contradictions.refuse_any();

@@ -92,6 +92,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);
+  if (driving.clock != "virtual") announce_real_devices(options);
   if (const std::string& out = options.text("model.out"); !out.empty())
     log_warning("model.out = " + out + ": only a client writes it; this run's model is in its folder");
   std::ostream nowhere(nullptr);

@@ -9,6 +9,7 @@
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/metrics/emulation_note.h"
 #include "core/run_ended.h"
 #include "core/settings/agreed_digest.h"
 #include "peers/peer_process_exchange.h"
@@ -98,8 +99,18 @@ void PeerProcess::perform(const PeerProtocol::Send& message) {
 void PeerProcess::perform(const PeerProtocol::Tell& told) {
   if (sums_ && told.frame.header.type == FrameType::report) last_report_ = told.frame;
   Frame frame = told.frame;
-  if (frame.header.type == FrameType::report) stopwatch_.report_in(frame.header.notes);
+  if (frame.header.type == FrameType::report) report_times(frame.header.notes);
   place_.network->tell(frame);
+}
+
+void PeerProcess::report_times(Notes& notes) {
+  stopwatch_.report_in(notes);
+  auto spent = notes.get<TimeNote>();
+  if (!spent || !place_.device_seconds) return;
+  const Seconds device_s = std::exchange(device_s_, 0);
+  notes.set(EmulationNote{device_s, std::max(0.0, spent->train_s - device_s)});
+  spent->train_s = std::max(spent->train_s, device_s);
+  notes.set(*spent);
 }
 
 // A peer that cannot go on says so to the others before its process ends.
@@ -130,6 +141,19 @@ bool PeerProcess::look_up() {
   return is_called_off() || protocol_->is_done() || is_trial_void();
 }
 
+// Until so long after the beginning of the training. Returns whether the work is called off.
+bool PeerProcess::wait_for_device(Clock::time_point began, Seconds seconds) {
+  using Duration = std::chrono::duration<double>;
+  const auto left = [&]() -> Duration { return Duration(seconds) - (Clock::now() - began); };
+  const Stopwatch::During waiting(&stopwatch_, &TimeSpent::exchange_s);
+  while (left() > Duration::zero()) {
+    if (look_up()) return true;
+    const Duration pause = std::min<Duration>(left(), sum_ ? kIdleCollective : kExchangeLook);
+    pump(Clock::now() + std::chrono::ceil<Clock::duration>(pause));
+  }
+  return false;
+}
+
 void PeerProcess::train(const PeerProtocol::Train& work) {
   TrainingState* const state = sums_ ? begin_trial(work) : work.state;
   TrainTask task{work.client, work.round, {}, state, [this] { return look_up(); }};
@@ -137,13 +161,24 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   task.teachers = work.teachers;
   task.model_round = work.model_round;
   bool is_late = false;
-  if (pace_.backups() > 0)
-    task.is_late = [&](double) { return is_late = look_up() || protocol_->is_late(work.client, work.round); };
+  const Clock::time_point began = Clock::now();
+  const Seconds whole = place_.device_seconds ? place_.device_seconds(work.client, work.round) : 0;
+  Seconds paced = 0;
+  const auto keep_pace = [&](double done) {
+    return whole > 0 && wait_for_device(began, paced = done * whole);
+  };
+  if (exchanges_gradients_) task.is_late = keep_pace;
+  if (pace_.backups() > 0) {
+    task.is_late = [&](double done) {
+      return is_late = keep_pace(done) || look_up() || protocol_->is_late(work.client, work.round);
+    };
+  }
   std::optional<Result<PrivateUpdate>> update;
   training_ = true;
   try {
     const Stopwatch::During training(&stopwatch_, &TimeSpent::train_s);
     update = client_.train(work.model.values, task);
+    if (!is_late && keep_pace(1)) throw WorkCalledOff();
   } catch (const WorkCalledOff&) {
     training_ = false;
     return;
@@ -152,6 +187,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
     return sums_ ? sums_->broke(broken.fault().peer) : give_up(broken.fault());
   }
   training_ = false;
+  device_s_ += paced;
   last_heard_ = Clock::now();  // the recorder was not asked to speak meanwhile
   if (!*update) return perform(protocol_->failed(work.client, update->fault()));
   if (const std::array own{work.client}; ledger_) {

@@ -42,6 +42,8 @@ struct PeerPlace {
   std::function<Round()> recorded_round{};
   // Other work of this process; called whenever it looks for frames, also within a step.
   std::function<void()> between_frames{};
+  // With devices.emulated: how long a round of training has to last.
+  std::function<Seconds(ClientId, Round)> device_seconds{};
 };
 
 // Sets all_reduce or messages, over this link.
@@ -82,6 +84,8 @@ class PeerProcess {
   bool may_begin(Round round) const;
   void train(const PeerProtocol::Train& work);
   bool look_up();
+  void report_times(Notes& notes);
+  bool wait_for_device(Clock::time_point began, Seconds seconds);
   bool advance_sum();
   void begin(const PeerProtocol::Sum& sum);
   Result<bool> advance(const PeerProtocol::Sum& sum);
@@ -139,6 +143,7 @@ class PeerProcess {
   std::deque<Frame> set_aside_;  // for the recorder, while this process trains
   Clock::time_point last_heard_, last_look_;
   Clock::duration last_training_ = Clock::duration::max();
+  Seconds device_s_ = 0;  // of an emulated device's training since the last report
 };
 
 }  // namespace gossamer

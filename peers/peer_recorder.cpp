@@ -86,8 +86,7 @@ void PeerRecorder::take(const Frame& frame, const Notes& notes) {
     case FrameType::report:
       if (auto report = decode_report(frame)) {
         report.value().info.notes = notes;
-        if (const auto note = frame.header.notes.get<TimeNote>())
-          keeper_.times()->add(client, *note, frame.header.samples);
+        keeper_.times()->take_notes(client, frame.header.notes, frame.header.samples);
         if (report.value().training.stopped_early > 0) keeper_.times()->note_late(client);
         perform(coordinator_.reported(report.value(), now_()));
       }

@@ -5,12 +5,15 @@ set -euo pipefail
 usage() {
   cat <<'USAGE'
 usage: scripts/fleet.sh [N]          a server and N clients (100 unless given); Ctrl-C ends them
+       scripts/fleet.sh N --section.key=VALUE...
+                                     with these settings in place of the configuration's
        scripts/fleet.sh --clients    the clients of the fleet that runs: state, round, bytes, last message
        scripts/fleet.sh --help
 
 The environment chooses the rest:
   CONFIG     configuration (docker/mnist.ini: the CNN on non-IID MNIST, to 95%); the clients divide the data
-             that it names. Relative paths begin in the current folder, or else in that of CONFIG
+             that it names. Relative paths begin in the current folder, or else in that of CONFIG.
+             With docker/edge.ini the clients are unlike devices: slow, away at times, and dropping out
   DATA       folder with the data sets (GOSSAMER_DATA, or data/ here; MNIST is downloaded if it is missing)
   RESULTS    where the run's folder goes (docker/results)
   RATE       what each client may send, such as 10mbit
@@ -36,8 +39,9 @@ case ${1:-} in
   '') ;;
   *) clients=$1 ;;
 esac
-if (($# > 1)) || [[ ! $clients =~ ^[1-9][0-9]{0,4}$ ]]; then
-  echo "fleet.sh: $*: expected the number of clients, from 1 to 99999, or --help" >&2
+flags=("${@:2}")
+if [[ ! $clients =~ ^[1-9][0-9]{0,4}$ ]] || { (($# > 1)) && printf '%s\n' "${flags[@]}" | grep -qvE '^--[a-z_0-9.]+='; }; then
+  echo "fleet.sh: $*: expected the number of clients, from 1 to 99999, and then --section.key=VALUE; or --help" >&2
   exit 2
 fi
 
@@ -66,17 +70,16 @@ server_container() { containers --filter label=com.docker.compose.service=server
 
 # Out of the server's status. A client's last message stays as JSON escapes it.
 table() {
-  local server status client here round speed updates bytes word
+  local server status client state round speed updates bytes word
   server=$(server_container)
   [[ -n $server ]] || fail "no fleet runs here (project $COMPOSE_PROJECT_NAME)"
   status=$(docker exec "$server" /opt/gossamer/docker/status.sh 2>/dev/null) || fail "the server does not answer yet"
   printf '%6s  %-9s  %5s  %9s  %7s  %12s  %s\n' client state round samples/s updates bytes 'last message'
-  while read -r client here round speed updates bytes word; do
-    [[ $here == true ]] && here=connected || here=offline
-    printf '%6s  %-9s  %5s  %9s  %7s  %12s  %s\n' "$client" "$here" "$round" "$speed" "$updates" "$bytes" "$word"
+  while read -r client state round speed updates bytes word; do
+    printf '%6s  %-9s  %5s  %9s  %7s  %12s  %s\n' "$client" "$state" "$round" "$speed" "$updates" "$bytes" "$word"
   done < <(
-    grep -oE '\{"client":[0-9]+,"here":[a-z]+,("[a-z_]+":[0-9]+,)+"last_word":"([^"\\]|\\.)*"\}' <<<"$status" |
-      sed -E 's/.*"client":([0-9]+),"here":([a-z]+),"updates":([0-9]+),.*"samples_per_s":([0-9]+),"last_round":([0-9]+),"bytes_up":([0-9]+),"last_word":"(.*)"\}/\1 \2 \5 \4 \3 \6 \7/'
+    grep -oE '\{"client":[0-9]+,"here":[a-z]+,"state":"[a-z]+",("[a-z_]+":[0-9]+,)+"last_word":"([^"\\]|\\.)*"\}' <<<"$status" |
+      sed -E 's/.*"client":([0-9]+),"here":[a-z]+,"state":"([a-z]+)","updates":([0-9]+),.*"samples_per_s":([0-9]+),"last_round":([0-9]+),"bytes_up":([0-9]+),"last_word":"(.*)"\}/\1 \2 \5 \4 \3 \6 \7/'
   )
 }
 
@@ -99,7 +102,7 @@ project=${GOSSAMER_PROJECT:-}
 export CLIENTS=$clients
 export CONFIG=${CONFIG:-$root/docker/mnist.ini} DATA=${DATA:-${GOSSAMER_DATA:-$root/data}} RESULTS=${RESULTS:-$root/docker/results}
 [[ -f $CONFIG ]] || fail "CONFIG = $CONFIG: no such file"
-if [[ $CONFIG == "$root/docker/mnist.ini" && ! -e $DATA/mnist ]]; then
+if [[ ($CONFIG -ef $root/docker/mnist.ini || $CONFIG -ef $root/docker/edge.ini) && ! -e $DATA/mnist ]]; then
   "$root/scripts/get_data.sh" mnist "$DATA/mnist"
 fi
 mkdir -p "$RESULTS" "$DATA"
@@ -144,6 +147,10 @@ quoted() { printf '"%s"' "$(printf %s "$1" | sed -z 's/[\\"]/\\&/g; s/\$/$$/g; s
 mounts() {
   local setting path found service settings=
   local -A paths=()
+  # A path among the flags is one of the inputs.
+  for setting in "${flags[@]#--}"; do
+    [[ $'\n'$1 == *$'\n'"${setting%%=*}="* ]] || settings+=$setting$'\n'
+  done
   while IFS='=' read -r setting path; do
     [[ -n $setting ]] || continue
     if ! found=$(on_host "$path"); then
@@ -170,6 +177,9 @@ mounts() {
 }
 inputs=$(docker run --rm --network=none --entrypoint=gossamer --volume "$CONFIG:/host$CONFIG:ro" \
   "${GOSSAMER_IMAGE:-gossamer}" list --inputs "/host$CONFIG")
+# Of two lines for one setting, the containers take the first.
+((${#flags[@]} == 0)) || inputs=$(printf '%s\n' "${flags[@]#--}" | docker run --rm --interactive --network=none \
+  --entrypoint=gossamer "${GOSSAMER_IMAGE:-gossamer}" list --inputs /dev/stdin)$'\n'$inputs
 
 end() {
   trap - EXIT

@@ -11,6 +11,7 @@
 #include "core/not_covered.h"
 #include "core/pruning_plan.h"
 #include "core/recorder_state.h"
+#include "core/settings/emulated_devices.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/keeper/changed_keys.h"
 #include "server/keeper/extra_checkpoints.h"
@@ -148,6 +149,9 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   if (!commit.note.empty())
     (warns ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
   if (!commit.warning.empty()) log_warning(commit.warning);
+  if (!times_->unemulated().empty() && emulates_devices(options_) && !std::exchange(warned_of_plain_client_, true))
+    log_warning("devices.emulated = true: " + times_->unemulated() +
+                " works at its own speed, since no client adopts this setting; give it to each");
   save_if_due(metrics.round, subject);
   if (stops_ && goes_on && end_ == nullptr) end_ = "signal";
   return metrics.test_accuracy;
@@ -271,6 +275,8 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
     if (last_.round > 0 && !seen_names_.contains(given.first))
       log_warning("run.reduce: no round has a metric named " + given.first);
   }
+  if (const std::string lag = times_->lag_of_emulation(); !lag.empty())
+    log_warning("devices.emulated = true: " + lag);
   // Clients that keep a state may be in the middle of a round; what they had at the last commit is gone.
   if (!services_.save_clients && subject.can_save()) save_now(subject);
   if (privacy_) privacy_->sync();

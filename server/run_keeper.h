@@ -185,6 +185,7 @@ class RunKeeper {
   MetricReductions reductions_;
   std::set<std::string> seen_names_;  // of run.reduce, in this process
   bool warned_of_extreme_ = false;
+  bool warned_of_plain_client_ = false;
   EventFile events_;
   std::optional<Evaluation> unscored_;  // the last evaluation, if its round was recorded without AUC
   std::shared_ptr<TimeBook> times_;

@@ -8,11 +8,24 @@
 #include "core/metrics/reported_loss.h"
 #include "core/pruning_plan.h"
 #include "core/subtree_report.h"
+#include "core/turn_list.h"
 #include "server/flow_coordinator.h"
 #include "server/lockstep_coordinator.h"
 #include "server/sums/secure_sums.h"
 
 namespace gossamer {
+namespace {
+
+std::string why_clients_decline(const Options& options) {
+  const auto has = [&](const char* key) {
+    return options.schema().find(key) != nullptr && options.changed(key);
+  };
+  if (has("devices.dropout")) return "as with devices.dropout = " + options.raw("devices.dropout");
+  if (takes_turns(options)) return "as sites do whose client.state_dir shows that their turns are used";
+  return "as a loop does with skip() or 0 examples";
+}
+
+}  // namespace
 
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
@@ -56,10 +69,13 @@ ServerCoordinator::ServerCoordinator(const Options& options, std::shared_ptr<con
       target_accuracy_(options.real("run.target_accuracy")),
       first_result_(pruning_plan(options).end_round),
       conceals_(privacy_plan(options).is_private()),
-      reductions_(options) {}
+      reductions_(options),
+      has_secret_cohorts_(server_.noises_empty_rounds() && options.text("cohort.sampler") == "poisson"),
+      why_clients_decline_(why_clients_decline(options)) {}
 
 Actions ServerCoordinator::handle(Event event, Seconds now) {
   if (finished_) return {};
+  if (std::holds_alternative<Dropped>(event)) ++declined_;
   return std::visit([&](auto& what) { return hear(std::move(what), now); }, event);
 }
 
@@ -79,15 +95,20 @@ Actions ServerCoordinator::finish(bool success, std::string reason) {
   // A model that nobody has trained is no success.
   if (success && !counted_ && !last_refusal_.empty())
     return {Finish{false, "no update counted: " + last_refusal_}};
-  // A run with central noise does not tell whether anybody came.
-  if (success && !counted_ && rounds_ > 0 && version_ >= rounds_ && !server_.noises_empty_rounds())
-    return {
-        Finish{false, "no update counted: none arrived in time in run.rounds = " + std::to_string(rounds_)}};
+  if (success && !counted_ && rounds_ > 0 && version_ >= rounds_ && (!has_secret_cohorts_ || missed_ > 0))
+    return {Finish{false, "no update counted: " + why_none_counted()}};
   if (success && version_ >= rounds_ && 2 * lost_sums_ > version_)
     return {Finish{false, "secure aggregation of " + std::to_string(lost_sums_) + " of " +
                               std::to_string(version_) + " rounds was given up" +
                               (last_refusal_.empty() ? "" : ": " + last_refusal_)}};
   return {Finish{success, std::move(reason)}};
+}
+
+std::string ServerCoordinator::why_none_counted() const {
+  const std::string rounds = " in run.rounds = " + std::to_string(rounds_);
+  if (2 * declined_ <= missed_) return "none arrived in time" + rounds;
+  return "clients gave up " + std::to_string(std::min(declined_, missed_)) + " of " +
+         std::to_string(missed_) + " requests" + rounds + ", " + why_clients_decline_;
 }
 
 void ServerCoordinator::refuse(const UpdateInfo& info, const std::string& reason) {
@@ -144,6 +165,7 @@ void ServerCoordinator::note_lost_round(const std::string& reason) {
 Commit ServerCoordinator::close_round(Seconds now) {
   version_ = progress_.round;
   if (updates_ == 0 && metrics_.sums_given_up > 0) ++lost_sums_;
+  missed_ += metrics_.dropped;
   metrics_.time_s = now;
   metrics_.reclipped = server_.reclipped();
   metrics_.train_loss = std::numeric_limits<double>::quiet_NaN();

@@ -107,6 +107,7 @@ class ServerCoordinator : public Coordinator {
 
  private:
   Actions hear(const Committed& event, Seconds now);
+  std::string why_none_counted() const;
 
   const double target_accuracy_;
   Round first_result_ = 0;  // earlier models are not pruned in full, and reach no target
@@ -120,6 +121,9 @@ class ServerCoordinator : public Coordinator {
   bool counted_ = false;  // any update at all
   Round lost_sums_ = 0;   // rounds whose secure sum was given up
   std::string last_refusal_;
+  const bool has_secret_cohorts_;  // whether anybody was drawn must not show
+  const std::string why_clients_decline_;
+  std::int64_t declined_ = 0, missed_ = 0;  // requests that clients gave up, and all without an update
 };
 
 // Returns the coordinator that implements `sync.mode`.

@@ -23,6 +23,20 @@ void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::
   points.emplace_back(round, *value);
 }
 
+void mark_slow(std::map<ClientId, StatusBoard::Client>& clients) {
+  std::vector<Seconds> lengths;
+  for (const auto& [id, client] : clients) {
+    if (client.last_work_s > 0) lengths.push_back(client.last_work_s);
+  }
+  if (lengths.empty()) return;
+  const auto median = lengths.begin() + (std::ssize(lengths) - 1) / 2;
+  std::ranges::nth_element(lengths, median);
+  for (auto& [id, client] : clients) {
+    if (client.state == StatusBoard::State::fine && client.last_work_s >= 2 * *median)
+      client.state = StatusBoard::State::slow;
+  }
+}
+
 }  // namespace
 
 void StatusBoard::registered(ClientId client, Capabilities capabilities) {
@@ -44,7 +58,9 @@ void StatusBoard::left(ClientId client, const std::string& reason) {
 
 void StatusBoard::asked(ClientId client, Seconds now) {
   const std::lock_guard lock(mutex_);
-  status_.clients[client].asked_at = now;
+  status_.clients[client].asked_at = now + (absence_ ? absence_(client, now) : 0);
+  origin_ = std::chrono::steady_clock::now() -
+            std::chrono::round<std::chrono::steady_clock::duration>(std::chrono::duration<double>(now));
 }
 
 void StatusBoard::answered(ClientId client, Answer answer, Seconds now) {
@@ -53,8 +69,29 @@ void StatusBoard::answered(ClientId client, Answer answer, Seconds now) {
   ++one.updates;
   one.last_round = answer.round;
   one.bytes_up += answer.bytes;
+  one.state = State::fine;
+  one.last_work_s = now - one.asked_at;
   if (answer.samples > 0 && now > one.asked_at)
     one.samples_per_s = static_cast<double>(answer.samples) / (now - one.asked_at);
+}
+
+void StatusBoard::dropped(ClientId client) {
+  const std::lock_guard lock(mutex_);
+  Client& one = status_.clients[client];
+  ++one.dropouts;
+  one.state = State::dropped;
+}
+
+void StatusBoard::called_off(ClientId client, Seconds now) {
+  const std::lock_guard lock(mutex_);
+  Client& one = status_.clients[client];
+  ++one.late;
+  if (now >= one.asked_at) one.state = State::slow;  // otherwise it is still away
+}
+
+void StatusBoard::name_straggler(std::string name) {
+  const std::lock_guard lock(mutex_);
+  status_.straggler = std::move(name);
 }
 
 void StatusBoard::dropped_frame() {
@@ -79,6 +116,7 @@ void StatusBoard::recorded(const RoundMetrics& metrics) {
   add_point(status_.accuracy, metrics.round, metrics.test_accuracy);
   add_point(status_.test_loss, metrics.round, metrics.test_loss);
   add_point(status_.train_loss, metrics.round, metrics.train_loss);
+  add_point(status_.followed, metrics.round, status_.metric.value_in(metrics));
 }
 
 void StatusBoard::spent(double epsilon) {
@@ -88,7 +126,14 @@ void StatusBoard::spent(double epsilon) {
 
 StatusBoard::Status StatusBoard::status() const {
   const std::lock_guard lock(mutex_);
-  return status_;
+  Status status = status_;
+  mark_slow(status.clients);
+  if (!absence_ || !origin_) return status;
+  const Seconds now = std::chrono::duration<double>(std::chrono::steady_clock::now() - *origin_).count();
+  for (auto& [id, client] : status.clients) {
+    if (absence_(id, now) > 0) client.state = State::away;
+  }
+  return status;
 }
 
 }  // namespace gossamer

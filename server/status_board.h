@@ -1,6 +1,8 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -9,6 +11,7 @@
 #include <vector>
 
 #include "core/metrics.h"
+#include "core/metrics/followed_metric.h"
 
 namespace gossamer {
 
@@ -25,6 +28,8 @@ class StatusBoard {
     std::uint64_t bytes;
     std::int64_t samples;  // 0: no training, or a private run
   };
+  // Of a client that is here. slow: its last work was called off, or has taken twice the median or more.
+  enum class State : std::uint8_t { fine, slow, dropped, away };
   struct Client {
     bool is_here = false;
     std::int64_t updates = 0;  // taken in
@@ -35,6 +40,9 @@ class StatusBoard {
     Capabilities capabilities;
     Seconds asked_at = 0;
     double samples_per_s = 0;  // from the last model to its update, transfers included; 0: not known
+    State state = State::fine;
+    std::int64_t dropouts = 0, late = 0;  // work that it gave up, and work that was called off
+    Seconds last_work_s = 0;
   };
   struct Status {
     std::int64_t population = 0;
@@ -48,6 +56,9 @@ class StatusBoard {
     std::vector<std::pair<Round, double>> test_loss{}, train_loss{};  // like `accuracy`
     TimeSpent seconds{};                                              // of all rounds
     std::optional<double> epsilon{};                                  // with that of the open round
+    std::string straggler{};                                          // "client 7"; mostly empty
+    FollowedMetric metric{};
+    std::vector<std::pair<Round, double>> followed{};  // like `accuracy`
   };
 
   StatusBoard(std::int64_t population, Round rounds) {
@@ -55,11 +66,18 @@ class StatusBoard {
     status_.rounds = rounds;
   }
 
+  // Both before the first round. `absence`: for how long an emulated device is away at a time of the run.
+  void follow(FollowedMetric metric) { status_.metric = std::move(metric); }
+  void expect_absence(std::function<Seconds(ClientId, Seconds)> absence) { absence_ = std::move(absence); }
+
   void registered(ClientId client, Capabilities capabilities);
   void joined(ClientId client);
   void left(ClientId client, const std::string& reason);
   void asked(ClientId client, Seconds now);
   void answered(ClientId client, Answer answer, Seconds now);
+  void dropped(ClientId client);
+  void called_off(ClientId client, Seconds now);
+  void name_straggler(std::string name);
   void dropped_frame();
   void refused(ClientId client, const std::string& reason);
   void recorded(const RoundMetrics& metrics);
@@ -69,6 +87,8 @@ class StatusBoard {
  private:
   mutable std::mutex mutex_;
   Status status_;
+  std::function<Seconds(ClientId, Seconds)> absence_;
+  std::optional<std::chrono::steady_clock::time_point> origin_;  // of the run's clock
 };
 
 }  // namespace gossamer

@@ -9,6 +9,7 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/run_ended.h"
+#include "core/settings/emulated_devices.h"
 #include "core/settings/sync_kind.h"
 #include "core/tie_break.h"
 #include "server/driver/farewell.h"
@@ -89,6 +90,8 @@ std::string TransportDriver::run(EdgeAggregator& aggregator, ParentLink& parent,
 void TransportDriver::assemble(Coordinator& coordinator, RunKeeper* keeper) {
   const bool under_mpirun = !settings_.farewell;
   run_.emplace(coordinator, keeper, clock_);
+  // As in a simulation, the time then counts from the first round.
+  if (emulates_devices(options_)) clock_.pause();
   run_->times().set_pace(pace_below(coordinator, options_));
   connections_.emplace(options_, coordinator.layout(), transport_,
                        Connections::Rules{.children = coordinator.children(),
@@ -149,7 +152,7 @@ void TransportDriver::step() {
   if (Clock::now() >= next_look_) look_for_revoked();
   if (finish_) return;
   for (const ClientId client : connections_->returning().lost(Clock::now())) hear(events_->give_up(client));
-  Clock::time_point wake = clock_.wake(local_.has_work() ? std::chrono::milliseconds{0} : kDriverPoll);
+  Clock::time_point wake = local_.next_due(clock_.wake(local_.has_work() ? std::chrono::milliseconds{0} : kDriverPoll));
   if (parent_ != nullptr) listen_to_parent(wake);
   if (finish_) return;
   if (!run_->has_begun() && settings_.farewell)  // mpirun starts all ranks at once
@@ -267,7 +270,7 @@ void TransportDriver::join(ClientId client) {
     const Rank rank = connections_->rank_of(client).value_or(0);
     run_->times().join(client, rank, "rank " + std::to_string(rank));
   }
-  clock_.resume();
+  if (run_->has_begun()) clock_.resume();
   actions_->count_models(!connections_->returning().comes(client, Clock::now()));
   hear(events_->join(client));
   actions_->count_models(true);
@@ -311,6 +314,7 @@ void TransportDriver::perform(Actions actions) {
           log_warning("round " + std::to_string(report.update.info.round) + ": " + report.note);
         CompressedUpdate update = report.update;
         if (const auto note = run_->times().pass_on()) update.info.notes.set(*note);
+        if (const auto note = run_->times().pass_on_emulation()) update.info.notes.set(*note);
         parent_->send(update);
       },
       [&](const Scaled& scaled) { run_->note(scaled); },
@@ -323,6 +327,7 @@ void TransportDriver::perform(Actions actions) {
 }
 
 void TransportDriver::start(const SendModel& send) {
+  if (!run_->has_begun()) clock_.resume();
   if (!run_->begin_work(send)) {
     finish_ = {true, RunKeeper::kOutOfBudget};
     return;
@@ -349,7 +354,9 @@ void TransportDriver::flush_before_training() {
 Actions TransportDriver::record(const Commit& commit) {
   actions_->release_model();
   if (states_->is_due(commit.metrics.round)) save_states_of_ranks(commit.metrics.round);
-  return run_->record(commit);
+  Actions following = run_->record(commit);
+  if (settings_.board != nullptr) settings_.board->name_straggler(run_->times().straggler());
+  return following;
 }
 
 // A run that goes on without a stalled rank leaves out the checkpoints that would need it, but for the last.

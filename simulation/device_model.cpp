@@ -325,8 +325,12 @@ void DeviceModel::read_trace(const std::string& path, bool with_energy) {
 }
 
 void add_device_options(OptionSchema& schema) {
+  schema.add(flag_option("devices.emulated", false,
+                         "real clients wait until they are as slow as their virtual twins, and drop out with "
+                         "them; each client needs it itself")
+                 .newer().local().in(Mode::loop));
   schema.add(real_option("devices.speed", 1000, "virtual clients: samples trained per second").above(0)
-                 .in(Mode::common));
+                 .by_default().in(Mode::common));
   schema.add(text_option("devices.distribution", "constant",
                          "distribution of the seconds per sample, in multiples of 1 / devices.speed")
                  .one_of({"constant", "uniform", "half_normal", "exponential", "pareto"}).in(Mode::common));
@@ -363,15 +367,15 @@ void add_device_options(OptionSchema& schema) {
                  .at_least(0)
                  .at_most(1).in(Mode::federated));
   schema.add(real_option("network.up_mbps", 10, "virtual clients: upload rate, Mbit/s").above(0)
-                 .in(Mode::common));
+                 .by_default().in(Mode::common));
   schema.add(real_option("network.down_mbps", 50, "virtual clients: download rate, Mbit/s").above(0)
-                 .in(Mode::common));
+                 .by_default().in(Mode::common));
   schema.add(real_option("network.server_mbps", 0,
                          "bandwidth of the virtual server and of each aggregator, each way, shared by their "
                          "children: Mbit/s; 0: no limit")
                  .at_least(0).in(Mode::loop));
   schema.add(real_option("network.latency_ms", 50, "virtual clients: one-way latency").at_least(0)
-                 .in(Mode::common));
+                 .by_default().in(Mode::common));
   schema.add(real_option("network.emulated_latency_ms", 0,
                          "train, server and client: one-way latency added to messages from other processes "
                          "(not with topology.name = mpi_allreduce)")
@@ -385,7 +389,7 @@ void add_device_options(OptionSchema& schema) {
                  .at_least(-1).in(Mode::loop));
   schema.add(real_option("network.loss", 0, "fraction of the transfers that are lost and repeated")
                  .at_least(0)
-                 .at_most(0.99).in(Mode::common));
+                 .at_most(0.99).by_default().in(Mode::common));
   add_energy_options(schema);
 }
 

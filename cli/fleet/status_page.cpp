@@ -1,12 +1,14 @@
 #include "cli/fleet/status_page.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
 #include "cli/fleet/status_chart.h"
 #include "core/progress.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -18,7 +20,8 @@ constexpr const char* kStyle =
     "#ddd;white-space:nowrap}td:last-child,th:last-child{text-align:left;white-space:normal;overflow-wrap:"
     "anywhere}"
     ".figures{display:flex;flex-wrap:wrap;gap:1em 2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
-    ".away{color:#999}figure{display:inline-block;margin:1em 0;width:35em;max-width:100%}"
+    ".away,.offline{color:#999}.slow{background:#fff3d6}.dropped{background:#fde3e0}"
+    "figure{display:inline-block;margin:1em 0;width:35em;max-width:100%}"
     "figcaption{text-align:center}figcaption span{margin:0 .6em}path{stroke:#ddd}"
     "polyline{fill:none;stroke-width:2}text{font-size:13px;fill:#555}.x{text-anchor:middle}.y{text-anchor:"
     "end}";
@@ -61,22 +64,49 @@ std::string time_shares(const TimeSpent& seconds) {
 
 std::string charts_of(const StatusBoard::Status& status) {
   const bool has_classes = !status.measures.are_of_numbers();
-  return status_chart({{has_classes ? "test accuracy" : "test R^2", status.accuracy}}, has_classes) +
+  const FollowedMetric& metric = status.metric;
+  const Metric* const measure = metric.measure();
+  const bool is_drawn =
+      measure != nullptr && (measure->name == "accuracy" || measure->name == "r2" || measure->name == "loss");
+  const std::string label = measure != nullptr ? "test " + std::string(measure->label) : metric.name;
+  return (is_drawn ? "" : status_chart({{escaped(label), status.followed}}, false)) +
+         status_chart({{has_classes ? "test accuracy" : "test R^2", status.accuracy}}, has_classes) +
          status_chart({{"test loss", status.test_loss}, {"training loss", status.train_loss}}, false);
 }
 
 // A client may state any number.
 std::int64_t whole_number(double stated) { return std::llround(std::min(stated, 1e15)); }
 
+std::string state_of(const StatusBoard::Client& client) {
+  constexpr std::array kStates{"connected", "slow", "dropped", "away"};
+  return client.is_here ? kStates.at(static_cast<std::size_t>(client.state)) : "offline";
+}
+
+// The clients in each state that needs a look, by their numbers.
+std::string unusual_clients(const StatusBoard::Status& status) {
+  std::string html;
+  if (!status.straggler.empty())
+    html += "<p><b>Steady straggler:</b> " + escaped(status.straggler) + "</p>\n";
+  for (const std::string state : {"slow", "away", "dropped", "offline"}) {
+    std::vector<std::string> ids;
+    for (const auto& [id, client] : status.clients) {
+      if (state_of(client) == state) ids.push_back(std::to_string(id));
+    }
+    if (!ids.empty())
+      html += "<p><b>" + std::to_string(ids.size()) + ' ' + state + ":</b> " + joined(ids) + "</p>\n";
+  }
+  return html;
+}
+
 std::string client_row(ClientId id, const StatusBoard::Client& client) {
   const auto if_known = [](double value) { return value > 0 ? std::to_string(whole_number(value)) : ""; };
   const auto memory = static_cast<double>(client.capabilities.memory_bytes);
-  std::string row = client.is_here ? "<tr>" : "<tr class=\"away\">";
+  std::string row = "<tr class=\"" + state_of(client) + "\">";
   for (const std::string& cell :
-       {std::to_string(id), std::string(client.is_here ? "connected" : "offline"),
-        if_known(client.capabilities.examples), if_known(client.capabilities.processors),
-        memory > 0 ? readable_bytes(memory) : "", if_known(client.samples_per_s),
-        std::to_string(client.updates), std::to_string(client.refused), std::to_string(client.last_round),
+       {std::to_string(id), state_of(client), if_known(client.capabilities.examples),
+        if_known(client.capabilities.processors), memory > 0 ? readable_bytes(memory) : "",
+        if_known(client.samples_per_s), std::to_string(client.updates), std::to_string(client.late),
+        std::to_string(client.dropouts), std::to_string(client.refused), std::to_string(client.last_round),
         readable_bytes(static_cast<double>(client.bytes_up)), client.last_word})
     row += "<td>" + escaped(cell) + "</td>";
   return row + "</tr>\n";
@@ -115,10 +145,10 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
   if (status.dropped_frames > 0) page += figure("frames dropped", std::to_string(status.dropped_frames));
   page += "</div>\n" + time_shares(status.seconds) + charts_of(status);
   if (!lists_clients(status)) return page + "</body></html>\n";
-  page +=
-      "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
-      "<th>Samples/s</th><th>Updates</th><th>Refused</th><th>Last round</th>"
-      "<th>Received</th><th>Last message</th></tr>\n";
+  page += unusual_clients(status) +
+          "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
+          "<th>Samples/s</th><th>Updates</th><th>Late</th><th>Dropped</th><th>Refused</th><th>Last round</th>"
+          "<th>Received</th><th>Last message</th></tr>\n";
   for (const auto& [id, client] : status.clients) page += client_row(id, client);
   return page + "</table>\n</body></html>\n";
 }
@@ -136,12 +166,16 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
   for (const ActivityName& activity : kActivities) {
     if (status.seconds.total() > 0) json[activity.field] = status.seconds.*activity.seconds;
   }
+  if (!status.straggler.empty()) json["straggler"] = status.straggler;
   if (status.epsilon) json["epsilon"] = *status.epsilon;
   if (status.last) json["last"] = nlohmann::ordered_json::parse(to_json(*status.last));
   for (const auto& [id, client] : status.clients) {
     json["clients"].push_back({{"client", id},
                                {"here", client.is_here},
+                               {"state", state_of(client)},
                                {"updates", client.updates},
+                               {"late", client.late},
+                               {"dropouts", client.dropouts},
                                {"refused", client.refused},
                                {"examples", whole_number(client.capabilities.examples)},
                                {"processors", whole_number(client.capabilities.processors)},

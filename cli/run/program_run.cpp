@@ -13,6 +13,7 @@
 #include "core/system/launcher.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
+#include "engine/emulated_network.h"
 
 namespace gossamer {
 namespace {
@@ -89,6 +90,8 @@ ProgramRun::ProgramRun(const CommandLine& line)
 
 void ProgramRun::open_page(const RunFolder& folder) {
   if (!board_) return;
+  board_->follow(followed_metric(options, options.flag("server.tensors_only")));
+  board_->expect_absence(absence_of_devices(options));
   for (const RoundMetrics& round : read_metrics(folder.metrics())) board_->recorded(round);
   try {
 #ifdef GOSSAMER_HAVE_ZMQ

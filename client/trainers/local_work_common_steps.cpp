@@ -51,6 +51,8 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
   exchange.open(parameters, step);
   for (std::size_t i = 0; i < examples.size(); ++i) {
     if (task_.called_off && task_.called_off()) throw WorkCalledOff();
+    // No peer can stop early, but an emulated device waits here for the end of this step.
+    if (task_.is_late) task_.is_late(static_cast<double>(i + 1) / static_cast<double>(examples.size()));
     give_gradient(examples[i], own.empty() ? epoch_steps_ > 0 : own[i] > 0, exchange);
     if (!clips) continue;
     exchange.before_use(0, parameters.size());

@@ -19,6 +19,7 @@
 #include "engine/c/questions.h"
 #include "engine/c/role.h"
 #include "engine/configuration.h"
+#include "engine/emulated_network.h"
 #include "engine/foreign_loop.h"
 #include "engine/limits.h"
 #include "engine/rules/notices.h"
@@ -73,12 +74,14 @@ ZmqClientSettings link_settings(const Options& options, const RunDescription& ru
   return settings;
 }
 
-SessionSettings session_settings(const Options& options, const ServerConnection& connection, Site& site) {
+SessionSettings session_settings(const Options& options, const ServerConnection& connection, Site& site,
+                                 std::int64_t examples) {
   const std::int64_t id = options.integer("client.id");
   return {.clients = {id < 0 ? kUnassignedClient : id},
           .patience = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s")),
           .reach = connection.reach,
-          .opened = [&site](const Assignment& work) { site.note_work(work); }};
+          .opened = [&site](const Assignment& work) { site.note_work(work); },
+          .waits = waits_of_devices(options, [examples](ClientId) { return examples; })};
 }
 
 // A client from its declaration on.
@@ -91,7 +94,8 @@ struct Membership {
         connection(connect_to_server(options, link_settings(options, run, host))),
         transport(site.recorded(std::move(connection.transport))),
         inbox(*transport),
-        session(host, inbox, session_settings(options, connection, site)) {
+        session(host, inbox,
+                session_settings(options, connection, site, static_cast<std::int64_t>(examples))) {
     if (!keeps_state(options)) host.states().expect_no_state();
     if (journey.sums() == nullptr) reuse.emplace();  // a freed update would stay beside its masked vector
   }

@@ -13,6 +13,9 @@ namespace gossamer {
 // Warns of settings that are valid but unlikely to be meant. Once per run, and not in each of its processes.
 void announce_choices(const Options& options);
 
+// For a run that is no simulation: names the given settings of devices and links that have no effect.
+void announce_real_devices(const Options& options);
+
 // Warns if a run has ended no better than guessing among so many classes, or than always predicting the
 // commonest class or the mean, and names the likely keys. Also warns if a line search has not converged.
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes);

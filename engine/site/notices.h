@@ -15,8 +15,8 @@ inline constexpr const char* kRunIdKey = "run.id";
 inline constexpr const char* kStartIdKey = "run.start";
 
 // The `sequence` of a FrameType::site. The payload of a refusal is the name of a rule, and that of doubts a
-// text for the operator.
-inline constexpr std::uint64_t kRecordEnd = 0, kRunRefused = 1, kDoubts = 2, kKeepRunId = 3;
+// text for the operator. That of kSetupFailed is the name of a setting, or empty.
+inline constexpr std::uint64_t kRecordEnd = 0, kRunRefused = 1, kDoubts = 2, kKeepRunId = 3, kSetupFailed = 4;
 
 // The payload of kRecordEnd.
 struct RecordEnd {

@@ -12,6 +12,7 @@
 #include "core/text.h"
 #include "engine/adoption.h"
 #include "engine/limits.h"
+#include "engine/rules/notices.h"
 #include "engine/security.h"
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"
@@ -121,6 +122,22 @@ void Site::check_description(const RunDescription& run) {
   check_site_settings(adopt(given_, run), run);
 }
 
+void Site::report_failed_setup(const RunDescription& run, const Error& error) {
+  const SitePolicy policy = SitePolicy::of(given_);
+  if (use_ == Use::trial || failure_ == error.what() || policy.epsilon || policy.secure_sums ||
+      policy.least_cohort > 0 || !may_report_doubts(adopt(given_, run)))
+    return;
+  const std::string_view line = error.what();
+  const OptionSpec* const blamed = given_.schema().find(line.substr(0, line.find_first_of(" :")));
+  const std::string key = blamed != nullptr ? blamed->key : "";
+  if (record_)
+    record_->append({{"run", id_in(run, kRunIdKey)},
+                     {"kind", "refusal"},
+                     {"server", given_.text("server.connect")},
+                     {"setting", key}});
+  tell_server(kSetupFailed, key);
+}
+
 void Site::admit(Options& options, const RunDescription& run, const SiteData& data) {
   check_site_settings(options, run);
   const std::string id = id_in(run, kRunIdKey);
@@ -141,6 +158,7 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
   record_joining(options, run, data.columns);
   report(data.doubts, may_report_doubts(options));
   warn_of_target();
+  if (!options.flag("devices.emulated")) announce_real_devices(options);
 }
 
 void Site::choose_state_folder(Options& options, const RunDescription& run) {

@@ -2,6 +2,7 @@
 
 #include "comms/codec.h"
 #include "core/logging.h"
+#include "core/settings/emulated_devices.h"
 #include "server/keeper/time_book.h"
 
 namespace gossamer {
@@ -15,6 +16,7 @@ ClientActions::ClientActions(const Options& options, Connections& connections, J
       board_(board),
       run_id_(options.digest()),
       on_request_(options.text("sync.pull") == "on_request"),
+      tells_time_(emulates_devices(options) && options.real("devices.availability") < 1),
       encoder_(run_id_) {}
 
 // The payload is hashed once; each client gets it with a header of its own.
@@ -31,8 +33,12 @@ void ClientActions::send(const SendModel& work) {
     if (board_ != nullptr) board_->asked(client, run_.now());
     if (connections_.has(client)) {
       connections_.ask(client, on_request_ ? 2 : 1);
+      if (tells_time_)
+        connections_.send(client, encode_signal(FrameType::clock, run_id_, client, 0,
+                                                static_cast<std::uint64_t>(run_.now() * 1e6)));
       connections_.send(client, frame);
     } else if (!connections_.returning().is_missing(client)) {
+      local_.set_run_time(run_.now());
       local_.add(0, frame);
     }
   }
@@ -41,6 +47,7 @@ void ClientActions::send(const SendModel& work) {
 void ClientActions::call_off(const Abandon& abandon) {
   for (const ClientId client : abandon.clients) {
     run_.times().note_late(client);
+    if (board_ != nullptr) board_->called_off(client, run_.now());
     local_.call_off(client, abandon.round);
     connections_.send(client, encode_signal(FrameType::cancel, run_id_, client, abandon.round));
   }

@@ -39,6 +39,7 @@ class ClientActions {
   StatusBoard* board_;
   std::uint64_t run_id_;
   bool on_request_;  // clients send a ready after each update
+  bool tells_time_;  // emulated devices are away by the run's clock
   ModelEncoder encoder_;
   std::map<ClientId, Round> held_;
   bool counts_models_ = true;

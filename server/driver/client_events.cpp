@@ -33,7 +33,7 @@ std::vector<Event> ClientEvents::join(ClientId client) {
 std::vector<Event> ClientEvents::take(const Frame& frame) {
   const FrameHeader& header = frame.header;
   // Both sides send this type, so is_from_member() cannot route by it.
-  if (header.type == FrameType::cancel) return {Dropped{header.client, header.round}};
+  if (header.type == FrameType::cancel) return take_dropout({header.client, header.round});
   if (!is_from_member(header.type))
     connections_.drop("dropped a frame of type " + std::to_string(static_cast<int>(header.type)) +
                       ", which no client sends");
@@ -56,6 +56,8 @@ std::vector<Event> ClientEvents::take(const LocalQueue::Outcome& outcome) {
                         [&](const LocalQueue::Failure& failed) {
                           return expel(failed.client, failed.round, failed.reason);
                         },
+                        [&](const Dropped& dropped) { return take_dropout(dropped); },
+                        [](std::monostate) { return std::vector<Event>(); },
                     },
                     outcome);
 }
@@ -72,6 +74,11 @@ std::vector<Event> ClientEvents::take_update(Frame frame) {
   if (board_ != nullptr && !header.notes.get<AnswerNote>())
     board_->answered(header.client, {header.round, frame.wire_bytes(), header.samples}, run_.now());
   return relay_.part(std::move(update).value());
+}
+
+std::vector<Event> ClientEvents::take_dropout(Dropped dropped) {
+  if (board_ != nullptr) board_->dropped(dropped.client);
+  return {dropped};
 }
 
 std::vector<Event> ClientEvents::lose(ClientId client, const std::string& reason) {

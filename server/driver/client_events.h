@@ -38,6 +38,7 @@ class ClientEvents {
 
  private:
   std::vector<Event> take_update(Frame frame);
+  std::vector<Event> take_dropout(Dropped dropped);
   std::vector<Event> leave(ClientId client, const std::string& reason);
 
   Connections& connections_;

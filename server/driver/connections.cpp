@@ -5,6 +5,8 @@
 
 #include "comms/run_description.h"
 #include "core/logging.h"
+#include "privacy/privacy_plan.h"
+#include "privacy/secure_sum/settings.h"
 #include "server/admission.h"
 
 namespace gossamer {
@@ -142,7 +144,10 @@ void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_her
   const std::int64_t all = rules_.population;
   const auto line = lobby_.news(rules_.children, all, needed > 0 ? std::min(needed, all) : all, is_here,
                                 Lobby::Clock::now());
-  if (line) log_info(*line);
+  // Such sites do not tell why they stay away.
+  const bool are_silent = !rules_.children.are_aggregators &&
+                          (privacy_plan(options_).is_private() || secure_sum::is_chosen(options_));
+  if (line) log_info(*line + (are_silent ? "; if a site cannot join, gossamer check there says why" : ""));
 }
 
 }  // namespace gossamer

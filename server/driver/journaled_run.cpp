@@ -99,11 +99,12 @@ void JournaledRun::note(ClientId client, const std::string& reason, Round round)
 
 void JournaledRun::count_update(Frame& update) {
   FrameHeader& header = update.header;
-  if (const auto note = header.notes.get<TimeNote>()) {
-    times_->add(header.client, *note, header.samples);
-    header.notes.erase(TimeNote::kKind);
-    if (keeper_ != nullptr) keeper_->count_control(kNoteBytes<TimeNote>);
+  times_->take_notes(header.client, header.notes, header.samples);
+  const std::size_t whole = update.wire_bytes();
+  for (const NoteKind kind : {TimeNote::kKind, EmulationNote::kKind}) {
+    if (!header.notes.find(kind).empty()) header.notes.erase(kind);
   }
+  if (keeper_ != nullptr) keeper_->count_control(whole - update.wire_bytes());
   count_up(update.wire_bytes());
 }
 

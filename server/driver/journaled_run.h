@@ -49,8 +49,8 @@ class JournaledRun {
   void note(const Scaled& scaled) const { keeper_->note(scaled); }
   // The keeper's, or an aggregator's own.
   TimeBook& times() noexcept { return *times_; }
-  // Counts an update's frame, and moves its TimeNote into times(). That counts as control, so that bytes_up
-  // equals a simulation's.
+  // Counts an update's frame, and moves its notes of times into times(). They count as control, so that
+  // bytes_up equals a simulation's.
   void count_update(Frame& update);
   void count_up(std::uint64_t bytes);
   void count_down(std::uint64_t bytes);

@@ -1,6 +1,7 @@
 #include "server/keeper/time_book.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 namespace gossamer {
@@ -48,6 +49,22 @@ void TimeBook::add(ClientId client, const TimeNote& note, std::int64_t samples) 
   Turn& turn = turns_[home->second];
   turn.seconds += note.train_s + note.compress_s;
   ++turn.updates;
+}
+
+void TimeBook::take_notes(ClientId client, const Notes& notes, std::int64_t samples) {
+  const auto spent = notes.get<TimeNote>();
+  const auto home = homes_.find(client);
+  if (!spent || home == homes_.end()) return;
+  add(client, *spent, samples);
+  Process& process = processes_[home->second];
+  if (const auto note = notes.get<EmulationNote>()) {
+    const EmulationNote before = emulation_.value_or(EmulationNote{});
+    const EmulationNote sum{before.device_s + note->device_s, before.late_s + note->late_s};
+    if (sum.is_sane()) emulation_ = sum;
+    process.plain_updates = 0;
+  } else if (samples > 0 && ++process.plain_updates > 1 && unemulated_.empty()) {
+    unemulated_ = process.times.name;  // a single one may have been repeated after a lost connection
+  }
 }
 
 void TimeBook::note_late(ClientId client) {
@@ -102,6 +119,21 @@ std::vector<ProcessTimes> TimeBook::processes() const {
     if (seconds.total() > 0) seconds = with_waiting(seconds, seconds_, evaluating_);
   }
   return all;
+}
+
+std::string TimeBook::lag_of_emulation() const {
+  if (!emulation_) return {};
+  const auto percent = [](double part, double whole) {
+    return std::to_string(std::lround(std::min(1e9, 100 * part / whole))) + '%';
+  };
+  if (emulation_->late_s > kNoticedShare * emulation_->device_s)
+    return "the clients' machine has not kept up: their answers took " +
+           percent(emulation_->late_s, emulation_->device_s) +
+           " longer than their devices would; use slower devices, a smaller model or more cores";
+  if (evaluating_ > kNoticedShare * seconds_)
+    return "evaluations, which take no virtual time, took " + percent(evaluating_, seconds_) +
+           " of the run; raise run.eval_every";
+  return {};
 }
 
 std::string TimeBook::straggler() const {

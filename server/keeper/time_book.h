@@ -5,8 +5,10 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "core/metrics/emulation_note.h"
 #include "core/metrics/time_spent.h"
 #include "core/types.h"
 
@@ -26,6 +28,8 @@ class TimeBook {
   void leave(ClientId client);
   // `samples`: 0 unless the note comes with an update.
   void add(ClientId client, const TimeNote& note, std::int64_t samples);
+  // Adds the TimeNote and the EmulationNote among them.
+  void take_notes(ClientId client, const Notes& notes, std::int64_t samples);
   // The round did not wait for this client's whole update.
   void note_late(ClientId client);
 
@@ -34,17 +38,23 @@ class TimeBook {
   std::optional<TimeSpent> close_round(double seconds, double evaluating);
   // For an aggregator, instead: the mean work since the last call.
   std::optional<TimeNote> pass_on();
+  std::optional<EmulationNote> pass_on_emulation() { return std::exchange(emulation_, std::nullopt); }
 
   // Of all closed rounds. A process that has sent no note has no seconds.
   std::vector<ProcessTimes> processes() const;
   // The name of a process that was slow in most of its rounds, unlike the others; otherwise empty.
   std::string straggler() const;
+  // For a run with devices.emulated. The name of a process that trains at its own speed, or empty.
+  const std::string& unemulated() const noexcept { return unemulated_; }
+  // Why such a run has taken clearly longer than its simulation, or empty.
+  std::string lag_of_emulation() const;
 
  private:
   struct Process {
     ProcessTimes times;  // without its waiting
     std::int64_t clients = 0;
     double last_turn_s = 0;
+    std::int64_t plain_updates = 0;  // in a row, without an EmulationNote
   };
   // A process's training in the open round.
   struct Turn {
@@ -63,6 +73,8 @@ class TimeBook {
   double last_turns_s_ = 0;               // of all
   std::optional<TimeSpent> unbooked_;
   double seconds_ = 0, evaluating_ = 0;
+  std::optional<EmulationNote> emulation_;  // their sum
+  std::string unemulated_;
 };
 
 }  // namespace gossamer

@@ -117,7 +117,7 @@ void Briefing::note(ClientId child, State state) {
   if (knows(child)) ++briefed_;
 }
 
-// Only simulated clients drop out, and those share the brief with their server.
+// A simulated client that drops out shares the brief with its server. An emulated one always answers a brief.
 bool Briefing::is_acknowledgement(const Event& event) const {
   if (const auto* dropped = std::get_if<Dropped>(&event))
     return dropped->round == round_ && waiting_.contains(dropped->client);

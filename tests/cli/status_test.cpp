@@ -56,6 +56,42 @@ TEST(StatusPage, LeavesTheTextOfClientsText) {
               HasSubstr("\"last_word\":\"<script>alert(1)</script>\\\"\xEF\xBF\xBD\""));
 }
 
+TEST(StatusPage, NamesWhoIsSlowAwayOrDropped) {
+  StatusBoard board(7, 10);
+  board.expect_absence([](ClientId client, Seconds) { return client == 5 ? 60.0 : 0.0; });
+  for (ClientId client = 0; client < 7; ++client) {
+    board.joined(client);
+    board.asked(client, 10);
+  }
+  for (const auto& [client, at] : {std::pair{0, 11.0}, {1, 11.5}, {2, 14.0}})
+    board.answered(client, {1, 5, 6}, at);
+  board.called_off(3, 15);
+  board.dropped(4);
+  board.called_off(5, 15);
+  board.left(6, "gone");
+  board.name_straggler("client 2");
+  const std::string html = status_html("run", board.status());
+  for (const char* line : {"straggler:</b> client 2<", "2 slow:</b> 2, 3<", "1 dropped:</b> 4<",
+                           "1 away:</b> 5<", "1 offline:</b> 6<"})
+    EXPECT_THAT(html, HasSubstr(line));
+  EXPECT_THAT(status_json("run", board.status()),
+              HasSubstr(R"("client":4,"here":true,"state":"dropped","updates":0,"late":0,"dropouts":1)"));
+}
+
+TEST(StatusPage, DrawsTheMetricOfTheRun) {
+  StatusBoard board(1, 10);
+  board.follow({.name = "auc"});
+  RoundMetrics metrics;
+  metrics.round = 1;
+  metrics.measures.auc = 0.75;
+  board.recorded(metrics);
+  StatusBoard::Status status = board.status();
+  EXPECT_THAT(status.followed, ::testing::ElementsAre(std::pair<Round, double>{1, 0.75}));
+  EXPECT_THAT(status_html("run", status), HasSubstr("test AUC</span>"));
+  status.metric.name = "<dice>";
+  EXPECT_THAT(status_html("run", status), HasSubstr("&lt;dice&gt;</span>"));
+}
+
 TEST(StatusPage, CountsForPrometheus) {
   const std::string text = status_metrics(some_status());
   EXPECT_THAT(text, HasSubstr("# TYPE gossamer_round gauge\ngossamer_round 2\n"));

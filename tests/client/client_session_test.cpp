@@ -4,6 +4,7 @@
 
 #include "comms/peer_codec.h"
 #include "core/run_ended.h"
+#include "engine/emulated_network.h"
 #include "tests/client/session_support.h"
 #include "tests/comms/scripted_transport.h"
 
@@ -94,6 +95,36 @@ TEST(ClientSession, WorkThatIsCalledOffStaysSoAndIsNotSent) {
   const Assignment later = site.work();
   EXPECT_EQ(later.round, 2) << "the other client's first round was cancelled before it began";
   EXPECT_FALSE(site.session.called_off(later));
+}
+
+// Each training takes its device a year.
+SessionSettings with_slow_devices(std::vector<ClientId> clients) {
+  const Options options = options_of({{"devices.emulated", "true"}, {"devices.speed", "3e-8"}});
+  return {.clients = std::move(clients),
+          .patience = std::chrono::hours(1),
+          .waits = waits_of_devices(options, [](ClientId) { return 1; })};
+}
+
+TEST(ClientSession, AHeldUpdateThatIsCalledOffLeavesNoResidual) {
+  Conversation site(with_slow_devices({0, 1}),
+                    {{"compression.up", "one_bit"}, {"compression.min_size", "1"}});
+  for (const ClientId client : {0, 1}) {
+    site.welcomes(client);
+    site.asks(client, 1);
+  }
+  EXPECT_TRUE(site.session.submit(site.work(), update_of()));
+  EXPECT_FALSE(site.host.states().current(0)->compression.empty());
+  const Assignment other = site.work();
+  site.says(encode_signal(FrameType::repeat, 0, 0, 1));
+  site.says(encode_signal(FrameType::cancel, 0, 0, 1));
+  EXPECT_FALSE(site.session.called_off(other));
+  site.session.submit(other, update_of());
+  for (int turn = 0; turn < 3; ++turn) EXPECT_FALSE(site.next());
+  EXPECT_TRUE(site.host.states().current(0)->compression.empty());
+  EXPECT_FALSE(site.host.states().current(1)->compression.empty());
+  site.session.stop("a signal");
+  EXPECT_EQ(site.server.count(FrameType::update, 0), 0);
+  EXPECT_EQ(site.server.count(FrameType::leave, 0), 2);
 }
 
 TEST(ClientSession, AFailureTakesOneClientOutAndTheLastOneEndsIt) {

@@ -52,6 +52,13 @@ class Guides(PageTest):
     def test_fleet(self):
         self.follow("fleet", lambda script: script + "\nwait $!")
 
+    def test_devices(self):
+        # A busy machine may not keep up, and says so.
+        self.follow("devices", lambda script: f"({script}\n) 2>&1 | grep -v 'devices.emulated = true: [te]'")
+        models = [json.loads((self.top / "runs" / run / "summary.json").read_text())["model_sha256"]
+                  for run in ("predicted", "real")]
+        self.assertEqual(models[0], models[1])
+
     def test_shards(self):
         self.follow("shards", lambda script: script + "\nwait")
 

@@ -160,6 +160,37 @@ TEST(ThreeWays, AnEmulatedLatencyTakesTimeAndChangesNothing) {
   }
 }
 
+TEST(ThreeWays, EmulatedDevicesDropOutAsSimulatedOnes) {
+  const Words devices{"--devices.emulated", "--devices.speed=1e5", "--network.latency_ms=1",
+                      "--network.up_mbps=1000", "--network.down_mbps=1000", "--devices.jitter=0.5",
+                      "--data.clients=4", "--run.rounds=5", "--model.name=logistic", "-q"};
+  const Words absent{"--cohort.fraction=1", "--devices.dropout=0.3", "--devices.availability=0.5",
+                     "--devices.availability_period_s=0.02"};
+  const TemporaryFolder folder;
+  std::string rows = "a,b,label\n";
+  for (int i = 0; i < 200; ++i)
+    rows += std::to_string(i % 17) + ',' + std::to_string(i % 5) + (i % 17 > 8 ? ",1\n" : ",0\n");
+  std::ofstream(folder / "rows.csv") << rows;
+  const Words table{"--data.dataset=csv", "--data.path=" + (folder / "rows.csv").string()};
+  struct Case {
+    Words keys;
+    int ranks;
+    bool is_fleet_too = true;
+  };
+  const std::vector<Case> cases{
+      {absent + kFewTestDigits + Words{"--compression.up=one_bit", "--compression.down=terngrad"}, 3},
+      {absent + table + Words{"--data.standardize=shared", "--server.evaluate=clients"}, 3},
+      {absent + kFewTestDigits + Words{"--topology.name=tree", "--train.aggregator_ranks"}, 4, false},
+      {kFewTestDigits + Words{"--topology.name=ring", "--algorithm.name=sync_sgd"}, 4}};
+  for (const auto& [keys, ranks, is_fleet_too] : cases) {
+    const TemporaryFolder runs;
+    const Words all = devices + keys;
+    const std::string simulated = outcome_of(run_to_end({kProgram, "simulate"}, all, runs / "simulate")).sha;
+    EXPECT_EQ(outcome_of(run_to_end(mpirun(ranks), all, runs / "mpi")).sha, simulated) << keys.back();
+    EXPECT_TRUE(!is_fleet_too || over_zmq(all, runs).sha == simulated) << keys.back();
+  }
+}
+
 // Server and clients are stopped and started again; these have what they left out in folders of their own.
 TEST(ThreeWays, AFleetGoesOnWithItsResiduals) {
   const TemporaryFolder folder;

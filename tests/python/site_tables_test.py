@@ -72,6 +72,30 @@ class Differences(Tables):
             self.assertRegex(self.check(code=2), "data: data.label = outcome: .*give this site's own data.label")
             self.finish(self.program("client", self.files[1]), code=2)
 
+    def test_the_operator_learns_that_a_table_is_refused(self):
+        self.table(1, "weight,dose,sex,secret_diagnosis,smoker")
+        server = self.server()
+        self.check(code=2)
+        self.finish(self.program("client", self.files[1]), code=2)
+        self.wait_until(lambda: "cannot take part" in server.said())
+        self.assertEqual(re.findall("client 1 cannot.*", server.said()),
+                         ["client 1 cannot take part: its data or model does not fit the run (data.label); "
+                          "its own log has the reason"])
+        self.assertIn('"setting":"data.label"', (self.top / "site1/record.jsonl").read_text())
+
+    def test_a_private_run_learns_nothing_of_a_refused_table(self):
+        self.table(1, "weight,dose,sex,diagnosis,smoker")
+        for settings in NOISE, {"privacy.secure_aggregation": "bonawitz", "data.clients": 3}:
+            server = self.server(PUBLIC_SCALE | settings)
+            self.finish(self.program("client", self.files[1]), code=2)
+            site = self.program("client", self.files[0])
+            self.wait_until(lambda: "gossamer check there says why" in server.said())
+            self.assertNotIn("cannot take part", server.said())
+            for process in site, server:
+                process.kill()
+                process.wait()
+        self.assertNotIn("refusal", (self.top / "site1/record.jsonl").read_text())
+
     def test_the_operator_is_warned(self):
         for table, settings, flags, code, expected in [
             ({"header": "weight,dose,sex,diagnosis", "order": range(4)}, {}, [], 0, "data.label = outcome"),

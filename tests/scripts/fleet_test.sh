@@ -57,7 +57,7 @@ for version in first second; do
 done
 
 cat >"$work/status.json" <<'JSON'
-{"run":"mnist","rounds":9,"population":3,"here":1,"bytes_up":7,"bytes_down":9,"last":{"round":4,"clients":2},"clients":[{"client":0,"here":true,"updates":3,"refused":0,"examples":600,"samples_per_s":1250,"last_round":4,"bytes_up":6653480,"last_word":""},{"client":12,"here":false,"updates":1,"refused":1,"examples":0,"samples_per_s":0,"last_round":2,"bytes_up":42,"last_word":"said \"{1}\", and left"}]}
+{"run":"mnist","rounds":9,"population":3,"here":1,"bytes_up":7,"bytes_down":9,"last":{"round":4,"clients":2},"clients":[{"client":0,"here":true,"state":"connected","updates":3,"refused":0,"examples":600,"samples_per_s":1250,"last_round":4,"bytes_up":6653480,"last_word":""},{"client":12,"here":false,"state":"offline","updates":1,"refused":1,"examples":0,"samples_per_s":0,"last_round":2,"bytes_up":42,"last_word":"said \"{1}\", and left"}]}
 JSON
 export FLEET=$work/status.json
 expect 1 'a fleet runs already' scripts/fleet.sh 3

@@ -22,6 +22,21 @@ TEST(TimeBook, DividesARoundByTheMeanOfItsProcesses) {
                                                          {"rank 1", {6, 1, 1, 2}, 30, 1, 1}}));
 }
 
+TEST(TimeBook, SaysWhyAnEmulationLags) {
+  const auto lag_after = [](double late_s, double evaluating_s) {
+    TimeBook book = book_of_ranks(1);
+    Notes notes;
+    notes.set(TimeNote{});
+    notes.set(EmulationNote{10, late_s});
+    book.take_notes(0, notes, 1);
+    book.close_round(20, evaluating_s);
+    return book.lag_of_emulation();
+  };
+  EXPECT_EQ(lag_after(0.5, 1), "");
+  EXPECT_NE(lag_after(3, 0).find("took 30% longer"), std::string::npos);
+  EXPECT_NE(lag_after(0, 5).find("took 25% of the run"), std::string::npos);
+}
+
 TEST(TimeBook, KnowsNothingWithoutANote) {
   TimeBook book = book_of_ranks(2);
   for (int round = 0; round < 9; ++round) {

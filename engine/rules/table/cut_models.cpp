@@ -28,6 +28,7 @@ void add_split_features(FeatureList& t) {
   t.require("compression.down", "none", "with {} split.gradient_compression compresses the gradients");
   t.require("sync.mode", modes_like("bsp"), "with {} rounds are synchronous");
   t.require("topology.name", "parameter_server", "with {} the one server is the edge");
+  t.require_default("devices.emulated", "with {} the edge takes part in each step, and would see its waits");
   t.require_declared(Mode::split, "not possible with {}");
 
   t.feature("early_exit", is_set("split.exit_weight"));

@@ -150,6 +150,14 @@ void add_simulated_features(FeatureList& t) {
   t.feature("flipped_labels", is(attack, "label_flip"));
   t.exclude("data.target", "number", "{} needs classes to flip", "attack.name = sign_flip");
 
+  const std::string waits = "the waits of {} reveal a site's number of examples";
+  const std::string plain = "devices.emulated = false";
+  t.topic = "Emulated devices";
+  t.feature("emulated_devices", is("devices.emulated", "true"), {{"devices.emulated", "true"}});
+  t.require("privacy.mechanism", "none", waits, plain);
+  t.require("privacy.secure_aggregation", "none", waits, plain);
+  t.require_default("network.emulated_latency_ms", "with {} clients wait for network.latency_ms already");
+
   t.topic = "Energy";
   t.feature("energy", is("energy.modelled", "true"), {{"energy.modelled", "true"}});
   t.require("topology.name", kServerTopologies, "{} does not model the radio of peers");

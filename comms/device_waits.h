@@ -1,0 +1,91 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "comms/parcel.h"
+
+namespace gossamer {
+
+// The times of simulated devices, in the seconds of the run's clock.
+struct DeviceTimes {
+  struct Request {
+    ClientId client = 0;
+    Round round = 0;
+    WorkTerms terms{};
+    std::size_t bytes = 0;
+    Seconds sent = 0;
+    std::int64_t examples = 0;  // of the client; 0: not known
+  };
+  struct Turn {
+    Seconds has_model = 0;
+    Seconds training = 0, step = 0;     // lengths
+    std::optional<Seconds> gives_up{};  // if the device drops out
+  };
+
+  std::function<Turn(const Request&)> turn;
+  std::function<Seconds(std::size_t bytes, ClientId, Round)> upload;
+  std::function<std::int64_t(ClientId)> examples;
+  bool answers_first = false;       // and trains afterwards (sync.pull = on_request)
+  bool finishes_late_work = false;  // before it begins the next (sync.late = finish)
+};
+
+// Holds back the messages of a process's clients until those of their simulated devices would reach the
+// server. Clients train at once, so the waits of several overlap, and nothing blocks. No I/O, no clock. Not
+// thread-safe.
+class DeviceWaits {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+  struct Message {
+    enum class Kind : std::uint8_t { answer, gives_up, asks_for_model };
+    Kind kind = Kind::answer;
+    ClientId client = 0;
+    Round round = 0;
+    Parcel answer{};
+  };
+
+  explicit DeviceWaits(DeviceTimes times) : times_(std::move(times)) {}
+
+  // Without this, the run's clock starts at the first request.
+  void set_run_time(Seconds seconds, Time at);
+
+  // Returns false if the device drops out; the client then leaves the request alone.
+  bool begin(const Parcel& request, Time arrived);
+  // These two end the work of the last begin().
+  void hold(Parcel answer);
+  void hold_skip();
+  void hold_request(ClientId client);
+  // Forgets the messages of this round. Returns whether an update was among them.
+  bool call_off(ClientId client, Round round);
+  bool holds(ClientId client, Round round) const;
+
+  // The time of the next message, or `latest` if that is earlier.
+  Time next_due(Time latest) const;
+  // An answer gets the device's times in its notes, and an EmulationNote.
+  std::optional<Message> take_due(Time now);
+
+ private:
+  struct Held {
+    Message message;
+    DeviceTimes::Request request;
+    DeviceTimes::Turn turn;
+  };
+
+  void add(Message::Kind kind, Seconds due, Parcel answer = {});
+  Time time_of(Seconds seconds) const;
+
+  DeviceTimes times_;
+  std::optional<Time> origin_;
+  DeviceTimes::Request request_;
+  DeviceTimes::Turn turn_;
+  std::map<ClientId, Seconds> trained_;   // the end of each client's last training
+  std::map<ClientId, Seconds> requests_;  // the arrival of its next request for a model
+  std::multimap<Time, Held> held_;
+};
+
+}  // namespace gossamer

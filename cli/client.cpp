@@ -91,9 +91,9 @@ std::filesystem::path set_default_state_dir(Options& options) {
 }
 
 std::unique_ptr<Federation> admitted_site(const CommandLine& line, Site& rules, const RunDescription& run) {
-  rules.check_description(run);
   std::unique_ptr<Federation> site;
   try {
+    rules.check_description(run);
     site = set_up_site(line, run);
   } catch (const Error& error) {
     rules.report_failed_setup(run, error);

@@ -5,6 +5,7 @@
 
 #include "core/error.h"
 #include "core/rng.h"
+#include "core/settings/emulated_devices.h"
 #include "server/phases/append.h"
 #include "server/staleness/value_staleness.h"
 #include "server/terms/model_round.h"
@@ -21,6 +22,7 @@ FlowCoordinator::FlowCoordinator(const Options& options, std::shared_ptr<const P
                                  Children children)
     : ServerCoordinator(options, std::move(initial), children),
       staleness_weight_(staleness_weights().make(options)),
+      draws_as_simulated_(emulates_devices(options)),
       everybody_works_(sync_->everybody_works()),
       on_request_(options.text("sync.pull") == "on_request"),
       // Under ssp each client does every round of the run, so its own count is the run's.
@@ -56,6 +58,7 @@ Actions FlowCoordinator::hear(const Joined& event, Seconds now) {
 
 Actions FlowCoordinator::hear(const Begin&, Seconds now) {
   if (std::exchange(running_, true)) return {};
+  if (draws_as_simulated_) std::ranges::sort(idle_);
   if (!standing_.empty()) idle_ = std::move(standing_);
   shelved_.clear();
   Actions actions;

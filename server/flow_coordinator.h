@@ -69,6 +69,7 @@ class FlowCoordinator final : public ServerCoordinator {
   Round& clock_of(ClientId client) { return clocks_[members_.index_of(client)]; }
 
   const std::unique_ptr<StalenessWeight> staleness_weight_;
+  const bool draws_as_simulated_;  // whatever the order in which clients have joined
   const bool everybody_works_;
   const bool on_request_;
   const bool tells_round_;  // WorkTerms::model_round

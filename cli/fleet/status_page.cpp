@@ -18,7 +18,7 @@ constexpr const char* kStyle =
     "table{border-collapse:collapse;width:100%}td,th{text-align:right;padding:.3em .6em;"
     "border-bottom:1px solid "
     "#ddd;white-space:nowrap}td:last-child,th:last-child{text-align:left;white-space:normal;overflow-wrap:"
-    "anywhere}"
+    "anywhere;min-width:9em}table{font-size:.85em}"
     ".figures{display:flex;flex-wrap:wrap;gap:1em 2em;margin:1em 0}.figures b{display:block;font-size:1.6em}"
     ".away,.offline{color:#999}.slow{background:#fff3d6}.dropped{background:#fde3e0}"
     "figure{display:inline-block;margin:1em 0;width:35em;max-width:100%}"

@@ -222,6 +222,7 @@ class ClientRole final : public LoopRole {
     try {
       adopt_run();
     } catch (const ConfigError& error) {
+      site_.report_failed_setup(run_, error);
       if (!site_.stays()) throw;
       site_.fail(error);
       ask();

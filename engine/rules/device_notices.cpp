@@ -47,7 +47,7 @@ void announce_real_devices(const Options& options) {
   std::vector<std::string> parts;
   if (!possible.empty())
     parts.push_back(joined(possible) +
-                    ": no effect on real clients, unless they have devices.emulated = true");
+                    ": no effect in a real run; give devices.emulated = true to the server and each client");
   if (!impossible.empty())
     parts.push_back(joined(impossible) + ": only used by gossamer simulate" +
                     (is_cut ? ", and to choose where the model is cut" : ""));

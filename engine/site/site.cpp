@@ -111,9 +111,10 @@ void Site::fail(const Error& error) {
 }
 
 void Site::check_description(const RunDescription& run) {
+  policy_ = SitePolicy::of(given_);
   try {
     if (const auto named = run.keys.find("data.columns"); named != run.keys.end())
-      SitePolicy::of(given_).check_columns(columns_in(named->second));
+      policy_.check_columns(columns_in(named->second));
   } catch (const PolicyRefusal& refusal) {
     refuse(id_in(run, kRunIdKey), refusal);
     throw;
@@ -123,10 +124,12 @@ void Site::check_description(const RunDescription& run) {
 }
 
 void Site::report_failed_setup(const RunDescription& run, const Error& error) {
-  const SitePolicy policy = SitePolicy::of(given_);
-  if (use_ == Use::trial || failure_ == error.what() || policy.epsilon || policy.secure_sums ||
-      policy.least_cohort > 0 || !may_report_doubts(adopt(given_, run)))
-    return;
+  const auto lacks = [&](const char* key) { return !run.keys.contains(key) || run.keys.at(key) == "none"; };
+  const bool is_private = !lacks("privacy.mechanism") || !lacks("privacy.secure_aggregation") ||
+                          !may_report_doubts(given_) || policy_.epsilon || policy_.secure_sums ||
+                          policy_.least_cohort > 0;
+  const bool is_told = dynamic_cast<const PolicyRefusal*>(&error) != nullptr || failure_ == error.what();
+  if (use_ == Use::trial || is_private || is_told) return;
   const std::string_view line = error.what();
   const OptionSpec* const blamed = given_.schema().find(line.substr(0, line.find_first_of(" :")));
   const std::string key = blamed != nullptr ? blamed->key : "";

@@ -53,8 +53,8 @@ class Site {
   // Before data is read, so that a refusal does not tell whether a column exists. Throws like admit() and
   // adopt().
   void check_description(const RunDescription& run);
-  // Tells the server that the site's data or model has failed with this error, but only the name of the
-  // setting. Nothing is told if the run or the site's policy is private.
+  // Tells the server that the site's settings, data or model have failed with this error, but only the name
+  // of the setting. Nothing is told if the run or the site's policy is private.
   void report_failed_setup(const RunDescription& run, const Error& error);
   // Checks the resolved options against the policy, and may tighten them. A refusal is told to the server,
   // and thrown as PolicyRefusal. Throws ConfigError if a policy or a record cannot cover the run.

@@ -109,7 +109,7 @@ class Witness final : public ForwardingTransport {
       warnings_.warn(site + " refuses this run by its policy: " + text);
     if (header.sequence == kDoubts) warnings_.warn(site + " reports: " + text);
     if (header.sequence == kSetupFailed)
-      warnings_.warn(site + " cannot take part: its data or model does not fit the run" +
+      warnings_.warn(site + " cannot take part: its settings, data or model do not fit the run" +
                      (text.empty() ? "" : " (" + text + ')') + "; its own log has the reason");
     if (header.sequence == kKeepRunId && !folder_.empty()) keep_run_id();
   }

@@ -10,6 +10,7 @@ namespace {
 // A slow turn takes so much longer than the others' mean, which costs this share of the round.
 constexpr double kSlowFactor = 1.3, kNoticedShare = 0.1;
 constexpr double kSteadyShare = 0.75;
+constexpr double kNoticedLag = 0.05;
 constexpr std::int64_t kSteadyRounds = 4;
 
 TimeSpent with_waiting(TimeSpent work, double seconds, double evaluating) {
@@ -126,11 +127,11 @@ std::string TimeBook::lag_of_emulation() const {
   const auto percent = [](double part, double whole) {
     return std::to_string(std::lround(std::min(1e9, 100 * part / whole))) + '%';
   };
-  if (emulation_->late_s > kNoticedShare * emulation_->device_s)
+  if (emulation_->late_s > kNoticedLag * emulation_->device_s)
     return "the clients' machine has not kept up: their answers took " +
            percent(emulation_->late_s, emulation_->device_s) +
            " longer than their devices would; use slower devices, a smaller model or more cores";
-  if (evaluating_ > kNoticedShare * seconds_)
+  if (evaluating_ > kNoticedLag * seconds_)
     return "evaluations, which take no virtual time, took " + percent(evaluating_, seconds_) +
            " of the run; raise run.eval_every";
   return {};

@@ -48,8 +48,8 @@ class Emulation(Federations):
         server = self.serve(small_model(), {"devices.speed": 1e-9, "devices.jitter": 1, "network.server_mbps": 5})
         self.site()
         server.result(LIMIT_S)
-        self.assertIn("devices.speed, devices.jitter: no effect on real clients, unless they have devices.emulated = "
-                      "true; network.server_mbps: only used by gossamer simulate\n", self.logged())
+        self.assertIn("devices.speed, devices.jitter: no effect in a real run; give devices.emulated = true to the "
+                      "server and each client; network.server_mbps: only used by gossamer simulate\n", self.logged())
 
     def test_a_machine_that_is_too_slow_is_named(self):
         config = {"devices.speed": 1e15, "network.latency_ms": 0, "network.up_mbps": 1e15, "network.down_mbps": 1e15}
@@ -65,6 +65,8 @@ class Emulation(Federations):
         self.refused(gossamer.ConfigError, "devices.trace is missing", self.site(config=EMULATED).result, LIMIT_S)
         self.site(config=EMULATED | trace)
         server.result(LIMIT_S)
+        self.assertIn("a site cannot take part: its settings, data or model do not fit the run (devices.trace)",
+                      self.logged())
 
 
 class NobodyHasTrained(Federations):

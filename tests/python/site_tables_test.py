@@ -79,7 +79,7 @@ class Differences(Tables):
         self.finish(self.program("client", self.files[1]), code=2)
         self.wait_until(lambda: "cannot take part" in server.said())
         self.assertEqual(re.findall("client 1 cannot.*", server.said()),
-                         ["client 1 cannot take part: its data or model does not fit the run (data.label); "
+                         ["client 1 cannot take part: its settings, data or model do not fit the run (data.label); "
                           "its own log has the reason"])
         self.assertIn('"setting":"data.label"', (self.top / "site1/record.jsonl").read_text())
 

@@ -32,7 +32,7 @@ TEST(TimeBook, SaysWhyAnEmulationLags) {
     book.close_round(20, evaluating_s);
     return book.lag_of_emulation();
   };
-  EXPECT_EQ(lag_after(0.5, 1), "");
+  EXPECT_EQ(lag_after(0.4, 0.9), "");
   EXPECT_NE(lag_after(3, 0).find("took 30% longer"), std::string::npos);
   EXPECT_NE(lag_after(0, 5).find("took 25% of the run"), std::string::npos);
 }

@@ -5,6 +5,7 @@
 #include "core/metrics/emulation_note.h"
 #include "core/tau_report.h"
 #include "engine/emulated_network.h"
+#include "server/flow_coordinator.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {
@@ -154,6 +155,28 @@ TEST(Emulation, NoDeviceDropsOutOfTheScale) {
   EXPECT_EQ(process.next()->kind, HeldKind::gives_up);
   process.work(0, 1, 1000, {.task = WorkTerms::kScale});
   EXPECT_EQ(process.next()->kind, HeldKind::answer);
+}
+
+TEST(Emulation, TheOrderOfJoiningDoesNotChooseAnAsynchronousCohort) {
+  const TemporaryFolder folder;
+  Options options = configured({{"devices.emulated", "true"},
+                                {"sync.mode", "async"},
+                                {"data.clients", "5"},
+                                {"cohort.fraction", "0.4"}},
+                               folder);
+  resolve(options);
+  const auto initial = initial_parameters(options, make_dataset(options)->shape());
+  const auto asked_after = [&](const std::vector<ClientId>& joining) {
+    FlowCoordinator coordinator(options, initial);
+    std::vector<ClientId> asked;
+    for (const ClientId client : joining) {
+      for (const Action& action : coordinator.joined(client, 0))
+        asked.push_back(std::get<SendModel>(action).clients.front());
+    }
+    return asked;
+  };
+  EXPECT_EQ(asked_after({0, 1, 2, 3, 4}).size(), 2U);
+  EXPECT_EQ(asked_after({1, 2, 3, 4, 0}), asked_after({0, 1, 2, 3, 4}));
 }
 
 TEST(Emulation, IsRefusedWhereWaitsTellTooMuchOrCountTwice) {

@@ -34,9 +34,10 @@ EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
 RESULT = ("model_sha256", "rounds", "best_test_accuracy")
 TRAFFIC = ("bytes_up", "bytes_down")
-EMULATED_SHARE = 0.2
+EMULATED_SHARE = 0.5
 QUICK_DEVICES = {"devices.emulated": "true", "devices.speed": 5000, "devices.availability_period_s": 0.05,
                  "network.latency_ms": 2, "network.up_mbps": 1000, "network.down_mbps": 1000}
+ABSENT_DEVICES = {"devices.dropout": 0.2, "devices.availability": 0.7}
 
 
 def in_lockstep(plan):
@@ -268,15 +269,16 @@ class Trial:
         least = self.draw.pick("min_peers", [1, int(self.plan.number("data.clients"))])
         self.variant(Fleet, "topology.min_peers", least, expected if is_same else None)
 
-    def with_emulated_devices(self, way, expected):
-        """Real clients then drop out like simulated ones. Only the time depends on the settings that make it quick."""
+    def with_emulated_devices(self, way):
+        """Real clients then drop out like simulated ones."""
         words, self.prefix = self.words, "emulated-"
-        for key, value in QUICK_DEVICES.items():
+        for key, value in (QUICK_DEVICES | ({} if self.plan.peers else ABSENT_DEVICES)).items():
             self.words = with_key(self.words, key, value)
         what = f"{way.name} with devices.emulated"
-        if (summary := self.check(what, self.straight, way)) and not goes_by_the_clock(self.plan):
+        expected = self.check(what, self.straight, Simulation)
+        if expected and (summary := self.check(what, self.straight, way)) and not goes_by_the_clock(self.plan):
             self.check(what, differ, summary, expected, RESULT)
-            self.note("emulated devices compared" + " with dropouts" * (self.plan.number("devices.dropout") > 0))
+            self.note("emulated devices compared" + " with dropouts" * (not self.plan.peers))
         self.words, self.prefix = words, ""
 
     def with_fewer_peers(self, expected):
@@ -337,7 +339,7 @@ class Trial:
             self.variant(Fleet, "data.own", "true")
         has_devices = any(key.startswith(("devices.", "network.")) for key in self.verdict.keys)
         if ways and (has_devices or self.draw.rng("devices.emulated").random() < EMULATED_SHARE):
-            self.with_emulated_devices(self.draw.pick("emulated", ways), expected)
+            self.with_emulated_devices(self.draw.pick("emulated", ways))
         if ways and self.plan.keys["topology.name"] in SUMS:
             self.variant(Cluster, "topology.name", "mpi_allreduce")
         if ways and self.plan.keys["topology.name"] in self.draw.schema.accepted("elastic_peers", "topology.name"):

@@ -103,7 +103,8 @@ TEST(SmallSharedMemory, ChangesNoResult) {
   const Words keys{"--data.clients", "3", "--model.name",    "mlp",
                    "--run.rounds",   "2", "--topology.name", "all_to_all"};
   const Words tcp{
-      "mpirun", "--allow-run-as-root", "--oversubscribe", "--mca", "btl", "tcp,self", "-n", "3", kProgram,
+      "mpirun", "--allow-run-as-root", "--oversubscribe", "--mca", "btl", "tcp,self",
+      "--mca", "btl_tcp_if_include", "lo", "-n", "3", kProgram,
       "train"};
   const auto out = folder / "small";
   Process job(in_small + tcp + keys + Words{"--run.out", out.string()}, folder / "log");
